@@ -121,6 +121,20 @@ const causeDepthMax = 8;
 
 const knownCodes: ReadonlySet<unknown> = new Set(errorCodes);
 
+/** Their causes usually pass by themselves. */
+const passingCodes: ReadonlySet<ErrorCode> = new Set([
+  'RAFT_CHANGE_IN_PROGRESS',
+  'RAFT_LOG_FULL',
+  'RAFT_NODE_DOWN',
+  'RAFT_NO_LEADER',
+  'RAFT_NO_QUORUM',
+  'RAFT_NOT_LEADER',
+  'RAFT_OVERLOADED',
+  'RAFT_STORAGE_LOCKED',
+  'RAFT_TIMEOUT',
+  'RAFT_TRY_GET',
+]);
+
 /**
  * An error with a stable code.
  *
@@ -146,6 +160,17 @@ export class RaftError extends Error {
     this.code = code;
     this.details = options.details ?? {};
     this.#settle = options.settle;
+  }
+
+  /**
+   * Whether to make the same call again: its cause usually passes by itself, and a repeat does no
+   * harm. After an unknown outcome, that needs a key in `once`.
+   */
+  get retryable(): boolean {
+    const { outcome, once, resource, answer, failures, heals, isUnproven } = this.details;
+    const needsRepair = resource || answer === 'full' || (failures && !heals) || isUnproven;
+    const isHarmless = outcome !== 'unknown' || once !== undefined;
+    return passingCodes.has(this.code) && !needsRepair && isHarmless;
   }
 
   /**

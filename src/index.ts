@@ -5,6 +5,7 @@
  */
 import './runtime/disposal.js';
 
+export type { BalsaStore, LockedCode, LockedStore, Watch } from './api/balsa-store.js';
 export type { CodecName } from './api/codec.js';
 export type {
   Atomic,
@@ -16,6 +17,8 @@ export type {
   Consistency,
   DeleteOptions,
   DeleteResult,
+  ExpiryOptions,
+  IdempotencyKey,
   IncrementOptions,
   Key,
   KeyRange,
@@ -35,6 +38,7 @@ export type {
   StoreEntry,
   SubmitResult,
   Transaction,
+  TransactionOptions,
   Value,
   WatchOptions,
   WriteName,

@@ -1,5 +1,7 @@
 /** One way to open a store, whatever keeps it. So a program can move without changes. */
-import type { Store } from './api/store.js';
+import { fileURLToPath } from 'node:url';
+import type { BalsaStore } from './api/balsa-store.js';
+import type { Value } from './api/store.js';
 import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
 import type { ClusterOptions } from './cluster/options.js';
 import type { SharedStatus, SharedStore } from './cluster/shared/shared-client.js';
@@ -36,7 +38,9 @@ export interface OpenOptions extends ClusterOptions {
  * await using store = await openStore(process.env.STORE_URL);
  * await store.set('answer', 42);
  */
-export function openStore(options?: OpenOptions & { readonly shared?: false }): Promise<Store>;
+export function openStore<V = Value>(
+  options?: OpenOptions & { readonly shared?: false },
+): Promise<BalsaStore<V>>;
 /**
  * Opens the store in `dataDir` together with other processes (docs/guide/processes.md). It keeps
  * the process alive until it is closed. Rejects as `createCluster` does, and with:
@@ -50,27 +54,57 @@ export function openStore(options?: OpenOptions & { readonly shared?: false }): 
  * @example
  * await using store = await openStore({ dataDir: './data', shared: true });
  */
-export function openStore(options: OpenOptions & { readonly shared: true }): Promise<SharedStore>;
+export function openStore<V = Value>(
+  options: OpenOptions & { readonly shared: true },
+): Promise<SharedStore<V>>;
 /** Opens a store that is shared or not, as the options say. */
-export function openStore(options?: OpenOptions): Promise<Store>;
+export function openStore<V = Value>(options?: OpenOptions): Promise<BalsaStore<V>>;
+/** Opens the shared store in a directory: `openStore('./data', { shared: true })`. */
+export function openStore<V = Value>(
+  dataDir: string | URL,
+  options: OpenOptions & { readonly shared: true },
+): Promise<SharedStore<V>>;
 /**
- * Opens a store in the etcd at `etcd://HOST:PORT`, or at `etcd://HOST:PORT,HOST:PORT` with several
- * members. The port is 2379 by default. With `undefined` and no options, it opens a cluster in
- * memory.
+ * Opens the store in a directory, or in the etcd at `etcd://HOST:PORT`, or at
+ * `etcd://HOST:PORT,HOST:PORT` with several members. The port is 2379 by default. With `undefined`
+ * it opens a cluster in memory. The options must be those of the kind of store.
  */
-export function openStore(url: string | undefined, options?: EtcdOptions): Promise<Store>;
+export function openStore<V = Value>(
+  target: string | URL | undefined,
+  options?: EtcdOptions | OpenOptions,
+): Promise<BalsaStore<V>>;
 export async function openStore(
-  target?: string | OpenOptions,
-  options?: EtcdOptions,
-): Promise<Store> {
-  if (typeof target === 'string') return await openEtcdStore(target, options);
-  if (target instanceof URL) {
-    throw invalidOption('target', 'is a URL object', "the text 'etcd://HOST:PORT', or { dataDir }");
+  target?: string | URL | OpenOptions,
+  options?: EtcdOptions | OpenOptions,
+): Promise<BalsaStore> {
+  if (typeof target === 'string' && address.test(target)) {
+    return await openEtcdStore(target, options as EtcdOptions | undefined);
   }
-  if (options !== undefined) {
-    throw invalidOption('options', 'are given without a URL', 'them as the only argument');
-  }
-  const { shared, ...own } = copyClusterOptions<OpenOptions>(target === undefined ? {} : target);
+  const { shared, ...own } = clusterOptionsOf(target, options as OpenOptions | undefined);
   const isShared = checkOption(flag(false), 'shared', shared ?? undefined);
   return isShared ? await openShared(own) : await createCluster(own);
+}
+
+/**
+ * What is meant as an address, even if it is a wrong one, must not become a directory: a URL, a
+ * host with a port, an IP address, or an empty variable. A drive of Windows has only one letter.
+ */
+const address =
+  /^\s*(?:[\w.,+-]{2,}:|\[|etcd\/\/|\d+(?:\.\d+){3}\b|(?:localhost|undefined|null)?\s*$)/i;
+
+function clusterOptionsOf(
+  target: string | URL | OpenOptions | undefined,
+  options: OpenOptions | undefined,
+): OpenOptions {
+  const isPath = typeof target === 'string' || target instanceof URL;
+  if (!isPath && target !== undefined) {
+    if (options === undefined) return copyClusterOptions(target);
+    throw invalidOption('options', 'are given without a URL', 'them as the only argument');
+  }
+  const given = copyClusterOptions<OpenOptions>(options === undefined ? {} : options);
+  if (!isPath) return given;
+  if (given.dataDir != null) throw invalidOption('dataDir', 'is given twice', 'one directory');
+  if (typeof target === 'string') return { ...given, dataDir: target };
+  if (target.protocol === 'file:') return { ...given, dataDir: fileURLToPath(target) };
+  throw invalidOption('target', 'is a URL object', "the text 'etcd://HOST:PORT', or a directory");
 }

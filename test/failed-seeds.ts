@@ -21,6 +21,7 @@ export const failedSeeds = {
   'silent holders': [],
   'simulated programs': [],
   'lease reads': [],
+  'order of writes': [],
   'failing disks': [],
   'damaged directories': [700_141, 700_156, 2_149_400_027, 2_938_800_005, 2_938_800_010],
   'harmed disks': [3_737_500_234],

@@ -9,6 +9,7 @@
 import { constants, runInThisContext } from 'node:vm';
 import { Worker } from 'node:worker_threads';
 import { packError } from '../errors.js';
+import type { Refable } from '../runtime/keep-alive.js';
 import { type HostedRecord, type IncarnationEnd, startHosted } from './actor.js';
 import type { StartActor } from './behavior.js';
 import type { Loop } from './loop.js';
@@ -19,6 +20,8 @@ type OnEnd = (end: IncarnationEnd) => void;
 
 /** A thread that several actors share. */
 export interface Host {
+  /** @internal Its own thread, while that runs. */
+  readonly thread?: Refable | undefined;
   /** Starts an actor there. Calls `onEnd` if the host itself ends, until the result is disposed. */
   begin(record: HostedRecord, onEnd: OnEnd, inheritance?: Inheritance): Disposable;
   /** Ends the host, once all of its actors have ended. */
@@ -33,6 +36,11 @@ export class HostThread implements Host {
 
   constructor(worker: URL) {
     this.#worker = worker;
+  }
+
+  /** @internal */
+  get thread(): Refable | undefined {
+    return this.#thread;
   }
 
   begin(record: HostedRecord, onEnd: OnEnd, inheritance: Inheritance = {}): Disposable {
@@ -64,7 +72,11 @@ export function hostHere(loop: Loop, load: () => Promise<StartActor<never>>): Ho
   return {
     begin(record, onEnd) {
       load().then(
-        (start) => startHosted(record, start, loop),
+        (start) => {
+          startHosted(record, start, loop);
+          // The other ends are in this thread, too. They decide whether it stays alive.
+          for (const port of [record.control, record.life]) port.unref();
+        },
         (error: unknown) => onEnd({ error: packError(error) }),
       );
       return { [Symbol.dispose]: () => {} };

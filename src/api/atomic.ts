@@ -12,8 +12,23 @@ import type { MethodOptions } from './call-options.js';
 import { checkValue } from './codec.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { StoreOperation } from './operation.js';
-import type { Atomic, AtomicResult, Key, SetOptions, Value, WriteOptions } from './store.js';
-import { bytesOfWrite, type SizeLimits, tooLarge, type WriteLimits } from './write-limits.js';
+import type {
+  Atomic,
+  AtomicResult,
+  ExpiryOptions,
+  Key,
+  SetOptions,
+  Value,
+  WriteOptions,
+} from './store.js';
+import {
+  bytesOfWrite,
+  checkCount,
+  type SizeLimits,
+  tooLarge,
+  type WriteLimits,
+} from './write-limits.js';
+import { setOf } from './writes/plans.js';
 
 /** What an atomic write needs of its store. */
 export interface AtomicEngine extends WriteLimits {
@@ -73,12 +88,12 @@ export class AtomicWrite implements Atomic {
     });
   }
 
-  set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): this {
+  set(key: Key, value: Value, options?: ExpiryOptions): this {
     return this.#write(key, (bytes) => {
       checkValue(value);
-      const { ttlMs, leaseId } = checkOption(this.#engine.options.expiry, '', options);
+      const expiry = checkOption(this.#engine.options.expiry, '', options);
       const encoded = this.#engine.codec.encode(value, this.#engine.valueBytesMax);
-      return { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId };
+      return setOf(bytes, encoded, expiry);
     });
   }
 
@@ -128,10 +143,7 @@ export class AtomicWrite implements Atomic {
   }
 
   #checkCount(what: string, count: number): void {
-    const { operationsMax } = this.#engine;
-    if (count <= operationsMax) return;
-    const expected = `at most ${operationsMax} in one atomic write of this store`;
-    throw invalidOption(what, `are more than ${operationsMax}`, expected);
+    checkCount(what, count, this.#engine.operationsMax);
   }
 }
 

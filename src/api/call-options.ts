@@ -14,9 +14,11 @@ import {
   whole,
 } from '../options/options.js';
 import { type Consistency, consistencyCode } from '../protocol/frames.js';
+import { onceStart } from '../protocol/once-keys.js';
 import { isWellFormed } from '../protocol/text.js';
 import type { NodeId } from '../raft/index.js';
-import type { LeaseId, ReadOptions, SetOptions, WriteName } from './store.js';
+import type { Clock } from '../time/clock.js';
+import type { LeaseId, Lock, ReadOptions, SetOptions, WriteName } from './store.js';
 
 /** `CallOptions`, checked. */
 export interface CheckedCall {
@@ -25,9 +27,38 @@ export interface CheckedCall {
   readonly node: NodeId | undefined;
 }
 
+/** The call with the time that is left for it, whenever it is asked. */
+export function remainderOf<Call extends CheckedCall>(call: Call, clock: Clock): () => Call {
+  const endMs = clock.nowMs() + call.timeoutMs;
+  return () => ({ ...call, timeoutMs: Math.max(1, Math.ceil(endMs - clock.nowMs())) });
+}
+
+/** An idempotency key, checked. */
+export interface OnceKey {
+  readonly name: string;
+  /** The key of its record. */
+  readonly key: Uint8Array;
+  readonly ttlMs: number;
+}
+
 /** `WriteOptions`, checked. */
 export interface WriteCall extends CheckedCall {
-  readonly once: WriteName | undefined;
+  readonly once: OnceKey | WriteName | undefined;
+  readonly lock: readonly Lock[] | undefined;
+}
+
+/** `TransactionOptions`, checked. */
+export interface CheckedTransaction extends WriteCall {
+  readonly once: OnceKey | undefined;
+}
+
+export function isOnceKey(once: WriteCall['once']): once is OnceKey {
+  return once !== undefined && 'key' in once;
+}
+
+/** Whether a write has a lock or an idempotency key. */
+export function isGuarded({ once, lock }: WriteCall): boolean {
+  return lock !== undefined || isOnceKey(once);
 }
 
 /** What a read has besides its key and its revision. */
@@ -47,10 +78,15 @@ export interface CheckedRange extends CheckedRead {
   readonly reverse: boolean;
 }
 
-/** How long a key stays: `ttlMs` and `leaseId` exclude each other. */
+/** How long a key stays. The three exclude each other. */
 export interface Expiry {
   readonly ttlMs: number | undefined;
   readonly leaseId: LeaseId | undefined;
+  readonly keepTtl: boolean;
+}
+
+export function hasExpiry({ ttlMs, leaseId, keepTtl }: Expiry): boolean {
+  return keepTtl || (ttlMs ?? leaseId) !== undefined;
 }
 
 /** `SetOptions`, checked. */
@@ -87,7 +123,12 @@ export interface CheckedWatch extends Pick<CheckedCall, 'node' | 'signal'> {
 export interface MethodOptions {
   readonly call: Option<CheckedCall>;
   readonly write: Option<WriteCall>;
+  readonly transaction: Option<CheckedTransaction>;
+  /** Of `cas` and `setMany`. */
+  readonly expiring: Option<WriteCall & Expiry>;
   readonly read: Option<CheckedRead>;
+  /** Of a read of the present. */
+  readonly present: Option<ReadCall>;
   readonly range: Option<CheckedRange>;
   readonly expiry: Option<Expiry>;
   readonly set: Option<CheckedSet>;
@@ -110,39 +151,84 @@ const leaseId: Option<LeaseId | undefined> = {
   accept: (id) => (typeof id === 'string' && /^[1-9a-f][\da-f]{0,15}$/.test(id) ? id : undefined),
 };
 
-const sessionBytesMax = 1_024;
-
-const writeName: OptionTable<WriteName> = {
-  session: {
-    expected: `the name of a session: well-formed text of 1 to ${sessionBytesMax} bytes`,
+function nameOf(what: string, bytesMax: number): Option<string> {
+  return {
+    expected: `${what}: well-formed text of 1 to ${bytesMax} bytes`,
     accept: (name) => {
-      if (typeof name !== 'string' || name === '' || !isWellFormed(name)) return undefined;
-      return Buffer.byteLength(name) <= sessionBytesMax ? name : undefined;
+      if (typeof name !== 'string' || name === '' || name.length > bytesMax) return undefined;
+      return isWellFormed(name) && Buffer.byteLength(name) <= bytesMax ? name : undefined;
     },
-  },
+  };
+}
+
+const writeName = group<WriteName>({
+  session: nameOf('the name of a session', 1_024),
   serial: whole({ min: 1 }),
+});
+
+export const timeToLive: Option<number> = whole({ ...timeLimit, max: Number.MAX_SAFE_INTEGER });
+
+const keyName = nameOf('an idempotency key', 1_000);
+const idempotencyKey = group<{ key: string; ttlMs: number }>({
+  key: keyName,
+  ttlMs: { ...timeToLive, default: 86_400_000 },
+});
+
+const onceKey: Option<OnceKey | undefined> = {
+  expected: `${keyName.expected}; or { key, ttlMs }`,
+  default: undefined,
+  accept: (given, option) => {
+    const isWhole = typeof given === 'object' && given !== null && 'key' in given;
+    if (!isWhole && keyName.accept(given, option) === undefined) return undefined;
+    const { key: name, ttlMs } = checkOption(
+      idempotencyKey,
+      option,
+      isWhole ? given : { key: given },
+    );
+    return { name, key: Buffer.concat([onceStart, Buffer.from(name)]), ttlMs };
+  },
 };
 
-const ttl: OptionTable<Pick<Expiry, 'ttlMs'>> = {
-  ttlMs: optional(whole({ ...timeLimit, max: Number.MAX_SAFE_INTEGER })),
+const onceOrSession: Option<WriteCall['once']> = {
+  expected: `${onceKey.expected}; or { session, serial }`,
+  default: undefined,
+  accept: (given, option) => onceKey.accept(given, option) ?? writeName.accept(given, option),
 };
+
+const lock: Option<readonly Lock[] | undefined> = {
+  expected: 'a lock that `lock()` has given, or a list of them',
+  default: undefined,
+  accept: (given) => {
+    const locks = [given].flat() as Partial<Lock>[];
+    const isLock = (one: Partial<Lock> | undefined): boolean =>
+      typeof one?.name === 'string' && Number.isSafeInteger(one.token) && one.signal !== undefined;
+    return locks.every(isLock) ? (locks as Lock[]) : undefined;
+  },
+};
+
+const ttl: OptionTable<Pick<Expiry, 'ttlMs'>> = { ttlMs: optional(timeToLive) };
 
 const expiry: OptionTable<Expiry> = {
   ...ttl,
   leaseId: ({ ttlMs }) => (ttlMs === undefined ? leaseId : nothingBeside('ttlMs', undefined)),
+  keepTtl: ({ ttlMs, leaseId: id }) => {
+    if ((ttlMs ?? id) === undefined) return flag(false);
+    const expected = `false beside ${ttlMs === undefined ? 'leaseId' : 'ttlMs'}`;
+    return { expected, default: false, accept: (keeps) => (keeps === false ? keeps : undefined) };
+  },
 };
 
-const unnamed: Option<WriteName | undefined> = {
-  expected: 'no `once`: this store cannot continue a session',
-  default: undefined,
-  accept: () => undefined,
-};
+/** Every option that some write has. */
+export const writeOptionNames: readonly string[] = [
+  ...['timeoutMs', 'signal', 'node', 'once', 'lock', 'ifAbsent', 'ifRevision'],
+  ...Object.keys(expiry),
+];
 
 /** What the options depend on. */
 export interface MethodSettings {
-  /** Time limit of a call that states none. */
+  /** Time limit of a call that states none. `Infinity` with `retry`. */
   readonly requestTimeoutMs: number;
-  /** Whether writes may have names. Default: they are refused. */
+  /** Whether `once` may name a session. Default: that is refused. */
   readonly hasSessions?: boolean;
 }
 
@@ -166,14 +252,18 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
   };
   const write: OptionTable<WriteCall> = {
     ...call,
-    once: hasSessions ? optional(group(writeName)) : unnamed,
+    once: hasSessions ? onceOrSession : onceKey,
+    lock,
   };
-  const read: OptionTable<CheckedRead> = {
+  const present: OptionTable<ReadCall> = {
     ...call,
     consistency: {
       ...oneOf(Object.keys(consistencyCode) as Consistency[]),
       default: 'linearizable',
     },
+  };
+  const read: OptionTable<CheckedRead> = {
+    ...present,
     revision: { ...whole({ min: 1, default: 0 }), refusesNull: true },
   };
   const range: OptionTable<CheckedRange> = {
@@ -194,6 +284,9 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
   return {
     call: withDefaults(call),
     write: withDefaults(write),
+    transaction: withDefaults<CheckedTransaction>({ ...call, once: onceKey, lock }),
+    expiring: withDefaults<WriteCall & Expiry>({ ...write, ...expiry }),
+    present: withDefaults(present),
     read: quick(withDefaults(read), (given) => usualRead(given, requestTimeoutMs)),
     range: withDefaults(range),
     expiry: withDefaults(expiry),
@@ -231,13 +324,14 @@ function usualRead(given: object, standardMs: number): CheckedRead | undefined {
     if (!isKnown && key !== 'revision') return undefined;
   }
   const options: ReadOptions = given;
-  const { timeoutMs = standardMs, signal, node, consistency = 'linearizable', revision } = options;
+  const { timeoutMs, signal, node, consistency = 'linearizable', revision } = options;
   const isUsual =
     isUsualLimit(timeoutMs, signal) &&
     node === undefined &&
     (consistency === 'linearizable' || consistency === 'lease' || consistency === 'stale') &&
     isAbsentOrFrom(revision, 1);
-  return isUsual ? { timeoutMs, signal, node, consistency, revision: revision ?? 0 } : undefined;
+  if (!isUsual) return undefined;
+  return { timeoutMs: timeoutMs ?? standardMs, signal, node, consistency, revision: revision ?? 0 };
 }
 
 function usualSet(given: object, standardMs: number): CheckedSet | undefined {
@@ -247,7 +341,7 @@ function usualSet(given: object, standardMs: number): CheckedSet | undefined {
     if (!isOfCall && !isOfKey && key !== 'ifRevision') return undefined;
   }
   const options: SetOptions = given;
-  const { timeoutMs = standardMs, signal, node, once, ttlMs, leaseId: id } = options;
+  const { timeoutMs, signal, node, once, ttlMs, leaseId: id } = options;
   const { ifAbsent = false, ifRevision: wanted } = options;
   const isUsual =
     isUsualLimit(timeoutMs, signal) &&
@@ -258,14 +352,24 @@ function usualSet(given: object, standardMs: number): CheckedSet | undefined {
     (ifAbsent === false ? isAbsentOrFrom(wanted, 0) : ifAbsent === true && wanted === undefined);
   if (!isUsual) return undefined;
   const ifRevision = ifAbsent ? 0 : wanted;
-  return { timeoutMs, signal, node, once, ttlMs, leaseId: id, ifAbsent, ifRevision };
+  return {
+    timeoutMs: timeoutMs ?? standardMs,
+    signal,
+    node,
+    once,
+    lock: undefined,
+    ttlMs,
+    leaseId: id,
+    keepTtl: false,
+    ifAbsent,
+    ifRevision,
+  };
 }
 
-function isUsualLimit(timeoutMs: number, signal: unknown): boolean {
+function isUsualLimit(timeoutMs: number | undefined, signal: unknown): boolean {
   return (
-    Number.isInteger(timeoutMs) &&
-    timeoutMs >= timeLimit.min &&
-    timeoutMs <= timeLimit.max &&
+    isAbsentOrFrom(timeoutMs, timeLimit.min) &&
+    (timeoutMs ?? 0) <= timeLimit.max &&
     (signal === undefined || signal instanceof AbortSignal)
   );
 }

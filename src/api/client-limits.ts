@@ -1,16 +1,21 @@
 /** The limits that protect the memory of one client, on every engine. */
 import { RaftError } from '../errors.js';
-import { type OptionTable, whole } from '../options/options.js';
+import { flag, type OptionTable, whole } from '../options/options.js';
 
 export interface ClientLimits {
+  readonly retry: boolean;
   readonly outstandingBytesMax: number;
   readonly watchesMax: number;
 }
 
 export const clientLimits: OptionTable<ClientLimits> = {
+  retry: flag(false),
   outstandingBytesMax: whole({ min: 4_096, default: 2 ** 29 }),
   watchesMax: whole({ min: 1, max: 2 ** 23, default: 250_000 }),
 };
+
+/** Calls of one client that may wait for their turn. */
+export const waitingMax: number = 2 ** 20;
 
 /** The encoded bytes of calls that have not settled. */
 export class OutstandingBytes {
@@ -52,6 +57,14 @@ export class OutstandingBytes {
     result.then(end, end);
     return result;
   }
+}
+
+export function overloaded(outstandingMax: number): RaftError {
+  return new RaftError(
+    'RAFT_OVERLOADED',
+    `${outstandingMax} calls are under way; await some of them before making more`,
+    { details: { outcome: 'rejected', outstandingMax } },
+  );
 }
 
 export function tooManyWatches(watchesMax: number): RaftError {

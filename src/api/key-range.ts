@@ -139,6 +139,12 @@ export function watchedSpanOf(target: Key | KeyRange, options: KeyOptions = {}):
   return span;
 }
 
+/** Whether no other key than the first one can be in the span. */
+export function isOneKey({ start, end }: KeySpan): boolean {
+  const isNext = end?.length === start.length + 1 && end.at(-1) === 0;
+  return isNext && Buffer.compare(start, end.subarray(0, -1)) === 0;
+}
+
 /** Whether no key can be in the span. */
 export function isEmptySpan({ start, end }: KeySpan): boolean {
   return end !== undefined && Buffer.compare(start, end) >= 0;

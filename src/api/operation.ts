@@ -3,7 +3,8 @@
  * Most methods are built on these two, so that they are the same on a cluster and on an etcd.
  */
 import type { KeySpan } from '../protocol/batch-writer.js';
-import type { AtomicResult, LeaseId, StoreEntry } from './store.js';
+import type { CheckedCall } from './call-options.js';
+import type { AtomicResult, LeaseId, Lock, StoreEntry, WriteName } from './store.js';
 
 export type { KeySpan };
 
@@ -11,6 +12,8 @@ export type { KeySpan };
 export type StoreOperation =
   /** 0 stands for a key that does not exist. */
   | { readonly kind: 'check'; readonly key: Uint8Array; readonly revision: number }
+  /** The commit rejects with `RAFT_LEASE_ENDED` unless it is held. Locks come first of all. */
+  | { readonly kind: 'lock'; readonly lock: Lock }
   | {
       readonly kind: 'set';
       readonly key: Uint8Array;
@@ -18,6 +21,8 @@ export type StoreOperation =
       readonly value: Uint8Array;
       readonly ttlMs: number | undefined;
       readonly leaseId: LeaseId | undefined;
+      /** Not for an engine: `writes/plans.ts` finds the lease. */
+      readonly keepTtl?: boolean;
     }
   | { readonly kind: 'delete'; readonly span: KeySpan }
   | {
@@ -28,8 +33,19 @@ export type StoreOperation =
       readonly ttlMs?: number | undefined;
     };
 
-/** What `Atomic.commit` resolves to. */
-export type CommitResult = AtomicResult;
+export interface CommitCall extends CheckedCall {
+  readonly once?: WriteName | undefined;
+  /** Whether the result has to say how many keys were deleted. Default false. */
+  readonly countsDeleted?: boolean;
+}
+
+/** What `Atomic.commit` resolves to, and more if the call asks for it. */
+export interface CommitResult extends AtomicResult {
+  readonly deleted?: number;
+}
+
+/** An entry whose value is not decoded. */
+export type RawEntry = StoreEntry<Uint8Array>;
 
 export interface PageQuery extends KeySpan {
   /** The most entries of the page. An engine may return fewer, and says so with `hasMore`. */
@@ -39,6 +55,8 @@ export interface PageQuery extends KeySpan {
   readonly revision: number;
   /** `keys`: all values are `undefined`. `count`: there are no entries. */
   readonly what: 'entries' | 'keys' | 'count';
+  /** Each entry is a `RawEntry`. Default false. */
+  readonly isRaw?: boolean;
 }
 
 export interface Page {

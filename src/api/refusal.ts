@@ -49,6 +49,18 @@ export function lockLost(name: string): RaftError {
   return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
 }
 
+export function lostPlace(): RaftError {
+  const message = 'the store has taken this process for dead, and has ended its leases and locks';
+  return new RaftError('RAFT_LEASE_ENDED', message, { details: { outcome: 'rejected' } });
+}
+
+export function lockNotHeld(name: string): RaftError {
+  const message = `lock '${name}' was lost or released, so this write was not done`;
+  return new RaftError('RAFT_LEASE_ENDED', message, {
+    details: { outcome: 'rejected', lock: name },
+  });
+}
+
 export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
   return new RaftError('RAFT_STOPPED', 'the client is closed', { details: { outcome } });
 }

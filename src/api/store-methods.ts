@@ -1,37 +1,49 @@
 /**
  * The methods that are the same on every engine, built on the few that an engine provides.
  *
- *     readPage   entry, getMany, entries, keys, count
- *     commit     setMany, atomic
- *     both       transaction
+ *     readPage   has, ttl, entry, getMany, entries, keys, count
+ *     both       all writes of keys (`writes/`), transaction
  *
  * An engine may override any of them if it has a faster way.
  */
 
+import { type ErrorCode, isRaftError } from '../errors.js';
 import { anyList, checkOption, copyOptions } from '../options/options.js';
 import { onAbort } from '../time/call-deadline.js';
 import type { Clock } from '../time/clock.js';
 import { AtomicWrite } from './atomic.js';
+import type { BalsaStore, LockedCode, Watch } from './balsa-store.js';
 import {
   type CheckedCall,
+  type CheckedLease,
+  type CheckedRead,
   type MethodOptions,
   type MethodSettings,
   methodOptions,
   type ReadCall,
-  type WriteCall,
+  remainderOf,
 } from './call-options.js';
+import { CallQueue } from './call-queue.js';
 import { KeyLocks, type Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
-import { lastValues } from './last-values.js';
 import { Nesting } from './nesting.js';
-import type { CommitResult, Page, PageQuery, StoreOperation } from './operation.js';
+import type {
+  CommitCall,
+  CommitResult,
+  KeySpan,
+  Page,
+  PageQuery,
+  StoreOperation,
+} from './operation.js';
 import { type Hold, oneEntry, pagesOf } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
 import type * as api from './store.js';
 import type { Key, KeyRange, Value } from './store.js';
 import { TimeLimits } from './time-limits.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
+import { withLock } from './with-lock.js';
 import type { WriteLimits } from './write-limits.js';
+import { PlannedWrites } from './writes/planned-writes.js';
 
 /** What the methods have to know of their engine. */
 export interface EngineOptions extends MethodSettings, WriteLimits {
@@ -43,6 +55,14 @@ export interface EngineOptions extends MethodSettings, WriteLimits {
   readonly readBudget?: ReadBudget;
   /** Whether a key may have no bytes. Default false. */
   readonly hasEmptyKey?: boolean;
+  /** Whether commits happen in the order in which they are made. Default false. */
+  readonly keepsOrder?: boolean;
+  /** The keys of one `setMany` or `deleteMany`. Default: only their bytes limit them. */
+  readonly keysMax?: number;
+  /** Writes that may be under way, while the others wait. Default: the engine looks after that. */
+  readonly runningMax?: number | undefined;
+  /** The option `retry`. Default false. */
+  readonly retry?: boolean;
 }
 
 /** What all handles of one client share. */
@@ -51,12 +71,14 @@ interface Common extends EngineOptions {
   readonly options: MethodOptions;
   readonly keyLocks: KeyLocks;
   readonly nesting: Nesting;
+  /** The writes that others of their keys have to wait for. */
+  readonly order: CallQueue;
 }
 
 /** Keys that `getMany` asks for at the same time. */
 const readsMax = 256;
 
-export abstract class StoreMethods implements api.Store {
+export abstract class StoreMethods implements BalsaStore {
   /** The options of the engine, and what its handles share. */
   protected readonly common: Common;
   /**
@@ -64,6 +86,7 @@ export abstract class StoreMethods implements api.Store {
    * and locks that wait for something else than an answer of the engine.
    */
   protected readonly closing: AbortController = new AbortController();
+  protected readonly planned: PlannedWrites;
   readonly #engine: TransactionEngine;
 
   /** A handle of another store shares all that with it. */
@@ -76,37 +99,31 @@ export abstract class StoreMethods implements api.Store {
             options: methodOptions(origin),
             keyLocks: new KeyLocks(origin.clock),
             nesting: new Nesting(),
+            order: new CallQueue({ ...origin, clock: origin.limitClock ?? origin.clock }),
           };
     const limits = new TimeLimits(this.common.limitClock ?? this.common.clock);
-    this.#engine = {
+    const engine = {
       ...this.common,
-      limits,
       closing: this.closing.signal,
-      readPage: (query, call) => this.readPage(query, call),
+      readPage: (query: PageQuery, call: ReadCall) => this.readPage(query, call),
+    };
+    this.planned = new PlannedWrites({
+      ...engine,
+      commit: (operations, call) => this.commit(operations, call),
+    });
+    this.#engine = {
+      ...engine,
+      limits,
       observe: (key, revision, call) => this.observe(key, revision, call),
       hold: (revision) => this.hold(revision),
-      commit: (operations, call) => this.commit(operations, call),
+      write: (operations, call) => this.planned.commit(operations, call),
     };
     onAbort(this.closing.signal, () => limits[Symbol.dispose]());
   }
 
   abstract get<T = Value>(key: Key, options?: api.ReadOptions): Promise<T | undefined>;
   abstract peek<T = Value>(key: Key): T | undefined;
-  abstract set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult>;
-  abstract delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult>;
-  abstract increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number>;
-  abstract cas(
-    key: Key,
-    expected: Value | undefined,
-    value: Value | undefined,
-    options?: api.WriteOptions,
-  ): Promise<api.CasResult>;
-  abstract watch<T = Value>(
-    target: Key | KeyRange,
-    options?: api.WatchOptions,
-  ): AsyncIterableIterator<api.RevisionChanges<T>>;
-  abstract lease(options?: api.LeaseOptions): Promise<api.Lease>;
-  abstract lock(name: string, options?: api.LeaseOptions): Promise<api.Lock>;
+  abstract watch<T = Value>(target: Key | KeyRange, options?: api.WatchOptions): Watch<T>;
   abstract locks(options?: api.CallOptions): Promise<api.LockInfo[]>;
   abstract breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean>;
   abstract compact(revision: number, options?: api.CallOptions): Promise<void>;
@@ -121,8 +138,20 @@ export abstract class StoreMethods implements api.Store {
    */
   protected abstract commit(
     operations: readonly StoreOperation[],
-    call: CheckedCall & Partial<WriteCall>,
+    call: CommitCall,
   ): Promise<CommitResult>;
+
+  protected abstract openLease(call: CheckedLease): Promise<api.Lease>;
+
+  /** Unless `hasLimit`, the time limit of the call is only that of each request. */
+  protected abstract takeLock(
+    name: string,
+    call: CheckedLease,
+    hasLimit: boolean,
+  ): Promise<api.Lock>;
+
+  /** The ms until a lease or a deadline ends; 0 if it has ended. */
+  protected abstract timeLeft(leaseId: api.LeaseId, call: ReadCall): Promise<number>;
 
   /** Keeps the history of a revision for a reader, if the engine can; 0 stands for the present. */
   protected hold(_revision: number): Hold | undefined {
@@ -144,6 +173,26 @@ export abstract class StoreMethods implements api.Store {
     return entries[0] as api.StoreEntry<T> | undefined;
   }
 
+  async has(key: Key, options?: api.ReadOptions): Promise<boolean> {
+    const call = checkOption(this.common.options.read, '', options);
+    return (await this.#head(keyBytes(key, this.common), call, call.revision)) !== undefined;
+  }
+
+  async ttl(key: Key, options?: Omit<api.ReadOptions, 'revision'>): Promise<number | undefined> {
+    const call = checkOption(this.common.options.present, '', options);
+    const own = keyBytes(key, this.common);
+    const left = remainderOf(call, this.common.clock);
+    for (let entry = await this.#head(own, call); entry !== undefined; ) {
+      const { leaseId } = entry;
+      if (leaseId === undefined) return Number.POSITIVE_INFINITY;
+      const leftMs = await this.timeLeft(leaseId, left());
+      // The key may have got another end meanwhile, and the old one may be gone.
+      if (leftMs === 0) entry = await this.#head(own, left());
+      if (entry?.leaseId === leaseId) return leftMs;
+    }
+    return undefined;
+  }
+
   async getMany<T = Value>(
     keys: Iterable<Key>,
     options?: api.ReadOptions,
@@ -151,20 +200,9 @@ export abstract class StoreMethods implements api.Store {
     const call = checkOption(this.common.options.read, '', options);
     const list = checkOption(anyList<Key>('keys'), 'keys', keys);
     const spans = list.map((key) => spanOfKey(keyBytes(key, this.common)));
-    const values: unknown[] = [];
-    let { revision } = call;
-    while (values.length < spans.length) {
-      // The first answer says which revision the others have to read.
-      const count = revision === 0 ? 1 : readsMax;
-      const pages = await Promise.all(
-        spans
-          .slice(values.length, values.length + count)
-          .map((span) => this.readPage(oneEntry(span, revision), call)),
-      );
-      values.push(...pages.map(({ entries }) => entries[0]?.value));
-      revision = pages[0]?.revision ?? revision;
-    }
-    return values as (T | undefined)[];
+    const read = (left: CheckedRead): Promise<unknown[]> => this.#valuesAt(spans, left);
+    const values = call.revision === 0 ? this.#despite('RAFT_COMPACTED', call, read) : read(call);
+    return (await values) as (T | undefined)[];
   }
 
   async *entries<T = Value>(
@@ -190,30 +228,127 @@ export abstract class StoreMethods implements api.Store {
     return Math.min(call.limit, (await this.readPage(query, call)).count);
   }
 
-  async setMany(
+  set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
+    return this.planned.set(key, value, options);
+  }
+
+  delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
+    return this.planned.delete(target, options);
+  }
+
+  deleteMany(keys: Iterable<string>, options?: api.WriteOptions): Promise<api.DeleteResult> {
+    return this.planned.deleteMany(keys, options);
+  }
+
+  increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
+    return this.planned.increment(key, by, options);
+  }
+
+  cas(
+    key: Key,
+    expected: Value | undefined,
+    value: Value | undefined,
+    options?: api.WriteOptions & api.ExpiryOptions,
+  ): Promise<api.CasResult> {
+    return this.planned.cas(key, [expected, value], options);
+  }
+
+  setMany(
     entries: Iterable<readonly [key: Key, value: Value]>,
-    options?: api.WriteOptions,
+    options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.SetResult> {
-    const write = this.atomic();
-    for (const [key, value] of lastValues(entries, this.common)) write.set(key, value);
-    return await write.commit(options);
+    return this.planned.setMany(entries, options);
+  }
+
+  expire(key: Key, ttlMs: number, options?: api.WriteOptions): Promise<boolean> {
+    return this.planned.expire(key, ttlMs, options);
+  }
+
+  persist(key: Key, options?: api.WriteOptions): Promise<boolean> {
+    return this.planned.persist(key, options);
   }
 
   atomic(): api.Atomic {
     return new AtomicWrite(this.common, async (operations, options) => {
-      return await this.commit(operations, checkOption(this.common.options.write, '', options));
+      const call = checkOption(this.common.options.write, '', options);
+      return await this.planned.commit(operations, call);
     });
   }
 
   transaction<T>(
     run: (tx: api.Transaction) => Promise<T> | T,
-    options?: api.CallOptions,
+    options?: api.TransactionOptions,
   ): Promise<T> {
     return runTransaction(this.#engine, run, options);
   }
 
+  async lease(options?: api.LeaseOptions): Promise<api.Lease> {
+    const call = checkOption(this.common.options.lease, '', options);
+    return await this.#despite('RAFT_LEASE_ENDED', call, (left) => this.openLease(left));
+  }
+
+  async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
+    const call = checkOption(this.common.options.lease, '', options);
+    const hasLimit = options?.timeoutMs !== undefined;
+    // A waiter that was cut off for its `ttlMs` has lost its place, and joins the line again.
+    return await this.#despite('RAFT_LEASE_ENDED', call, (left) =>
+      this.takeLock(name, left, hasLimit),
+    );
+  }
+
+  withLock<T>(name: string, code: LockedCode<T>, options?: api.LeaseOptions): Promise<T> {
+    return withLock(this, { name, code, options });
+  }
+
+  ref(): this {
+    return this;
+  }
+
+  unref(): this {
+    return this;
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** With `retry`, a call that fails with this code has done nothing, and begins again. */
+  #despite<Call extends CheckedCall, T>(
+    code: ErrorCode,
+    call: Call,
+    attempt: (call: Call) => Promise<T>,
+  ): Promise<T> {
+    if (!this.common.retry) return attempt(call);
+    const left = remainderOf(call, this.common.clock);
+    const again = (error: unknown): Promise<T> => {
+      const isPassing = isRaftError(error, code) || isRaftError(error, 'RAFT_SESSION_EXPIRED');
+      if (!isPassing || call.signal?.aborted) throw error;
+      return attempt(left()).catch(again);
+    };
+    return attempt(call).catch(again);
+  }
+
+  /** The entry of a key without its value. */
+  async #head(key: Uint8Array, call: ReadCall, revision = 0): Promise<api.StoreEntry | undefined> {
+    const query = { ...oneEntry(spanOfKey(key), revision), what: 'keys' } as const;
+    return (await this.readPage(query, call)).entries[0];
+  }
+
+  async #valuesAt(spans: readonly KeySpan[], call: CheckedRead): Promise<unknown[]> {
+    const values: unknown[] = [];
+    let { revision } = call;
+    while (values.length < spans.length) {
+      // The first answer says which revision the others have to read.
+      const count = revision === 0 ? 1 : readsMax;
+      const pages = await Promise.all(
+        spans
+          .slice(values.length, values.length + count)
+          .map((span) => this.readPage(oneEntry(span, revision), call)),
+      );
+      values.push(...pages.map(({ entries }) => entries[0]?.value));
+      revision = pages[0]?.revision ?? revision;
+    }
+    return values;
   }
 
   #pages(

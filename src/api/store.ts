@@ -13,8 +13,24 @@
 import type { Settled } from '../errors.js';
 import type { Consistency } from '../protocol/frames.js';
 import type { Value } from '../protocol/value.js';
-import type { NodeId } from '../raft/index.js';
+import type { Lease, LeaseId, Lock, LockInfo } from './lease.js';
+import type {
+  BreakLockOptions,
+  CallOptions,
+  DeleteOptions,
+  ExpiryOptions,
+  IncrementOptions,
+  LeaseOptions,
+  RangeOptions,
+  ReadOptions,
+  SetOptions,
+  TransactionOptions,
+  WatchOptions,
+  WriteOptions,
+} from './store-options.js';
 
+export type * from './lease.js';
+export type * from './store-options.js';
 export type { Consistency, Settled, Value };
 
 /** A text stands for its bytes in UTF-8. Keys are ordered by their bytes. */
@@ -33,69 +49,6 @@ export type KeyRange =
 /** A range to read. It may include these options. The options of the call override them. */
 export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
 
-/** The options of every call. Calls that are made together share a batch if these are equal. */
-export interface CallOptions {
-  /**
-   * The call settles within this time. The option `requestTimeoutMs` sets the default. Whole ms >
-   * 0, default 5,000.
-   */
-  readonly timeoutMs?: number;
-  /**
-   * Rejects the call with the signal's reason when aborted. A write that was not sent yet is not
-   * done. If it was sent, its outcome is unknown.
-   */
-  readonly signal?: AbortSignal;
-  /**
-   * Asks this node, and no other. It passes a write or a linearizable read on to the leader, so any
-   * node will do; the call fails if this one does not answer. Default: the leader, as far as it is
-   * known, and others when it does not answer.
-   */
-  readonly node?: NodeId;
-}
-
-/** How to write. */
-export interface WriteOptions extends CallOptions {
-  /**
-   * Names the write: it is done once, however often the program repeats it, also after a restart. A
-   * repeat gets the first answer. The cluster remembers the newest 65,536 numbers of a session, and
-   * a session for a day after its last write (`outstandingMax`, `sessionTtlMs`). A store in etcd
-   * refuses this option.
-   */
-  readonly once?: WriteName;
-}
-
-/** Whoever repeats a write has to find the same name again: the line of a file, for example. */
-export interface WriteName {
-  /** A text that no other program uses, of 1 to 1,024 bytes. */
-  readonly session: string;
-  /** The number of the write in its session. Give them roughly in order. Whole number > 0. */
-  readonly serial: number;
-}
-
-/** How to read. */
-export interface ReadOptions extends CallOptions {
-  /**
-   * How fresh the result has to be.
-   *
-   * - `linearizable` (default): everything that was acknowledged before the call is seen.
-   * - `lease`: the same, as long as no two clocks drift apart by more than the cluster's
-   *   `leaseDriftMs` within an election timeout (dissertation §6.4.1).
-   * - `stale`: what the node that is asked has applied, which may be old without bound if it is cut
-   *   off; two reads of one node that does not restart never go back in time.
-   */
-  readonly consistency?: Consistency;
-  /** Reads the past: the state after this revision. Default: the present. */
-  readonly revision?: number;
-}
-
-/** How to read a range. */
-export interface RangeOptions extends ReadOptions {
-  /** The most entries. Whole number > 0. Default: all. */
-  readonly limit?: number;
-  /** From the last key to the first one. Default false. */
-  readonly reverse?: boolean;
-}
-
 /** A key with its value and its history in numbers. */
 export interface StoreEntry<T = Value> {
   /** The key, as text. */
@@ -112,39 +65,6 @@ export interface StoreEntry<T = Value> {
   readonly leaseId: LeaseId | undefined;
 }
 
-/** The name of a lease. */
-export type LeaseId = string;
-
-/** When to write, and for how long. */
-export interface SetOptions extends WriteOptions {
-  /**
-   * The key is deleted after this time, unless it is set again before. The time in which the store
-   * is closed counts. Whole ms > 0.
-   */
-  readonly ttlMs?: number;
-  /** The key is deleted when this lease ends. Not together with `ttlMs`. */
-  readonly leaseId?: LeaseId;
-  /** Sets the key only if it does not exist. */
-  readonly ifAbsent?: boolean;
-  /** Sets the key only if this is its revision; 0 stands for a key that does not exist. */
-  readonly ifRevision?: number;
-}
-
-/** When to delete. */
-export interface DeleteOptions extends WriteOptions {
-  /** Deletes the key only if this is its revision. Not for a range. */
-  readonly ifRevision?: number;
-}
-
-/** How long a new counter stays. */
-export interface IncrementOptions extends WriteOptions {
-  /**
-   * If the call creates the key, it is deleted after this time. A key that exists keeps the end
-   * that it has, or stays without one. Whole ms > 0.
-   */
-  readonly ttlMs?: number;
-}
-
 /** What all writes resolve to. */
 export interface WriteResult {
   /**
@@ -154,7 +74,7 @@ export interface WriteResult {
   readonly succeeded: boolean;
   /** The revision of the store after the write. */
   readonly revision: number;
-  /** The index of the write in the log, from 1. On etcd it is the revision. */
+  /** The index of the write in the log, from 1. On etcd, and with a key in `once`, it is the revision. */
   readonly index: number;
 }
 
@@ -195,11 +115,11 @@ export interface SubmitResult {
 }
 
 /** Writes that happen together, if all checks hold. Nothing is sent before `commit`. */
-export interface Atomic {
+export interface Atomic<V = Value> {
   /** Requires that a key has this revision; 0 or none stands for a key that does not exist. */
   check(condition: { readonly key: Key; readonly revision?: number | undefined }): this;
   /** Adds a write that sets a key. */
-  set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): this;
+  set(key: Key, value: V, options?: ExpiryOptions): this;
   /** Adds a write that deletes a key. */
   delete(key: Key): this;
   /** Adds a write that adds `by` to the number at a key. Default: 1. */
@@ -212,13 +132,13 @@ export interface Atomic {
 }
 
 /** The view of the store within one run of a transaction. */
-export interface Transaction {
+export interface Transaction<V = Value> {
   /** Reads a key. All reads of one run see the same revision, and the run's earlier writes. */
-  get<T = Value>(key: Key): Promise<T | undefined>;
+  get<T = V>(key: Key): Promise<T | undefined>;
   /** Reads several keys, as `get` does. Resolves to their values, in the order of the keys. */
-  getMany<T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]>;
+  getMany<T = V>(keys: Iterable<Key>): Promise<(T | undefined)[]>;
   /** Sets a key when the transaction commits. */
-  set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): void;
+  set(key: Key, value: V, options?: ExpiryOptions): void;
   /** Deletes a key when the transaction commits. */
   delete(key: Key): void;
 }
@@ -241,71 +161,6 @@ export interface RevisionChanges<T = Value> {
   readonly changes: readonly Change<T>[];
 }
 
-/** Where a watch begins, and what ends it. */
-export interface WatchOptions {
-  /**
-   * The watch yields the changes after this revision. Without it, the watch yields every change
-   * that begins after the call, and perhaps earlier ones that this client has not heard of yet.
-   */
-  readonly since?: number;
-  /** Asks only this node. The watch is silent while the node is cut off. Default: the leader. */
-  readonly node?: NodeId;
-  /** Ends the watch with the reason of the signal. */
-  readonly signal?: AbortSignal;
-}
-
-/** Something that keys can depend on. It ends with the thread that opened it. */
-export interface Lease extends AsyncDisposable {
-  /** Give it to `set` as `leaseId`. */
-  readonly id: LeaseId;
-  /** How long it may outlive its thread, in ms. */
-  readonly ttlMs: number;
-  /** Aborted when the lease has ended. */
-  readonly signal: AbortSignal;
-  /**
-   * Ends the lease, and deletes its keys. Closing twice is allowed. If it rejects, the lease ends
-   * as soon as the cluster can be reached.
-   */
-  close(): Promise<void>;
-}
-
-/** The options of `lease` and `lock`. */
-export interface LeaseOptions extends CallOptions {
-  /** How long the lease may outlive its thread, or its process. Whole ms > 0, default 10,000. */
-  readonly ttlMs?: number;
-}
-
-/** A lock that is held. It ends with its scope (`await using`), and when its thread ends. */
-export interface Lock extends AsyncDisposable {
-  /** The name that it was taken by. */
-  readonly name: string;
-  /**
-   * Rises with each holder. Give it to whatever the lock protects, and let that refuse lower
-   * tokens: then a holder that was thought dead can do no harm.
-   */
-  readonly token: number;
-  /** Aborted when the lock is lost or released. */
-  readonly signal: AbortSignal;
-  /** Gives the lock to the next waiter. Releasing twice is allowed. */
-  release(): Promise<void>;
-}
-
-/** A lock that somebody holds. */
-export interface LockInfo {
-  /** The name that it was taken by. */
-  readonly name: string;
-  /** The token of its holder. */
-  readonly token: number;
-  /** How many others wait for it. */
-  readonly waiters: number;
-}
-
-/** Which holder to end. */
-export interface BreakLockOptions extends CallOptions {
-  /** Ends the holder only if it has this token. Default: whoever holds the lock. */
-  readonly token?: number;
-}
-
 /**
  * A replicated map from keys to values.
  *
@@ -321,7 +176,7 @@ export interface BreakLockOptions extends CallOptions {
  * - `RAFT_INVALID_OPTION`, `RAFT_UNKNOWN_NODE`, `RAFT_KEY_TOO_LONG`, `RAFT_VALUE_TOO_LARGE`,
  *   `RAFT_VALUE_NOT_CLONEABLE`: the call itself is wrong;
  * - `RAFT_COMPACTED`: the revision that was asked for is no longer known;
- * - `RAFT_LEASE_ENDED`: the lease that the call names does not exist;
+ * - `RAFT_LEASE_ENDED`: the lease or the lock that the call names has ended;
  * - `RAFT_OVERLOADED`: too many calls or bytes are in flight, or too many keys stored;
  * - `RAFT_TIMEOUT`: not answered within `timeoutMs`; the message tells what was tried, and the
  *   cause what the last node said (`RAFT_NO_LEADER` when there is no leader or no quorum);
@@ -331,12 +186,13 @@ export interface BreakLockOptions extends CallOptions {
  * - `RAFT_SESSION_EXPIRED`: a write was under way when the cluster forgot its client;
  * - `RAFT_STOPPED`: the store is closed.
  *
- * Calls of one tick travel together, so many calls at once cost little more than one. Two calls
- * that are under way at the same time may take effect in either order.
+ * Calls of one tick travel together, so many calls at once cost little more than one. One client's
+ * writes to one key happen in the order of the calls (docs/guide/outcomes.md). Other calls that are
+ * under way at the same time may take effect in either order.
  */
-export interface Store extends AsyncDisposable {
+export interface Store<V = Value> extends AsyncDisposable {
   /** Reads a key; resolves to `undefined` if it does not exist. Linearizable by default. */
-  get<T = Value>(key: Key, options?: ReadOptions): Promise<T | undefined>;
+  get<T = V>(key: Key, options?: ReadOptions): Promise<T | undefined>;
 
   /**
    * Reads a key at once, from any thread, without a promise. Linearizable, as `get` is.
@@ -344,13 +200,13 @@ export interface Store extends AsyncDisposable {
    * It never blocks, and never returns an old value. Throws `RAFT_TRY_GET` if it cannot answer now:
    * `get` will. An etcd in other processes cannot be read this way: there it always throws.
    */
-  peek<T = Value>(key: Key): T | undefined;
+  peek<T = V>(key: Key): T | undefined;
 
   /** Reads a key with its revisions; resolves to `undefined` if it does not exist. */
-  entry<T = Value>(key: Key, options?: ReadOptions): Promise<StoreEntry<T> | undefined>;
+  entry<T = V>(key: Key, options?: ReadOptions): Promise<StoreEntry<T> | undefined>;
 
   /** Reads keys at one revision; resolves to their values, in the order of the keys. */
-  getMany<T = Value>(keys: Iterable<Key>, options?: ReadOptions): Promise<(T | undefined)[]>;
+  getMany<T = V>(keys: Iterable<Key>, options?: ReadOptions): Promise<(T | undefined)[]>;
 
   /**
    * Reads a range in the order of its keys, at one revision. Entries are loaded in pages, as fast
@@ -360,10 +216,7 @@ export interface Store extends AsyncDisposable {
    * @example
    * for await (const { key, value } of store.entries({ prefix: 'user/' })) console.log(key, value);
    */
-  entries<T = Value>(
-    range?: ReadRange,
-    options?: RangeOptions,
-  ): AsyncIterableIterator<StoreEntry<T>>;
+  entries<T = V>(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<StoreEntry<T>>;
 
   /** Reads the keys of a range, as `entries` does, without their values. */
   keys(range?: ReadRange, options?: RangeOptions): AsyncIterableIterator<string>;
@@ -380,7 +233,7 @@ export interface Store extends AsyncDisposable {
    * @example
    * await store.set('session/7', { user: 'ann' }, { ttlMs: 30 * 60_000 });
    */
-  set(key: Key, value: Value, options?: SetOptions): Promise<SetResult>;
+  set(key: Key, value: V, options?: SetOptions): Promise<SetResult>;
 
   /** Deletes a key or a range, which may have no keys. `{}` is deprecated: use `{ prefix: '' }`. */
   delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
@@ -396,13 +249,14 @@ export interface Store extends AsyncDisposable {
    * `expected` it requires this, and as `value` it deletes the key.
    *
    * Values are compared as encoded; docs/guide/values.md says which ones are equal. `set` with
-   * `ifRevision` compares without the value.
+   * `ifRevision` compares without the value. As with `set`, the key loses its end, unless the
+   * options give or keep one.
    */
   cas(
     key: Key,
-    expected: Value | undefined,
-    value: Value | undefined,
-    options?: WriteOptions,
+    expected: V | undefined,
+    value: V | undefined,
+    options?: WriteOptions & ExpiryOptions,
   ): Promise<CasResult>;
 
   /**
@@ -410,8 +264,8 @@ export interface Store extends AsyncDisposable {
    * entries must fit into one log entry (`RAFT_VALUE_TOO_LARGE`).
    */
   setMany(
-    entries: Iterable<readonly [key: Key, value: Value]>,
-    options?: WriteOptions,
+    entries: Iterable<readonly [key: Key, value: V]>,
+    options?: WriteOptions & ExpiryOptions,
   ): Promise<SetResult>;
 
   /**
@@ -421,7 +275,7 @@ export interface Store extends AsyncDisposable {
    * const ann = await store.entry('ann');
    * await store.atomic().check(ann).set('ann', 70).set('bob', 130).commit();
    */
-  atomic(): Atomic;
+  atomic(): Atomic<V>;
 
   /**
    * Runs code that reads and writes, as if nobody else used the store meanwhile. Resolves to what
@@ -440,7 +294,10 @@ export interface Store extends AsyncDisposable {
    *   tx.set('bob', bob + 30);
    * });
    */
-  transaction<T>(run: (tx: Transaction) => Promise<T> | T, options?: CallOptions): Promise<T>;
+  transaction<T>(
+    run: (tx: Transaction<V>) => Promise<T> | T,
+    options?: TransactionOptions,
+  ): Promise<T>;
 
   /**
    * Iterates over the changes of a key or a range: every change, in order, once, whole revisions
@@ -452,7 +309,7 @@ export interface Store extends AsyncDisposable {
    * @example
    * for await (const { changes } of store.watch({ prefix: 'flag/' })) apply(changes);
    */
-  watch<T = Value>(
+  watch<T = V>(
     target: Key | KeyRange,
     options?: WatchOptions,
   ): AsyncIterableIterator<RevisionChanges<T>>;

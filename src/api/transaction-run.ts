@@ -18,9 +18,10 @@ import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { StoreOperation } from './operation.js';
 import { type Hold, type Holder, oneEntry, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
-import type { Key, SetOptions, Transaction, Value } from './store.js';
+import type { ExpiryOptions, Key, Transaction, Value } from './store.js';
 import { decodeAt } from './stored-value.js';
 import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
+import { setOf } from './writes/plans.js';
 
 /** What a run needs of its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
@@ -96,14 +97,14 @@ export class TransactionRun implements Transaction {
     return await Promise.all(list.map((key) => this.get<T>(key)));
   }
 
-  set(key: Key, value: Value, options?: Pick<SetOptions, 'ttlMs' | 'leaseId'>): void {
+  set(key: Key, value: Value, options?: ExpiryOptions): void {
     const bytes = this.#keyOf(key);
     checkValue(value);
-    const { ttlMs, leaseId } = checkOption(this.#engine.options.expiry, '', options);
+    const expiry = checkOption(this.#engine.options.expiry, '', options);
     const { codec, valueBytesMax, outstanding } = this.#engine;
     this.#write(nameOf(key, bytes), () => {
       outstanding.admit(this.#bytes);
-      return { kind: 'set', key: bytes, value: codec.encode(value, valueBytesMax), ttlMs, leaseId };
+      return setOf(bytes, codec.encode(value, valueBytesMax), expiry);
     });
   }
 

@@ -8,15 +8,16 @@
 import { RaftError, type Settled } from '../errors.js';
 import { callback, checkOption, invalidOption } from '../options/options.js';
 import { CallDeadline } from '../time/call-deadline.js';
-import type { CheckedCall } from './call-options.js';
+import type { CheckedCall, WriteCall } from './call-options.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
 import { keyBytes } from './key-range.js';
 import type { Nesting } from './nesting.js';
 import type { CommitResult, StoreOperation } from './operation.js';
-import type { CallOptions, Transaction } from './store.js';
+import type { Transaction, TransactionOptions } from './store.js';
 import type { TimeLimits } from './time-limits.js';
 import { type Known, type RunEngine, TransactionRun, tooManyKeys } from './transaction-run.js';
 import { failureOf, outcomeSaidBy } from './write-outcome.js';
+import { onceOnly, withOnceKey } from './writes/once.js';
 
 /** What a transaction needs of its store. */
 export interface TransactionEngine extends RunEngine {
@@ -25,10 +26,8 @@ export interface TransactionEngine extends RunEngine {
   readonly closing: AbortSignal;
   readonly keyLocks: KeyLocks;
   readonly nesting: Nesting;
-  readonly commit: (
-    operations: readonly StoreOperation[],
-    call: CheckedCall,
-  ) => Promise<CommitResult>;
+  /** Commits in its turn, if the locks of the call are held. */
+  readonly write: (operations: readonly StoreOperation[], call: WriteCall) => Promise<CommitResult>;
 }
 
 type Code<T> = (tx: Transaction) => Promise<T> | T;
@@ -36,19 +35,22 @@ type Code<T> = (tx: Transaction) => Promise<T> | T;
 export async function runTransaction<T>(
   engine: TransactionEngine,
   code: Code<T>,
-  options?: CallOptions,
+  options?: TransactionOptions,
 ): Promise<T> {
-  const call = checkOption(engine.options.call, '', options);
+  const call = checkOption(engine.options.transaction, '', options);
+  const { once } = call;
   checkOption(callback, 'transaction', code);
   if (engine.nesting.isInside()) {
     const found = 'begins within another one of the same store';
     throw invalidOption('transaction', found, 'only calls of tx there');
   }
-  const runs = new Runs(engine, call, code);
+  const runs = once
+    ? new Runs(engine, { ...call, once: undefined }, onceOnly(code, once, engine))
+    : new Runs(engine, call, code);
   try {
     return await runs.untilCommitted();
   } catch (error) {
-    throw runs.failure(error);
+    throw withOnceKey(runs.failure(error), once);
   } finally {
     runs.end();
     // A loop of transactions that need no message must let the event loop run.
@@ -60,7 +62,7 @@ const nothing: Known = { observations: new Map(), from: 0, isAlone: false };
 
 class Runs<T> {
   readonly #engine: TransactionEngine;
-  readonly #call: CheckedCall;
+  readonly #call: WriteCall;
   readonly #code: Code<T>;
   readonly #locker: KeyLocker;
   readonly #progress: Progress = { runs: 0, isCommitting: false };
@@ -71,7 +73,7 @@ class Runs<T> {
   /** What that commit has rejected with. The engine knows best what became of it. */
   #writeError: unknown;
 
-  constructor(engine: TransactionEngine, call: CheckedCall, code: Code<T>) {
+  constructor(engine: TransactionEngine, call: WriteCall, code: Code<T>) {
     this.#engine = engine;
     this.#call = call;
     this.#code = code;
@@ -149,7 +151,7 @@ class Runs<T> {
       if (latest) newer.push(latest);
     }
     if (newer.length > 0) return { ...nothing, from: latestOf(newer) };
-    if (writes.size === 0 && run.isProven) return undefined;
+    if (writes.size === 0 && run.isProven && this.#call.lock === undefined) return undefined;
     if (reads.size > this.#engine.operationsMax && writes.size === 0) {
       return { ...nothing, isAlone: true };
     }
@@ -163,7 +165,7 @@ class Runs<T> {
   }
 
   async #commit({ reads, writes }: TransactionRun): Promise<Known | undefined> {
-    const { codec, commit, operationsMax } = this.#engine;
+    const { codec, write: commit, operationsMax } = this.#engine;
     // The caller has been told that nothing was written.
     this.#deadline.throwIfReached();
     if (reads.size > operationsMax) throw tooManyKeys('reads', `${reads.size}`, operationsMax);

@@ -1,6 +1,7 @@
 /** How large one write may be. Writes of several keys are measured while they are collected. */
 
 import { RaftError } from '../errors.js';
+import { invalidOption } from '../options/options.js';
 import type { OutstandingBytes } from './client-limits.js';
 import type { Codec } from './codec.js';
 import type { StoreOperation } from './operation.js';
@@ -35,6 +36,12 @@ export function sizeLimitsOf(store: Store | PromiseLike<Store>): SizeLimits {
 /** The bytes of the value of an operation, if it has one. */
 export function bytesOfWrite(operation: StoreOperation | undefined): number {
   return operation?.kind === 'set' ? operation.value.length : 0;
+}
+
+export function checkCount(what: string, count: number, most: number): void {
+  if (count <= most) return;
+  const expected = `at most ${most} in one atomic write of this store`;
+  throw invalidOption(what, `are more than ${most}`, expected);
 }
 
 export function tooLarge(byteLengthMax: number): RaftError {

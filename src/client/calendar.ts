@@ -62,7 +62,7 @@ export class CalendarWatch {
     const { writes } = this.#core;
     this.#toldMs = offsetMs;
     try {
-      await writes.add(writes.options, op.calendar, '', undefined, [offsetMs]);
+      await writes.add(writes.ownOptions, op.calendar, '', undefined, [offsetMs]);
     } catch {
       this.#toldMs = Number.POSITIVE_INFINITY;
     }

@@ -1,11 +1,12 @@
 /** The public types of a client. `embedded-client.ts` has the class. */
-import type { ReadOptions, Store, SubmitResult, Value, WriteOptions } from '../api/store.js';
+import type { BalsaStore } from '../api/balsa-store.js';
+import type { ReadOptions, SubmitResult, Value, WriteOptions } from '../api/store.js';
 
 /**
  * The store of a cluster in this process, for one thread. `connect` opens a client, and
  * `cluster.client` is the one on the thread of the cluster.
  */
-export interface Client extends Store {
+export interface Client<V = Value> extends BalsaStore<V> {
   /** Its name in faults: the `id` that `connect` got, or `c` and a number. Handles share it. */
   readonly id: string;
   /** Whether every call is refused. */

@@ -72,6 +72,8 @@ export class CommandEncoder {
     switch (operation.kind) {
       case 'check':
         return writer.add(op.check, operation.key, undefined, [operation.revision]);
+      case 'lock':
+        return writer.add(op.checkLock, operation.lock.name, undefined, [operation.lock.token]);
       case 'set': {
         const value = new EncodedValue(operation.value);
         return writer.add(op.set, operation.key, value, this.setArguments(operation));

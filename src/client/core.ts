@@ -40,7 +40,8 @@ export interface ClientCore {
 export function coreOf(setup: ClientSetup): ClientCore {
   const { whenTickEnds = nextTick, stores, machines = [], actor, failures, peer } = setup;
   const requests = new Requests(setup);
-  const timeoutMs = requests.limits.requestTimeoutMs;
+  const { requestTimeoutMs: timeoutMs, retry } = requests.limits;
+  const callTimeoutMs = retry ? Number.POSITIVE_INFINITY : timeoutMs;
   const routes = new Routes(requests);
   const route = routes.usual;
   const options = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
@@ -50,12 +51,13 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const reader = peer?.reader ?? (stores && new StoreReader(stores, steady, silence));
   const watches = new ClientWatches({ setup, requests, reader, readOptions });
   requests.background = watches;
-  const batcher = (own: Batcher['options']): Batcher => new Batcher(requests, whenTickEnds, own);
+  const batcher = (own: Batcher['options']): Batcher =>
+    new Batcher(requests, whenTickEnds, { ...own, timeoutMs: callTimeoutMs });
   // A caller with its own ticks wants a run that can be repeated.
   const readBudget = setup.whenTickEnds
     ? ReadBudget.simulated(requests.clock)
     : ReadBudget.ofThread;
-  const engine = { ...engineOptionsOf(requests), readBudget };
+  const engine = { ...engineOptionsOf(requests), requestTimeoutMs: callTimeoutMs, readBudget };
   return {
     engine,
     requests,
@@ -73,12 +75,12 @@ export function coreOf(setup: ClientSetup): ClientCore {
   };
 }
 
-function engineOptionsOf(requests: Requests): EngineOptions {
+function engineOptionsOf(requests: Requests): Omit<EngineOptions, 'requestTimeoutMs'> {
   const { clock, limits } = requests;
   return {
     clock,
     codec: codecs[limits.codec],
-    requestTimeoutMs: limits.requestTimeoutMs,
+    retry: limits.retry,
     keyBytesMax: limits.keyBytesMax,
     valueBytesMax: limits.valueBytesMax,
     writeBytesMax: limits.batchBytesMax,
@@ -86,5 +88,6 @@ function engineOptionsOf(requests: Requests): EngineOptions {
     operationsMax,
     hasEmptyKey: true,
     hasSessions: true,
+    keepsOrder: true,
   };
 }

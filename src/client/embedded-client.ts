@@ -11,25 +11,36 @@
  */
 
 import { inspect } from 'node:util';
-import { step } from '../api/atomic.js';
-import type { CheckedCall, ReadCall, WriteCall } from '../api/call-options.js';
+import type { Watch } from '../api/balsa-store.js';
+import {
+  type CheckedCall,
+  type CheckedLease,
+  hasExpiry,
+  isGuarded,
+  type ReadCall,
+  type WriteCall,
+} from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
 import type { Observation } from '../api/key-locks.js';
-import { deletedSpanOf, isRange, keyBytes, keyText, watchedSpanOf } from '../api/key-range.js';
+import { isRange, keyBytes, watchedSpanOf } from '../api/key-range.js';
 import { lastValues } from '../api/last-values.js';
-import type { CommitResult, Page, PageQuery, StoreOperation } from '../api/operation.js';
+import type {
+  CommitCall,
+  CommitResult,
+  Page,
+  PageQuery,
+  StoreOperation,
+} from '../api/operation.js';
 import type { Hold } from '../api/pages.js';
-import { notANumber, rejectSoon, stopped, tryGet } from '../api/refusal.js';
+import { lostPlace, rejectSoon, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
-import { anyList, checkOption, invalidOption, type Option, whole } from '../options/options.js';
-import type { BatchWriter } from '../protocol/batch-writer.js';
+import { anyList, checkOption, type Option, whole } from '../options/options.js';
 import { op } from '../protocol/command.js';
-import { numberAt } from '../protocol/number.js';
 import { outcome } from '../protocol/outcome.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
-import { type CommandAnswer, setResultOf } from './batches/answers.js';
+import type { CommandAnswer } from './batches/answers.js';
 import type { BatchOptions } from './batches/batch.js';
 import type { Batcher } from './batches/batcher.js';
 import { CalendarWatch } from './calendar.js';
@@ -37,21 +48,21 @@ import type { Client, ClientCounters, MachineClient } from './client.js';
 import { clientName } from './client-name.js';
 import { CommandEncoder } from './command-encoder.js';
 import { type ClientCore, coreOf } from './core.js';
+import { DirectWrites } from './direct-writes.js';
 import type { ImportStep } from './import-step.js';
 import { Holdings } from './leases/holdings.js';
 import { listLocks } from './leases/lock-list.js';
 import { checkLockName } from './leases/lock-name.js';
 import { Tickets } from './leases/tickets.js';
 import { readTimeLeft } from './leases/time-left.js';
-import { machineClient, noMachine } from './machine-client.js';
-import { withManySets } from './many-sets.js';
+import { commandCallOf, machineClient, noMachine } from './machine-client.js';
 import { unreadable } from './reads/memory-reads.js';
 import { type Begun, MessageReads } from './reads/message-reads.js';
-import { commitResultOf, deleteResultOf, refuseRevision, unlessEnded } from './results.js';
+import { refuseRevision } from './results.js';
 import type { ClientSetup } from './setup.js';
 import { WatchIterator } from './watches/watch.js';
 
-type BatchCall = CheckedCall & Partial<ReadCall & WriteCall> & Begun;
+type BatchCall = CommitCall & Partial<ReadCall> & Begun;
 
 const listOfKeys: Option<readonly Key[]> = anyList('keys');
 const compactable = whole({ min: 1 });
@@ -63,10 +74,12 @@ export class EmbeddedClient extends StoreMethods implements Client {
   readonly #core: ClientCore;
   readonly #encoder: CommandEncoder;
   readonly #messages: MessageReads;
+  readonly #direct: DirectWrites;
   readonly #leave: () => Promise<void>;
   readonly #tickets: Tickets;
   readonly #holdings: Holdings;
   readonly #calendar: CalendarWatch | undefined;
+  readonly #keepAlive: ClientSetup['keepAlive'];
   #closing: Promise<void> | undefined;
 
   /** If `origin` is a client, this is a handle to it. Closing the handle leaves the other open. */
@@ -77,10 +90,12 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.id = isHandle ? origin.id : (origin.id ?? clientName(origin.actor.id, origin.members));
     this.owner = core.owner;
     this.#core = core;
+    this.#keepAlive = isHandle ? undefined : origin.keepAlive;
     this.#encoder = new CommandEncoder(core.engine, core.tickMs);
     this.#messages = new MessageReads(core, (call, instead) =>
       this.#optionsOf(call, true, instead),
     );
+    this.#direct = new DirectWrites(core, this.#encoder, (call) => this.#optionsOf(call, false));
     const { clock } = this.common;
     const tickets = isHandle ? origin.#tickets : new Tickets(core, clock);
     this.#tickets = tickets;
@@ -156,6 +171,16 @@ export class EmbeddedClient extends StoreMethods implements Client {
     }
   }
 
+  override async has(key: Key, options?: api.ReadOptions): Promise<boolean> {
+    const call = checkOption(this.common.options.read, '', options);
+    const { memory } = this.#core;
+    const own = this.#encoder.key(key);
+    const ask = (): Promise<boolean> => super.has(own, options);
+    return await (this.#mayLook(call)
+      ? memory.read(call, (past) => memory.has(own, past), ask)
+      : ask());
+  }
+
   override getMany<T = Value>(
     keys: Iterable<Key>,
     options?: api.ReadOptions,
@@ -178,10 +203,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     }
   }
 
-  watch<T = Value>(
-    target: Key | KeyRange,
-    options?: api.WatchOptions,
-  ): AsyncIterableIterator<api.RevisionChanges<T>> {
+  watch<T = Value>(target: Key | KeyRange, options?: api.WatchOptions): Watch<T> {
     const changes = new WatchIterator((iterator) => {
       const { since, node, signal } = checkOption(this.common.options.watch, '', options);
       const span = watchedSpanOf(target, this.common);
@@ -190,7 +212,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
       if (this.isClosed) throw stopped('rejected');
       return this.#core.watches.open({ span, since, pin, signals }, iterator);
     });
-    return changes as AsyncIterableIterator<api.RevisionChanges<T>>;
+    return changes as Watch<T>;
   }
 
   async readIndex(options?: api.ReadOptions): Promise<number> {
@@ -217,122 +239,79 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   // ── writes ──
 
-  set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
+  override set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
     const { writes } = this.#core;
     try {
       checkValue(value);
-      const own = this.#encoder.value(value);
-      if (options === undefined) {
+      if (options === undefined && this.common.order.isEmpty) {
+        const own = this.#encoder.value(value);
         return writes.add(this.#usual(writes), op.set, this.#encoder.key(key), own);
       }
       const call = checkOption(this.common.options.set, '', options);
-      const batch = this.#optionsOf(call, false);
-      const result = writes.add<unknown>(
-        batch,
-        op.set,
-        this.#encoder.key(key),
-        own,
-        this.#encoder.setArguments(call),
-      );
-      if (call.leaseId !== undefined) return unlessEnded(result, call.leaseId);
-      return result as Promise<api.SetResult>;
+      if (call.keepTtl || this.#needsPlan(call, key)) return super.set(key, value, options);
+      return this.#direct.set(key, value, call);
     } catch (error) {
       return rejectSoon(error);
     }
   }
 
-  async delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
-    const { writes } = this.#core;
+  override async delete(
+    target: Key | KeyRange,
+    options?: api.DeleteOptions,
+  ): Promise<api.DeleteResult> {
     const call = checkOption(this.common.options.delete, '', options);
-    const batch = this.#optionsOf(call, false);
-    const { ifRevision } = call;
-    const answer = isRange(target)
-      ? await this.#deleteRange(target, batch, ifRevision)
-      : await writes.add<CommandAnswer>(
-          batch,
-          op.delete,
-          this.#encoder.key(target),
-          undefined,
-          ifRevision === undefined ? undefined : [ifRevision],
-        );
-    return deleteResultOf(answer, this.common.codec);
+    const needsPlan = this.#needsPlan(call, isRange(target) ? undefined : target);
+    return await (needsPlan ? super.delete(target, options) : this.#direct.delete(target, call));
   }
 
-  #deleteRange(
-    range: KeyRange,
-    batch: BatchOptions,
-    ifRevision: number | undefined,
-  ): Promise<CommandAnswer> {
-    if (ifRevision !== undefined) {
-      throw invalidOption('ifRevision', 'is given for a range', 'it for one key only');
+  override increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
+    try {
+      const call = checkOption(this.common.options.increment, '', options);
+      if (this.#needsPlan(call, key)) return super.increment(key, by, options);
+      return this.#direct.increment(key, by, call);
+    } catch (error) {
+      return rejectSoon(error);
     }
-    const span = deletedSpanOf(range, this.common);
-    return this.#core.writes.addBy(batch, op.deleteSpan, (writer) =>
-      writer.addSpan(op.deleteSpan, span),
-    );
   }
 
-  async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
-    const call = checkOption(this.common.options.increment, '', options);
-    const number = this.#encoder.number(checkOption(step, 'by', by));
-    const batch = this.#optionsOf(call, false);
-    const answer = await this.#core.writes.add<CommandAnswer>(
-      batch,
-      op.increment,
-      this.#encoder.key(key),
-      number,
-      this.#encoder.ttlArguments(call.ttlMs),
-    );
-    if (answer.outcome === outcome.notNumber) throw notANumber(keyText(keyBytes(key, this.common)));
-    return numberAt(answer.bytes, 0, answer.bytes.length) ?? 0;
-  }
-
-  async cas(
+  override async cas(
     key: Key,
     expected: Value | undefined,
     value: Value | undefined,
-    options?: api.WriteOptions,
+    options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.CasResult> {
-    const batch = this.#optionsOf(checkOption(this.common.options.write, '', options), false);
-    const pair = { expected: this.#encoder.value(expected), value: this.#encoder.value(value) };
-    const own = this.#encoder.key(key);
-    const answer = await this.#core.writes.addBy<CommandAnswer>(batch, op.cas, (writer) =>
-      writer.cas(own, pair),
-    );
-    return setResultOf(answer, this.common.codec);
+    const call = checkOption(this.common.options.expiring, '', options);
+    if (hasExpiry(call) || this.#needsPlan(call, key))
+      return await super.cas(key, expected, value, options);
+    return await this.#direct.cas(key, { expected, value }, call);
   }
 
-  /** Only the size of a log entry limits the number of keys. */
   override async setMany(
     entries: Iterable<readonly [key: Key, value: Value]>,
-    options?: api.WriteOptions,
+    options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.SetResult> {
+    const call = checkOption(this.common.options.expiring, '', options);
+    if (hasExpiry(call) || this.#needsPlan(call)) return await super.setMany(entries, options);
     const values = lastValues(entries, this.common);
-    const call = checkOption(this.common.options.write, '', options);
-    if (values.size === 0) return await this.commit([], call);
-    const { writes, requests } = this.#core;
-    const answers = await withManySets(values, this.#encoder, requests.limits, (sets) => {
-      const batch = this.#optionsOf(call, false);
-      const copy = (writer: BatchWriter): boolean => writer.addAll(sets);
-      return writes.addWhole<CommandAnswer[]>(batch, copy, sets.byteLength);
-    });
-    return commitResultOf([], answers, this.common.codec);
+    return await (values.size === 0
+      ? super.setMany([], options)
+      : this.#direct.setMany(values, call));
+  }
+
+  /** Whether no single command can do a write. `key`: the only one that it changes. */
+  #needsPlan(call: WriteCall, key?: Key): boolean {
+    const { order } = this.common;
+    if (isGuarded(call)) return true;
+    return !order.isEmpty && (key === undefined || order.has(keyBytes(key, this.common)));
   }
 
   protected override async commit(
     operations: readonly StoreOperation[],
-    call: CheckedCall & Partial<WriteCall>,
+    call: CommitCall,
   ): Promise<CommitResult> {
-    if (operations.length === 0) {
-      const read = { ...call, consistency: 'linearizable' } as const;
-      const { index, revision } = await this.#messages.now(read);
-      return { succeeded: true, revision, index };
-    }
-    const answers = await this.#core.writes.addWhole<CommandAnswer[]>(
-      this.#optionsOf(call, false),
-      (writer) => this.#encoder.addAtomic(writer, operations),
-    );
-    return commitResultOf(operations, answers, this.common.codec);
+    if (operations.length > 0) return await this.#direct.commit(operations, call);
+    const { index, revision } = await this.#messages.now({ ...call, consistency: 'linearizable' });
+    return { succeeded: true, revision, index };
   }
 
   async compact(revision: number, options?: api.CallOptions): Promise<void> {
@@ -346,19 +325,18 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   // ── leases and locks ──
 
-  async lease(options?: api.LeaseOptions): Promise<api.Lease> {
-    const call = checkOption(this.common.options.lease, '', options);
-    return await this.#holdings.lease({
-      options: this.#optionsOf(call, false),
-      ttlMs: call.ttlMs,
-    });
+  protected override openLease(call: CheckedLease): Promise<api.Lease> {
+    return this.#holdings.lease({ options: this.#optionsOf(call, false), ttlMs: call.ttlMs });
   }
 
-  async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
-    const call = checkOption(this.common.options.lease, '', options);
-    const timeoutMs = options?.timeoutMs;
+  protected override takeLock(
+    name: string,
+    call: CheckedLease,
+    hasLimit: boolean,
+  ): Promise<api.Lock> {
+    const timeoutMs = hasLimit ? call.timeoutMs : undefined;
     const request = { options: this.#optionsOf(call, false), ttlMs: call.ttlMs, timeoutMs };
-    return await this.#holdings.lock(checkLockName(name, this.common), request);
+    return this.#holdings.lock(checkLockName(name, this.common), request);
   }
 
   async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {
@@ -370,9 +348,13 @@ export class EmbeddedClient extends StoreMethods implements Client {
     );
   }
 
-  /** @internal The ms until a lease or a deadline ends, counted from the last write. */
+  protected override timeLeft(leaseId: api.LeaseId, call: ReadCall): Promise<number> {
+    return readTimeLeft(this.#core, this.#optionsOf(call, true), leaseId);
+  }
+
+  /** @internal The ms until a lease or a deadline ends. */
   timeLeftOf(leaseId: api.LeaseId): Promise<number> {
-    return readTimeLeft(this.#core.reads, this.#usual(this.#core.reads), leaseId);
+    return readTimeLeft(this.#core, this.#usual(this.#core.reads), leaseId);
   }
 
   async breakLock(name: string, options?: api.BreakLockOptions): Promise<boolean> {
@@ -399,7 +381,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
       const { isRead } = batcher.options;
       const checked = isRead
         ? checkOption(this.common.options.read, '', options)
-        : checkOption(this.common.options.write, '', options);
+        : commandCallOf(checkOption(this.common.options.write, '', options));
       return this.#optionsOf(checked, isRead);
     });
   }
@@ -436,7 +418,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   /** Ends its leases and locks, because the nodes have given them a deadline. */
   endHoldings(): Promise<void> {
-    return this.#holdings.close();
+    return this.#holdings.close(lostPlace);
   }
 
   /** Rejects all pending calls, and every later call, but keeps the actor. */
@@ -462,7 +444,19 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   // ── the end ──
 
+  override ref(): this {
+    this.#keepAlive?.ref();
+    return this;
+  }
+
+  override unref(): this {
+    if (!this.isClosed) this.#keepAlive?.unref();
+    return this;
+  }
+
   close(): Promise<void> {
+    // Somebody may wait for the end.
+    this.#keepAlive?.ref();
     this.#closing ??= this.#leave();
     return this.#closing;
   }
@@ -486,9 +480,18 @@ export class EmbeddedClient extends StoreMethods implements Client {
     consistency = call.consistency ?? 'linearizable',
   ): BatchOptions {
     if (this.isClosed) throw stopped('rejected');
-    const { timeoutMs, signal, once, sinceMs } = call;
+    const { timeoutMs, signal, once, sinceMs, countsDeleted: wantsParts } = call;
     const route = this.#core.routes.to(call.node, once?.session);
-    return { route, isRead, timeoutMs, signal, consistency, serial: once?.serial, sinceMs };
+    return {
+      route,
+      isRead,
+      timeoutMs,
+      signal,
+      consistency,
+      serial: once?.serial,
+      sinceMs,
+      wantsParts,
+    };
   }
 }
 

@@ -21,6 +21,7 @@ const reasons: Readonly<Record<LastWord['reason'] | NoSpace, readonly [ErrorCode
     'has no room on the disk; delete a range of keys, or free the disk',
   ],
   'memory-full': ['RAFT_OVERLOADED', 'has no room in its memory; delete keys'],
+  'out-of-order': ['RAFT_NO_QUORUM', 'has not got an earlier write of this client yet'],
   'in-doubt': ['RAFT_NO_QUORUM', 'took it and could not tell whether a quorum has it'],
   'read-aborted': ['RAFT_NO_LEADER', 'lost its leader, or its leadership, during the read'],
   malformed: ['RAFT_BROKEN_INVARIANT', 'and this client do not understand each other'],
@@ -57,8 +58,34 @@ export function timedOut(batch: Batch, known: LastWord | undefined): RaftError {
 /** Begins the failure of each node, for a client that can neither join a host nor become one. */
 export const lostHost = 'this process cannot reach its shared store: ';
 
+/** A process that cannot host for one of these reasons may soon be able to, or another one is. */
+const passingCodes: readonly string[] = [
+  'RAFT_STORAGE_FAILED',
+  'RAFT_STORAGE_LOCKED',
+  'RAFT_WORKER_FAILED',
+  'RAFT_OVERLOADED',
+];
+
+/** For a shared store. Its host restarts the nodes, or steps down. */
+export function mayHeal([first]: readonly NodeFailure[]): boolean {
+  return !first?.message.startsWith(lostHost) || passingCodes.includes(first.code);
+}
+
+/** Any live node answers a stale read. */
+export function needsMajority(
+  { options }: Batch,
+  lost: readonly NodeFailure[],
+  { ids }: Routing,
+): boolean {
+  return !options.isRead || options.consistency !== 'stale' || lost.length === ids.length;
+}
+
 /** Too many nodes have failed for good: no answer can come until somebody starts them again. */
-export function majorityLost(batch: Batch, failures: readonly NodeFailure[]): RaftError {
+export function majorityLost(
+  batch: Batch,
+  failures: readonly NodeFailure[],
+  isShared = false,
+): RaftError {
   const ids = failures.map(({ nodeId }) => nodeId).join(', ');
   const [first] = failures;
   const cause = first && unpackError({ name: 'RaftError', ...first });
@@ -75,6 +102,7 @@ export function majorityLost(batch: Batch, failures: readonly NodeFailure[]): Ra
     details: {
       outcome: batch.failedOutcome,
       failures: failures.map(({ nodeId, code }) => ({ nodeId, code })),
+      ...(isShared && { heals: true }),
     },
   });
 }
@@ -144,14 +172,6 @@ export function resultLost(message: string, revision: number): RaftError {
     details: { outcome: 'unknown' },
     settle: async () => ({ done: true, revision }),
   });
-}
-
-export function overloaded(outstandingMax: number): RaftError {
-  return new RaftError(
-    'RAFT_OVERLOADED',
-    `${outstandingMax} calls are under way; await some of them before making more`,
-    { details: { outcome: 'rejected', outstandingMax } },
-  );
 }
 
 export function namesFull(): RaftError {

@@ -1,9 +1,12 @@
 /** Custom state machines, as a program talks to them. */
 
+import { isOnceKey, type WriteCall } from '../api/call-options.js';
 import { codecs } from '../api/codec.js';
+import type { CommitCall } from '../api/operation.js';
 import type { ReadOptions } from '../api/store.js';
 import { failureOf } from '../api/write-outcome.js';
 import { RaftError } from '../errors.js';
+import { invalidOption } from '../options/options.js';
 import { op } from '../protocol/command.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
 import { type CommandAnswer, machineValue } from './batches/answers.js';
@@ -34,6 +37,15 @@ export function machineClient(
       return machineValue(answer.bytes);
     },
   };
+}
+
+/** A command is no part of an atomic write. So its idempotency key is a session of its own. */
+export function commandCallOf(call: WriteCall): CommitCall {
+  const { once, lock } = call;
+  if (lock !== undefined) {
+    throw invalidOption('lock', 'is given for a custom machine', 'its token within the command');
+  }
+  return { ...call, once: isOnceKey(once) ? { session: `once/${once.name}`, serial: 1 } : once };
 }
 
 /** `undefined` would be sent as no value at all, and the machine would get `null`. */

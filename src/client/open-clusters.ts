@@ -9,9 +9,11 @@
  */
 import { BroadcastChannel, threadId } from 'node:worker_threads';
 import { Space, supervisorId } from '../actor/space.js';
+import type { Value } from '../api/store.js';
 import { isRaftError } from '../errors.js';
 import {
   checkOption,
+  flag,
   group,
   invalidOption,
   type Option,
@@ -35,10 +37,15 @@ export interface ConnectOptions extends WaitOptions {
    * the client of this thread, whose id is `c` and a number.
    */
   readonly id?: string;
+  /** As in `openStore`. It needs a separate client if it differs. Default: as the cluster has it. */
+  readonly retry?: boolean;
 }
 
 /** Opens a client that faults know by `options.id`. Rejects as `connect(port)` does. */
-export function connect(port: ClientPort, options: Pick<ConnectOptions, 'id'>): Promise<Client>;
+export function connect<V = Value>(
+  port: ClientPort,
+  options: Pick<ConnectOptions, 'id' | 'retry'>,
+): Promise<Client<V>>;
 /**
  * Opens a client of a cluster in this thread. With a port, it is the cluster that the port leads
  * to. Otherwise it is a cluster that is open in any thread of this process.
@@ -55,24 +62,37 @@ export function connect(port: ClientPort, options: Pick<ConnectOptions, 'id'>): 
  * await using store = await connect();
  * await store.set('answer', 42);
  */
-export function connect(target?: ClientPort | ConnectOptions): Promise<Client>;
+export function connect<V = Value>(target?: ClientPort | ConnectOptions): Promise<Client<V>>;
 export async function connect(
   target?: ClientPort | ConnectOptions,
-  options?: Pick<ConnectOptions, 'id'>,
+  options?: Pick<ConnectOptions, 'id' | 'retry'>,
 ): Promise<Client> {
   const checked = checkOption(targetOption, 'options', target);
   // `ports.map(connect)` passes an index.
-  const { id } = checkOption(idOption, 'options', typeof options === 'number' ? {} : options);
-  if ('guest' in checked) return openClient(checked, id);
-  return openClusters().connect({ ...checked, id: checked.id ?? id });
+  const { id, retry } = checkOption(
+    ownOption,
+    'options',
+    typeof options === 'number' ? {} : options,
+  );
+  if ('guest' in checked) return openClient(checked, { id, retry });
+  return openClusters().connect({
+    ...checked,
+    id: checked.id ?? id,
+    retry: checked.retry ?? retry,
+  });
 }
 
-type Wanted = WaitLimit & { readonly name: string | undefined; readonly id: string | undefined };
+type Wanted = WaitLimit & {
+  readonly name: string | undefined;
+  readonly id: string | undefined;
+  readonly retry: boolean | undefined;
+};
 
-const idOption = group<Pick<Wanted, 'id'>>({ id: clientIdOption }, {});
+const own = { id: clientIdOption, retry: optional(flag(false)) };
+const ownOption = group<Pick<Wanted, 'id' | 'retry'>>(own, {});
 
 export const wantedOption: Option<Wanted> = group<Wanted>(
-  { ...waitOptions, name: optional(text('a name')), id: clientIdOption },
+  { ...waitOptions, name: optional(text('a name')), ...own },
   {},
 );
 
@@ -145,7 +165,7 @@ class OpenClusters {
     this.#channel = undefined;
   }
 
-  async connect({ name, id, ...limit }: Wanted): Promise<EmbeddedClient> {
+  async connect({ name, id, retry, ...limit }: Wanted): Promise<EmbeddedClient> {
     const example = name === undefined ? '' : `{ name: '${name}' }`;
     const what = `a createCluster(${example}) in any thread of this process`;
     const wait = { wake: (): void => {} };
@@ -154,7 +174,8 @@ class OpenClusters {
       const look = (): KnownCluster | undefined => this.#find(name);
       const onChange = (wake: () => void): unknown => Object.assign(wait, { wake });
       const found = await waitUntil({ clock: limitClock, what, look, onChange, ...limit });
-      if (id !== undefined) return await openClient(found.port, id);
+      const differs = retry !== undefined && retry !== (found.port.options?.retry ?? false);
+      if (id !== undefined || differs) return await openClient(found.port, { id, retry });
       return new EmbeddedClient(found.client as EmbeddedClient);
     } finally {
       this.#waits.delete(wait);

@@ -9,6 +9,8 @@ import { checkOptions, type OptionTable, whole } from '../options/options.js';
 export interface ClientOptions {
   /** Time limit of a call that states none. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
+  /** Whether calls wait out passing faults and bursts, with no default time limit. Default false. */
+  readonly retry?: boolean;
   /** Calls that may be under way; one more rejects with `RAFT_OVERLOADED`. Default 65,536. */
   readonly outstandingMax?: number;
   /** Encoded bytes of the writes in flight, and of the reads. From 4 KiB, default 512 MiB. */

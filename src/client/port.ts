@@ -24,14 +24,22 @@ export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run' | 'tick
   readonly options?: ClientOptions;
 }
 
+/** In what one client differs from the others of its port. */
+interface OwnSetup extends Pick<ClientSetup, 'id' | 'keepAlive'> {
+  readonly retry?: boolean | undefined;
+}
+
 /** The cluster hears a little later that a client has ended. So a taken id is asked for again. */
 const takenId = { triesMax: 10, againMs: 10 } as const;
 
 /** Opens the client of a port in this thread; `connect` says how it ends. */
-export async function openClient(clientPort: ClientPort, id?: string): Promise<EmbeddedClient> {
+export async function openClient(
+  clientPort: ClientPort,
+  own: OwnSetup = {},
+): Promise<EmbeddedClient> {
   for (let tries = 1; ; tries += 1) {
     try {
-      return await openOnce(clientPort, id);
+      return await openOnce(clientPort, own);
     } catch (error) {
       const isTaken = isRaftError(error, 'RAFT_INVALID_OPTION') && error.details['isTaken'];
       if (!isTaken || tries === takenId.triesMax) throw error;
@@ -40,7 +48,10 @@ export async function openClient(clientPort: ClientPort, id?: string): Promise<E
   }
 }
 
-async function openOnce(clientPort: ClientPort, id: string | undefined): Promise<EmbeddedClient> {
+async function openOnce(
+  clientPort: ClientPort,
+  { id, retry, keepAlive }: OwnSetup,
+): Promise<EmbeddedClient> {
   const { guest: port, failures, options, machines, run, tickMs } = clientPort;
   const members = new MemberTable(clientPort.members);
   let client: EmbeddedClient | undefined;
@@ -53,7 +64,8 @@ async function openOnce(clientPort: ClientPort, id: string | undefined): Promise
       clock: context.space.clock.forLimits,
       members,
       ...(failures ? { failures: new FailureBoard(failures, members) } : {}),
-      options: options ?? {},
+      options: { ...options, ...(retry !== undefined && { retry }) },
+      keepAlive,
       stores: feed ?? fixed,
       machines,
       run,

@@ -2,7 +2,7 @@
 import type { Codec } from '../api/codec.js';
 import { keyText } from '../api/key-range.js';
 import type { CommitResult, StoreOperation } from '../api/operation.js';
-import { compacted, leaseEnded, notANumber, notYet } from '../api/refusal.js';
+import { compacted, leaseEnded, lockNotHeld, notANumber, notYet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import { outcome } from '../protocol/outcome.js';
 import { CommandAnswer, entriesOf, entryThere } from './batches/answers.js';
@@ -39,6 +39,7 @@ export function commitResultOf(
   if (code === outcome.ok || code === outcome.done) return { succeeded: true, revision, index };
   if (code === outcome.notNumber || code === outcome.leaseEnded) {
     const culprit = operations[answers.findIndex((answer) => answer.outcome === code)];
+    if (culprit?.kind === 'lock') throw lockNotHeld(culprit.lock.name);
     if (culprit?.kind === 'set') throw leaseEnded(culprit.leaseId ?? '');
     if (culprit?.kind === 'increment') throw notANumber(keyText(culprit.key));
   }
@@ -46,6 +47,17 @@ export function commitResultOf(
     kind === 'check' ? [entriesOf(answers[at]?.bytes ?? Buffer.alloc(0), codec)[0]] : [],
   );
   return { succeeded: false, revision, index, entries };
+}
+
+/** How many keys an atomic write has deleted. It needs the answers of all its operations. */
+export function deletedBy(
+  operations: readonly StoreOperation[],
+  answers: readonly CommandAnswer[],
+): number {
+  return operations.reduce((sum, { kind }, at) => {
+    const bytes = answers[at + 1]?.bytes;
+    return sum + (kind === 'delete' && bytes?.length ? bytes.readDoubleLE() : 0);
+  }, 0);
 }
 
 /** Refuses the answer to a call that has named a wrong revision. */

@@ -1,6 +1,7 @@
 /** What the host of a client provides: a thread of a live cluster, the simulator, or a test. */
 
 import type { MemberTable } from '../memory/member-table.js';
+import type { Refable } from '../runtime/keep-alive.js';
 import type { Memories, StoreReader } from '../store/reader.js';
 import type { Clock } from '../time/clock.js';
 import type { ClientActor } from './batches/sender.js';
@@ -45,6 +46,8 @@ export interface ClientSetup {
   readonly tickMs?: number | undefined;
   /** Reads the calendar, in ms since 1970. Default: the store hears of no jump. */
   readonly calendar?: () => number;
+  /** What keeps the process alive for this client. Default: nothing does. */
+  readonly keepAlive?: Refable | undefined;
   /** Gives the actor of the client back. */
   readonly leave: () => Promise<void> | void;
 }

@@ -421,6 +421,7 @@ export class Assembly implements AsyncDisposable {
       tickMs: this.options.tickMs,
       options: {
         requestTimeoutMs: this.options.requestTimeoutMs,
+        retry: this.options.retry,
         outstandingMax: this.options.outstandingMax,
         outstandingBytesMax: this.options.outstandingBytesMax,
         watchesMax: this.options.watchesMax,

@@ -3,7 +3,8 @@
  */
 
 import { inspect } from 'node:util';
-import type { LeaseId, Store } from '../api/store.js';
+import type { BalsaStore } from '../api/balsa-store.js';
+import type { LeaseId } from '../api/store.js';
 import type { Client } from '../client/client.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
@@ -44,7 +45,7 @@ import type { ResolvedOptions } from './options.js';
 import { type LeaderOptions, Waits } from './waits.js';
 
 /** A running cluster. Closing it settles every request, stops every thread and frees everything. */
-export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposable {
+export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisposable {
   readonly #assembly: Assembly;
   readonly #client: EmbeddedClient;
   readonly #observer: ClusterObserver;
@@ -75,6 +76,8 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   // `get` and `set` are written out, because the general form slows down the quickest calls.
   readonly get: Client['get'] = (key, options) => this.#client.get(key, options);
   readonly peek: Client['peek'] = this.#method('peek');
+  readonly has: Client['has'] = this.#method('has');
+  readonly ttl: Client['ttl'] = this.#method('ttl');
   readonly entry: Client['entry'] = this.#method('entry');
   readonly getMany: Client['getMany'] = this.#method('getMany');
   readonly entries: Client['entries'] = this.#method('entries');
@@ -82,6 +85,9 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   readonly count: Client['count'] = this.#method('count');
   readonly set: Client['set'] = (key, value, options) => this.#client.set(key, value, options);
   readonly delete: Client['delete'] = this.#method('delete');
+  readonly deleteMany: Client['deleteMany'] = this.#method('deleteMany');
+  readonly expire: Client['expire'] = this.#method('expire');
+  readonly persist: Client['persist'] = this.#method('persist');
   readonly increment: Client['increment'] = this.#method('increment');
   readonly cas: Client['cas'] = this.#method('cas');
   readonly setMany: Client['setMany'] = this.#method('setMany');
@@ -90,6 +96,7 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
   readonly watch: Client['watch'] = this.#method('watch');
   readonly lease: Client['lease'] = this.#method('lease');
   readonly lock: Client['lock'] = this.#method('lock');
+  readonly withLock: Client['withLock'] = this.#method('withLock');
   readonly locks: Client['locks'] = this.#method('locks');
   readonly breakLock: Client['breakLock'] = this.#method('breakLock');
   readonly compact: Client['compact'] = this.#method('compact');
@@ -475,9 +482,19 @@ export class Cluster implements Store, EventSource<ClusterEvent>, AsyncDisposabl
 
   // ── the end ──
 
+  unref(): this {
+    this.#client.unref();
+    return this;
+  }
+
+  ref(): this {
+    this.#client.ref();
+    return this;
+  }
+
   /** Stops all nodes. Pending calls reject with `RAFT_STOPPED`. Closing twice is allowed. */
   async close(): Promise<void> {
-    await this.#assembly.close(this.#client);
+    await this.#assembly.close(this.#client.ref());
     openClusters().forget();
   }
 

@@ -73,7 +73,10 @@ export async function startParts(
   let client: EmbeddedClient | undefined;
   try {
     const port = assembly.openPort();
-    [, client] = await Promise.all([assembly.start(), openClient(port)]);
+    [, client] = await Promise.all([
+      assembly.start(),
+      openClient(port, { keepAlive: assembly.supervisor.keepAlive }),
+    ]);
     await changes.coordinator.resume();
     // Only a later run and custom machines look at the calendar.
     const hasMachines = Object.keys(options.machines).length > 0;

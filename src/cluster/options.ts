@@ -90,6 +90,12 @@ export interface ClusterOptions {
   readonly leaseDriftMs?: number;
   /** Time limit of a call that states no `timeoutMs`. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
+  /**
+   * Calls outlast passing faults, such as an election or a takeover, and are done exactly once.
+   * Only their own `signal` or `timeoutMs` ends them. A burst above `outstandingMax` waits. Default
+   * false.
+   */
+  readonly retry?: boolean;
   /** Operations that one client may have under way. 1 to 1,048,576, default 65,536. */
   readonly outstandingMax?: number;
   /**

@@ -2,11 +2,13 @@
  * Where the keys of a store are in etcd: behind its prefix.
  *
  * Keys that begin with the bytes ff ff ff are for balsa itself. No text in UTF-8 has these bytes.
- * Ranges end before them, so nobody sees them.
+ * Ranges end before them, so nobody sees them. Only the records of `once` can be asked for.
  */
 import { isEmptySpan, keyText } from '../api/key-range.js';
 import type { KeySpan } from '../api/operation.js';
 import { invalidOption } from '../options/options.js';
+import { bufferOf } from '../protocol/bytes.js';
+import { isOnceKey, onceEnd } from '../protocol/once-keys.js';
 import type { ResolvedEtcdOptions } from './options.js';
 import type { Given } from './protobuf/messages.js';
 
@@ -30,6 +32,10 @@ export function isOneKey({ key, rangeEnd }: Given<'DeleteRangeRequest'>): boolea
   return Buffer.compare(key, rangeEnd.subarray(0, -1)) === 0;
 }
 
+function isOfOnce(key: Uint8Array): boolean {
+  return isOnceKey({ bytes: bufferOf(key), start: 0, end: key.length });
+}
+
 export class KeySpace {
   readonly #prefix: Uint8Array;
   readonly #separateLocks: boolean;
@@ -41,7 +47,7 @@ export class KeySpace {
 
   /** The key in etcd. Throws `RAFT_INVALID_OPTION` for one of balsa's own. */
   inside(key: Uint8Array): Uint8Array {
-    if (Buffer.compare(key.subarray(0, own.length), own) === 0) {
+    if (Buffer.compare(key.subarray(0, own.length), own) === 0 && !isOfOnce(key)) {
       throw invalidOption('key', 'begins with the bytes ff ff ff', 'another one; these are taken');
     }
     return this.#behindPrefix(key);
@@ -60,8 +66,9 @@ export class KeySpace {
   span(span: KeySpan): EtcdSpan {
     if (isEmptySpan(span)) return this.nothing;
     const { start, end } = span;
-    const isOpen = end === undefined || Buffer.compare(end, own) > 0;
-    return { key: this.#behindPrefix(start), rangeEnd: this.#behindPrefix(isOpen ? own : end) };
+    const last = isOfOnce(start) ? onceEnd : own;
+    const isOpen = end === undefined || Buffer.compare(end, last) > 0;
+    return { key: this.#behindPrefix(start), rangeEnd: this.#behindPrefix(isOpen ? last : end) };
   }
 
   /** What the keys of a lock are before their last slash. */

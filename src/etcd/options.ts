@@ -41,6 +41,11 @@ export interface EtcdOptions {
   /** Time limit of a call that states none, and of `openStore`. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /**
+   * Calls outlast passing faults, such as a lost member, and are done exactly once: it turns
+   * `exactlyOnce` on. Only their own `signal` or `timeoutMs` ends them. Default false.
+   */
+  readonly retry?: boolean;
+  /**
    * Encoded bytes of a value, or of all values of one write, at which the client stops encoding.
    * etcd does not tell its own limit, `--max-request-bytes`, so set this to the same. 64 to
    * 256 MiB; default 10 MiB, the most that etcd recommends.
@@ -117,6 +122,12 @@ const credentials = group<Certificates>({
   privateKey: ({ certChain }) => together(certChain, 'certChain', pem),
 });
 
+const onWithRetry: Option<boolean> = {
+  expected: 'true beside retry, or nothing',
+  default: true,
+  accept: (given) => (given === true ? given : undefined),
+};
+
 export const etcdOptions: OptionTable<ResolvedEtcdOptions> = {
   credentials: optional(credentials),
   username: optional(text('the name of a user')),
@@ -130,7 +141,7 @@ export const etcdOptions: OptionTable<ResolvedEtcdOptions> = {
   requestTimeoutMs: whole({ min: 1, max: 86_400_000, default: 5_000 }),
   valueBytesMax: whole({ min: 64, max: 2 ** 28, default: 10 * 2 ** 20 }),
   ...clientLimits,
-  exactlyOnce: flag(false),
+  exactlyOnce: ({ retry }) => (retry ? onWithRetry : flag(false)),
   separateLocks: flag(false),
   httpProxy: flag(false),
 };
@@ -143,7 +154,8 @@ const standardPort = 2379;
 const host = /^(?:[\w.-]+|\[[\da-f:.]+\])(?::(\d{1,5}))?$/i;
 
 const url: Option<readonly string[]> = {
-  expected: 'etcd://HOST:PORT, or several members as in etcd://HOST:PORT,HOST:PORT',
+  expected:
+    'etcd://HOST:PORT, or several members as in etcd://HOST:PORT,HOST:PORT; or a path such as ./data',
   accept: (target) => {
     const list = /^etcd:\/\/([^/]+)\/?$/.exec(String(target))?.[1]?.split(',') ?? [''];
     const isKnown = list.every((address) => {

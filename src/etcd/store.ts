@@ -1,21 +1,31 @@
 /** The store on a real etcd: what `StoreMethods` asks of an engine. */
 
 import { step } from '../api/atomic.js';
-import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
+import type { Watch as Changes } from '../api/balsa-store.js';
+import {
+  type CheckedCall,
+  type CheckedLease,
+  hasExpiry,
+  isGuarded,
+  type ReadCall,
+} from '../api/call-options.js';
+import { CallQueue } from '../api/call-queue.js';
 import { OutstandingBytes, tooManyWatches } from '../api/client-limits.js';
-import { checkValue, codecs } from '../api/codec.js';
-import { KeyLocker, observationOf } from '../api/key-locks.js';
-import { deletedSpanOf, isRange, keyBytes, keyText, watchedSpanOf } from '../api/key-range.js';
-import type { CommitResult, Page, PageQuery, StoreOperation } from '../api/operation.js';
+import { codecs } from '../api/codec.js';
+import { keyBytes, watchedSpanOf } from '../api/key-range.js';
+import type {
+  CommitCall,
+  CommitResult,
+  Page,
+  PageQuery,
+  StoreOperation,
+} from '../api/operation.js';
 import { compacted, notYet, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange, Value } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
 import { bytesOfWrite } from '../api/write-limits.js';
-import { failureOf } from '../api/write-outcome.js';
-import { RaftError } from '../errors.js';
-import { checkOption, invalidOption, whole } from '../options/options.js';
-import { CallDeadline } from '../time/call-deadline.js';
+import { checkOption, whole } from '../options/options.js';
 import { limitClock, sleep, systemClock } from '../time/clock.js';
 import { refuseClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
@@ -44,6 +54,8 @@ import { Writer, type Written } from './writes/writer.js';
 /** etcd accepts so many checks, and so many writes, in one transaction. */
 const operationsMax = 128;
 const keyBytesMax = 1_024;
+/** With `retry`: the writes under way, and the reads. In a larger burst each would be repeated. */
+const runningMax = 512;
 /** How long a store that is closed waits for its leases to end. Later they end by themselves. */
 const closingTimeoutMs = 1_000;
 
@@ -55,7 +67,7 @@ export async function openEtcdStore(target: string, options?: EtcdOptions): Prom
   const store = new EtcdStore(connection, resolved);
   try {
     // Finds out whether all of it works: the address, the user, and a majority of the members.
-    await store.atomic().commit();
+    await store.atomic().commit({ timeoutMs: resolved.requestTimeoutMs });
     return store;
   } catch (error) {
     await store.close();
@@ -72,24 +84,30 @@ export class EtcdStore extends StoreMethods {
   readonly #ttlLeases: TtlLeases;
   readonly #locks: EtcdLocks;
   readonly #pages: PageReader;
+  readonly #reads: CallQueue | undefined;
   readonly #watchesMax: number;
   #watches = 0;
   #ended: Promise<void> | undefined;
 
   constructor(connection: Connection, options: ResolvedEtcdOptions) {
-    const { codec, requestTimeoutMs, exactlyOnce, valueBytesMax } = options;
+    const { codec, requestTimeoutMs, retry, exactlyOnce, valueBytesMax } = options;
+    // The idempotency key of a write takes one operation in each list.
+    const keysMax = exactlyOnce ? operationsMax - 1 : operationsMax;
     super({
       clock: connection.clock,
       limitClock,
       codec: codecs[codec],
-      requestTimeoutMs,
+      requestTimeoutMs: retry ? Number.POSITIVE_INFINITY : requestTimeoutMs,
+      retry,
+      runningMax: retry ? runningMax : undefined,
       keyBytesMax,
       valueBytesMax,
       writeBytesMax: valueBytesMax,
       outstanding: new OutstandingBytes(options.outstandingBytesMax),
-      // The idempotency key of a write takes one operation in each list.
-      operationsMax: exactlyOnce ? operationsMax - 1 : operationsMax,
+      operationsMax: keysMax,
+      keysMax,
     });
+    this.#reads = retry ? new CallQueue({ ...this.common, clock: limitClock }) : undefined;
     this.#connection = connection;
     const space = new KeySpace(options);
     const idempotencyKeys = exactlyOnce ? new IdempotencyKeys(connection, space) : undefined;
@@ -107,7 +125,7 @@ export class EtcdStore extends StoreMethods {
     this.#ttlLeases = ttlLeases;
     this.#writer = writer;
     this.#pages = new PageReader(connection, this.#reading);
-    const lease = (call: CheckedLease): Promise<api.Lease> => this.#openLease(call);
+    const lease = (call: CheckedLease): Promise<api.Lease> => this.openLease(call);
     const closing = this.closing.signal;
     this.#locks = new EtcdLocks({ connection, space, writer, keyBytesMax, closing, lease });
   }
@@ -122,89 +140,47 @@ export class EtcdStore extends StoreMethods {
     throw tryGet('this store is an etcd in other processes, and cannot answer at once');
   }
 
-  async set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
-    checkValue(value);
-    const { ttlMs, leaseId, ifRevision, ...call } = checkOption(
-      this.common.options.set,
-      '',
-      options,
-    );
-    const bytes = keyBytes(key, this.common);
-    const encoded = this.#encode(value);
-    const set = { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId } as const;
-    return resultOf(await this.#write([...checkOf(bytes, ifRevision), set], call));
-  }
-
-  async delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
-    const { ifRevision, ...call } = checkOption(this.common.options.delete, '', options);
-    if (ifRevision !== undefined && isRange(target)) {
-      throw invalidOption('ifRevision', 'is given for a range', 'it for one key only');
-    }
-    const span = deletedSpanOf(target, this.common);
-    const inside = this.#space.span(span);
-    if (this.#space.hidesLocksIn(inside)) {
-      const deletion = new RangeDelete(this.#connection, this.#writer, call);
-      const { revision, deleted } = await deletion.run(inside);
-      return { succeeded: true, revision, index: revision, deleted, existed: deleted > 0 };
-    }
-    const checks = checkOf(span.start, ifRevision);
-    const written = await this.#writer.commit([...checks, { kind: 'delete', span }], call);
-    const { deleted } = written;
-    return { ...resultOf(written), deleted, existed: deleted > 0 };
-  }
-
-  /** etcd cannot add. So increments of one key by this client lock the key, instead of racing. */
-  async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
-    const { clock, keyLocks } = this.common;
-    const { ttlMs, ...call } = checkOption(this.common.options.increment, '', options);
-    const bytes = keyBytes(key, this.common);
-    const add = { kind: 'increment', key: bytes, by: checkOption(step, 'by', by), ttlMs } as const;
-    const name = keyText(bytes);
-    const remaining = this.#connection.remainderOf(call);
-    const locker = new KeyLocker(keyLocks);
-    const signals = [call.signal, this.closing.signal];
-    using deadline = new CallDeadline({
-      clock,
-      signals,
-      timeoutMs: call.timeoutMs,
-      late: () => late(call),
+  /** etcd cannot add. An increment that has waited for another one need not read the key. */
+  override async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
+    const call = checkOption(this.common.options.increment, '', options);
+    if (isGuarded(call)) return await super.increment(key, by, options);
+    const { ttlMs } = call;
+    const own = keyBytes(key, this.common);
+    const add = { kind: 'increment', key: own, by: checkOption(step, 'by', by), ttlMs } as const;
+    const queued = { call, keys: [own], closing: this.closing.signal };
+    const { sums } = await this.common.order.run(queued, (left, previous) => {
+      const { sums: [sum] = [], revision = 0 } = (previous ?? {}) as Partial<Written>;
+      return this.#writer.commit([add], left, sum && [{ value: sum.value, revision }]);
     });
-    try {
-      const seen = await deadline.race(locker.take(name)).catch((reason) => {
-        throw failureOf(reason, 'rejected');
-      });
-      const { revision, sums } = await this.#writer.commit([add], remaining(), seen && [seen]);
-      locker.tell(name, observationOf(sums[0]?.value, revision, revision));
-      return sums[0]?.total ?? 0;
-    } finally {
-      locker.end();
-    }
+    return sums[0]?.total ?? 0;
   }
 
-  async cas(
+  override async cas(
     key: Key,
     expected: Value | undefined,
     value: Value | undefined,
-    options?: api.WriteOptions,
+    options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.CasResult> {
-    const call = checkOption(this.common.options.write, '', options);
-    const { codec } = this.common;
-    const own = this.#space.inside(keyBytes(key, this.common));
-    const wanted = expected === undefined ? undefined : this.#encode(expected);
-    const encoded = value === undefined ? undefined : this.#encode(value);
+    const call = checkOption(this.common.options.expiring, '', options);
+    if (isGuarded(call) || hasExpiry(call)) return await super.cas(key, expected, value, options);
+    const { codec, order, outstanding } = this.common;
+    const own = keyBytes(key, this.common);
+    const swap = {
+      key: this.#space.inside(own),
+      expected: expected === undefined ? undefined : this.planned.encode(expected),
+      value: value === undefined ? undefined : this.planned.encode(value),
+    };
     const parts = { connection: this.#connection, writer: this.#writer, codec };
-    const swap = { key: own, expected: wanted, value: encoded };
-    const bytes = (wanted?.length ?? 0) + (encoded?.length ?? 0);
-    const swapping = this.common.outstanding.during(bytes, () => compareAndSwap(parts, swap, call));
-    const { succeeded, revision, found } = await swapping;
-    const entries = [found && foundEntryOf(found, this.#reading)];
-    return resultOf({ succeeded, revision, entries });
+    const bytes = (swap.expected?.length ?? 0) + (swap.value?.length ?? 0);
+    const queued = { call, keys: [own], bytes, closing: this.closing.signal };
+    const { succeeded, revision, found } = await order.run(queued, (left) =>
+      outstanding.during(bytes, () => compareAndSwap(parts, swap, left)),
+    );
+    const entry = found && foundEntryOf(found, this.#reading);
+    return { succeeded, revision, index: revision, ...(entry && { entry }) };
   }
 
-  watch<T = Value>(
-    target: Key | KeyRange,
-    options?: api.WatchOptions,
-  ): AsyncIterableIterator<api.RevisionChanges<T>> {
+  watch<T = Value>(target: Key | KeyRange, options?: api.WatchOptions): Changes<T> {
     const reading = this.#reading;
     try {
       const span = this.#space.span(watchedSpanOf(target, this.common));
@@ -218,19 +194,26 @@ export class EtcdStore extends StoreMethods {
           this.#watches += change;
         },
       });
-      return watch as AsyncIterableIterator<api.RevisionChanges<T>>;
+      return watch as Changes<T>;
     } catch (error) {
-      return failing(error);
+      return Object.assign(failing(error), { [Symbol.asyncDispose]: async () => {} });
     }
   }
 
-  async lease(options?: api.LeaseOptions): Promise<api.Lease> {
-    return await this.#openLease(checkOption(this.common.options.lease, '', options));
+  protected override async openLease(call: CheckedLease): Promise<api.Lease> {
+    const grant = await withAttempts(() => grantLease(this.#connection, call));
+    const lease = new EtcdLease(this.#connection, grant);
+    this.#leases.add(lease);
+    lease.signal.addEventListener('abort', () => this.#leases.delete(lease));
+    return lease;
   }
 
-  async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
-    const call = checkOption(this.common.options.lease, '', options);
-    return await this.#locks.take(name, call, options?.timeoutMs);
+  protected override takeLock(
+    name: string,
+    call: CheckedLease,
+    hasLimit: boolean,
+  ): Promise<api.Lock> {
+    return this.#locks.take(name, call, hasLimit ? call.timeoutMs : undefined);
   }
 
   async locks(options?: api.CallOptions): Promise<api.LockInfo[]> {
@@ -243,7 +226,10 @@ export class EtcdStore extends StoreMethods {
 
   /** The ms until a lease ends, whoever has opened it; 0 if it has ended. */
   async timeLeftOf(leaseId: api.LeaseId, options?: api.CallOptions): Promise<number> {
-    const call = checkOption(this.common.options.call, '', options);
+    return await this.timeLeft(leaseId, checkOption(this.common.options.call, '', options));
+  }
+
+  protected override async timeLeft(leaseId: api.LeaseId, call: CheckedCall): Promise<number> {
     const { ttl } = await this.#connection.call('leaseTimeToLive', { id: leaseId }, call);
     return Math.max(0, ttl) * 1_000;
   }
@@ -272,45 +258,47 @@ export class EtcdStore extends StoreMethods {
   }
 
   protected override readPage(query: PageQuery, call: ReadCall): Promise<Page> {
-    return this.#past(query.revision, call, () => this.#pages.read(query, call));
+    const read = (left: ReadCall): Promise<Page> =>
+      this.#past(query.revision, left, () => this.#pages.read(query, left));
+    return this.#reads?.run({ call, closing: this.closing.signal }, read) ?? read(call);
   }
 
   protected override async commit(
     operations: readonly StoreOperation[],
-    call: CheckedCall,
+    call: CommitCall,
   ): Promise<CommitResult> {
-    if (operations.length > 0) {
-      const written = await this.#write(operations, call);
-      const { succeeded, revision, entries } = written;
-      return { succeeded, revision, index: revision, ...(succeeded ? {} : { entries }) };
+    if (operations.length === 0) {
+      const { key } = this.#space.nothing;
+      const { header } = await this.#connection.call('range', { key }, call);
+      const revision = header?.revision ?? 0;
+      return { succeeded: true, revision, index: revision };
     }
-    const { key } = this.#space.nothing;
-    const { header } = await this.#connection.call('range', { key }, call);
-    const revision = header?.revision ?? 0;
-    return { succeeded: true, revision, index: revision };
-  }
-
-  #encode(value: Value): Uint8Array {
-    const { codec, valueBytesMax, outstanding } = this.common;
-    outstanding.admit();
-    return codec.encode(value, valueBytesMax);
-  }
-
-  #write(operations: readonly StoreOperation[], call: CheckedCall): Promise<Written> {
     const bytes = operations.reduce((sum, one) => sum + bytesOfWrite(one), 0);
-    return this.common.outstanding.during(bytes, () => this.#writer.commit(operations, call));
+    const writing = this.common.outstanding.during(bytes, () => this.#write(operations, call));
+    const { succeeded, revision, entries, deleted } = await writing;
+    const result = { succeeded, revision, index: revision };
+    if (!succeeded) return { ...result, entries };
+    return call.countsDeleted ? { ...result, deleted } : result;
+  }
+
+  /** A range may have the keys of locks, which stay. */
+  async #write(
+    operations: readonly StoreOperation[],
+    call: CheckedCall,
+  ): Promise<Omit<Written, 'sums'>> {
+    const space = this.#space;
+    const range = operations.find(
+      (one) => one.kind === 'delete' && space.hidesLocksIn(space.span(one.span)),
+    );
+    if (range?.kind !== 'delete') return await this.#writer.commit(operations, call);
+    const deletion = new RangeDelete(this.#connection, this.#writer, call);
+    const guards = operations.filter((one) => one !== range);
+    if (guards.length > 0) return await deletion.beside(guards, space.span(range.span));
+    return { ...(await deletion.run(space.span(range.span))), succeeded: true, entries: [] };
   }
 
   get #reading(): Reading {
     return { space: this.#space, codec: this.common.codec };
-  }
-
-  async #openLease(call: CheckedLease): Promise<api.Lease> {
-    const grant = await withAttempts(() => grantLease(this.#connection, call));
-    const lease = new EtcdLease(this.#connection, grant);
-    this.#leases.add(lease);
-    lease.signal.addEventListener('abort', () => this.#leases.delete(lease));
-    return lease;
   }
 
   /** Says which revisions there are, if etcd refuses the one that a call names. */
@@ -343,22 +331,3 @@ export class EtcdStore extends StoreMethods {
 }
 
 refuseClusterMethods(EtcdStore.prototype);
-
-function checkOf(key: Uint8Array, revision: number | undefined): StoreOperation[] {
-  return revision === undefined ? [] : [{ kind: 'check', key, revision }];
-}
-
-/** The result for one key instead of several. */
-function resultOf({
-  succeeded,
-  revision,
-  entries: [entry],
-}: Pick<Written, 'succeeded' | 'revision' | 'entries'>): api.SetResult {
-  const result = { succeeded, revision, index: revision };
-  return entry ? { ...result, entry } : result;
-}
-
-function late({ timeoutMs }: CheckedCall): RaftError {
-  const message = `the key was not free within ${timeoutMs} ms: other increments are under way`;
-  return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'rejected', timeoutMs } });
-}

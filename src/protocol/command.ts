@@ -16,7 +16,8 @@
  * Only a command with the flag `hasArguments` has arguments, and says how long they are. The length
  * of a batch includes its header. Command i has the serial number `firstSerial + i`. `lowestSerial`
  * is the lowest one that the client still waits for: the session forgets all below (dissertation
- * §6.3). The leader writes its time when it takes the batch into its log.
+ * §6.3). The leader writes its time when it takes the batch into its log. Until then that field
+ * says which batch this one follows (`BatchStamp`).
  */
 import { RaftError } from '../errors.js';
 import { asInteger } from '../memory/integer.js';
@@ -125,6 +126,8 @@ export const op = {
   full: 30,
   /** Reads the ms until a lease or a deadline ends. Arguments: `leaseId`. */
   timeLeft: 31,
+  /** Within an atomic batch. The key names a lock. Arguments: the token that its holder must have. */
+  checkLock: 32,
 } as const;
 
 /** The argument `ifRevision` of a command for which every revision will do. */
@@ -169,14 +172,21 @@ export interface BatchStamp {
   readonly firstSerial: number;
   /** The client waits for no answer below it. At most `firstSerial` for a first attempt. */
   readonly lowestSerial: number;
+  /**
+   * The first serial number of the last batch before it that has no answer, or `followsNone`
+   * (`replica/write-order.ts`). Default 0: it keeps no order.
+   */
+  readonly follows?: number;
 }
+
+export const followsNone = -1;
 
 /** (Re)writes the header fields of the batch at `start`; `view` covers the same memory. */
 export function stampBatch(view: DataView, start: number, stamp: BatchStamp): void {
   view.setFloat64(start + batchField.clientId, stamp.clientId, true);
   view.setFloat64(start + batchField.firstSerial, stamp.firstSerial, true);
   view.setFloat64(start + batchField.lowestSerial, stamp.lowestSerial, true);
-  view.setFloat64(start + batchField.timeMs, 0, true);
+  view.setFloat64(start + batchField.timeMs, stamp.follows ?? 0, true);
 }
 
 /**

@@ -83,6 +83,7 @@ export const refusalCode = {
   'answer-too-large': 11,
   'disk-full': 20,
   'memory-full': 21,
+  'out-of-order': 22,
 } as const;
 export type RefusalReason = keyof typeof refusalCode;
 

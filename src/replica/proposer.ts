@@ -10,6 +10,7 @@ import type { ReplicaParts } from './parts.js';
 import type { Proposals } from './proposals.js';
 import { nobody, type Origin, type Replies } from './replies.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
+import { WriteOrder } from './write-order.js';
 
 export interface ProposerParts extends ReplicaParts {
   readonly settings: StoreSettings;
@@ -33,6 +34,7 @@ export class Proposer {
   /** The cluster closes. Clients of other processes repeat their writes at the next host. */
   isSealed = false;
   readonly #parts: ProposerParts;
+  readonly #order = new WriteOrder();
   /** Whether the time in the next batch will be understood (`LeaseExpiry.clockBatch`). */
   #hasClock = false;
 
@@ -44,6 +46,7 @@ export class Proposer {
   reset(): void {
     this.#hasClock = false;
     this.wasRefused = false;
+    this.#order.forget();
     this.#parts.expiry.look();
   }
 
@@ -72,6 +75,7 @@ export class Proposer {
     if (!this.#hasClock) this.#addClock();
     const refusal = this.#makeSpace(batch.end - batch.start);
     if (refusal !== undefined && !this.#hasClock) this.#refuse([origin], refusal);
+    else if (!this.#order.take(batch)) replies.refuse(origin, 'out-of-order');
     else if (!proposals.add(batch, origin, expiry.timeMs(raft.ticks))) {
       replies.refuse(origin, 'malformed');
     }
@@ -127,6 +131,7 @@ export class Proposer {
 
   #refuse(origins: readonly Origin[], reason: RefusalReason): RefusalReason {
     this.#parts.replies.refuseAll(origins, reason);
+    this.#order.forget();
     if (origins.includes(nobody)) {
       // Nobody else repeats what the leader has asked for.
       this.reset();

@@ -21,17 +21,19 @@ export interface ReadAnswerOptions {
   readonly index: number;
   /** The longest payload of an entry, for which every ring has room. */
   readonly entryBytesMax: number;
+  /** See `StateMachine.query`. */
+  readonly clockMs?: number | undefined;
 }
 
 /** Reads from the state and sends the values, or refuses the request. Returns the bytes sent. */
 export function answerRead(
   machine: StateMachine,
   request: ReadRequest,
-  { index, entryBytesMax }: ReadAnswerOptions,
+  { index, entryBytesMax, clockMs }: ReadAnswerOptions,
   replies: Replies,
 ): number {
   const bytesWanted = Math.min(answerBytesWanted, 2 * entryBytesMax);
-  const answer = query(() => machine.query(request.batch, index, bytesWanted));
+  const answer = query(() => machine.query(request.batch, index, bytesWanted, clockMs));
   if (typeof answer === 'string') {
     replies.refuse(request, answer);
     return 0;

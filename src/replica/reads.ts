@@ -8,7 +8,7 @@
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
 import { looksMax, pageLooks } from '../store/queries/range-read.js';
-import type { ReplicaParts } from './parts.js';
+import type { ReplicaOptions } from './parts.js';
 import { answerRead, type ReadRequest } from './read-answer.js';
 import type { Origin, Replies } from './replies.js';
 
@@ -21,7 +21,7 @@ interface Read extends ReadRequest {
 const answerBytesMax = 2 ** 22;
 
 export class Reads {
-  readonly #parts: ReplicaParts;
+  readonly #parts: ReplicaOptions;
   readonly #replies: Replies;
   #asked: Read[] = [];
   /** Reads that wait for the leader to be confirmed, by the number that the core gave them. */
@@ -34,7 +34,7 @@ export class Reads {
   /** Read frames answered. */
   served = 0;
 
-  constructor(parts: ReplicaParts, replies: Replies) {
+  constructor(parts: ReplicaOptions, replies: Replies) {
     this.#parts = parts;
     this.#replies = replies;
   }
@@ -98,8 +98,11 @@ export class Reads {
   /** Answers reads whose index is applied, as many as fit into a turn. True if more are due. */
   serve(lastApplied: number): boolean {
     if (this.#confirmed.length === 0) return false;
-    const { machine, limits } = this.#parts;
-    const options = { index: lastApplied, entryBytesMax: limits.entryBytesMax };
+    const { machine, limits, clock, raft } = this.#parts;
+    const { run, startedAtMs, tickMs } = clock;
+    // The clock of another run says nothing about the time of the store.
+    const clockMs = machine.time.run === run ? startedAtMs + raft.ticks * tickMs : undefined;
+    const options = { index: lastApplied, entryBytesMax: limits.entryBytesMax, clockMs };
     const lastLook = pageLooks() + looksMax;
     let bytesLeft = answerBytesMax;
     const due = this.#confirmed.splice(0);

@@ -128,10 +128,11 @@ export class StateMachine {
   /**
    * Answers one batch of reads from the state at `index`. The answer is valid until the next call.
    * Unless the batch is atomic, it leaves out the reads that come after `bytesWanted` bytes. Throws
-   * `RAFT_VALUE_TOO_LARGE` if the answer is too long.
+   * `RAFT_VALUE_TOO_LARGE` if the answer is too long. `clockMs` is the clock of the leaders now.
+   * Default: as in the last entry.
    */
-  query(request: ByteRange, index: number, bytesWanted?: number): ByteRange {
-    return this.#queries.answer(request, index, bytesWanted);
+  query(request: ByteRange, index: number, bytesWanted?: number, clockMs?: number): ByteRange {
+    return this.#queries.answer(request, index, bytesWanted, clockMs);
   }
 
   /**

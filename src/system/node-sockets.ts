@@ -34,7 +34,7 @@ const pipeWaitMsMax = 1_000;
 export async function listen(
   path: string,
   onConnection: (connection: Connection) => void,
-  { isPublic = false, keepsAlive = true }: ListenOptions = {},
+  { isPublic = false, keepsAlive = true, group }: ListenOptions = {},
 ): Promise<Disposable> {
   const draft = hasPipes ? path : draftOf(path);
   const server = createServer(onConnection);
@@ -52,7 +52,12 @@ export async function listen(
     server.close();
     throw error;
   }
-  return { [Symbol.dispose]: () => void server.close() };
+  const kept = group?.add(server);
+  const close = (): void => {
+    kept?.[Symbol.dispose]();
+    server.close();
+  };
+  return { [Symbol.dispose]: close };
 }
 
 /**

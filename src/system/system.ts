@@ -4,6 +4,7 @@
  * `nodeSystem` is the real one, and `lab/sim/system/` has one for seeds. A call that fails throws,
  * or rejects with, the error of the system: an `Error` with a `code` such as `ENOENT`.
  */
+import type { KeepAlive } from '../runtime/keep-alive.js';
 import type { Clock } from '../time/clock.js';
 
 /** One process's view of its machine. */
@@ -114,6 +115,8 @@ export interface ListenOptions {
   readonly isPublic?: boolean;
   /** Whether the process stays alive for it. Default: true. */
   readonly keepsAlive?: boolean;
+  /** It keeps the process alive only while this group does. */
+  readonly group?: KeepAlive | undefined;
 }
 
 /** Reads into one buffer, in place of `data` events. */
@@ -132,6 +135,9 @@ export interface Connection {
   /** Without it, or a listener for `data`, the end of the other side is not noticed. */
   resume(): this;
   destroy(): this;
+  /** Whether it keeps the process alive. Absent where nothing does. */
+  ref?(): this;
+  unref?(): this;
   on(event: 'data', listener: (chunk: Buffer) => void): this;
   on(event: 'error', listener: (error: Error) => void): this;
   on(event: 'close', listener: () => void): this;

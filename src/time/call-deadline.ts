@@ -4,7 +4,7 @@ import type { Clock, Timer } from './clock.js';
 export interface CallDeadlineOptions {
   readonly clock: Pick<Clock, 'setTimer'>;
   readonly signals: readonly (AbortSignal | undefined)[];
-  /** `undefined`: no limit. */
+  /** `undefined` or `Infinity`: no limit. */
   readonly timeoutMs: number | undefined;
   /** The reason when the time is over. */
   readonly late: () => unknown;
@@ -27,7 +27,8 @@ export class CallDeadline implements Disposable {
     for (const given of signals) {
       if (given) this.#listeners.push(onAbort(given, () => this.#reach(given.reason)));
     }
-    if (timeoutMs !== undefined) this.#timer = clock.setTimer(timeoutMs, () => this.#reach(late()));
+    if (timeoutMs !== undefined && timeoutMs < Infinity)
+      this.#timer = clock.setTimer(timeoutMs, () => this.#reach(late()));
   }
 
   get signal(): AbortSignal {

@@ -192,7 +192,18 @@ test.serial('without its package, a store on etcd names it', async (t) => {
 test.serial('a wrong URL or option is refused before anything is sent', async (t) => {
   const url = 'etcd://127.0.0.1';
   const wrong: readonly (() => Promise<unknown>)[] = [
-    ...['', './data', 'http://a:2379', 'etcd://', 'etcd://a:0', 'etcd://a:65536', 'etcd://a,'].map(
+    ...[
+      '',
+      ' ',
+      'localhost',
+      'a.example:2379',
+      '10.0.0.1',
+      '[::1]:2379',
+      'etcd:/a',
+      'undefined',
+    ].map((target) => () => openStore(target)),
+    () => openStore(url, { retry: true, exactlyOnce: false }),
+    ...['http://a:2379', 'etcd://', 'etcd://a:0', 'etcd://a:65536', 'etcd://a,'].map(
       (target) => () => openStore(target),
     ),
     () => openStore(url, { pasword: 'x' } as EtcdOptions),

@@ -8,14 +8,19 @@
  */
 import test from 'ava';
 import type { Store } from '../../src/api/store.js';
+import { onceStart } from '../../src/protocol/once-keys.js';
 import { testArguments } from './suite/arguments.js';
 import { testAtomic } from './suite/atomic.js';
 import { testCalls } from './suite/calls.js';
 import { testConditions } from './suite/conditions.js';
+import { testExpiry } from './suite/expiry.js';
+import { testFences } from './suite/fences.js';
 import { testHistory } from './suite/history.js';
 import { testKeys } from './suite/keys.js';
 import { testLeases } from './suite/leases.js';
 import { testLocks } from './suite/locks.js';
+import { testOnce } from './suite/once.js';
+import { testOrder } from './suite/order.js';
 import { testRanges } from './suite/ranges.js';
 import type { Fact, Supports } from './suite/stage.js';
 import { testTransactions } from './suite/transactions.js';
@@ -49,6 +54,7 @@ function factOf(name: string, { open, supports }: StoreUnderTest, register: Regi
       try {
         const store = await openOne();
         await store.delete({ prefix: '' });
+        await store.delete({ prefix: onceStart });
         await check(t, { store, supports, open: openOne });
       } finally {
         for (const client of clients) await client.close();
@@ -69,7 +75,11 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testTransactions(fact, longFact);
   testWatches(fact, longFact);
   testLeases(fact);
+  testExpiry(fact);
   testLocks(fact);
+  testFences(fact);
+  testOnce(fact);
+  testOrder(fact);
   testCalls(fact);
   testArguments(fact);
 }

@@ -8,6 +8,7 @@
  */
 
 import { unknownNode } from '../../options/options.js';
+import type { KeepAlive } from '../../runtime/keep-alive.js';
 import type { Clock } from '../../time/clock.js';
 import type { DownNotice, DownReason } from '../down-notice.js';
 import { stopped } from '../failure.js';
@@ -23,6 +24,7 @@ export interface ChildrenOptions extends RestartLimits {
   readonly strategy: Strategy;
   readonly space: Space;
   readonly clock: Clock;
+  readonly keepAlive: KeepAlive;
   /** Makes the record of the actor's next incarnation. */
   recordOf(actor: ActorId): ActorRecord;
   /** A thread is gone, or will not be restarted any more. */
@@ -128,6 +130,8 @@ export class Children {
       return;
     }
     const thread = new Thread(child.spec, recordOf(child.actor), space, clock);
+    const kept = this.#options.keepAlive.add(thread);
+    void thread.ended.then(() => kept[Symbol.dispose]());
     const { incarnation } = thread.record;
     child.thread = thread;
     this.#report(child, { kind: 'started', incarnation });

@@ -6,6 +6,7 @@ import { type MessagePort, threadId } from 'node:worker_threads';
 import { isRaftError, packError } from '../../errors.js';
 import { anyList, checkOption, checkOptions, invalidValue } from '../../options/options.js';
 import { EventHub } from '../../runtime/events.js';
+import { KeepAlive } from '../../runtime/keep-alive.js';
 import { type Clock, systemClock } from '../../time/clock.js';
 import { throwUncaught } from '../actor.js';
 import { ControlClient } from '../control.js';
@@ -65,6 +66,9 @@ export class Supervisor implements AsyncDisposable {
   /** @internal Makes the data of each guest instead. Its `port` is transferred. */
   guestDataOf: ((actor: ActorId) => { readonly port: MessagePort }) | undefined;
 
+  /** @internal The threads of its children, which keep the process alive. */
+  readonly keepAlive: KeepAlive = new KeepAlive();
+
   readonly #clock: Clock;
   /** The supervisor as an actor. */
   readonly #self: LiveContext;
@@ -104,6 +108,7 @@ export class Supervisor implements AsyncDisposable {
     this.#children = new Children({
       ...checked,
       space: this.space,
+      keepAlive: this.keepAlive,
       recordOf: (actor) => this.#recordOf(actor),
       onDown: (notice) => this.#ended(notice),
       onEvent: (event) => this.#events.emit(event),

@@ -8,6 +8,7 @@
 
 import { MessageChannel, Worker } from 'node:worker_threads';
 import { isRaftError, packError, RaftError, unpackError } from '../../errors.js';
+import type { Refable } from '../../runtime/keep-alive.js';
 import { messageWithFlag } from '../../runtime/permission.js';
 import { afterInput, type Clock } from '../../time/clock.js';
 import type { IncarnationEnd, WorkerRecord } from '../actor.js';
@@ -26,6 +27,8 @@ export type ThreadState = 'starting' | 'ready' | 'stopping' | 'ended';
 interface Execution {
   /** Ends it at any instruction, or between two turns if it shares a thread. */
   end(): void;
+  /** They keep the process alive for it. */
+  readonly handles: readonly Refable[];
   /** Resolves when nothing of it runs any more. */
   readonly ended: Promise<{ readonly error?: unknown; readonly exitCode: number }>;
 }
@@ -48,7 +51,7 @@ function startOwnThread(
   const ended = new Promise<{ error?: unknown; exitCode: number }>((resolve) => {
     thread.once('exit', (exitCode) => resolve({ error, exitCode }));
   });
-  return { end: () => void thread.terminate(), ended };
+  return { end: () => void thread.terminate(), handles: [thread], ended };
 }
 
 function startAtHost(
@@ -75,6 +78,7 @@ function startAtHost(
   // The event loop first reads the messages that arrived while this thread was busy.
   const look = (): unknown => afterInput(() => isHeard || void host.close());
   return {
+    handles: [port1, ...(host.thread ? [host.thread] : [])],
     end() {
       if (isHeard) return;
       port1.postMessage('end');
@@ -91,7 +95,7 @@ function startAtHost(
   };
 }
 
-export class Thread {
+export class Thread implements Refable {
   readonly record: ActorRecord;
   /** Rejects with `RAFT_WORKER_FAILED`, or `RAFT_STOPPED`, when the thread ends before. */
   readonly ready: Promise<void>;
@@ -128,6 +132,14 @@ export class Thread {
     this.ready = this.#start();
     // The caller of the start gets this error. An automatic restart reports it as a death.
     this.ready.catch(() => undefined);
+  }
+
+  ref(): void {
+    for (const handle of this.#execution?.handles ?? []) handle.ref();
+  }
+
+  unref(): void {
+    for (const handle of this.#execution?.handles ?? []) handle.unref();
   }
 
   call(method: string, args: readonly unknown[], options?: ControlCallOptions): Promise<unknown> {

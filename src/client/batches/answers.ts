@@ -86,7 +86,7 @@ export function answerWrites(batch: Batch, reader: AnswerReader, codec: Codec): 
   if (reader.outcome === outcome.sessionExpired) return false;
   if (batch.isWhole) {
     // The outcomes of the parts matter only if the whole has failed.
-    const isOk = reader.outcome === outcome.ok;
+    const isOk = reader.outcome === outcome.ok && !batch.options.wantsParts;
     const answers = isOk ? [new CommandAnswer(reader, revision + 1)] : answersOf(reader);
     settle(batch, 0, answers[0], () => answers);
     return true;

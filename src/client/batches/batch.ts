@@ -17,7 +17,7 @@ import { Attempts } from '../../api/write-outcome.js';
 import type { FailedOutcome } from '../../errors.js';
 import type { Prng } from '../../prng.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
-import { batchHeaderBytes } from '../../protocol/command.js';
+import { batchHeaderBytes, followsNone, op } from '../../protocol/command.js';
 import type { Consistency, RefusalReason } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
@@ -37,6 +37,8 @@ export interface BatchOptions {
   readonly serial?: number | undefined;
   /** When the call began, if this batch is one of its parts. `timeoutMs` counts from then. */
   readonly sinceMs?: number | undefined;
+  /** An atomic write that succeeds resolves to the answers of all its commands, too. */
+  readonly wantsParts?: boolean | undefined;
 }
 
 /** What happened to the batch at one node, for the message of its failure. */
@@ -134,6 +136,10 @@ export class BatchDelivery {
   /** The session that gave the serial numbers. Absent until the first attempt, and for reads. */
   session: ClientSession | undefined;
   firstSerial = 0;
+  /** Counts the batches of the client in the order of their calls. */
+  sequence = 0;
+  /** The batch before it in its session. */
+  previous: Batch | undefined;
   /** The batch has failed, and may have been done. The nodes keep its answer while they can. */
   isInDoubt = false;
 
@@ -145,6 +151,8 @@ export class BatchDelivery {
   actor = 0;
   incarnation = 0;
   sentAtMs = 0;
+  /** What it has added to `Sender.sentBytes`. */
+  sentBytes = 0;
 
   attempts = 0;
   refusals = 0;
@@ -193,6 +201,8 @@ export class ClientRoute {
   readonly writes: WaitingBatches = new WaitingBatches();
   readonly reads: WaitingBatches = new WaitingBatches();
   session: ClientSession;
+  /** The session before. Its batches come back one by one, and the new ones must not overtake. */
+  expired: ClientSession | undefined;
   readonly #serialWindowMax: number;
 
   constructor(pin: NodeId | undefined, serialWindowMax: number, sessionName = '') {
@@ -204,6 +214,7 @@ export class ClientRoute {
   /** The nodes have forgotten this client: it registers anew with its next write. */
   renewSession(expired: ClientSession): void {
     if (this.session !== expired) return;
+    this.expired = expired;
     this.session = new ClientSession(this.#serialWindowMax, expired.name);
   }
 }
@@ -259,8 +270,14 @@ export class BatchQueue {
     this.#isOver = isOver;
   }
 
+  /** Puts a batch behind those whose calls came before. That is mostly the end. */
   push(batch: Batch): void {
-    this.#batches.push(batch);
+    const batches = this.#batches;
+    const { sequence } = batch.delivery;
+    let at = batches.length;
+    while (at > this.#first && (batches[at - 1] as Batch).delivery.sequence > sequence) at -= 1;
+    if (at === batches.length) batches.push(batch);
+    else batches.splice(at, 0, batch);
   }
 
   peek(): Batch | undefined {
@@ -313,6 +330,7 @@ export class ClientSession {
   readonly #serialWindowMax: number;
   readonly #numbered = new BatchQueue((batch) => isSettled(batch) && !batch.delivery.isInDoubt);
   #next = 1;
+  #last: Batch | undefined;
 
   constructor(serialWindowMax: number, name = '') {
     this.#serialWindowMax = serialWindowMax;
@@ -346,6 +364,30 @@ export class ClientSession {
     if (this.name !== '') return first;
     this.#next += batch.commands;
     this.#numbered.push(batch);
+    (batch.delivery as BatchDelivery).previous = this.lastOpen();
+    this.#last = batch;
     return first;
+  }
+
+  /** The last batch up to this one that still needs an answer in this session. Default: of all. */
+  lastOpen(upTo: Batch | undefined = this.#last): Batch | undefined {
+    let batch = upTo;
+    while (batch && (batch.isSettled || batch.delivery.session !== this)) {
+      batch = batch.delivery.previous;
+    }
+    return batch;
+  }
+
+  /** The open batch that this one must not overtake. It drops the links to those that are over. */
+  before(batch: Batch): Batch | undefined {
+    const delivery: BatchDelivery = batch.delivery;
+    delivery.previous &&= this.lastOpen(delivery.previous);
+    return delivery.previous;
+  }
+
+  /** `BatchStamp.follows`. The numbers of a named session, and claims, are in no order. */
+  follows(batch: Batch): number {
+    if (this.name !== '' || batch.codes[0] === op.claim) return 0;
+    return this.before(batch)?.delivery.firstSerial ?? followsNone;
   }
 }

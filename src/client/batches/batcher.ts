@@ -8,6 +8,7 @@
  */
 
 import { tracingChannel } from 'node:diagnostics_channel';
+import { overloaded, waitingMax } from '../../api/client-limits.js';
 import { keyText } from '../../api/key-range.js';
 import { stopped } from '../../api/refusal.js';
 import type { Key } from '../../api/store.js';
@@ -20,7 +21,6 @@ import { batchHeaderBytes, op, opName } from '../../protocol/command.js';
 import { commandsMaxOf } from '../../protocol/custom-machine.js';
 import { consistencyCode, readHeaderBytes } from '../../protocol/frames.js';
 import type { Value } from '../../protocol/value.js';
-import { overloaded } from '../failure.js';
 import { Batch, type BatchOptions, type Reject, type Resolve, unstamped } from './batch.js';
 import { pooledBytes } from './batch-pool.js';
 import type { Requests } from './requests.js';
@@ -45,6 +45,8 @@ export class Batcher {
   readonly #requests: Requests;
   readonly #whenTickEnds: (callback: () => void) => void;
   readonly #batchMax: number;
+  /** With `retry`, calls above `outstandingMax` wait for room in the window of their session. */
+  readonly #pendingMax: number;
   /** The results of this many commands for a custom machine surely fit into one answer. */
   readonly #commandsMax: number;
   /** Where the batch begins in the body: reads have a header of their own before it. */
@@ -59,7 +61,8 @@ export class Batcher {
     whenTickEnds: (callback: () => void) => void,
     options: BatchOptions,
   ) {
-    const { batchMax, batchBytesMax } = requests.limits;
+    const { batchMax, batchBytesMax, outstandingMax, retry } = requests.limits;
+    this.#pendingMax = retry ? Math.max(outstandingMax, waitingMax) : outstandingMax;
     this.options = options;
     this.#requests = requests;
     this.#whenTickEnds = whenTickEnds;
@@ -68,6 +71,11 @@ export class Batcher {
     this.#start = options.isRead ? readHeaderBytes : 0;
     this.#bodyBytesMax = this.#start + batchBytesMax;
     this.#writer = new BatchWriter(requests.limits);
+  }
+
+  /** For what the client asks by itself. Nobody could end that, so it always has a time limit. */
+  get ownOptions(): BatchOptions {
+    return { ...this.options, timeoutMs: this.#requests.limits.requestTimeoutMs };
   }
 
   /**
@@ -164,11 +172,11 @@ export class Batcher {
   }
 
   #admit(code: number): void {
-    const { pendingCalls, limits } = this.#requests;
+    const { pendingCalls } = this.#requests;
     if (this.#isEncoding) {
       throw invalidOption('value', 'called the client while it was read', 'one that does not');
     }
-    if (pendingCalls >= limits.outstandingMax) throw this.#overloaded();
+    if (pendingCalls >= this.#pendingMax) throw this.#overloaded();
     if (mayBeLong(code)) this.#requests.outstandingOf(this.options).admit();
   }
 
@@ -178,7 +186,7 @@ export class Batcher {
    */
   #overloaded(): RaftError {
     if (this.#overload === undefined) {
-      this.#overload = overloaded(this.#requests.limits.outstandingMax);
+      this.#overload = overloaded(this.#pendingMax);
       this.#whenTickEnds(() => {
         this.#overload = undefined;
       });

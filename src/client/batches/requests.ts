@@ -31,7 +31,9 @@ import { type Clock, systemClock, type Timer } from '../../time/clock.js';
 import type { ClientCounters } from '../client.js';
 import {
   majorityLost,
+  mayHeal,
   namesFull,
+  needsMajority,
   nodeDown,
   noSpace,
   refusedForGood,
@@ -68,6 +70,8 @@ const passMs = 5;
 const dozeMsMax = 1_000;
 /** An attempt is given up after this long, or after a third of the call's time. */
 const attemptMs = 500;
+/** It gets a ms more for so many bytes in flight. Repeats would only make a burst take longer. */
+const bytesPerMs = 10_000;
 
 export class Requests {
   readonly limits: ResolvedClientOptions;
@@ -101,10 +105,12 @@ export class Requests {
   #timer: Timer | undefined;
   #isDozing = false;
   readonly #hasHost: () => boolean;
+  readonly #isShared: boolean;
   #isClosed = false;
 
   constructor({ actor, members, options, clock = systemClock, failures, peer }: ClientSetup) {
     this.#hasHost = peer?.hasHost ?? (() => true);
+    this.#isShared = peer !== undefined;
     this.limits = resolveClientOptions(options);
     const bytesMax = this.limits.outstandingBytesMax;
     this.#outstanding = {
@@ -177,9 +183,9 @@ export class Requests {
     }
     if (signal) batch.abortListener = onAbort(signal, () => this.#fail(batch, signal.reason));
     this.passSoon();
-    const lost = this.#failures?.lostMajority();
+    const lost = this.#lostMajority();
     if (lost && needsMajority(batch, lost, this.routing)) {
-      this.#doomed.push({ batch, reason: majorityLost(batch, lost) });
+      this.#doomed.push({ batch, reason: majorityLost(batch, lost, this.#isShared) });
       return;
     }
     this.#actOn(this.#sender.send(batch));
@@ -326,6 +332,7 @@ export class Requests {
       this.#fail(batch, noSpace(batch, reason));
       return;
     }
+    if (reason === 'out-of-order') this.#sender.repeatBefore(batch);
     this.#sender.backOff(batch, { hasOther });
     this.#repeat(batch, reason);
   }
@@ -378,10 +385,10 @@ export class Requests {
     this.#doomed = [];
     for (const { batch, reason } of doomed) this.#fail(batch, reason);
     const nowMs = this.clock.nowMs();
-    const lost = this.#failures?.lostMajority();
+    const lost = this.#lostMajority();
     for (const batch of this.#unsettled) {
       if (lost && needsMajority(batch, lost, this.routing)) {
-        this.#fail(batch, majorityLost(batch, lost));
+        this.#fail(batch, majorityLost(batch, lost, this.#isShared));
       } else {
         this.#inspect(batch, nowMs);
       }
@@ -410,9 +417,16 @@ export class Requests {
     }
   }
 
+  /** With `retry`, calls wait while a shared store heals itself. */
+  #lostMajority(): readonly NodeFailure[] | undefined {
+    const lost = this.#failures?.lostMajority();
+    return lost && this.limits.retry && this.#isShared && mayHeal(lost) ? undefined : lost;
+  }
+
   #isSilent({ delivery, options }: Batch, nowMs: number): boolean {
     const { isSent, sentAtMs } = delivery;
-    return isSent && nowMs - sentAtMs >= Math.min(attemptMs, options.timeoutMs / 3);
+    const patienceMs = attemptMs + this.#sender.sentBytes / bytesPerMs;
+    return isSent && nowMs - sentAtMs >= Math.min(patienceMs, options.timeoutMs / 3);
   }
 
   #nodesChanged(): void {
@@ -468,13 +482,4 @@ export class Requests {
     this.pool.give(batch.memory);
     batch.dropBytes();
   }
-}
-
-/** Any live node answers a stale read. */
-function needsMajority(
-  { options }: Batch,
-  lost: readonly NodeFailure[],
-  { ids }: Routing,
-): boolean {
-  return !options.isRead || options.consistency !== 'stale' || lost.length === ids.length;
 }

@@ -74,6 +74,8 @@ const lastAttemptMs = 25;
 const registrationsMax = 256;
 
 export class Sender {
+  /** Of the batches that were sent, and are not settled. */
+  sentBytes = 0;
   readonly #parts: SenderParts;
   /** Routes that `pumpAll` looks at. That of a named session is here only while it has work. */
   readonly #routes = new Set<ClientRoute>();
@@ -81,6 +83,7 @@ export class Sender {
   readonly #awaited = new Map<number, Batch>();
   readonly #counts = { attempts: 0, blocked: 0 };
   #lastId = 0;
+  #sequence = 0;
   #registrations = 0;
   /** Routes that wait until they may register, in their order. */
   readonly #unregistered = new Set<ClientRoute>();
@@ -109,6 +112,8 @@ export class Sender {
   /** Queues a new batch, and sends it at once if it may go. */
   send(batch: Batch): readonly SenderReport[] {
     const { route } = batch.options;
+    this.#sequence += 1;
+    deliveryOf(batch).sequence = this.#sequence;
     batch.outbox.fresh.push(batch);
     this.#routes.add(route);
     this.#pump(route, batch.outbox);
@@ -140,6 +145,13 @@ export class Sender {
     delivery.lastWord = { nodeId: delivery.nodeId, reason };
     batch.outbox.lastWord = delivery.lastWord;
     this.#queue(batch, 'repeats');
+  }
+
+  /** The leader has not got the batch before this one. So that was lost, or is late. */
+  repeatBefore(batch: Batch): void {
+    const { session, requestId } = batch.delivery;
+    const before = session?.before(batch);
+    if (before && before.delivery.requestId < requestId) this.#queue(before, 'repeats');
   }
 
   /** The current attempt was refused. `hasOther`: the refusal has named another node. */
@@ -217,6 +229,8 @@ export class Sender {
   /** The batch is settled. If it was a registration, the writes of its route may go on. */
   forget(batch: Batch): void {
     this.#forgetAttempts(batch);
+    this.sentBytes -= batch.delivery.sentBytes;
+    batch.delivery.session?.before(batch);
     if (batch.registers === undefined) return;
     batch.registers.registration = undefined;
     this.#registrations -= 1;
@@ -284,11 +298,13 @@ export class Sender {
     return true;
   }
 
-  #pumpFresh(route: ClientRoute, { fresh }: WaitingBatches, nowMs: number): void {
+  #pumpFresh(route: ClientRoute, { fresh, repeats }: WaitingBatches, nowMs: number): void {
     for (let batch = fresh.peek(); batch; batch = fresh.peek()) {
       if (wantsSerials(batch) && !this.#takeSerials(route, batch, nowMs)) return;
-      if (!this.#attempt(batch, nowMs)) return;
       fresh.shift();
+      if (this.#attempt(batch, nowMs)) continue;
+      repeats.push(batch);
+      return;
     }
   }
 
@@ -299,7 +315,8 @@ export class Sender {
       if (session.registration === undefined) this.#register(route, batch, nowMs);
       return false;
     }
-    if (!session.admits(batch.commands)) return false;
+    if (route.expired?.lastOpen() || !session.admits(batch.commands)) return false;
+    route.expired = undefined;
     const delivery = deliveryOf(batch);
     delivery.session = session;
     delivery.firstSerial = session.number(batch);
@@ -346,6 +363,8 @@ export class Sender {
     if (link.isDetoured) delivery.isDetoured = true;
     delivery.sentAtMs = nowMs;
     delivery.attempts += 1;
+    this.sentBytes += batch.byteLength - delivery.sentBytes;
+    delivery.sentBytes = batch.byteLength;
     delivery.doubts.sent();
     delivery.isSent = true;
     this.#awaited.set(requestId, batch);
@@ -358,7 +377,12 @@ export class Sender {
     const { session, firstSerial } = batch.delivery;
     const { isRead } = batch.options;
     const stamp = session
-      ? { clientId: session.clientId, firstSerial, lowestSerial: session.lowestSerial }
+      ? {
+          clientId: session.clientId,
+          firstSerial,
+          lowestSerial: session.lowestSerial,
+          follows: session.follows(batch),
+        }
       : unstamped;
     stampBatch(viewOf(memory), isRead ? readHeaderBytes : 0, stamp);
     const kind = isRead ? clientFrame.read : clientFrame.write;

@@ -17,7 +17,7 @@ import { op } from '../../protocol/command.js';
 import { ticketState } from '../../protocol/ticket.js';
 import { EncodedValue } from '../../protocol/value.js';
 import { onAbort } from '../../time/call-deadline.js';
-import type { Clock, Timer } from '../../time/clock.js';
+import { type Clock, sleep, type Timer } from '../../time/clock.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
@@ -141,12 +141,15 @@ export class Holdings {
   }
 
   /** Ends them all, so that their keys go now and not when the thread ends. */
-  async close(): Promise<void> {
+  async close(reason = (): unknown => stopped('rejected')): Promise<void> {
+    const { core, clock } = this.#parts;
     const closings = Array.from(this.#open, (holding) => holding.close());
-    for (const { fail } of this.#waits) fail(stopped('rejected'));
-    const released = Promise.allSettled(closings);
+    for (const { fail } of this.#waits) fail(reason());
+    const until = Promise.allSettled(closings);
     // A silent client would only wait for its time limit. Its releases are repeated, or it ends.
-    if (!this.#parts.core.lapses.isSilent) await released;
+    if (closings.length === 0 || core.lapses.isSilent) return;
+    const { retry, requestTimeoutMs } = core.requests.limits;
+    await (retry ? sleep(clock, requestTimeoutMs, { until }) : until);
   }
 
   /** Replaces a holding that has lapsed before its caller got it. */

@@ -174,7 +174,7 @@ export class Tickets {
   /** False if the node counts as many tickets as this thread does. Then no other has changed. */
   async #askAbout(tickets: readonly number[]): Promise<boolean> {
     const { reads, owner } = this.#core;
-    const options = { ...reads.options, consistency: 'stale' } as const;
+    const options = { ...reads.ownOptions, consistency: 'stale' } as const;
     const numbers = [this.#positions.size, this.#held, ...tickets];
     const answer = await reads.add<CommandAnswer>(options, op.tickets, owner, undefined, numbers);
     if (answer.outcome === outcome.ok) this.#compare(tickets, answer);

@@ -98,7 +98,13 @@ export class MemoryReads {
     return length === isUnreadable ? unreadable : this.#decode(reader, key, length);
   }
 
-  /** The same with its revisions. */
+  /** Whether it has one. */
+  has(key: Key, past: number): boolean | typeof unreadable {
+    const length = this.#reader?.read(this.#probe, 0, this.#write(key), past) ?? isUnreadable;
+    return length === isUnreadable ? unreadable : length !== isAbsent;
+  }
+
+  /** Its value with its revisions. */
   entry(key: Key, past: number): StoreEntry | undefined | typeof unreadable {
     const value = this.value(key, past);
     if (value === unreadable || this.#reader === undefined) return unreadable;

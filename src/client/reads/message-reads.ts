@@ -1,7 +1,7 @@
 /** Reads that ask a node, and may need several requests: many keys, or a page of a range. */
 
 import type { CheckedRead, ReadCall } from '../../api/call-options.js';
-import type { Codec } from '../../api/codec.js';
+import { type Codec, codecs } from '../../api/codec.js';
 import { anyKey, keyBytes, spanOf, spanOfKey } from '../../api/key-range.js';
 import type { Page, PageQuery } from '../../api/operation.js';
 import { oneEntry } from '../../api/pages.js';
@@ -79,7 +79,7 @@ export class MessageReads {
     // A count may take many parts. A scan of entries has a hold already.
     using _hold =
       query.what === 'count' ? this.#core.watches.holds.take(query.revision) : undefined;
-    const codec = this.#codec;
+    const codec = query.isRaw ? codecs.bytes : this.#codec;
     const isCount = query.what === 'count';
     const flags =
       (query.isReverse ? commandFlag.isReverse : 0) |

@@ -189,6 +189,10 @@ export class WatchIterator implements AsyncIterableIterator<RevisionChanges, und
     return { done: true, value: undefined };
   }
 
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return();
+  }
+
   #refuse(reason: unknown): Promise<Result> {
     this.#untold = undefined;
     return Promise.reject(reason);

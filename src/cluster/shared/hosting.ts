@@ -45,6 +45,7 @@ export async function hostedOf(cluster: Cluster): Promise<Hosted> {
   const members = new MemberTable(port.members);
   return {
     members,
+    keepAlive: cluster,
     failures: new FailureBoard(port.failures as SharedArrayBuffer, members),
     enter: (client) =>
       openGuest(port.guest, (context) => {

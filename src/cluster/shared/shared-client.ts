@@ -1,5 +1,6 @@
 /** The client of a store that processes share. */
 import { resolve } from 'node:path';
+import type { Value } from '../../api/store.js';
 import type { Client } from '../../client/client.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
 import type { ClientSetup } from '../../client/setup.js';
@@ -29,7 +30,7 @@ export interface SharedStatus extends ClusterStatus {
 }
 
 /** A store that the processes of a machine share: what `openStore({ shared: true })` opens. */
-export interface SharedStore extends Client, EventSource<SharedEvent> {
+export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEvent> {
   /** Whether the nodes run for this store now. That changes when it takes over. */
   readonly isHost: boolean;
   /**

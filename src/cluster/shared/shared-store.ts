@@ -28,7 +28,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
     ...(layout.stored && { size: layout.stored.founders.length, nodes: layout.stored.founders }),
   };
   const { nodes, codec: _, ...settings } = settingsOf(options);
-  const { outstandingBytesMax, watchesMax } = options;
+  const { retry, outstandingBytesMax, watchesMax } = options;
   const hasNodes = given.size != null || given.nodes != null;
   const directory = sharedDirectoryOf(layout.founders, () => resolveStored(own).dataDir ?? {});
   const peer = await Peer.open({
@@ -45,7 +45,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
       ...(hasNodes && { nodes }),
       ...(statedCodec && { codec: statedCodec }),
     },
-    options: { requestTimeoutMs, seed, outstandingBytesMax, watchesMax },
+    options: { requestTimeoutMs, retry, seed, outstandingBytesMax, watchesMax },
     requestTimeoutMs,
     startTimeoutMs,
     graceMs: 0,

@@ -10,7 +10,7 @@
  * Its errors are those of a read: `rejected`. A write gets its outcome from its `WriteAttempts`.
  */
 
-import type { CheckedCall } from '../../api/call-options.js';
+import { type CheckedCall, remainderOf } from '../../api/call-options.js';
 import { stopped } from '../../api/refusal.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { type Clock, sleep } from '../../time/clock.js';
@@ -46,6 +46,9 @@ export class Connection {
   readonly clock: Clock;
   readonly restores: RestoreCheck;
   readonly renewals: Renewals;
+  /** The option `retry`. */
+  readonly retry: boolean;
+  readonly #requestTimeoutMs: number;
   readonly #newest: Newest;
   readonly #members: Members;
   #raftTerm = 0;
@@ -59,6 +62,8 @@ export class Connection {
     options: ResolvedEtcdOptions,
   ) {
     this.clock = clock;
+    this.retry = options.retry;
+    this.#requestTimeoutMs = Math.max(options.requestTimeoutMs, attemptTimeoutMs);
     const all = addresses.map((address) => new EtcdMember(clock, grpc, address, options));
     const { key } = new KeySpace(options).nothing;
     this.#newest = Newest.of(addresses);
@@ -73,8 +78,7 @@ export class Connection {
 
   /** The call with the time that is left for it, whenever it is asked. */
   remainderOf<Call extends CheckedCall>(call: Call): () => Call {
-    const endMs = this.clock.nowMs() + call.timeoutMs;
-    return () => ({ ...call, timeoutMs: Math.max(1, Math.ceil(endMs - this.clock.nowMs())) });
+    return remainderOf(call, this.clock);
   }
 
   /** `write` counts the attempts. Without it, the request reads, or its effect does not matter. */
@@ -90,7 +94,8 @@ export class Connection {
     let last: RaftError | undefined;
     for (let attempts = 0; ; attempts += 1) {
       const member = await this.#memberFor(method, call, endMs);
-      const leftMs = endMs - this.clock.nowMs();
+      // A call without an end must not wait for one member for ever.
+      const leftMs = endMs < Infinity ? endMs - this.clock.nowMs() : this.#requestTimeoutMs;
       if (member === undefined || leftMs <= 0) throw this.#nobody(call, attempts, last);
       const patienceMs = Math.min(leftMs, attemptTimeoutMs * 2 ** attempts);
       let isSent = false;
@@ -98,7 +103,7 @@ export class Connection {
         const isReady = member.isReady;
         if (!isReady) await member.prepare({ timeoutMs: patienceMs, signal });
         this.#checkOpen(method, signal);
-        const restMs = isReady ? leftMs : Math.max(1, endMs - this.clock.nowMs());
+        const restMs = isReady ? leftMs : Math.min(leftMs, Math.max(1, endMs - this.clock.nowMs()));
         const timeoutMs = isRepeatable ? Math.min(restMs, patienceMs) : restMs;
         const { before } = this.restores;
         isSent = true;

@@ -3,7 +3,18 @@ import type { StoreOperation } from '../../api/operation.js';
 import type { LeaseId } from '../../api/store.js';
 import { numberAt, numberLike } from '../../protocol/number.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
+import { keyOfLock } from '../locks/held-lock.js';
 import type { Given } from '../protobuf/messages.js';
+
+/** An operation of the store, or a part that only etcd has. */
+export type EtcdOperation =
+  | StoreOperation
+  /** Deletes the spans. If the condition fails, the write does, and has no entries. */
+  | {
+      readonly kind: 'pieces';
+      readonly spans: readonly EtcdSpan[];
+      readonly condition: Given<'Compare'>;
+    };
 
 export type OperationOf<Kind extends StoreOperation['kind']> = Extract<
   StoreOperation,
@@ -60,34 +71,39 @@ export interface EtcdTransaction {
 }
 
 /**
- * All operations or nothing. If a check fails, or a number that is to be incremented has changed,
- * the answer has these keys as they are.
+ * All operations or nothing. If a check fails, a number that is to be incremented has changed, or
+ * a lock is lost, the answer has these keys as they are, in this order.
  */
 export function transactionOf(
-  operations: readonly StoreOperation[],
+  operations: readonly EtcdOperation[],
   { space, sums, leases }: RequestParts,
 ): EtcdTransaction {
   const checks = operations.filter((one) => one.kind === 'check');
   const checked = [...checks, ...sums].map(({ key, revision }) => {
     return { key: space.inside(key), revision };
   });
+  const locks = operations.flatMap((one) => (one.kind === 'lock' ? keyOfLock(one.lock) : []));
   const left = [...sums];
   return {
-    compare: checked.map(({ key, revision }) => revisionIs(key, revision)),
-    success: operations
-      .filter((one) => one.kind !== 'check')
-      .map((one) => {
-        if (one.kind === 'delete') return { deleteRange: space.span(one.span) };
-        const key = space.inside(one.key);
-        if (one.kind === 'set') {
-          const lease = one.leaseId ?? leases.get(one.ttlMs ?? 0);
-          return { put: { key, value: one.value, lease } };
-        }
-        const { value, revision } = left.shift() as Sum;
-        if (revision > 0) return { put: { key, value, ignoreLease: true } };
-        return { put: { key, value, lease: leases.get(one.ttlMs ?? 0) } };
-      }),
-    failure: checked.map(({ key }) => ({ range: { key } })),
+    compare: [
+      ...checked.map(({ key, revision }) => revisionIs(key, revision)),
+      ...locks.map(({ key, createRevision }) => createdAt(key, createRevision)),
+      ...operations.flatMap((one) => (one.kind === 'pieces' ? one.condition : [])),
+    ],
+    success: operations.flatMap((one): Given<'RequestOp'> | Given<'RequestOp'>[] => {
+      if (one.kind === 'check' || one.kind === 'lock') return [];
+      if (one.kind === 'pieces') return one.spans.map((deleteRange) => ({ deleteRange }));
+      if (one.kind === 'delete') return { deleteRange: space.span(one.span) };
+      const key = space.inside(one.key);
+      if (one.kind === 'set') {
+        const lease = one.leaseId ?? leases.get(one.ttlMs ?? 0);
+        return { put: { key, value: one.value, lease } };
+      }
+      const { value, revision } = left.shift() as Sum;
+      if (revision > 0) return { put: { key, value, ignoreLease: true } };
+      return { put: { key, value, lease: leases.get(one.ttlMs ?? 0) } };
+    }),
+    failure: [...checked, ...locks].map(({ key }) => ({ range: { key } })),
   };
 }
 

@@ -31,7 +31,8 @@ export async function grantLease(
 
 /** Ends a lease and deletes its keys. One that has ended before is no error. */
 export async function revokeLease(connection: Connection, id: LeaseId): Promise<void> {
-  const call = { timeoutMs: revokeTimeoutMs, signal: undefined, node: undefined };
+  const timeoutMs = connection.retry ? Number.POSITIVE_INFINITY : revokeTimeoutMs;
+  const call = { timeoutMs, signal: undefined, node: undefined };
   await withAttempts(async (attempts) => {
     attempts.isRepeatable = true;
     try {

@@ -21,6 +21,7 @@ import { answerIn } from '../failure.js';
 import type { KeySpace } from '../key-space.js';
 import { withAttempts } from '../writes/attempts.js';
 import type { Writer } from '../writes/writer.js';
+import { HeldLock } from './held-lock.js';
 import { type LockKey, LockLine, untilGone, type WaitingCall } from './line.js';
 import { despiteCompaction, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js';
 
@@ -165,7 +166,7 @@ export class EtcdLocks {
     until.signal.throwIfAborted();
     this.#held.set(token, lease);
     this.#guard(mine, lease, { ...until, signal: lease.signal }).catch(() => undefined);
-    return new HeldLock(name, token, lease);
+    return new HeldLock(name, mine, lease);
   }
 
   /** Somebody may break the lock. Then its lease ends, too. */
@@ -204,28 +205,4 @@ interface Entry {
   readonly lease: Lease;
   readonly mine: LockKey;
   readonly until: WaitingCall;
-}
-
-class HeldLock implements Lock {
-  readonly name: string;
-  readonly token: number;
-  readonly #lease: Lease;
-
-  constructor(name: string, token: number, lease: Lease) {
-    this.name = name;
-    this.token = token;
-    this.#lease = lease;
-  }
-
-  get signal(): AbortSignal {
-    return this.#lease.signal;
-  }
-
-  release(): Promise<void> {
-    return this.#lease.close();
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.release();
-  }
 }

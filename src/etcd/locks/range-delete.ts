@@ -12,14 +12,20 @@
  * stays is read again.
  */
 import type { CheckedCall } from '../../api/call-options.js';
+import type { StoreOperation } from '../../api/operation.js';
 import type { Connection } from '../connection/connection.js';
-import { createdUpTo, type EtcdTransaction, noValueIsEmpty } from '../connection/request.js';
+import {
+  createdUpTo,
+  type EtcdOperation,
+  type EtcdTransaction,
+  noValueIsEmpty,
+} from '../connection/request.js';
 import { answerIn } from '../failure.js';
 import { type EtcdSpan, spanFrom } from '../key-space.js';
 import type { Given, Received } from '../protobuf/messages.js';
 import { WriteAttempts, withAttempts } from '../writes/attempts.js';
 import type { WriteAnswer } from '../writes/idempotency-keys.js';
-import type { Writer } from '../writes/writer.js';
+import type { Writer, Written } from '../writes/writer.js';
 import { despiteCompaction, keyPages, type RangeReader } from './lock-keys.js';
 
 export interface Deleted {
@@ -69,6 +75,21 @@ export class RangeDelete {
     }
   }
 
+  /** Deletes in one transaction with what guards the write, however long that takes. */
+  async beside(guards: readonly StoreOperation[], span: EtcdSpan): Promise<Written> {
+    let pieces = {
+      kind: 'pieces',
+      spans: [span],
+      condition: noValueIsEmpty(span),
+    } as EtcdOperation;
+    for (;;) {
+      const written = await this.#writer.commit([...guards, pieces], this.#remaining());
+      if (written.succeeded || written.entries.length > 0) return written;
+      const { revision, pieces: spans } = await this.#piecesOf(span);
+      pieces = { kind: 'pieces', spans, condition: createdUpTo(span, revision) };
+    }
+  }
+
   async #inTransactions(span: EtcdSpan): Promise<void> {
     const { succeeded, responses } = await this.#send(span, {
       compare: [noValueIsEmpty(span)],
@@ -80,7 +101,7 @@ export class RangeDelete {
     for (let attempts = 0; attempts < strictAttemptsMax; attempts += 1) {
       const { revision, pieces } = await this.#piecesOf(span);
       if (pieces.length === 0) return;
-      const hasTime = this.#remaining().timeoutMs > 0.75 * this.#call.timeoutMs;
+      const hasTime = this.#remaining().timeoutMs >= 0.75 * this.#call.timeoutMs;
       if (!hasTime || fittingOf(pieces) < pieces.length) break;
       const success = grouped(pieces.map((deleteRange) => ({ deleteRange })));
       const compare = [createdUpTo(span, revision)];

@@ -1,6 +1,7 @@
 /** Reads a page of a range, in either order, or counts its keys. Lock keys are left out. */
 
 import type { CheckedRange, ReadCall } from '../../api/call-options.js';
+import { codecs } from '../../api/codec.js';
 import type { Page, PageQuery } from '../../api/operation.js';
 import type { Connection } from '../connection/connection.js';
 import { entryOf, keyOf, type Reading } from '../entry.js';
@@ -50,9 +51,8 @@ export class PageReader {
       const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
       this.#entryBytes = Math.max(1, bytes / kvs.length);
     }
-    const entries = kvs.map((kv) =>
-      what === 'keys' ? keyOf(kv, space) : entryOf(kv, this.#reading),
-    );
+    const reading = query.isRaw ? { space, codec: codecs.bytes } : this.#reading;
+    const entries = kvs.map((kv) => (what === 'keys' ? keyOf(kv, space) : entryOf(kv, reading)));
     return { revision: revision || (header?.revision ?? 0), entries, hasMore: more, count };
   }
 

@@ -112,6 +112,10 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     return await this.#changes.return(undefined);
   }
 
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return();
+  }
+
   /** What was not read is dropped, because the program may keep the watch and never read again. */
   #abort(reason: unknown): void {
     this.#end(reason);

@@ -28,6 +28,8 @@ import {
 
 /** How long the keys outlive a program that ends without closing its store. */
 const sessionTtlMs = 60_000;
+/** With `retry`. A write cannot be repeated after its client was cut off for so long. */
+const patientTtlMs = 86_400_000;
 
 /** The answer to a write. If it was lost, only the revision of the write is known. */
 export interface WriteAnswer {
@@ -96,7 +98,8 @@ export class IdempotencyKeys {
   }
 
   async #grant(call: CheckedCall): Promise<IdempotencySession> {
-    const grant = await grantLease(this.#connection, { ...call, ttlMs: sessionTtlMs });
+    const ttlMs = this.#connection.retry ? patientTtlMs : sessionTtlMs;
+    const grant = await grantLease(this.#connection, { ...call, ttlMs });
     if (this.#session) return this.#session;
     const lease = new EtcdLease(this.#connection, grant);
     // Writes that are under way may still use the lease. It may even live on.
@@ -126,7 +129,14 @@ export class IdempotencyKeys {
     try {
       answer = await this.#connection.call('txn', request, remaining(), attempts);
     } catch (error) {
-      if (attempts.isInDoubt) throw error;
+      if (attempts.isInDoubt) {
+        if (!this.#connection.retry || answerIn(error) !== 'leaseNotFound') throw error;
+        // The lease of one of its keys has ended while the write was repeated.
+        const { revision } = await use.settle(remaining());
+        if (revision) return { succeeded: true, revision, responses: undefined };
+        attempts.notDone();
+        throw error;
+      }
       use.free(idempotencyKey.revision);
       if (answerIn(error) !== 'leaseNotFound' || (await use.isAlive(remaining()))) throw error;
       // It has ended in etcd already.

@@ -1,8 +1,8 @@
 /** `cas` on etcd. etcd compares bytes, but one value may be stored in more than one encoding. */
 
 import type { CheckedCall } from '../../api/call-options.js';
-import { type Codec, codecs } from '../../api/codec.js';
-import { isSameValue } from '../../protocol/value.js';
+import type { Codec } from '../../api/codec.js';
+import { areEqual, type Swap } from '../../api/writes/plans.js';
 import type { Connection } from '../connection/connection.js';
 import { revisionIs, valueIs } from '../connection/request.js';
 import type { Given, Received } from '../protobuf/messages.js';
@@ -16,13 +16,6 @@ export interface SwapParts {
   readonly connection: Connection;
   readonly writer: Writer;
   readonly codec: Codec;
-}
-
-/** The values are encoded. `undefined` stands for a key that does not exist. */
-export interface Swap {
-  readonly key: Uint8Array;
-  readonly expected: Uint8Array | undefined;
-  readonly value: Uint8Array | undefined;
 }
 
 export interface Swapped {
@@ -39,11 +32,8 @@ export function compareAndSwap(
 ): Promise<Swapped> {
   const remaining = connection.remainderOf(call);
   const success = [value ? { put: { key, value } } : { deleteRange: { key } }];
-  const isExpected = (stored: Uint8Array): boolean => {
-    if (expected === undefined) return false;
-    if (codec === codecs.balsa) return isSameValue(stored, expected);
-    return Buffer.compare(stored, expected) === 0;
-  };
+  const isExpected = (stored: Uint8Array): boolean =>
+    expected !== undefined && areEqual(stored, expected, codec);
   const read = async (): Promise<Swapped> => {
     const { header, kvs } = await connection.call('range', { key }, remaining());
     return { succeeded: false, revision: header?.revision ?? 0, found: kvs[0] };

@@ -3,12 +3,12 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { keyText } from '../../api/key-range.js';
-import type { StoreOperation } from '../../api/operation.js';
-import { leaseEnded, notANumber } from '../../api/refusal.js';
+import { leaseEnded, lockNotHeld, notANumber } from '../../api/refusal.js';
 import type { LeaseId, StoreEntry } from '../../api/store.js';
 import type { Connection } from '../connection/connection.js';
 import {
   type Counter,
+  type EtcdOperation,
   type EtcdTransaction,
   type OperationOf,
   type Sum,
@@ -53,7 +53,7 @@ export class Writer {
 
   /** `known`: what the keys of the increments may be. They are read if it is not given. */
   commit(
-    operations: readonly StoreOperation[],
+    operations: readonly EtcdOperation[],
     call: CheckedCall,
     known?: readonly Counter[],
   ): Promise<Written> {
@@ -74,16 +74,22 @@ export class Writer {
         return { succeeded: true, revision, entries: [], deleted: 0, sums: [] };
       }
       const remaining = connection.remainderOf(call);
-      const leases: Leases = new Map();
-      try {
-        const written = await this.#write(operations, { leases, remaining, known, attempts });
-        const used = written.succeeded ? timesOf(operations, written.sums) : [];
-        for (const [ttlMs, id] of leases) if (!used.includes(ttlMs)) ttlLeases.endIfUnused(id);
-        return written;
-      } catch (error) {
-        // If the write may still happen, its keys need them.
-        if (!attempts.mayLand) for (const id of leases.values()) ttlLeases.endIfUnused(id);
-        throw answerIn(error) === 'leaseNotFound' ? (missingLease(operations) ?? error) : error;
+      for (;;) {
+        const leases: Leases = new Map();
+        try {
+          const written = await this.#write(operations, { leases, remaining, known, attempts });
+          const used = written.succeeded ? timesOf(operations, written.sums) : [];
+          for (const [ttlMs, id] of leases) if (!used.includes(ttlMs)) ttlLeases.endIfUnused(id);
+          return written;
+        } catch (error) {
+          // If the write may still happen, its keys need them.
+          if (!attempts.mayLand) for (const id of leases.values()) ttlLeases.endIfUnused(id);
+          if (answerIn(error) !== 'leaseNotFound') throw error;
+          const missing = missingLease(operations);
+          // Otherwise a fault has outlasted its `ttlMs`, which should count from the write.
+          if (missing || !connection.retry || attempts.isInDoubt || leases.size === 0)
+            throw missing ?? error;
+        }
       }
     });
   }
@@ -157,12 +163,13 @@ export class Writer {
 
   /** Repeats the write as long as somebody else is faster to change what it increments. */
   async #write(
-    operations: readonly StoreOperation[],
+    operations: readonly EtcdOperation[],
     { leases, remaining, known, attempts }: WriteContext,
   ): Promise<Written> {
     const { space } = this.#parts;
     const checks = operations.filter((one) => one.kind === 'check');
     const increments = operations.filter((one) => one.kind === 'increment');
+    const locks = operations.filter((one) => one.kind === 'lock');
     const keys = increments.map(({ key }) => space.inside(key));
     let counters =
       known ?? (await Promise.all(keys.map((key) => this.#counterAt(key, remaining()))));
@@ -178,10 +185,13 @@ export class Writer {
         return { succeeded, revision, entries: [], deleted, sums };
       }
       const found = responses?.map(({ range }) => range?.kvs[0]) ?? [];
+      const holders = found.slice(checks.length + sums.length);
+      const lost = locks.find(({ lock }, at) => holders[at]?.createRevision !== lock.token);
+      if (lost) throw lockNotHeld(lost.lock.name);
       const hold = checks.every((check, at) => check.revision === (found[at]?.modRevision ?? 0));
-      if (!hold) {
+      if (!hold || operations.some(({ kind }) => kind === 'pieces')) {
         const entries = found
-          .slice(0, checks.length)
+          .slice(0, hold ? 0 : checks.length)
           .map((kv) => kv && foundEntryOf(kv, this.#parts));
         return { succeeded, revision, entries, deleted: 0, sums };
       }
@@ -242,7 +252,7 @@ export class Writer {
 type Leases = Map<number, LeaseId>;
 
 /** The times after which the keys of a write end. An increment has one only for a new key. */
-function timesOf(operations: readonly StoreOperation[], sums: readonly Sum[]): number[] {
+function timesOf(operations: readonly EtcdOperation[], sums: readonly Sum[]): number[] {
   const sets = operations.filter((one) => one.kind === 'set');
   const increments = operations.filter((one) => one.kind === 'increment');
   const creating = increments.filter((_, at) => sums[at]?.revision === 0);
@@ -273,7 +283,7 @@ function counterOf(kv: Received<'KeyValue'> | undefined): Counter {
   return { value: kv?.value, revision: kv?.modRevision ?? 0 };
 }
 
-function missingLease(operations: readonly StoreOperation[]): Error | undefined {
+function missingLease(operations: readonly EtcdOperation[]): Error | undefined {
   const ids = operations.flatMap((one) => (one.kind === 'set' && one.leaseId) || []);
   return ids.length > 0 ? leaseEnded(ids.join(', ')) : undefined;
 }

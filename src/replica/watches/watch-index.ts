@@ -5,6 +5,7 @@
  * in the order of their starts, where each node knows the highest end below it.
  */
 import { viewOf } from '../../protocol/bytes.js';
+import { isOnceKey } from '../../protocol/once-keys.js';
 import type { KeyString } from '../../protocol/watch-message.js';
 import { type ByteSource, hashOf } from '../../store/keys/key-table.js';
 
@@ -70,14 +71,16 @@ export class WatchIndex<T extends Watched> {
 
   /** Adds the watches of the key at `source[start…end)` to `found`. */
   find(source: ByteSource, start: number, end: number, found: T[]): void {
-    if (this.#root !== undefined) this.#findRanges(this.#root, source.bytes, start, end, found);
+    const { bytes } = source;
+    if (bytes[start] === 0xff && isOnceKey({ bytes, start, end })) return;
+    if (this.#root !== undefined) this.#findRanges(this.#root, bytes, start, end, found);
     if (this.#keyCount === 0) return;
     const hash = hashOf(source, start, end) >>> 2;
     const watches = this.#keys[hash % shards]?.get(hash);
     if (watches === undefined) return;
     this.looks += watches.size;
     for (const watch of watches) {
-      if (compareKey(source.bytes, start, end, watch.start) === 0) found.push(watch);
+      if (compareKey(bytes, start, end, watch.start) === 0) found.push(watch);
     }
   }
 

@@ -110,6 +110,14 @@ export class HostConnection {
     this.#writer.flush();
   }
 
+  ref(): void {
+    this.#socket.ref?.();
+  }
+
+  unref(): void {
+    this.#socket.unref?.();
+  }
+
   close(): void {
     this.#socket.destroy();
   }

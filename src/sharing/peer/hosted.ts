@@ -3,6 +3,7 @@ import type { ClientActor } from '../../client/batches/sender.js';
 import type { FailureBoard } from '../../client/routing/failure-board.js';
 import type { MemberTable } from '../../memory/member-table.js';
 import type { NodeId } from '../../raft/index.js';
+import type { Refable } from '../../runtime/keep-alive.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { Memories } from '../../store/reader.js';
 import type { SocketFolder } from '../socket/socket-folder.js';
@@ -10,6 +11,8 @@ import type { SocketFolder } from '../socket/socket-folder.js';
 export interface Hosted {
   readonly members: MemberTable;
   readonly failures: Pick<FailureBoard, 'failureOf'>;
+  /** What keeps the process alive for the nodes. */
+  readonly keepAlive?: Refable;
   /** Links this thread to the nodes, until the result is closed. */
   enter(client: LocalClient): Promise<{ close(): Promise<void> }>;
   /** Rejects if the node cannot serve. */

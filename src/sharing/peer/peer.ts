@@ -89,6 +89,7 @@ export class Peer<Store extends EmbeddedClient> {
   readonly #reader: StoreReader;
   readonly #closing = new AbortController();
   readonly #exit: Disposable;
+  #keptForNodes: Disposable | undefined;
   #connection: HostConnection | undefined;
   #guest: { close(): Promise<void> } | undefined;
   #healer: Healer | undefined;
@@ -126,7 +127,7 @@ export class Peer<Store extends EmbeddedClient> {
     const peer = { owner, reader: this.#reader, findRevision: this.calls.findRevision, hasHost };
     const leave = (): Promise<void> => this.#leave();
     const setup = { actor, members, failures, options, machines, tickMs, peer, leave };
-    this.store = plan.createStore(setup, this);
+    this.store = plan.createStore({ ...setup, keepAlive: sign.keepAlive }, this);
     // The gateway, or the next one, ends its leases and removes the file.
     this.#exit = system.atExit('last', () => plan.directory.folder.markEnded(owner));
   }
@@ -221,6 +222,8 @@ export class Peer<Store extends EmbeddedClient> {
     const { hosted } = this.#search;
     if (hosted !== undefined && this.#guest === undefined) await this.#moveIn(hosted);
     this.#connection = connection;
+    const kept = this.#sign.keepAlive.add(connection);
+    void connection.closed.then(() => kept[Symbol.dispose]());
     this.hostPid = welcome.pid;
     this.#actor.connect(connection, welcome.state);
     this.#noteFailures(welcome.state.failures);
@@ -252,6 +255,7 @@ export class Peer<Store extends EmbeddedClient> {
       turn: this.#turn,
       peerDown: () => this.store.peerDown(),
     });
+    this.#keptForNodes = hosted.keepAlive && this.#sign.keepAlive.add(hosted.keepAlive);
     if (this.#plan.isOperator) return;
     this.#healer = new Healer(hosted, this.#clock, (reason) => {
       this.#tellOf('host-stepped-down', reason);
@@ -263,6 +267,7 @@ export class Peer<Store extends EmbeddedClient> {
     const guest = this.#guest;
     this.#guest = undefined;
     this.#healer?.[Symbol.dispose]();
+    this.#keptForNodes?.[Symbol.dispose]();
     this.#reader.close();
     this.#connection?.close();
     this.#actor.moveIn();

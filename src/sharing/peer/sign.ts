@@ -2,6 +2,7 @@
 
 import { dirname } from 'node:path';
 import { orNothing } from '../../errors.js';
+import { KeepAlive } from '../../runtime/keep-alive.js';
 import { storageFailure } from '../../storage/storage-error.js';
 import type { Connection } from '../../system/system.js';
 import { newOwner, type SocketFolder } from '../socket/socket-folder.js';
@@ -9,6 +10,8 @@ import { newOwner, type SocketFolder } from '../socket/socket-folder.js';
 export interface Sign {
   /** Its name, and that of the owner of leases (`isPeerOwner`). */
   readonly owner: string;
+  /** The sign keeps its process alive as long as this group does. */
+  readonly keepAlive: KeepAlive;
   /** Shows it again, if somebody has removed it. */
   renew(): Promise<void>;
   /** Resolves when somebody connects. Only the promise of the last call does. */
@@ -27,6 +30,7 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
   for (let path = directory; !files.exists(path) && !made.includes(path); path = dirname(path)) {
     made.push(path);
   }
+  const keepAlive = new KeepAlive();
   const gateways = new Set<Connection>();
   let onVisit = (): void => {};
   const nextVisit = (): Promise<void> =>
@@ -37,7 +41,7 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
     onVisit();
     gateways.add(socket);
     socket.on('error', () => {}).on('close', () => gateways.delete(socket));
-    socket.resume();
+    socket.resume().unref?.();
   };
   let listener: Disposable | undefined;
   const remove = (): void => {
@@ -49,7 +53,7 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
   const renew = async (): Promise<void> => {
     if (folder.has(owner)) return;
     const old = listener;
-    listener = await folder.listen(owner, keep).catch(() => old);
+    listener = await folder.listen(owner, keep, { group: keepAlive }).catch(() => old);
     if (listener !== old) old?.[Symbol.dispose]();
   };
   const withdraw = (): void => {
@@ -60,8 +64,8 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
     // Another place may do.
     if (folder.places.length > 1) orNothing(() => files.makeFolders(directory));
     else files.makeFolders(directory);
-    listener = await folder.listen(owner, keep);
-    return { owner, renew, nextVisit, remove, withdraw };
+    listener = await folder.listen(owner, keep, { group: keepAlive });
+    return { owner, keepAlive, renew, nextVisit, remove, withdraw };
   } catch (error) {
     withdraw();
     throw storageFailure(error, 'making a socket', directory);

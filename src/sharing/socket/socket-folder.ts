@@ -17,7 +17,13 @@ import { orNothing } from '../../errors.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { listenLastingly } from '../../system/lasting-listener.js';
 import { nodeSystem } from '../../system/node-system.js';
-import { type Connection, codeOf, type Reading, type System } from '../../system/system.js';
+import {
+  type Connection,
+  codeOf,
+  type ListenOptions,
+  type Reading,
+  type System,
+} from '../../system/system.js';
 
 export type SocketPlaces = readonly [string, ...string[]];
 
@@ -73,7 +79,11 @@ export class SocketFolder {
   }
 
   /** As `System.listen`. It makes the folder. If either is removed, it makes them again. */
-  async listen(name: string, onConnection: (socket: Connection) => void): Promise<Disposable> {
+  async listen(
+    name: string,
+    onConnection: (socket: Connection) => void,
+    options?: ListenOptions,
+  ): Promise<Disposable> {
     const { system, places } = this;
     const homeOf = (place: string): string | undefined =>
       orNothing(() => system.files.idOf(dirname(place)));
@@ -89,7 +99,7 @@ export class SocketFolder {
       let failure: unknown;
       for (const place of path === '' ? places : own()) {
         try {
-          const listener = await this.#listen(join(place, name), onConnection);
+          const listener = await this.#listen(join(place, name), onConnection, options);
           [this.path, path] = [place, join(place, name)];
           return listener;
         } catch (error) {
@@ -102,12 +112,16 @@ export class SocketFolder {
     return await listenLastingly(system, { path: () => path, listen, isWanted });
   }
 
-  async #listen(path: string, onConnection: (socket: Connection) => void): Promise<Disposable> {
+  async #listen(
+    path: string,
+    onConnection: (socket: Connection) => void,
+    options?: ListenOptions,
+  ): Promise<Disposable> {
     const { system } = this;
     for (let tries = 1; ; tries += 1) {
       try {
         system.files.makePrivateFolder(dirname(path));
-        return await system.listen(path, onConnection);
+        return await system.listen(path, onConnection, options);
       } catch (error) {
         if (tries === triesMax || !system.files.exists(dirname(dirname(path)))) throw error;
       }

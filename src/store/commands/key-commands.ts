@@ -13,6 +13,7 @@ import { numberAt, numberLike } from '../../protocol/number.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf, valueBytesOf, valueStartOf } from '../keys/version.js';
+import { isTicket } from '../leases/lease-row.js';
 import type { StoreTime } from '../store-time.js';
 import type { Budget, Work } from '../work.js';
 
@@ -63,6 +64,8 @@ export function problemWith(
     case op.delete:
     case op.check:
       return hasRevision(contents, command) ? undefined : outcome.mismatch;
+    case op.checkLock:
+      return isHeld(contents, command) ? undefined : outcome.leaseEnded;
     case op.compact:
       if (command.argument(0) > contents.records.revision) return outcome.future;
       return command.argument(0) > contents.compacted ? undefined : outcome.compacted;
@@ -112,15 +115,16 @@ export function* deleteSpan(
     return code;
   }
   const { records } = contents;
-  const range = records.rangeOf(command);
   let count = 0;
   // A deleted key stays in the order until its history is forgotten.
-  for (let key = records.next(range); key !== 0; key = records.next(range)) {
-    if (records.newest(key) !== 0) {
-      records.delete(key);
-      count += 1;
+  for (const range of records.rangesOf(command)) {
+    for (let key = records.next(range); key !== 0; key = records.next(range)) {
+      if (records.newest(key) !== 0) {
+        records.delete(key);
+        count += 1;
+      }
+      if (budget.spend()) yield;
     }
-    if (budget.spend()) yield;
   }
   contents.result = numbersAsBytes(count);
   return count > 0 ? outcome.ok : outcome.absent;
@@ -133,6 +137,11 @@ function isOfOneKey(span: BatchReader): boolean {
   if (span.has(commandFlag.isOpen) || valueEnd - keyEnd !== length + 1) return false;
   for (let at = keyStart; at < keyEnd; at += 1) if (bytes[at] !== bytes[at + length]) return false;
   return bytes[valueEnd - 1] === 0;
+}
+
+function isHeld({ leases }: Contents, command: BatchReader): boolean {
+  const holder = leases.get(leases.locks.holderOf(command.key()));
+  return holder !== undefined && isTicket(holder) && holder.token === command.argument(0);
 }
 
 /** A deadline counts as long as a key has it. */

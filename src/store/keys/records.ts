@@ -12,6 +12,7 @@
 import { copyBytes } from '../../protocol/bytes.js';
 import { type BatchReader, commandFlag } from '../../protocol/command.js';
 import { deadlineBytes, type EntryReader, firstDeadlineId } from '../../protocol/entry.js';
+import { onceEnd, onceStart } from '../../protocol/once-keys.js';
 import { LeasedKeys } from '../leases/leased-keys.js';
 import type { Address, MemoryView, Pages } from '../memory/memory.js';
 import {
@@ -231,13 +232,18 @@ export class Records extends KeyView<Pages> {
     return isFound ? key : this.find(command, keyStart, keyEnd);
   }
 
-  /** The keys of a span: from the key of a command up to its value, or to the last key. */
-  rangeOf({ bytes, flags, keyStart, keyEnd, valueEnd }: BatchReader): KeyCursor {
+  /**
+   * The keys of a span: from the key of a command up to its value, or to the last key. They are in
+   * two parts if the records of `once` lie between them.
+   */
+  rangesOf({ bytes, flags, keyStart, keyEnd, valueEnd }: BatchReader): KeyCursor[] {
     const isOpen = (flags & commandFlag.isOpen) !== 0;
-    return {
-      start: this.#seek(bytes, keyStart, keyEnd),
-      end: isOpen ? this.#order.end : this.#seek(bytes, keyEnd, valueEnd),
-    };
+    const start = this.#seek(bytes, keyStart, keyEnd);
+    const end = isOpen ? this.#order.end : this.#seek(bytes, keyEnd, valueEnd);
+    const endsBefore = !isOpen && onceStart.compare(bytes, keyEnd, valueEnd) >= 0;
+    if (endsBefore || onceStart.compare(bytes, keyStart, keyEnd) <= 0) return [{ start, end }];
+    const before = { start, end: this.#seek(onceStart, 0, onceStart.length) };
+    return [before, { start: this.#seek(onceEnd, 0, onceEnd.length), end }];
   }
 
   /** The keys that are not less than this one. */

@@ -40,10 +40,10 @@ export function readTickets(leases: LeaseTable, question: BatchReader, answer: A
   answer.push(outcome.ok, writeTicketUpdates(updates));
 }
 
-/** Answers `op.timeLeft`, as `timesLeft` counts. It is 0 for a lease that has ended. */
+/** Answers `op.timeLeft` at a time of the store. It is 0 for a lease that has ended. */
 export function readTimeLeft(
   leases: LeaseTable,
-  { nowMs }: StoreTime,
+  nowMs: number,
   question: BatchReader,
   answer: AnswerWriter,
 ): void {

@@ -28,7 +28,12 @@ export class Queries {
   }
 
   /** See `StateMachine.query`. */
-  answer(request: ByteRange, index: number, bytesWanted: number = readBytesMax): ByteRange {
+  answer(
+    request: ByteRange,
+    index: number,
+    bytesWanted: number = readBytesMax,
+    clockMs?: number,
+  ): ByteRange {
     const reader = this.#questions;
     reader.reset(request);
     if (!reader.nextBatch()) throw new RaftError('RAFT_BROKEN_INVARIANT', 'an empty request');
@@ -37,7 +42,7 @@ export class Queries {
     while ((isAtomic || this.#answer.byteLength < bytesWanted) && reader.nextCommand()) {
       isAtomic ||= reader.op === op.atomic;
       if (reader.op === op.atomic) this.#answer.push(outcome.done);
-      else read(this.#state, reader, this.#answer);
+      else read(this.#state, reader, this.#answer, clockMs);
     }
     return this.#answer.finish(index, this.#state.contents.records.revision);
   }
@@ -47,6 +52,7 @@ function read(
   { contents, machines, time }: State,
   question: BatchReader,
   answer: AnswerWriter,
+  clockMs: number | undefined,
 ): void {
   const { records, leases } = contents;
   if (question.op === op.query) {
@@ -56,7 +62,7 @@ function read(
     return;
   }
   if (question.op === op.timeLeft) {
-    readTimeLeft(leases, time, question, answer);
+    readTimeLeft(leases, clockMs === undefined ? time.nowMs : time.at(clockMs), question, answer);
     return;
   }
   if (question.op === op.locks || question.op === op.tickets) {

@@ -9,7 +9,7 @@ import { outcome } from '../../protocol/outcome.js';
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
 import { copyEntry } from '../keys/entry-copy.js';
 import type { KeyView } from '../keys/key-view.js';
-import type { Records } from '../keys/records.js';
+import type { KeyCursor, Records } from '../keys/records.js';
 import {
   createRevisionOf,
   leaseOf,
@@ -79,14 +79,17 @@ export function readPage(question: BatchReader, records: Records, answer: Answer
   const isReverse = question.has(commandFlag.isReverse);
   const isCount = question.has(commandFlag.isCount);
   const hasValues = !question.has(commandFlag.isKeysOnly);
-  const range = records.rangeOf(question);
+  const ranges = records.rangesOf(question);
+  if (isReverse) ranges.reverse();
+  const [range, rest] = ranges as [KeyCursor, KeyCursor?];
   const page = emptyPiece();
   let found = 0;
   let last = 0;
   const lastLook = looksSoFar + looksMax / question.count;
   const bytesMax = Math.min(pieceBytes, batchBytesMax / question.count);
   for (; looksSoFar < lastLook && found < limit && page.at < bytesMax; looksSoFar += 1) {
-    const key = isReverse ? records.previous(range) : records.next(range);
+    let key = isReverse ? records.previous(range) : records.next(range);
+    if (key === 0 && rest) key = isReverse ? records.previous(rest) : records.next(rest);
     if (key === 0) {
       if (isCount) answer.push(outcome.ok, numbersAsBytes(found));
       else answer.push(outcome.ok, page.bytes, 0, page.at);

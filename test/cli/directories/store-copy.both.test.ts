@@ -46,6 +46,16 @@ function copy(source: Cluster, target: Cluster, options: Partial<CopyOptions> = 
   });
 }
 
+test.serial('a write that the source has done once is not done again in the copy', async (t) => {
+  const [source, target] = [await storeWith([]), await storeWith([])];
+  await source.increment('n', 1, { once: 'visit' });
+
+  t.like(await copy(source, target), { set: 1 });
+
+  t.is(await target.increment('n', 1, { once: 'visit' }), 1);
+  t.deepEqual(await textsIn(target), { n: '1' });
+});
+
 soak('only what differs is written, whatever was there', async (t) => {
   const prng = new Prng(1);
   for (let round = 0; round < 30; round += 1) {

@@ -107,15 +107,20 @@ test('batches of an expired session that were refused go into the next one', asy
 
   const calls = ['a', 'b', 'c'].map((key) => watch(cluster.client.cas(key, undefined, 1)));
   await cluster.advance(50);
+  // The new session begins only when nothing can come back from the old one.
   t.deepEqual(
     calls.map(({ summary }) => summary),
-    ['done', 'done', 'pending'],
+    ['pending', 'pending', 'pending'],
   );
   // The held one arrives under the old session: surely not applied, so it is done in the new one.
   cluster.node('n1').release();
   await cluster.settle();
 
   t.true(calls.every(({ value }) => value?.succeeded === true));
+  t.deepEqual(
+    calls.map(({ value }) => value.revision - calls[0].value.revision),
+    [0, 1, 2],
+  );
   t.is(cluster.machine.size, 4);
   t.is(cluster.requests.filter(isRegistration).length, 1);
 });

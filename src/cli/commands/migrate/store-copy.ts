@@ -9,6 +9,7 @@
  */
 import { anyKey, keyBytes } from '../../../api/key-range.js';
 import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
+import { onceStart } from '../../../protocol/once-keys.js';
 import { Digest } from '../../../store/digest/digest.js';
 
 /** A store whose codec is `bytes`, so that values are copied as they are. */
@@ -106,6 +107,14 @@ export async function copyStore(options: CopyOptions): Promise<CopyResult> {
       numbers[change] += 1;
       if (change !== 'same') await writes?.add(pair);
       tell(totals.keys / count, `${totals.keys} of ${count} keys`);
+    }
+    // No range has the records of `once`. Without them, a repeat would be done again.
+    const records = (store?: Store, at = {}): AsyncIterator<RawEntry> | undefined =>
+      store?.entries<Uint8Array>({ prefix: onceStart }, { ...copyCall, ...at });
+    const kept = records(source.store, { revision }) as AsyncIterator<RawEntry>;
+    for await (const pair of writes ? pairsOf(kept, records(target)) : []) {
+      signal.throwIfAborted();
+      await writes?.add(pair);
     }
     writes?.flush();
   } finally {

@@ -1,0 +1,106 @@
+/** `withLock`: waits for a lock, runs code whose writes require it, and releases it. */
+import { callback, checkOption, copyOptions, invalidOption } from '../options/options.js';
+import { CallDeadline } from '../time/call-deadline.js';
+import { systemClock } from '../time/clock.js';
+import type { BalsaStore, LockedCode, LockedStore } from './balsa-store.js';
+import { writeOptionNames } from './call-options.js';
+import type { LeaseOptions, Lock, WriteOptions } from './store.js';
+
+type Method = (...args: unknown[]) => unknown;
+
+const reads = [
+  'get',
+  'peek',
+  'has',
+  'ttl',
+  'entry',
+  'getMany',
+  'entries',
+  'keys',
+  'count',
+  'watch',
+] as const;
+
+/** Where each write has its options. */
+const writes = {
+  set: 2,
+  delete: 1,
+  deleteMany: 1,
+  increment: 2,
+  cas: 3,
+  setMany: 1,
+  expire: 2,
+  persist: 1,
+  transaction: 1,
+} as const satisfies Partial<Record<keyof LockedStore, number>>;
+
+/** `outer`: the locks of the calls of `withLock` that this one is inside of. */
+export async function withLock<T>(
+  store: BalsaStore,
+  { name, code, options }: { name: string; code: LockedCode<T>; options: LeaseOptions | undefined },
+  outer: readonly Lock[] = [],
+): Promise<T> {
+  checkOption(callback, 'code', code);
+  if (outer.some((lock) => lock.name === name)) {
+    throw invalidOption(
+      'name',
+      `'${name}' is held by this code, which would wait for ever`,
+      'another lock',
+    );
+  }
+  const lock = await store.lock(name, options);
+  const underWay = new Set<Promise<unknown>>();
+  const signals = [lock, ...outer, options].map((one) => one?.signal);
+  const end = new CallDeadline({
+    clock: systemClock,
+    signals,
+    timeoutMs: undefined,
+    late: () => {},
+  });
+  try {
+    return await code(lockedStoreOf(store, [...outer, lock], underWay), end.signal);
+  } finally {
+    if (underWay.size > 0) await Promise.allSettled(underWay);
+    // If it fails, the lock ends as soon as the store can be reached. The work is done either way.
+    await lock.release().catch(() => undefined);
+    end[Symbol.dispose]();
+  }
+}
+
+function lockedStoreOf(
+  store: BalsaStore,
+  locks: readonly Lock[],
+  underWay: Set<Promise<unknown>>,
+): LockedStore {
+  /** Calls `write` with the locks among its options. */
+  const fenced = async (
+    write: (options: WriteOptions) => unknown,
+    given: unknown,
+  ): Promise<unknown> => {
+    const options = copyOptions<WriteOptions>(given ?? {}, writeOptionNames);
+    const lock = [options.lock ?? [], locks].flat();
+    const result = write({ ...options, lock }) as Promise<unknown>;
+    underWay.add(result);
+    return await result.finally(() => underWay.delete(result));
+  };
+  const call = (name: keyof BalsaStore, args: unknown[]): unknown =>
+    (store[name] as Method).apply(store, args);
+  const locked: Record<string, unknown> = {
+    token: locks.at(-1)?.token,
+    withLock: (name: string, code: LockedCode<unknown>, options?: LeaseOptions) =>
+      withLock(store, { name, code, options }, locks),
+    atomic: () => {
+      const write = store.atomic();
+      const commit = write.commit.bind(write);
+      return Object.assign(write, { commit: (options?: WriteOptions) => fenced(commit, options) });
+    },
+  };
+  for (const name of reads) locked[name] = (...args: unknown[]) => call(name, args);
+  for (const [name, at] of Object.entries(writes)) {
+    locked[name] = (...args: unknown[]) => {
+      const before = Array.from({ length: at }, (_, position) => args[position]);
+      return fenced((options) => call(name as keyof BalsaStore, [...before, options]), args[at]);
+    };
+  }
+  return locked as unknown as LockedStore;
+}

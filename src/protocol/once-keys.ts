@@ -1,0 +1,16 @@
+/**
+ * Where a store keeps the records of the option `once` (`api/writes/once.ts`). No text in UTF-8
+ * begins like these keys. A range leaves them out, unless it begins among them.
+ */
+import type { ByteRange } from './bytes.js';
+
+/** All of them begin with it. */
+export const onceStart: Buffer = Buffer.from('\xff\xff\xffonce/', 'latin1');
+/** The first key behind them. */
+export const onceEnd: Buffer = Buffer.from('\xff\xff\xffonce0', 'latin1');
+
+export function isOnceKey({ bytes, start, end }: ByteRange): boolean {
+  const { length } = onceStart;
+  if (bytes[start] !== 0xff || end - start < length) return false;
+  return onceStart.compare(bytes, start, start + length) === 0;
+}

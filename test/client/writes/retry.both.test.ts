@@ -1,0 +1,148 @@
+/** The option `retry` in a live cluster and a shared store, and what an error says about a repeat. */
+import { connect, createCluster, errorCodes, openStore, RaftError } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { machineOf } from '../../sharing/peer/puppet.js';
+import { sized, soak, test, times } from '../../soak.js';
+import { until } from '../../until.js';
+
+test.serial('calls outlast a lost majority, and only their own limits end them', async (t) => {
+  await using cluster = await createCluster({ threads: 0, retry: true, requestTimeoutMs: 20 });
+  await cluster.set('a', 1);
+  await cluster.pause(cluster.nodes);
+  const patient = Promise.all([
+    cluster.increment('n'),
+    cluster.transaction(async (tx) => tx.set('b', await tx.get('a'))),
+    cluster.withLock('l', (locked) => locked.increment('m', 1, { once: 'k' })),
+    cluster.count({ prefix: 'a' }),
+  ]);
+
+  const late = await t.throwsAsync(cluster.increment('late', 1, { timeoutMs: 100 }));
+  const keyed = await t.throwsAsync(cluster.set('keyed', 1, { timeoutMs: 1, once: 'key' }));
+  await t.throwsAsync(cluster.set('c', 1, { signal: AbortSignal.abort() }), { any: true });
+  cluster.resume(cluster.nodes);
+
+  t.deepEqual(await patient, [1, undefined, 1, 1]);
+  t.like(late, { code: 'RAFT_TIMEOUT', retryable: false, details: { outcome: 'unknown' } });
+  t.like(keyed, { code: 'RAFT_TIMEOUT', retryable: true, details: { outcome: 'unknown' } });
+  await until(() => late.settle().then(Boolean, () => false));
+  t.is((await late.settle()).done, await cluster.has('late'));
+});
+
+test.serial('close ends calls that would wait for ever, and does not wait itself', async (t) => {
+  const cluster = await createCluster({ threads: 0, retry: true, requestTimeoutMs: 20 });
+  await cluster.lock('l');
+  await cluster.crash(['n1', 'n2'], { restart: false });
+  const call = t.throwsAsync(cluster.set('a', 1), { code: 'RAFT_STOPPED' });
+
+  await cluster.close();
+
+  await call;
+});
+
+test.serial('a waiter that has lost its place joins the line again', async (t) => {
+  await using cluster = await createCluster({ threads: 0, requestTimeoutMs: 60_000 });
+  await using patient = await connect(await cluster.port(), { id: 'patient', retry: true });
+  const first = await cluster.lock('l');
+  const second = patient.withLock('l', ({ token }) => token);
+  await until(async () => (await cluster.locks())[0].waiters === 1);
+
+  await cluster.endLeases('patient');
+  await first.release();
+
+  t.true((await second) > first.token + 1);
+});
+
+sized('a burst above outstandingMax waits, and one above its bytes is refused', async (t) => {
+  const count = times(3_000, 200_000);
+  await using store = await openStore({ retry: true, outstandingMax: times(100, 65_536) });
+
+  await Promise.all(Array.from({ length: count }, (_, at) => store.set(`key/${at}`, at)));
+
+  t.is(await store.count(), count);
+  await using small = await openStore({ retry: true, threads: 0, outstandingBytesMax: 4_096 });
+  const sets = Array.from({ length: 600 }, (_, at) => small.set(`key/${at}`, 'x'.repeat(100)));
+  const { reason } = (await Promise.allSettled(sets)).at(-1);
+  t.like(reason, { code: 'RAFT_OVERLOADED', retryable: true });
+});
+
+test.serial('retry does not wait for what never passes by itself', async (t) => {
+  await using store = await openStore({ retry: true, threads: 0, storeBytesMax: 2 ** 20 });
+  await store.set('a', Buffer.alloc(500_000));
+  await store.set('b', Buffer.alloc(500_000));
+
+  const error = await t.throwsAsync(store.set('c', Buffer.alloc(500_000), { once: 'c' }));
+
+  t.like(error, { code: 'RAFT_OVERLOADED', retryable: false });
+  await store.withLock('cleaner', (locked) => locked.deleteMany(['a']));
+  t.true((await store.set('c', Buffer.alloc(500_000), { once: 'c' })).succeeded);
+});
+
+test('every error says whether to call again', (t) => {
+  const retryable = (details) =>
+    errorCodes.filter((code) => new RaftError(code, '', { details }).retryable === true);
+
+  t.true(retryable({ outcome: 'rejected' }).includes('RAFT_TIMEOUT'));
+  t.false(retryable({ outcome: 'rejected' }).includes('RAFT_INVALID_OPTION'));
+  t.deepEqual(retryable({ outcome: 'unknown' }), []);
+  t.deepEqual(retryable({ outcome: 'unknown', once: 'k' }), retryable({ outcome: 'rejected' }));
+  const sent = new RaftError('RAFT_OVERLOADED', '', { details: { resource: 'disk' } }).toJSON();
+  t.is(RaftError.fromJSON(sent).retryable, false);
+});
+
+soak('writes keep their order and count once while hosts are killed', async (t) => {
+  const machine = machineOf(t, { retry: true, requestTimeoutMs: 50 });
+  const hosts = [await machine.fork(), await machine.fork()];
+  const store = await machine.open();
+  const sums: Promise<number>[] = [];
+
+  for (const host of hosts) {
+    for (let count = 1; count <= 3_000; count += 1) {
+      sums.push(store.increment('n', 1, count % 100 === 0 ? { once: `${sums.length}` } : {}));
+      if (count % 10 === 0) await new Promise(setImmediate);
+      if (count === 1_500) void host.kill();
+    }
+  }
+
+  t.deepEqual(
+    await Promise.all(sums),
+    sums.map((_, at) => at + 1),
+  );
+});
+
+test.serial('a key of once outlives its process, also in a store of other options', async (t) => {
+  const dataDir = directoryOf(t);
+  const sums = [];
+
+  for (const options of [{ threads: 0 }, { threads: 0, shared: true, sessionsMax: 1 }]) {
+    await using store = await openStore(dataDir, options);
+    sums.push(await store.increment('n', 1, { once: 'k' }), await store.increment('n'));
+  }
+
+  t.deepEqual(sums, [1, 2, 1, 3]);
+});
+
+test.serial('keys behind the records of once are in every range', async (t) => {
+  await using store = await openStore({ threads: 0 });
+  const [low, high] = [Buffer.alloc(3, 0xff), Buffer.alloc(1_024, 0xff)];
+  await store.setMany(
+    [
+      [low, 1],
+      [high, 2],
+    ],
+    { once: 'k' },
+  );
+  const values = async (reverse) => {
+    const found = [];
+    for await (const { value } of store.entries({ prefix: low }, { reverse })) found.push(value);
+    return found;
+  };
+
+  t.deepEqual(
+    [await values(false), await values(true)],
+    [
+      [1, 2],
+      [2, 1],
+    ],
+  );
+  t.is((await store.delete({ prefix: '' })).deleted, 2);
+});

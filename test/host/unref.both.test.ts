@@ -1,0 +1,30 @@
+/** After `unref()`, a store keeps its process alive only while a call is under way. */
+import { directoryOf } from '../directory.js';
+import { machineOf } from '../sharing/peer/puppet.js';
+import { soak, test } from '../soak.js';
+import { runProgram } from './program.js';
+
+const run = (options: object, ...words: string[]) =>
+  runProgram('unref', [JSON.stringify(options), ...words]);
+
+test.serial('a host ends beside its open store, and leaves it to the next', async (t) => {
+  const options = { dataDir: directoryOf(t), shared: true, retry: true };
+
+  t.deepEqual([await run(options), await run(options, 'closes')], ['1', '2\nundefined']);
+});
+
+for (const threads of [0, 1, 3]) {
+  soak(`a store with ${threads} threads lets its process end`, async (t) => {
+    t.is(await run({ threads, retry: true }), '1');
+    t.is(await run({ threads, retry: true, dataDir: directoryOf(t) }, 'closes'), '1\nundefined');
+  });
+}
+
+soak('a guest ends beside its open store, also when it has become the host', async (t) => {
+  const machine = machineOf(t);
+  const options = { dataDir: machine.dataDir, shared: true, retry: true };
+  await machine.fork();
+
+  t.is(await run(options), '1');
+  t.is(await run(options, 'takes over'), '2\n3');
+});

@@ -1,0 +1,112 @@
+/** Writes that require a lock: the store itself refuses them once that is lost. */
+import { once } from 'node:events';
+import { all, codeOf, type Fact } from './stage.js';
+
+const writes = [
+  (locked) => locked.set('a', 2),
+  (locked) => locked.set('a', 2, { ifAbsent: true }),
+  (locked) => locked.set('b', 2, { once: `set ${locked.token}`, ttlMs: 60_000 }),
+  (locked) => locked.increment('a'),
+  (locked) => locked.cas('a', 3, 4),
+  (locked) => locked.setMany([['a', 2]]),
+  (locked) => locked.expire('a', 60_000),
+  (locked) => locked.persist('a'),
+  (locked) => locked.atomic().set('a', 2).commit(),
+  (locked) => locked.transaction((tx) => tx.set('a', 2)),
+  (locked) => locked.transaction((tx) => tx.get('a')),
+  (locked) => locked.withLock('inner', (inner) => inner.set('a', 2)),
+  (locked) => locked.deleteMany(['a']),
+  (locked) => locked.delete('a'),
+  (locked) => locked.delete({ prefix: '' }),
+];
+
+export function testFences(fact: Fact): void {
+  fact('withLock waits, runs and releases, also after an error', async (t, { store, open }) => {
+    const clients = [store, await open()];
+    const add = async (locked) => locked.set('n', ((await locked.get('n')) ?? 0) + 1);
+
+    await Promise.all(Array.from({ length: 10 }, (_, at) => clients[at % 2].withLock('l', add)));
+    const fail = () => Promise.reject(new Error('no paper'));
+
+    t.regex(await codeOf(() => store.withLock('l', fail)), /no paper/);
+    t.is(await store.withLock('l', (locked) => locked.get('n')), 10);
+    t.deepEqual(await store.locks(), []);
+  });
+
+  fact('each write of a holder is done, and spares the lock', async (t, { store }) => {
+    await store.withLock('l', async (locked, signal) => {
+      for (const write of writes) t.is(await codeOf(() => write(locked)), 'done', `${write}`);
+
+      t.false(signal.aborted);
+      t.deepEqual(await store.locks(), [{ name: 'l', token: locked.token, waiters: 0 }]);
+    });
+
+    t.is(await store.count(), 0);
+  });
+
+  fact('the store refuses each write of a holder that does not know yet', async (t, stage) => {
+    const { store } = stage;
+    const other = await stage.open();
+    await store.set('a', 1);
+    const before = await all(store.entries());
+    const { lock } = Object.getPrototypeOf(store);
+    // It never hears of the end, as in a pause.
+    const deaf = async (...args) =>
+      Object.defineProperty(await lock.apply(store, args), 'signal', {
+        value: new AbortController().signal,
+      });
+    Object.defineProperty(store, 'lock', { value: deaf, configurable: true });
+
+    await store.withLock('l', async (locked) => {
+      await other.breakLock('l');
+      await using _next = await other.lock('l');
+
+      for (const write of writes) {
+        const error = await t.throwsAsync(write(locked), undefined, `${write}`);
+        t.like(error, { code: 'RAFT_LEASE_ENDED', details: { outcome: 'rejected', lock: 'l' } });
+      }
+    });
+
+    t.deepEqual(await all(store.entries()), before);
+  });
+
+  fact('the signal of withLock tells of the loss, and of an abort', async (t, { store, open }) => {
+    const other = await open();
+    const controller = new AbortController();
+
+    const lost = store.withLock('l', async (locked, signal) => {
+      await Promise.all([once(signal, 'abort'), other.breakLock('l')]);
+      await locked.set('a', 1);
+    });
+
+    t.is(await codeOf(() => lost), 'RAFT_LEASE_ENDED');
+    const aborted = (_, signal) => controller.abort('enough') ?? signal.reason;
+    t.is(await store.withLock('l', aborted, { signal: controller.signal }), 'enough');
+  });
+
+  fact('withLock ends after the writes that its code has begun', async (t, { store }) => {
+    const kept = await store.withLock('l', (locked) => {
+      for (let count = 0; count < 5; count += 1) void locked.increment('n');
+      return locked;
+    });
+
+    t.is(await codeOf(() => kept.increment('n')), 'RAFT_LEASE_ENDED');
+    t.is(await store.get('n'), 5);
+  });
+
+  fact('a write checks the locks among its options, and refuses others', async (t, { store }) => {
+    const [one, two] = [await store.lock('one'), await store.lock('two')];
+    const set = (lock) => codeOf(() => store.atomic().set('a', 1).commit({ lock }));
+    t.is(await set([one, two]), 'done');
+
+    await two.release();
+
+    t.deepEqual([await set(one), await set([one, two])], ['done', 'RAFT_LEASE_ENDED']);
+    for (const lock of ['one', one.token, null, [null], { name: 'one' }]) {
+      t.is(await set(lock), 'RAFT_INVALID_OPTION');
+    }
+    const twice = (locked) => locked.withLock('l', () => {});
+    t.is(await codeOf(() => store.withLock('l', twice)), 'RAFT_INVALID_OPTION');
+    t.is(await codeOf(() => store.withLock('l')), 'RAFT_INVALID_OPTION');
+  });
+}

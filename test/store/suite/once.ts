@@ -1,0 +1,158 @@
+/** Idempotency keys: a write is done once, and each repeat gets the first result. */
+import { onceStart } from '../../../src/protocol/once-keys.js';
+import { all, codeOf, type Fact, inShort, until } from './stage.js';
+
+/** Each makes a write of the keys `a` and `b`, which are 1 and 2 before it. */
+const writes = {
+  set: (store, once) => store.set('a', 5, { once }),
+  'set if absent': (store, once) => store.set('a', 5, { once, ifAbsent: true }),
+  'set with its end': (store, once) => store.set('a', 5, { once, keepTtl: true }),
+  delete: (store, once) => store.delete('a', { once }),
+  'delete of no key': (store, once) => store.delete('c', { once }),
+  'delete of a range': (store, once) => store.delete({ prefix: '' }, { once }),
+  'delete of an empty range': (store, once) => store.delete({ prefix: 'x' }, { once }),
+  deleteMany: (store, once) => store.deleteMany(['a', 'b', 'c'], { once }),
+  increment: (store, once) => store.increment('a', 3, { once }),
+  cas: (store, once) => store.cas('a', 1, 5, { once }),
+  'cas that fails': (store, once) => store.cas('a', 9, 5, { once }),
+  setMany: (store, once) => store.setMany(Object.entries({ a: 5, b: 6 }), { once }),
+  expire: (store, once) => store.expire('a', 60_000, { once }),
+  persist: (store, once) => store.persist('a', { once }),
+  atomic: (store, once) => store.atomic().increment('a').delete('b').commit({ once }),
+  'atomic that fails': (store, once) =>
+    store.atomic().check({ key: 'a' }).set('b', 7).commit({ once }),
+  transaction: (store, once) =>
+    store.transaction(
+      async (tx) => {
+        tx.set('a', (await tx.get('a')) + 1);
+        return { at: new Date(5), was: await tx.get('b') };
+      },
+      { once },
+    ),
+};
+
+const withoutRevisions = (result) =>
+  JSON.parse(JSON.stringify(result, (name, value) => (/evision|index/.test(name) ? 0 : value)));
+
+export function testOnce(fact: Fact): void {
+  fact('a repeat of each write gets the first result, and does nothing', async (t, stage) => {
+    const { store } = stage;
+    const other = await stage.open();
+    const begin = async () => {
+      await store.delete({ prefix: '' });
+      await store.setMany(Object.entries({ a: 1, b: 2 }));
+    };
+    for (const [name, write] of Object.entries(writes)) {
+      await begin();
+      const usual = await write(store, undefined);
+      const state = await store.getMany(['a', 'b']);
+      await begin();
+
+      const first = await write(store, name);
+      t.deepEqual(withoutRevisions(first), withoutRevisions(usual), name);
+      t.deepEqual(await store.getMany(['a', 'b']), state, name);
+      // Now each write would come to something else.
+      await store.atomic().delete('a').set('b', 'x').set('c', 9).set('x', 0).commit();
+      const before = await all(store.entries());
+
+      t.deepEqual(await write(other, name), first, name);
+      t.deepEqual(await all(store.entries()), before, name);
+    }
+  });
+
+  fact('of many calls with one key at once, one is done', async (t, { store, open }) => {
+    const clients = [store, await open()];
+    const charge = async (tx) => tx.set('paid', ((await tx.get('paid')) ?? 0) + 10);
+
+    const counts = await Promise.all(
+      Array.from({ length: 24 }, async (_, at) => {
+        await clients[at % 2].transaction(charge, { once: 'order' });
+        return await clients[at % 2].increment('n', 1, { once: `visit/${at % 3}` });
+      }),
+    );
+
+    t.deepEqual(await store.getMany(['paid', 'n']), [10, 3]);
+    t.deepEqual(counts.slice(0, 3).sort(), [1, 2, 3]);
+    t.deepEqual(counts.slice(3), counts.slice(0, -3));
+  });
+
+  fact('another plain write under a used key is refused', async (t, { store }) => {
+    const once = 'used';
+    await store.set('a', 1, { once });
+
+    const others = [
+      () => store.set('a', 2, { once }),
+      () => store.set('b', 1, { once }),
+      () => store.set('a', 1, { once, ifAbsent: true }),
+      ...Object.values(writes).map((write) => () => write(store, once)),
+    ];
+
+    for (const other of others) t.is(await codeOf(other), 'RAFT_INVALID_OPTION', `${other}`);
+    t.like(await all(store.entries()), [{ key: 'a', value: 1, version: 1 }]);
+    t.is(await store.count(), 1);
+    // A program that has started again has another lease, and less time.
+    t.true((await store.set('a', 1, { once, ttlMs: 60_000 })).succeeded);
+  });
+
+  fact('what has written nothing leaves its key to the next try', async (t, { store }) => {
+    await store.set('a', 'text');
+    const fail = () => Promise.reject(new Error('no credit'));
+    t.regex(await codeOf(() => store.transaction(fail, { once: 't' })), /no credit/);
+    t.is(await codeOf(() => store.increment('a', 1, { once: 'i' })), 'RAFT_NOT_A_NUMBER');
+    const write = (check) => store.atomic().check(check).set('a', 1).commit({ once: 'a' });
+    t.false((await write({ key: 'a' })).succeeded);
+
+    const first = await write(await store.entry('a'));
+
+    t.true(first.succeeded);
+    t.deepEqual(await write(await store.entry('a')), first);
+    t.is(await store.transaction(() => 'paid', { once: 't' }), 'paid');
+    t.is(await store.increment('a', 1, { once: 'i' }), 2);
+    await store.set('a', 'text');
+    t.is(await store.increment('a', 1, { once: 'i' }), 2);
+  });
+
+  fact('no range, count, watch or delete meets the records of once', async (t, { store }) => {
+    const { revision } = await store.atomic().commit();
+    await using watch = store.watch({ prefix: '' }, { since: revision });
+    await store.increment('a', 1, { once: 'first' });
+    await store.transaction(() => 1, { once: 'second' });
+    await store.set('z', 1);
+
+    t.deepEqual(await all(store.keys()), ['a', 'z']);
+    t.deepEqual(await all(store.keys({}, { reverse: true, limit: 1 })), ['z']);
+    t.is(await store.count(), 2);
+    t.deepEqual((await until(watch, 'z')).map(inShort), ['a=1', 'z=1']);
+    t.is((await store.delete({ prefix: '' })).deleted, 2);
+    t.is(await store.increment('a', 1, { once: 'first' }), 1);
+    t.is(await store.count(), 0);
+    t.is(await store.count({ prefix: onceStart }), 2);
+  });
+
+  fact('a key of once is forgotten after its time', async (t, { store, supports }) => {
+    await store.increment('day', 1, { once: 'day' });
+    const [record] = await all(store.keys({ prefix: onceStart }));
+    t.is(Math.round((await store.ttl(record)) / 3_600_000), 24);
+    const once = { key: 'short', ttlMs: supports.ttlMsMin };
+    await store.increment('n', 1, { once });
+    await using watch = store.watch('later');
+    await store.set('later', 1, { ttlMs: 2 * supports.ttlMsMin });
+
+    while ((await watch.next()).value.changes[0].type !== 'delete');
+
+    t.is(await store.increment('n', 1, { once }), 2);
+  });
+
+  fact('a wrong key of once is refused', async (t, { store }) => {
+    const keys = ['', 7, 'x'.repeat(1_001), '\ud800', {}, { key: 7 }, { key: 'a', ttl: 5 }, null];
+
+    for (const once of keys) {
+      t.is(await codeOf(() => store.set('a', 1, { once })), 'RAFT_INVALID_OPTION');
+      t.is(await codeOf(() => store.transaction(() => 1, { once })), 'RAFT_INVALID_OPTION');
+    }
+    const unkept = (tx) => tx.set('a', 1) ?? (() => {});
+    t.is(await codeOf(() => store.transaction(unkept, { once: 'f' })), 'RAFT_VALUE_NOT_CLONEABLE');
+    t.is(await store.count(), 0);
+    t.true((await store.set('a', 1, { once: 'x'.repeat(1_000) })).succeeded);
+  });
+}
