@@ -1,4 +1,4 @@
-/** The recipes that count, under faults. A call that fails may have counted, but never twice. */
+/** The recipes that count, under faults. Each call counts exactly once. */
 import assert from 'node:assert/strict';
 import { seedsOf } from '../../../seeds.js';
 import { sized } from '../../../soak.js';
@@ -12,7 +12,7 @@ async function serve(store): Promise<() => Promise<string>> {
   let handle: (request: object, response: object) => void;
   await runFile('server.mjs', {
     randomUUID: () => assert.fail('the request has a cookie'),
-    createCluster: () => store,
+    openStore: () => store,
     createServer: (handler) => {
       handle = handler;
       return { listen() {} };
@@ -25,43 +25,49 @@ async function serve(store): Promise<() => Promise<string>> {
 }
 
 sized('the HTTP server counts every visit that it answers, under faults', async (t) => {
-  const result = await simulateEach({ seeds }, async (sim) => {
+  const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     const pages = await sim.run('server', async (store) => {
       const visit = await serve(store);
       return [...(await Promise.all([visit(), visit()])), await visit()];
     });
 
-    const served = pages.filter((page) => page !== 'RAFT_TIMEOUT\n');
-    for (const page of served) assert.match(page, /^[123] visits, [123] hits/);
-    const visits = new Set(served.map((page) => page.split(', ')[0]));
-    const hits = new Set(served.map((page) => page.split(', ')[1]));
-    assert.deepEqual([visits.size, hits.size], [served.length, served.length], pages.join(''));
+    const numbers = (word) => pages.map((page) => new RegExp(`\\d+(?= ${word})`).exec(page)?.[0]);
+    assert.deepEqual([numbers('visits').sort(), numbers('hits').sort()].join(), '1,2,3,1,2,3');
   });
 
   t.is(result.seeds, seeds.length);
 });
 
-/** Makes two calls on each of two clients. Resolves to the results of those that were answered. */
+/** Makes two calls on each of two clients. */
 async function answersOf(sim, callOf): Promise<unknown[]> {
   const work = async (store) => {
     const call = await callOf(store);
-    const answer = () => call().catch(({ code }) => assert.equal(code, 'RAFT_TIMEOUT'));
-    return [await answer(), await answer()];
+    return [await call(), await call()];
   };
-  const answers = await Promise.all(['a', 'b'].map((name) => sim.run(name, work)));
-  return answers.flat().filter((answer) => answer !== undefined);
+  return (await Promise.all(['a', 'b'].map((name) => sim.run(name, work)))).flat();
 }
 
+sized('a payment is made once, whoever repeats it, under faults', async (t) => {
+  const pay = functionOf('pay');
+
+  const result = await simulateEach({ seeds, retry: true }, async (sim) => {
+    const receipts = await answersOf(sim, (store) => () => pay(store, 7, 30));
+
+    assert.deepEqual(receipts, Array(4).fill({ id: 7, paid: 30 }));
+    assert.equal(await sim.cluster.get('paid'), 30);
+  });
+
+  t.is(result.seeds, seeds.length);
+});
+
 sized('the threads of the pool count every visit once, under faults', async (t) => {
-  const result = await simulateEach({ seeds }, async (sim) => {
+  const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     const counts = await answersOf(sim, async (store) => {
       const countVisit = await runFile('visit.mjs', { connect: () => store });
       return () => countVisit('/');
     });
 
-    const hits = (await sim.cluster.get('hits/')) ?? 0;
-    assert.equal(new Set(counts).size, counts.length);
-    assert.ok(hits >= counts.length && hits <= 4, `${hits} hits, and the answers ${counts}`);
+    assert.deepEqual([counts.sort(), await sim.cluster.get('hits/')], [[1, 2, 3, 4], 4]);
   });
 
   t.is(result.seeds, seeds.length);
@@ -70,7 +76,7 @@ sized('the threads of the pool count every visit once, under faults', async (t) 
 sized('the limit allows as many calls in a minute as it says, under faults', async (t) => {
   const isAllowed = functionOf('isAllowed');
 
-  const result = await simulateEach({ seeds }, async (sim) => {
+  const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     const start = Date.now();
     const answers = await answersOf(sim, (store) => () => isAllowed(store, '10.0.0.1', 2));
 

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isPassing, retry } from '../../../../examples/mistakes/retry.js';
 import { seedsOf } from '../../../seeds.js';
 import { sized } from '../../../soak.js';
 import { simulateEach } from '../many-seeds.js';
@@ -15,9 +14,9 @@ sized(
   async (t) => {
     const runAlone = functionOf('runAlone');
 
-    const result = await simulateEach({ seeds }, async (sim) => {
+    const result = await simulateEach({ seeds, retry: true }, async (sim) => {
       const tokens: number[] = [];
-      const job = async (signal: AbortSignal, token: number) => {
+      const job = async ({ token }, signal: AbortSignal) => {
         tokens.push(token);
         await sleep(300);
         // If the signal never comes, the seed fails because it does not end.
@@ -35,15 +34,13 @@ sized(
 sized('each job of the queue has exactly one result, under faults', async (t) => {
   const workOnAll = functionOf('workOnAll');
 
-  const result = await simulateEach({ seeds }, async (sim) => {
+  const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     await sim.cluster.setMany([
       ['job/1', 'sweep'],
       ['job/2', 'dust'],
     ]);
-    const work = (store) => retry(() => workOnAll(store, (job) => sleep(100, `${job}: done`)));
-    while ((await sim.cluster.count({ prefix: 'job/' })) > 0) {
-      await Promise.all(['a', 'b'].map((name) => sim.run(name, work)));
-    }
+    const work = (store) => workOnAll(store, (job) => sleep(100, `${job}: done`));
+    await Promise.all(['a', 'b'].map((name) => sim.run(name, work)));
 
     const first = await sim.cluster.entry('done/job/1');
     const second = await sim.cluster.entry('done/job/2');
@@ -54,25 +51,14 @@ sized('each job of the queue has exactly one result, under faults', async (t) =>
   t.is(result.seeds, seeds.length);
 });
 
-/** Waits for the end of an outage, as docs/guide/outcomes.md shows. */
-async function commitOnce(store, code): Promise<void> {
-  try {
-    await store.transaction(code);
-  } catch (error) {
-    if (!isPassing(error)) throw error;
-    const { done } = await retry(() => error.settle());
-    if (!done) await commitOnce(store, code);
-  }
-}
-
 sized('the test of the bank passes under faults', async (t) => {
-  const result = await simulateEach({ seeds }, async (sim) => {
+  const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     let body: (context: object) => Promise<void>;
     const test = (title: string, run) => {
       if (title.startsWith('no money is lost')) body = run;
     };
     // Faults hit only named clients.
-    const transaction = (code) => sim.run('bank', (store) => commitOnce(store, code));
+    const transaction = (code) => sim.run('bank', (store) => store.transaction(code));
     const createTestCluster = () => ({
       setMany: (entries) => sim.cluster.setMany(entries),
       getMany: (keys) => sim.cluster.getMany(keys),
