@@ -47,7 +47,8 @@ export const outgrow: Benchmark = benchmark({
   question: 'What does the store cost on a real etcd, beside a bare client?',
   method:
     'Three members of etcd on this machine. A bare client of `@grpc/grpc-js` and the store write ' +
-    'one key in turn. With `exactlyOnce` each write has an idempotency key. The ratios divide ' +
+    'in turn, to 1,024 keys. With `exactlyOnce` each write has an idempotency key. Writes to one ' +
+    'key keep their order, and so go one at a time. The ratios divide ' +
     'a figure of the store by that of the bare client. Then a watch gets many changes, ' +
     'and the run fails if one is missing or out of order. Skipped if etcd is not installed.',
   options,
@@ -95,22 +96,32 @@ async function measure(members: EtcdMembers, load: Load, context: Context): Prom
   await using exactlyOnce = await openEtcdStore(url, { codec: 'bytes', exactlyOnce: true });
   const [path] = methods.put;
   const asIs = (bytes: Buffer): Buffer => bytes;
+  let count = 0;
+  const nextKey = (): string => {
+    count += 1;
+    return `key/${count % 1_024}`;
+  };
   const puts: Readonly<Record<string, Put>> = {
     'bare grpc-js': () =>
       new Promise((resolve, reject) => {
-        const bytes = encode('PutRequest', { key: Buffer.from('key'), value });
+        const bytes = encode('PutRequest', { key: Buffer.from(nextKey()), value });
         bare.makeUnaryRequest(path, asIs, asIs, bytes, (error, answer) => {
           if (error) reject(error);
           else resolve(answer);
         });
       }),
-    store: () => store.set('key', value),
-    'store, exactlyOnce': () => exactlyOnce.set('key', value),
+    store: () => store.set(nextKey(), value),
+    'store, exactlyOnce': () => exactlyOnce.set(nextKey(), value),
   };
   try {
     const figures = [
       ...(await compare(puts, 1, load.seconds, context)),
-      ...(await compare(puts, 64, load.seconds, context)),
+      ...(await compare(
+        { ...puts, 'store, one key': () => store.set('key', value) },
+        64,
+        load.seconds,
+        context,
+      )),
     ];
     context.tell(0.9, 'watching');
     return [...figures, await watch(store, load.events, context.signal)];
