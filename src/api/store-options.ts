@@ -42,7 +42,7 @@ export interface WriteOptions extends Omit<TransactionOptions, 'once'> {
    * writes. The cluster remembers the newest 65,536 numbers of a session, and a session for a day
    * after its last write (`outstandingMax`, `sessionTtlMs`). A store in etcd refuses a `WriteName`.
    */
-  readonly once?: string | IdempotencyKey | WriteName;
+  readonly once?: ((string | IdempotencyKey) & Partial<Record<keyof WriteName, never>>) | WriteName;
 }
 
 /** An idempotency key that is remembered for another time than a day. */

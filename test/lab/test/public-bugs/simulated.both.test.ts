@@ -1,0 +1,23 @@
+/** `simulate` finds each public bug with its usual seeds and faults, and passes each cure. */
+import { simulate } from '../../../../src/lab/test/index.js';
+import { seedsOf } from '../../../seeds.js';
+import { sized, soak } from '../../../soak.js';
+import { simulateEach } from '../many-seeds.js';
+import { bugs } from './bugs.js';
+
+const seeds = seedsOf('simulated programs', { quick: 2, full: 2_000 });
+
+for (const { report, title, program, wrong, cure } of bugs) {
+  const testOf = (code) => (sim) => program(code, { run: sim.run, store: sim.cluster });
+
+  soak(`${report} is found: ${title}`, async (t) => {
+    const error = await t.throwsAsync(simulate({ retry: true }, testOf(wrong)));
+
+    t.like(error, { code: 'RAFT_SIMULATION_FAILED', cause: { code: 'ERR_ASSERTION' } });
+    t.log(`seed ${error.seed}`);
+  });
+
+  sized(`${report} is cured`, async (t) => {
+    t.is((await simulateEach({ seeds, retry: true }, testOf(cure))).seeds, seeds.length);
+  });
+}

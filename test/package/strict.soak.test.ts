@@ -1,0 +1,122 @@
+/** What a program in strict TypeScript writes: the examples of the pages, and stores of its own. */
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { examplesOf, pages } from '../markdown.js';
+import { emptyProject, link, root, run } from './project.js';
+
+const typed = `
+  import { type BalsaStore, connect, type RaftError, openStore, type Store } from 'balsa';
+  import { KeyvStore } from 'balsa/keyv';
+  interface User { name: string }
+  const store = await openStore<User>('./data', { retry: true });
+  const name: string | undefined = (await store.get('ann'))?.name;
+  const count: number | undefined = await store.get<number>('count');
+  await store.set('ann', { name: 'Ann' }, { once: 'ann', keepTtl: true });
+  // @ts-expect-error
+  await store.set('ann', 7);
+  // @ts-expect-error
+  await store.deleteMany([{ prefix: '' }]);
+  await store.transaction(async (tx) => tx.set('bob', (await tx.get('ann')) ?? { name: '' }), { once: 'b' });
+  const held: number = await store.withLock('l', async (locked, signal) => {
+    // @ts-expect-error
+    await locked.set('ann', signal.aborted);
+    return locked.token;
+  });
+  await using watch = store.watch('ann');
+  for await (const { changes } of watch) changes[0]?.value?.name.length;
+  const plain: [Store, BalsaStore, Store<User>] = [store, store.unref(), await connect<User>()];
+  new KeyvStore(store);
+  (await openStore<User>({ dataDir: '.', shared: true })).isHost;
+  (await openStore('.', { shared: true })).isHost;
+  await openStore(process.env.STORE_URL, { retry: true });
+  const again: boolean = ({} as RaftError).retryable;
+`;
+
+/** It has the members of 0.2.0, with the types of that release. */
+const own = `
+  import type * as b from 'balsa';
+  import { KeyvStore } from 'balsa/keyv';
+  type Expiry = Pick<b.SetOptions, 'ttlMs' | 'leaseId'>;
+  declare class Write implements b.Atomic {
+    check(condition: { key: b.Key; revision?: number | undefined }): this;
+    set(key: b.Key, value: b.Value, options?: Expiry): this;
+    delete(key: b.Key): this;
+    increment(key: b.Key, by?: number, options?: Pick<b.IncrementOptions, 'ttlMs'>): this;
+    commit(options?: b.WriteOptions): Promise<b.AtomicResult>;
+  }
+  declare class Run implements b.Transaction {
+    get<T = b.Value>(key: b.Key): Promise<T | undefined>;
+    getMany<T = b.Value>(keys: Iterable<b.Key>): Promise<(T | undefined)[]>;
+    set(key: b.Key, value: b.Value, options?: Expiry): void;
+    delete(key: b.Key): void;
+  }
+  declare class Own implements b.Store {
+    get<T = b.Value>(key: b.Key, options?: b.ReadOptions): Promise<T | undefined>;
+    peek<T = b.Value>(key: b.Key): T | undefined;
+    entry<T = b.Value>(key: b.Key, options?: b.ReadOptions): Promise<b.StoreEntry<T> | undefined>;
+    getMany<T = b.Value>(keys: Iterable<b.Key>, options?: b.ReadOptions): Promise<(T | undefined)[]>;
+    entries<T = b.Value>(range?: b.ReadRange, options?: b.RangeOptions): AsyncIterableIterator<b.StoreEntry<T>>;
+    keys(range?: b.ReadRange, options?: b.RangeOptions): AsyncIterableIterator<string>;
+    count(range?: b.ReadRange, options?: b.RangeOptions): Promise<number>;
+    set(key: b.Key, value: b.Value, options?: b.SetOptions): Promise<b.SetResult>;
+    delete(target: b.Key | b.KeyRange, options?: b.DeleteOptions): Promise<b.DeleteResult>;
+    increment(key: b.Key, by?: number, options?: b.IncrementOptions): Promise<number>;
+    cas(key: b.Key, expected: b.Value, value: b.Value, options?: b.WriteOptions): Promise<b.CasResult>;
+    setMany(entries: Iterable<readonly [b.Key, b.Value]>, options?: b.WriteOptions): Promise<b.SetResult>;
+    atomic(): Write;
+    transaction<T>(run: (tx: Run) => Promise<T> | T, options?: b.CallOptions): Promise<T>;
+    watch<T = b.Value>(target: b.Key | b.KeyRange, options?: b.WatchOptions): AsyncIterableIterator<b.RevisionChanges<T>>;
+    lease(options?: b.LeaseOptions): Promise<b.Lease>;
+    lock(name: string, options?: b.LeaseOptions): Promise<b.Lock>;
+    locks(options?: b.CallOptions): Promise<b.LockInfo[]>;
+    breakLock(name: string, options?: b.BreakLockOptions): Promise<boolean>;
+    compact(revision: number, options?: b.CallOptions): Promise<void>;
+    close(): Promise<void>;
+    [Symbol.asyncDispose](): Promise<void>;
+  }
+  new KeyvStore(new Own());
+  export const serial = ({ once }: b.WriteOptions): number | undefined => once?.serial;
+`;
+
+/** The examples of a page need not import these. */
+const ambient = `
+  declare const cluster: import('balsa').Cluster;
+  declare const createCluster: typeof import('balsa').createCluster;
+`;
+
+test('the examples in TypeScript, typed values and a store of 0.2.0 compile under strict', async (t) => {
+  const examples = pages
+    .filter(({ path }) => !path.startsWith('docs/reference/'))
+    .flatMap((page) => {
+      const lines = page.text.split('\n');
+      const own = examplesOf(page).filter(({ line }) => lines[line - 2] === '```ts');
+      const name = page.path.replaceAll('/', '-');
+      return own.map(({ line, text, file }) => [
+        file ?? `${name}-${line}.ts`,
+        `${text}\nexport {};`,
+      ]);
+    });
+  const files = {
+    ...Object.fromEntries(examples),
+    'typed.ts': typed,
+    'own.ts': own,
+    'ambient.d.ts': ambient,
+  };
+  const cwd = emptyProject(t, files);
+  mkdirSync(join(cwd, 'node_modules'));
+  symlinkSync(root, join(cwd, 'node_modules/balsa'));
+  for (const name of ['@types/node', 'keyv']) link(cwd, name);
+  const flags = '--noEmit --strict --target esnext --module nodenext --types node'.split(' ');
+
+  const compiling = run(
+    cwd,
+    process.execPath,
+    join(root, 'node_modules/typescript/bin/tsc'),
+    ...flags,
+    ...Object.keys(files),
+  );
+
+  await t.notThrowsAsync(compiling);
+  t.true(examples.length >= 5);
+});
