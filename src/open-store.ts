@@ -1,5 +1,4 @@
 /** One way to open a store, whatever keeps it. So a program can move without changes. */
-import { fileURLToPath } from 'node:url';
 import type { BalsaStore } from './api/balsa-store.js';
 import type { Value } from './api/store.js';
 import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
@@ -61,7 +60,7 @@ export function openStore<V = Value>(
 export function openStore<V = Value>(options?: OpenOptions): Promise<BalsaStore<V>>;
 /** Opens the shared store in a directory: `openStore('./data', { shared: true })`. */
 export function openStore<V = Value>(
-  dataDir: string | URL,
+  dataDir: string,
   options: OpenOptions & { readonly shared: true },
 ): Promise<SharedStore<V>>;
 /**
@@ -70,11 +69,11 @@ export function openStore<V = Value>(
  * it opens a cluster in memory. The options must be those of the kind of store.
  */
 export function openStore<V = Value>(
-  target: string | URL | undefined,
+  target: string | undefined,
   options?: EtcdOptions | OpenOptions,
 ): Promise<BalsaStore<V>>;
 export async function openStore(
-  target?: string | URL | OpenOptions,
+  target?: string | OpenOptions,
   options?: EtcdOptions | OpenOptions,
 ): Promise<BalsaStore> {
   if (typeof target === 'string' && address.test(target)) {
@@ -93,10 +92,13 @@ const address =
   /^\s*(?:[\w.,+-]{2,}:|\[|etcd\/\/|\d+(?:\.\d+){3}\b|(?:localhost|undefined|null)?\s*$)/i;
 
 function clusterOptionsOf(
-  target: string | URL | OpenOptions | undefined,
+  target: string | OpenOptions | undefined,
   options: OpenOptions | undefined,
 ): OpenOptions {
-  const isPath = typeof target === 'string' || target instanceof URL;
+  if (target instanceof URL) {
+    throw invalidOption('target', 'is a URL object', "the text 'etcd://HOST:PORT', or a directory");
+  }
+  const isPath = typeof target === 'string';
   if (!isPath && target !== undefined) {
     if (options === undefined) return copyClusterOptions(target);
     throw invalidOption('options', 'are given without a URL', 'them as the only argument');
@@ -104,7 +106,5 @@ function clusterOptionsOf(
   const given = copyClusterOptions<OpenOptions>(options === undefined ? {} : options);
   if (!isPath) return given;
   if (given.dataDir != null) throw invalidOption('dataDir', 'is given twice', 'one directory');
-  if (typeof target === 'string') return { ...given, dataDir: target };
-  if (target.protocol === 'file:') return { ...given, dataDir: fileURLToPath(target) };
-  throw invalidOption('target', 'is a URL object', "the text 'etcd://HOST:PORT', or a directory");
+  return { ...given, dataDir: target };
 }

@@ -18,7 +18,7 @@ import { onceStart } from '../protocol/once-keys.js';
 import { isWellFormed } from '../protocol/text.js';
 import type { NodeId } from '../raft/index.js';
 import type { Clock } from '../time/clock.js';
-import type { LeaseId, Lock, ReadOptions, SetOptions, WriteName } from './store.js';
+import type { IdempotencyKey, LeaseId, Lock, ReadOptions, SetOptions, WriteName } from './store.js';
 
 /** `CallOptions`, checked. */
 export interface CheckedCall {
@@ -161,7 +161,7 @@ function nameOf(what: string, bytesMax: number): Option<string> {
   };
 }
 
-const writeName = group<WriteName>({
+export const writeName: Option<WriteName> = group<WriteName>({
   session: nameOf('the name of a session', 1_024),
   serial: whole({ min: 1 }),
 });
@@ -169,7 +169,7 @@ const writeName = group<WriteName>({
 export const timeToLive: Option<number> = whole({ ...timeLimit, max: Number.MAX_SAFE_INTEGER });
 
 const keyName = nameOf('an idempotency key', 1_000);
-const idempotencyKey = group<{ key: string; ttlMs: number }>({
+export const idempotencyKey: Option<Required<IdempotencyKey>> = group({
   key: keyName,
   ttlMs: { ...timeToLive, default: 86_400_000 },
 });

@@ -7,15 +7,15 @@ import { bufferOf } from '../protocol/bytes.js';
 import { CallDeadline } from '../time/call-deadline.js';
 import type { Clock } from '../time/clock.js';
 import { type CheckedCall, remainderOf } from './call-options.js';
-import { type OutstandingBytes, overloaded, waitingMax } from './client-limits.js';
+import { type OutstandingBytes, overloaded } from './client-limits.js';
 import type { KeySpan } from './operation.js';
 import { failureOf } from './write-outcome.js';
 
 export interface CallQueueParts {
   readonly clock: Clock;
   readonly outstanding: OutstandingBytes;
-  /** Tasks that may be under way at once. Default: all. */
-  readonly runningMax?: number | undefined;
+  /** The option `retry`: a burst waits here. Default false: all tasks may be under way at once. */
+  readonly retry?: boolean;
 }
 
 export interface QueuedCall<Call> {
@@ -46,6 +46,10 @@ interface Turn {
   previous: unknown;
 }
 
+/** In a larger burst each task would take so long that it is repeated, and leases would end. */
+const runningMax = 512;
+/** Each takes about 4 kB. */
+const waitingMax = 2 ** 18;
 /** Comes after all keys, because no byte is so high. */
 const noEnd = '\u0100';
 
@@ -62,7 +66,7 @@ export class CallQueue {
 
   constructor(parts: CallQueueParts) {
     this.#parts = parts;
-    this.#free = parts.runningMax ?? Number.POSITIVE_INFINITY;
+    this.#free = parts.retry ? runningMax : Number.POSITIVE_INFINITY;
   }
 
   /** Whether no write has to wait for its keys. */
@@ -90,7 +94,7 @@ export class CallQueue {
     let result: T | undefined;
     try {
       const running = task(call, turn.previous);
-      if (queued.isPipelined) return running;
+      if (queued.isPipelined) this.#leave(turn, undefined);
       result = await running;
       return result;
     } finally {
@@ -111,8 +115,15 @@ export class CallQueue {
     };
     for (const other of this.#ranges) if (meets(other, turn)) follow(other, turn);
     if (range) {
+      // Later turns need to follow only this one, for all that it covers.
       for (const [key, other] of this.#last) {
-        if (key >= range.start && key < range.end) follow(other, turn);
+        if (key < range.start || key >= range.end) continue;
+        follow(other, turn);
+        this.#last.delete(key);
+      }
+      for (const other of this.#ranges) {
+        const { start = '', end = '' } = other.range ?? {};
+        if (start >= range.start && end <= range.end) this.#ranges.delete(other);
       }
       this.#ranges.add(turn);
     }
@@ -159,7 +170,7 @@ export class CallQueue {
     });
   }
 
-  /** Lets those go on that have waited for it. */
+  /** Lets those go on that have waited for it, or for a place. It may be repeated. */
   #leave(first: Turn, result: unknown): void {
     this.#release(first, result);
     while (this.#free > 0 && this.#ready.size > 0) {
@@ -182,6 +193,7 @@ export class CallQueue {
       follower.ahead -= 1;
       if (follower.ahead === 0) this.#ready.add(follower);
     }
+    turn.followers = undefined;
   }
 }
 

@@ -14,9 +14,6 @@ export const clientLimits: OptionTable<ClientLimits> = {
   watchesMax: whole({ min: 1, max: 2 ** 23, default: 250_000 }),
 };
 
-/** Calls of one client that may wait for their turn. */
-export const waitingMax: number = 2 ** 20;
-
 /** The encoded bytes of calls that have not settled. */
 export class OutstandingBytes {
   readonly #bytesMax: number;

@@ -59,8 +59,6 @@ export interface EngineOptions extends MethodSettings, WriteLimits {
   readonly keepsOrder?: boolean;
   /** The keys of one `setMany` or `deleteMany`. Default: only their bytes limit them. */
   readonly keysMax?: number;
-  /** Writes that may be under way, while the others wait. Default: the engine looks after that. */
-  readonly runningMax?: number | undefined;
   /** The option `retry`. Default false. */
   readonly retry?: boolean;
 }

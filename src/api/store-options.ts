@@ -28,10 +28,10 @@ export interface TransactionOptions extends CallOptions {
   /**
    * An idempotency key, of 1 to 1,000 bytes. The write is done once, however often any client
    * repeats it within a day, and a repeat gets the first result. Another plain write under a used
-   * key rejects with `RAFT_INVALID_OPTION`.
+   * key rejects with `RAFT_INVALID_OPTION`. Default: none.
    */
   readonly once?: string | IdempotencyKey;
-  /** The write rejects with `RAFT_LEASE_ENDED` unless these locks are held when it is done. */
+  /** The write rejects with `RAFT_LEASE_ENDED` unless these locks are held when it is done. Default: none. */
   readonly lock?: Lock | readonly Lock[];
 }
 
@@ -89,10 +89,10 @@ export interface RangeOptions extends ReadOptions {
 export interface ExpiryOptions {
   /**
    * The key is deleted after this time, unless it is set again before. The time in which the store
-   * is closed counts. Whole ms > 0.
+   * is closed counts. Whole ms > 0. Default: no end.
    */
   readonly ttlMs?: number;
-  /** The key is deleted when this lease ends. Not together with `ttlMs`. */
+  /** The key is deleted when this lease ends. Not together with `ttlMs`. Default: none. */
   readonly leaseId?: LeaseId;
   /** A key that exists keeps its end or its lease. Not together with the other two. Default false. */
   readonly keepTtl?: boolean;

@@ -54,8 +54,6 @@ import { Writer, type Written } from './writes/writer.js';
 /** etcd accepts so many checks, and so many writes, in one transaction. */
 const operationsMax = 128;
 const keyBytesMax = 1_024;
-/** With `retry`: the writes under way, and the reads. In a larger burst each would be repeated. */
-const runningMax = 512;
 /** How long a store that is closed waits for its leases to end. Later they end by themselves. */
 const closingTimeoutMs = 1_000;
 
@@ -99,7 +97,6 @@ export class EtcdStore extends StoreMethods {
       codec: codecs[codec],
       requestTimeoutMs: retry ? Number.POSITIVE_INFINITY : requestTimeoutMs,
       retry,
-      runningMax: retry ? runningMax : undefined,
       keyBytesMax,
       valueBytesMax,
       writeBytesMax: valueBytesMax,

@@ -286,3 +286,21 @@ test('thousands of batches of one call wait in little memory', async (t) => {
   t.true(grown < 8 * 2 ** 20, `${grown} bytes`);
   t.true(calls.every(({ summary }) => summary === 'done'));
 });
+
+test('a burst of batches is sent as the answers come, and not all at once', async (t) => {
+  await using cluster = new FakeCluster();
+  const { client } = cluster;
+  void client.set('first', 0);
+  await cluster.settle();
+  cluster.node('n1').isPaused = true;
+
+  const calls = Array.from({ length: 1_500 }, (_, at) =>
+    watch(client.set('k', at, { timeoutMs: 1_000 + at })),
+  );
+  const { awaited } = client.counters;
+  cluster.node('n1').isPaused = false;
+  await cluster.settle();
+
+  t.is(awaited, 1_024);
+  t.true(calls.every(({ summary }) => summary === 'done'));
+});

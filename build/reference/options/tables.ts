@@ -7,7 +7,7 @@ import {
   levelOptions,
   sessionStoreOptions,
 } from '../../../src/adapters/options.js';
-import { methodOptions } from '../../../src/api/call-options.js';
+import { idempotencyKey, methodOptions, writeName } from '../../../src/api/call-options.js';
 import { wantedOption } from '../../../src/client/open-clusters.js';
 import { exportOptions } from '../../../src/cluster/backups/backup.js';
 import { diskFaultOptions } from '../../../src/cluster/faults/disk-faults.js';
@@ -36,7 +36,6 @@ const etcd = limitsOf(etcdOptions);
 const supervisor = limitsOf(supervisorOptions);
 const requestTimeoutMs = cluster.get('requestTimeoutMs')?.standard as number;
 const calls = methodOptions({ requestTimeoutMs, hasSessions: true });
-const write = limitsOf(calls.write.table);
 const nobody = { nodes: new Set<string>(), clients: new Set<string>() };
 
 /**
@@ -54,8 +53,11 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   CallOptions: limitsOf(calls.call.table),
   ReadOptions: limitsOf(calls.read.table),
   RangeOptions: limitsOf(calls.range.table),
-  WriteOptions: write,
-  WriteName: write.get('once')?.parts,
+  WriteOptions: limitsOf(calls.write.table),
+  TransactionOptions: limitsOf(calls.transaction.table),
+  IdempotencyKey: limitsOf(idempotencyKey.table),
+  WriteName: limitsOf(writeName.table),
+  ExpiryOptions: limitsOf(calls.expiry.table),
   SetOptions: limitsOf(calls.set.table),
   DeleteOptions: limitsOf(calls.delete.table),
   IncrementOptions: limitsOf(calls.increment.table),

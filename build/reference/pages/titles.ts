@@ -17,6 +17,7 @@ export interface Item {
 
 /** What a program would call an object of a type, where that is not its name in lower case. */
 const receivers: Readonly<Record<string, string>> = {
+  BalsaStore: 'store',
   Transaction: 'tx',
   RaftError: 'error',
   MachineClient: 'machineClient',

@@ -227,6 +227,8 @@ export class WaitingBatches {
   /** Batches that were sent before, or that go before all others. */
   readonly repeats: BatchQueue = new BatchQueue();
   readonly fresh: BatchQueue = new BatchQueue();
+  /** Batches that were sent, and are not settled. */
+  underWay = 0;
   /** Nothing is sent before this time. */
   notBeforeMs = 0;
   /** What the last node that refused has said. Cleared when a node accepts. */

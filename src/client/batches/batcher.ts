@@ -8,7 +8,7 @@
  */
 
 import { tracingChannel } from 'node:diagnostics_channel';
-import { overloaded, waitingMax } from '../../api/client-limits.js';
+import { overloaded } from '../../api/client-limits.js';
 import { keyText } from '../../api/key-range.js';
 import { stopped } from '../../api/refusal.js';
 import type { Key } from '../../api/store.js';
@@ -24,6 +24,9 @@ import type { Value } from '../../protocol/value.js';
 import { Batch, type BatchOptions, type Reject, type Resolve, unstamped } from './batch.js';
 import { pooledBytes } from './batch-pool.js';
 import type { Requests } from './requests.js';
+
+/** With `retry`. It is the largest `outstandingMax`. */
+const waitingMax = 2 ** 20;
 
 // The executor runs within `new Promise`. One executor for all saves a closure for each call.
 let filling: Batch | undefined;
@@ -62,7 +65,7 @@ export class Batcher {
     options: BatchOptions,
   ) {
     const { batchMax, batchBytesMax, outstandingMax, retry } = requests.limits;
-    this.#pendingMax = retry ? Math.max(outstandingMax, waitingMax) : outstandingMax;
+    this.#pendingMax = retry ? waitingMax : outstandingMax;
     this.options = options;
     this.#requests = requests;
     this.#whenTickEnds = whenTickEnds;

@@ -70,6 +70,10 @@ const noReports: readonly SenderReport[] = [];
 const requestIdMax = 0x7fffffff;
 /** The shortest time in which a node that is not too busy can answer. */
 const lastAttemptMs = 25;
+/** Earlier attempts of a batch whose answers still count. */
+const earlierMax = 128;
+/** Batches of one outbox. More would only wait in the nodes, and delay their heartbeats. */
+const underWayMax = 1_024;
 /** Registrations under way. A longer burst would evict its own sessions before they are used. */
 const registrationsMax = 256;
 
@@ -230,6 +234,7 @@ export class Sender {
   forget(batch: Batch): void {
     this.#forgetAttempts(batch);
     this.sentBytes -= batch.delivery.sentBytes;
+    if (batch.delivery.attempts > 0) batch.outbox.underWay -= 1;
     batch.delivery.session?.before(batch);
     if (batch.registers === undefined) return;
     batch.registers.registration = undefined;
@@ -298,8 +303,10 @@ export class Sender {
     return true;
   }
 
-  #pumpFresh(route: ClientRoute, { fresh, repeats }: WaitingBatches, nowMs: number): void {
+  #pumpFresh(route: ClientRoute, outbox: WaitingBatches, nowMs: number): void {
+    const { fresh, repeats } = outbox;
     for (let batch = fresh.peek(); batch; batch = fresh.peek()) {
+      if (batch.delivery.attempts === 0 && outbox.underWay >= underWayMax) return;
       if (wantsSerials(batch) && !this.#takeSerials(route, batch, nowMs)) return;
       fresh.shift();
       if (this.#attempt(batch, nowMs)) continue;
@@ -355,6 +362,9 @@ export class Sender {
     if (delivery.attempts > 0) {
       delivery.earlierIds ??= [];
       delivery.earlierIds.push(delivery.requestId);
+      // With `retry`, the attempts have no end.
+      if (delivery.earlierIds.length > earlierMax)
+        this.#awaited.delete(delivery.earlierIds.shift() ?? 0);
     }
     delivery.requestId = requestId;
     delivery.nodeId = nodeId;
@@ -362,6 +372,7 @@ export class Sender {
     delivery.incarnation = link.destinationIncarnation;
     if (link.isDetoured) delivery.isDetoured = true;
     delivery.sentAtMs = nowMs;
+    if (delivery.attempts === 0) batch.outbox.underWay += 1;
     delivery.attempts += 1;
     this.sentBytes += batch.byteLength - delivery.sentBytes;
     delivery.sentBytes = batch.byteLength;

@@ -65,6 +65,20 @@ sized('a burst above outstandingMax waits, and one above its bytes is refused', 
   t.like(reason, { code: 'RAFT_OVERLOADED', retryable: true });
 });
 
+sized('a lock outlasts a burst of writes under it, which keep their order', async (t) => {
+  const count = times(1_200, 30_000);
+  await using store = await openStore({ retry: true });
+
+  const results = await store.withLock('import', (locked) =>
+    Promise.all(
+      Array.from({ length: count }, (_, at) => locked.set(`key/${at % 7}`, at, { once: `${at}` })),
+    ),
+  );
+
+  t.true(results.every(({ revision }, at) => revision > (results[at - 7]?.revision ?? 0)));
+  t.is(await store.get(`key/${(count - 1) % 7}`), count - 1);
+});
+
 test.serial('retry does not wait for what never passes by itself', async (t) => {
   await using store = await openStore({ retry: true, threads: 0, storeBytesMax: 2 ** 20 });
   await store.set('a', Buffer.alloc(500_000));
