@@ -16,6 +16,7 @@ import { ServerConnection } from './connection.js';
 import { ControlPanel } from './controls.js';
 import { Dial } from './dial.js';
 import { element, make, put } from './elements.js';
+import { LaneTable } from './lane-table.js';
 import { LoadCharts } from './load-charts.js';
 import { LogRows } from './log-rows.js';
 import { MemberPanel } from './member-panel.js';
@@ -58,6 +59,7 @@ const rows = new LogRows();
 const strip = new Overview();
 const charts = new LoadCharts();
 const story = new Story(seek);
+const lanes = new LaneTable(seek);
 const dial = new Dial({
   pace: (hopMs) => order({ order: 'pace', hopMs }),
   slow: (times) => {
@@ -82,6 +84,7 @@ function open(next: PageData): void {
   if (next.isReadOnly) element<HTMLInputElement>('line').placeholder = 'get x, keys, help';
   panel.hasDisks = next.hasDisks ?? false;
   prompt.open();
+  lanes.open(recording.events);
   ring.arrange([]);
   controls.open({ hasDisks: panel.hasDisks });
   shown = undefined;

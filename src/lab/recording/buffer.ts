@@ -93,7 +93,8 @@ function subjectOf(event: RecordedEvent): string | undefined {
     case 'message':
       return `${event.from} ${event.to} ${event.type}`;
     case 'call':
-      return `call ${event.client}`;
+      // Whoever lists calls limits their number.
+      return event.isListed ? undefined : `call ${event.client}`;
     case 'traffic':
     case 'load':
       return event.kind;

@@ -125,6 +125,8 @@ export interface FaultEvent {
   /** Whether these links carry nothing. Else they are slow, or lose or change some messages. */
   readonly isCut: boolean;
   readonly isOver: boolean;
+  /** The client of a simulation that it hurts. Default: none. */
+  readonly client?: string;
 }
 
 /** A call of a client, when it has ended. */
@@ -139,6 +141,10 @@ export interface CallEvent {
   readonly outcome: 'ok' | 'fail' | 'info';
   /** Whether the page lists it among what happened. Default: only changes of a watch. */
   readonly isListed?: boolean;
+  /** The beginning of `text`, without the result. Default: it is not known. */
+  readonly asked?: string;
+  /** Where the program has made the call: `shop.js:12`. Default: it is not known. */
+  readonly line?: string;
 }
 
 /** What all clients together did since the last event of this kind. */

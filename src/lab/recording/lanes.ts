@@ -1,0 +1,126 @@
+/** The calls and faults of a failed simulation, as rows in order of time with a lane for each client. */
+import type { CallEvent, FaultEvent, RecordedEvent } from './recording.js';
+
+export interface LaneRow {
+  readonly at: number;
+  /** The position of its lane. The last lane is that of the nodes. */
+  readonly lane: number;
+  /** A call has a second row, its `answer`, if something else has happened before its end. */
+  readonly kind: 'call' | 'answer' | 'fault' | 'healed' | 'election';
+  readonly text: string;
+  /** What the call came to. Absent if a later row says that. */
+  readonly result?: string;
+  readonly outcome?: CallEvent['outcome'];
+  /** Its line in the program, and how long it took. */
+  readonly note?: string;
+  /** The lanes in which a fault is in force. */
+  readonly hurt: readonly number[];
+}
+
+export interface Lanes {
+  readonly names: readonly string[];
+  readonly rows: readonly LaneRow[];
+  /** The message of the error. */
+  readonly failure: string;
+}
+
+type At = { readonly at: number };
+
+/** Further clients share one lane. */
+const clientLanesMax = 8;
+
+/** `undefined` if the recording is not that of a failed simulation. */
+export function lanesOf(events: readonly RecordedEvent[]): Lanes | undefined {
+  const failure = events.find((event) => event.kind === 'failure');
+  if (failure === undefined) return undefined;
+  const marks = marksOf(events);
+  const clients = [...new Set(marks.flatMap(({ client }) => client ?? []))];
+  const own = clients.slice(0, clientLanesMax);
+  const others = clients.length > own.length ? [`${clients.length - own.length} more`] : [];
+  const names = [...own, ...others, 'the nodes'];
+  const inForce = new Map<string, number>();
+  const rows: LaneRow[] = [];
+  for (const [position, mark] of marks.entries()) {
+    const { at, client, event } = mark;
+    const known = client === undefined ? names.length - 1 : own.indexOf(client);
+    const lane = known === -1 ? own.length : known;
+    if (event.kind === 'fault' && event.isOver) inForce.delete(event.fault);
+    else if (event.kind === 'fault') inForce.set(event.fault, lane);
+    const words = wordsOf(mark, marks[position - 1], marks[position + 1]);
+    if (words === undefined) continue;
+    const text = known === -1 ? `${client}: ${words.text}` : words.text;
+    rows.push({ at, lane, ...words, text, hurt: [...new Set(inForce.values())] });
+  }
+  return { names, rows, failure: failure.text };
+}
+
+/** The beginning or the end of something. */
+interface Mark extends At {
+  readonly client: string | undefined;
+  readonly isEnd: boolean;
+  readonly event: At & (CallEvent | FaultEvent | { kind: 'election'; id: string; term: number });
+}
+
+function marksOf(events: readonly RecordedEvent[]): Mark[] {
+  const marks = events.flatMap((event): Mark[] => {
+    const { at } = event;
+    if (event.kind === 'fault') return [{ at, client: event.client, isEnd: event.isOver, event }];
+    if (event.kind === 'election' && event.step === 'won') {
+      return [{ at, client: undefined, isEnd: false, event }];
+    }
+    if (event.kind !== 'call') return [];
+    const { client, begunAt } = event;
+    return [
+      { at: begunAt, client, isEnd: false, event },
+      { at, client, isEnd: true, event },
+    ];
+  });
+  const begun = new Set(marks.filter(({ isEnd }) => !isEnd).map(nameOf));
+  // Within one moment, an end leads to the next call, and that to a fault.
+  const rankOf = (mark: Mark): number => {
+    if (mark.isEnd && !begun.has(nameOf(mark))) return 0;
+    return mark.event.kind === 'call' ? 1 : 2;
+  };
+  return marks.sort((one, other) => one.at - other.at || rankOf(one) - rankOf(other));
+}
+
+/** The same for the beginning and the end of something that takes no time. */
+function nameOf({ at, client, event }: Mark): string {
+  return `${at} ${event.kind === 'call' ? `${client} ${event.begunAt}` : Object(event).fault}`;
+}
+
+/** `undefined` if the row before says it all. */
+function wordsOf(
+  { at, event, isEnd }: Mark,
+  before: Mark | undefined,
+  after: Mark | undefined,
+): Omit<LaneRow, 'at' | 'lane' | 'hurt'> | undefined {
+  if (event.kind === 'election') return { kind: 'election', text: `${event.id} leads` };
+  if (event.kind === 'fault') {
+    if (!isEnd) return { kind: 'fault', text: event.text };
+    const isInstant = before?.event.kind === 'fault' && before.event.fault === event.fault;
+    return isInstant && before.at === at
+      ? undefined
+      : { kind: 'healed', text: `Over: ${event.text}` };
+  }
+  const { text, asked = text, line, outcome, begunAt } = event;
+  if (isEnd && before?.event === event) return undefined;
+  const kind = isEnd ? 'answer' : 'call';
+  if (!isEnd && after?.event !== event) return { kind, text: asked, note: line ?? '' };
+  const note = [isEnd ? undefined : line, lengthText(event.at - begunAt)]
+    .filter(Boolean)
+    .join(', ');
+  const said = text.slice(asked.length).replace(/^: /, '') || 'done';
+  const result = outcome === 'info' && said !== 'no answer' ? `${said}, outcome unknown` : said;
+  return { kind, text: asked, result, outcome, note };
+}
+
+/** `3.2 ms`, `5.800 s`, `1:06:00.300`. Calls may be less than a ms apart, or hours. */
+export function lengthText(ms: number): string {
+  if (ms < 1_000) return `${ms.toFixed(1)} ms`;
+  if (ms < 120_000) return `${(ms / 1_000).toFixed(3)} s`;
+  const whole = Math.round(ms);
+  const minutes = String(Math.floor(whole / 60_000) % 60).padStart(2, '0');
+  const seconds = ((whole % 60_000) / 1_000).toFixed(3).padStart(6, '0');
+  return `${Math.floor(whole / 3_600_000)}:${minutes}:${seconds}`;
+}

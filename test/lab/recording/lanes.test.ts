@@ -1,0 +1,52 @@
+/** The lanes of a failed simulation. */
+import test from 'ava';
+import { lanesOf, lengthText } from '../../../src/lab/recording/lanes.js';
+import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
+
+const failure: RecordedEvent = { at: 99, kind: 'failure', text: 'wrong' };
+
+function call(client: string, begunAt: number, at: number, asked: string): RecordedEvent {
+  return { kind: 'call', client, begunAt, at, asked, text: `${asked}: 1`, outcome: 'ok' };
+}
+
+function pause(at: number, isOver: boolean): RecordedEvent {
+  const rest = { nodes: [], links: [], isCut: false };
+  return { kind: 'fault', at, fault: '1', text: 'a is paused', client: 'a', isOver, ...rest };
+}
+
+test('a call has a second row if something happens before its answer', (t) => {
+  const events = [
+    pause(2, false),
+    call('b', 3, 4, 'get y'),
+    pause(8, true),
+    call('a', 1, 9, 'get x'),
+  ];
+
+  const { names, rows } = lanesOf([...events, failure]);
+
+  t.deepEqual(names, ['a', 'b', 'the nodes']);
+  t.deepEqual(
+    rows.map(({ lane, kind, text, result, hurt }) => [lane, kind, text, result, hurt]),
+    [
+      [0, 'call', 'get x', undefined, []],
+      [0, 'fault', 'a is paused', undefined, [0]],
+      [1, 'call', 'get y', '1', [0]],
+      [0, 'healed', 'Over: a is paused', undefined, []],
+      [0, 'answer', 'get x', '1', []],
+    ],
+  );
+});
+
+test('clients after the eighth share a lane, and other recordings have none', (t) => {
+  const events = Array.from({ length: 20 }, (_, at) => call(`c${at}`, at, at + 0.5, 'get x'));
+
+  const { names, rows } = lanesOf([...events, failure]);
+
+  t.deepEqual(names.slice(7), ['c7', '12 more', 'the nodes']);
+  t.like(rows.at(-1), { lane: 8, text: 'c19: get x' });
+  t.is(lanesOf(events), undefined);
+});
+
+test('times are exact to a ms, also after hours', (t) => {
+  t.deepEqual([3.24, 5_800, 3_960_300].map(lengthText), ['3.2 ms', '5.800 s', '1:06:00.300']);
+});

@@ -1,0 +1,74 @@
+/** The program of a failed simulation: a lane for each client, with its calls and faults. */
+import { type LaneRow, type Lanes, lanesOf, lengthText } from '../../src/lab/recording/lanes.js';
+import type { RecordedEvent } from '../../src/lab/recording/recording.js';
+import { element, make, makeButton, put } from './elements.js';
+
+/** So many rows are shown at first: the last ones. The button adds as many. */
+const rowsAtOnce = 300;
+
+export class LaneTable {
+  readonly #seek: (at: number) => void;
+  readonly #earlier = element('earlier');
+  readonly #body = element('lane-rows');
+  #lanes: Lanes | undefined;
+  /** The position of the first row that is shown. */
+  #first = 0;
+
+  constructor(seek: (at: number) => void) {
+    this.#seek = seek;
+    this.#earlier.addEventListener('click', () => this.#showEarlier());
+  }
+
+  /** Hides the table unless the events are those of a failed simulation. */
+  open(events: readonly RecordedEvent[]): void {
+    const lanes = lanesOf(events);
+    this.#lanes = lanes;
+    element('program').hidden = lanes === undefined;
+    this.#body.replaceChildren();
+    if (lanes === undefined) return;
+    put(element('failure'), lanes.failure);
+    const heads = ['time', ...lanes.names].map((name) => make('th', name));
+    for (const head of heads) head.scope = 'col';
+    element('lane-names').replaceChildren(...heads);
+    element('lanes').style.setProperty('--lanes', String(lanes.names.length));
+    this.#first = lanes.rows.length;
+    this.#showEarlier();
+  }
+
+  #showEarlier(): void {
+    const { rows = [], names = [] } = this.#lanes ?? {};
+    const end = this.#first;
+    this.#first = Math.max(0, end - rowsAtOnce);
+    this.#body.prepend(...rows.slice(this.#first, end).map((row) => this.#rowOf(row, names)));
+    this.#earlier.hidden = this.#first === 0;
+    put(this.#earlier, `Show earlier rows (${this.#first.toLocaleString('en')} more)`);
+  }
+
+  #rowOf(row: LaneRow, names: readonly string[]): HTMLElement {
+    const time = make('th');
+    time.scope = 'row';
+    const button = makeButton(lengthText(row.at), () => {
+      this.#seek(row.at);
+      element('cluster').scrollIntoView();
+    });
+    button.title = 'Shows the nodes at this moment';
+    time.append(button);
+    const cells = names.map((name, lane) => {
+      const cell = make('td', '', row.hurt.includes(lane) ? 'hurt' : '');
+      if (lane === row.lane) cell.append(cardOf(row, name));
+      return cell;
+    });
+    const line = make('tr');
+    line.append(time, ...cells);
+    return line;
+  }
+}
+
+function cardOf({ kind, text, result, outcome, note }: LaneRow, lane: string): HTMLElement {
+  const card = make('div', '', `card is-${kind} is-${outcome ?? 'open'}`);
+  const isCode = kind === 'call' || kind === 'answer';
+  card.append(make('b', lane, 'lane'), make(isCode ? 'code' : 'span', text));
+  if (result !== undefined) card.append(make('code', `→ ${result}`, 'result'));
+  if (note) card.append(make('small', note));
+  return card;
+}
