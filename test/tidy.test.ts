@@ -8,12 +8,13 @@ import * as rules from './tidy/rules.js';
 import { importsOf, parseSource, readSources, type SourceFile } from './tidy/source.js';
 import { importTable } from './tidy/tables.js';
 
-/** The one clock, and the timer of a live node, which the tick of the core hangs on. */
+/** The one clock, the timer of a live node, and the trial of the timers that `simulate` takes. */
 const ownClocks = [
   'src/time/clock.ts',
   'src/time/real-timers.ts',
   'src/time/fake-time.ts',
   'src/replica/node/node.ts',
+  'src/lab/test/ambient/self-check.ts',
 ];
 
 /** Seeds that nobody has given, and the name of a file that nobody may guess. */

@@ -9,6 +9,7 @@
 
 import { type ErrorCode, isRaftError } from '../errors.js';
 import { anyList, checkOption, copyOptions } from '../options/options.js';
+import { storeClasses } from '../runtime/simulated.js';
 import { onAbort } from '../time/call-deadline.js';
 import type { Clock } from '../time/clock.js';
 import { AtomicWrite } from './atomic.js';
@@ -99,6 +100,7 @@ export abstract class StoreMethods implements BalsaStore {
             nesting: new Nesting(),
             order: new CallQueue({ ...origin, clock: origin.limitClock ?? origin.clock }),
           };
+    storeClasses().add(new.target.prototype);
     const limits = new TimeLimits(this.common.limitClock ?? this.common.clock);
     const engine = {
       ...this.common,

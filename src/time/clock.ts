@@ -37,6 +37,8 @@ export interface TimerOptions {
    * timer, so it does not count the time in which the process is frozen.
    */
   readonly keepsAlive?: boolean;
+  /** Whether it only asks for news that a fault may have lost. A simulation then asks less often. */
+  readonly isPoll?: boolean;
 }
 
 /** A timer that was set. Disposing it twice is allowed. */

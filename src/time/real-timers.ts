@@ -25,6 +25,8 @@ export const coveredKey: unique symbol = Symbol.for('balsa.covered');
 export interface Simulations {
   /** Runs code as if no simulated code had called it. */
   leave<T>(run: () => T): T;
+  /** The store that simulated code gets for these options. `undefined` for any other code. */
+  open?(options: unknown): unknown;
 }
 
 export function simulations(): Simulations | undefined {

@@ -149,7 +149,7 @@ export class Tickets {
       this.#timer = undefined;
       void this.#ask();
     };
-    this.#timer = this.#clock.setTimer(delayMs, ask, { keepsAlive });
+    this.#timer = this.#clock.setTimer(delayMs, ask, { keepsAlive, isPoll: true });
   }
 
   async #ask(): Promise<void> {

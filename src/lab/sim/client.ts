@@ -6,7 +6,7 @@ import type { ClientOptions } from '../../client/options.js';
 import type { MemberTable } from '../../memory/member-table.js';
 import type { Prng } from '../../prng.js';
 import type { MemorySource } from '../../store/reader.js';
-import type { Clock, Timer } from '../../time/clock.js';
+import type { Clock, Timer, TimerOptions } from '../../time/clock.js';
 import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import type { SimNode } from './node.js';
@@ -36,9 +36,14 @@ export interface SimClientOptions {
   readonly newestRevision?: () => number;
   /** Draws how long it takes to notice a frame, in ms. Default: a moment. */
   readonly drawWakeMs?: () => number;
+  /** Sets the timers that only ask for lost news. Default: they are like all others. */
+  readonly polls?: Pick<Clock, 'setTimer'>;
   /** Default: what the scenario says. */
   readonly limits?: ClientOptions;
 }
+
+/** Marks the clock of a simulated store, for all copies of balsa. */
+export const simulatedKey: unique symbol = Symbol.for('balsa.simulated');
 
 export class SimClient {
   readonly id: string;
@@ -63,10 +68,11 @@ export class SimClient {
     this.actor = self.actor;
     this.#world = world;
     this.#prng = world.prng.fork(self.id);
-    this.clock = {
+    const clock: Clock = {
       nowMs: () => host.clockMs,
-      setTimer: (delayMs, callback) => this.#setTimer(delayMs, callback),
+      setTimer: (delayMs, callback, timer) => this.#setTimer(delayMs, callback, timer),
     };
+    this.clock = Object.assign(clock, { [simulatedKey]: true });
     this.store = this.#connect();
   }
 
@@ -95,9 +101,10 @@ export class SimClient {
   }
 
   /** A timer that is due may still be disposed while it waits for the end of a stall. */
-  #setTimer(delayMs: number, callback: () => void): Timer {
+  #setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer {
     let isDisposed = false;
-    const timer = this.#world.time.setTimer(delayMs, () => {
+    const time = (options?.isPoll && this.#options.polls) || this.#world.time;
+    const timer = time.setTimer(delayMs, () => {
       this.do(() => isDisposed || callback());
     });
     return {

@@ -23,6 +23,12 @@ export interface SimulateOptions {
   readonly seed?: number;
   /** The faults that seeds draw. Default `all`, which is every fault except `client-crash`. */
   readonly faults?: 'all' | 'none' | readonly (FaultName | 'all')[];
+  /** Faults that seeds do not draw, whatever `faults` says. Default: none. */
+  readonly faultsExcept?: readonly FaultName[];
+  /** Whether the stores of `sim.run` have the option `retry`. Default false. */
+  readonly retry?: boolean;
+  /** Whether they have the option `exactlyOnce` of a store on etcd. Default false. */
+  readonly exactlyOnce?: boolean;
   /** Number of nodes. 1 to 9, default 3. */
   readonly size?: number;
   /** Time limit of a call in `sim.run` that states no `timeoutMs`. Whole ms > 0, default 5,000. */
@@ -35,6 +41,8 @@ export interface SimulateOptions {
   readonly stateMachine?: URL;
   /** Whether a failed seed runs again with fewer faults, to see which matter. Default true. */
   readonly shrink?: boolean;
+  /** Whether the first seed runs twice, to see that it repeats. Default true. */
+  readonly checkRepeat?: boolean;
   /**
    * A seed fails after this many steps, so that an endless loop ends. A step is a timer, a message
    * or a turn of a node. A whole number > 0, default 1,000,000.
@@ -47,7 +55,8 @@ export interface SimulateOptions {
 /** The options with every default filled in. */
 export interface SimulateSettings
   extends Required<Pick<SimulateOptions, 'seeds' | 'size' | 'requestTimeoutMs' | 'codec'>>,
-    Required<Pick<SimulateOptions, 'shrink' | 'stepsMax'>> {
+    Required<Pick<SimulateOptions, 'shrink' | 'stepsMax' | 'checkRepeat'>>,
+    Required<Pick<SimulateOptions, 'retry' | 'exactlyOnce' | 'faultsExcept'>> {
   readonly seed: number | undefined;
   readonly faults: readonly FaultName[];
   /** The URLs of their modules. */
@@ -75,12 +84,16 @@ export const simulateOptions: OptionTable<SimulateSettings> = {
   seeds: whole({ min: 1, max: 1e9, default: 100 }),
   seed: optional(clusterSeed),
   faults,
+  faultsExcept: { ...listOf(oneOf(faultNames), 'names of faults'), default: [] },
+  retry: flag(false),
+  exactlyOnce: flag(false),
   size: clusterSize,
   requestTimeoutMs: clusterOptions.requestTimeoutMs as Option<number>,
   codec: codecOption,
   machines: clusterOptions.machines as Option<SimulateSettings['machines']>,
   stateMachine: clusterOptions.stateMachine as Option<string | undefined>,
   shrink: flag(true),
+  checkRepeat: flag(true),
   stepsMax: whole({ min: 1, default: 1_000_000 }),
   page: optional(text('the path of a file')),
 };
@@ -88,7 +101,8 @@ export const simulateOptions: OptionTable<SimulateSettings> = {
 /** Throws `RAFT_INVALID_OPTION`. */
 export function settingsOf(options: SimulateOptions = {}): SimulateSettings {
   const settings = checkOptions(simulateOptions, options);
-  return { ...settings, seed: settings.seed ?? seedOfEnvironment() };
+  const drawn = settings.faults.filter((name) => !settings.faultsExcept.includes(name));
+  return { ...settings, faults: drawn, seed: settings.seed ?? seedOfEnvironment() };
 }
 
 function seedOfEnvironment(): number | undefined {

@@ -6,11 +6,14 @@ import { webPage } from '../check/page/web-page.js';
 import { loadEvents } from '../recording/events.js';
 import type { PageData } from '../recording/live.js';
 import type { Recording } from '../recording/recording.js';
-import { callText } from './calls.js';
+import { callText } from './calls/call.js';
 import type { TestBed } from './test-bed.js';
 
 /** A longer run gets no chart of its load: most of it would be empty. */
 const chartMsMax = 3_600_000;
+
+/** The page has the last calls of a run. */
+const callsMax = 10_000;
 
 /** `undefined` if the seed was not recorded. */
 export function recordingOf(bed: TestBed, failure: string): Recording | undefined {
@@ -22,17 +25,30 @@ export function recordingOf(bed: TestBed, failure: string): Recording | undefine
   probe.add({ at: 0, kind: 'pace', hopMs: (minMs + maxMs) / 2 });
   const open = threads.flatMap(({ id: client, calls }) =>
     Array.from(calls, (call) => {
-      const text = `${callText(call)}: no answer`;
-      return { at, client, text, begunAt: call.begunAt, outcome: 'info' } as const;
+      const { begunAt, site } = call;
+      const asked = callText(call);
+      const line = site.line === undefined ? {} : { line: site.line };
+      return {
+        at,
+        client,
+        text: `${asked}: no answer`,
+        asked,
+        begunAt,
+        outcome: 'info',
+        ...line,
+      } as const;
     }),
   );
   const calls = [...bed.calls, ...open].map((call) => {
     return { ...call, kind: 'call', isListed: true } as const;
   });
-  for (const call of calls) probe.add(call);
+  for (const call of calls.slice(-callsMax)) probe.add(call);
   if (at < chartMsMax) for (const load of loadEvents(calls)) probe.add(load);
   probe.add({ at, kind: 'failure', text: failure });
-  return probe.finish(`seed ${seed} fails`);
+  const recording = probe.finish(`seed ${seed} fails`);
+  if (calls.length <= callsMax) return recording;
+  const early = `The first ${(calls.length - callsMax).toLocaleString('en')} calls are left out.`;
+  return { ...recording, leftOut: `${early} ${recording.leftOut ?? ''}`.trim() };
 }
 
 /** Returns the absolute path. Throws the error of the file system. */

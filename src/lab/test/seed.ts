@@ -3,16 +3,16 @@
 import { RaftError } from '../../errors.js';
 import { nextTurn } from '../../time/clock.js';
 import type { Recording } from '../recording/recording.js';
-import { Probe } from '../sim/recording/probe.js';
 import { inside } from './ambient/ambient.js';
+import type { BegunCall } from './calls/call.js';
 import type { DrawnFault, FaultSource } from './faults/draw.js';
 import { FaultLog } from './faults/fault-log.js';
 import { SeededFaults } from './faults/seeded-faults.js';
 import { recordingOf } from './page.js';
 import { type Sim, simOf } from './sim.js';
-import { messageOf } from './simulation-error.js';
+import { failureText } from './simulation-error.js';
 import { isHopeless, outsideOf, stuckError } from './stuck.js';
-import { type SimulationSetup, TestBed } from './test-bed.js';
+import { type EndedCall, type Kept, type SimulationSetup, TestBed } from './test-bed.js';
 
 /** The function that `simulate` runs for each seed. */
 export type SimulatedTest = (sim: Sim) => unknown;
@@ -20,24 +20,33 @@ export type SimulatedTest = (sim: Sim) => unknown;
 export interface SeedPlan {
   readonly seed: number;
   readonly faults: FaultSource;
-  /** Default false. */
-  readonly isRecorded?: boolean;
+  /** Default: nothing. */
+  readonly keeps?: Kept | undefined;
 }
 
 export interface SeedResult {
   /** Absent if the seed has passed. */
   readonly failure: { readonly error: unknown } | undefined;
+  /** The call that has rejected with that error, or with its cause. */
+  readonly call: BegunCall | undefined;
   readonly faults: readonly DrawnFault[];
   readonly sentences: readonly string[];
   /** What the program had begun in the real world, and what had not ended with it. */
   readonly outside: readonly string[];
   readonly steps: number;
+  /** Empty unless the plan keeps them. */
+  readonly calls: readonly EndedCall[];
+  /** Timers of the program that were pending at the end. */
+  readonly timersLeft: number;
+  readonly sometimes: ReadonlyMap<string, boolean>;
   /** Of a recorded seed that has failed. */
   readonly recording: Recording | undefined;
 }
 
 /** After so many steps the driver looks whether the program can still go on. */
 const lookEvery = 256;
+/** A program may wrap the error of a call in so many others. */
+const causesMax = 8;
 
 export async function runSeed(
   setup: SimulationSetup,
@@ -57,28 +66,49 @@ class SeedRun {
   readonly #drawn: SeededFaults;
   readonly #byHand: FaultLog;
   #steps = 0;
+  /** Without those during drawn faults. */
+  #ownSteps = 0;
   #end: { readonly error: unknown } | 'passed' | undefined;
 
-  constructor(setup: SimulationSetup, { seed, faults, isRecorded }: SeedPlan) {
-    this.bed = new TestBed(setup, seed, isRecorded ? new Probe() : undefined);
+  constructor(setup: SimulationSetup, { seed, faults, keeps }: SeedPlan) {
+    this.bed = new TestBed(setup, seed, keeps);
     this.#drawn = new SeededFaults(this.bed, faults);
+    this.bed.faults = this.#drawn;
     this.#byHand = new FaultLog(this.bed, 'by hand');
-    this.bed.onMoment = (thread) => this.#drawn.moment(thread);
   }
 
   async to(test: SimulatedTest): Promise<SeedResult> {
     const { bed } = this;
     // Custom machines run in the driver. They must not see the real time either.
     await inside(bed.test, () => this.#drive(test));
-    const stuck = this.#end === undefined ? { error: this.#whyStuck() } : undefined;
     const outside = outsideOf(bed);
+    // A pass would say nothing about the work that still waits.
+    const isStuck = this.#end === undefined || (this.#end === 'passed' && outside.length > 0);
+    const stuck = isStuck ? { error: this.#whyStuck() } : undefined;
     // Only now does Node.js tell of rejections that nobody has handled. Other tests run, too.
     await nextTurn();
     const failure = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
-    const { begun: faults, log } = this.#drawn;
-    const { sentences } = log;
-    const recording = failure && recordingOf(bed, messageOf(failure.error));
-    return { failure, faults, sentences, outside, steps: this.#steps, recording };
+    const call = this.#callOf(failure?.error);
+    return {
+      failure,
+      call,
+      faults: this.#drawn.begun,
+      sentences: this.#drawn.log.sentences,
+      outside,
+      steps: this.#steps,
+      calls: bed.calls,
+      timersLeft: bed.threads.reduce((sum, { timers }) => sum + timers.size, 0),
+      sometimes: bed.sometimes,
+      recording: failure && recordingOf(bed, failureText(failure.error, call)),
+    };
+  }
+
+  #callOf(error: unknown): BegunCall | undefined {
+    for (let one = Object(error), depth = 0; depth < causesMax; one = Object(one.cause)) {
+      if (this.bed.failedCalls.has(one)) return this.bed.failedCalls.get(one);
+      depth += 1;
+    }
+    return undefined;
   }
 
   async #drive(test: SimulatedTest): Promise<void> {
@@ -105,9 +135,10 @@ class SeedRun {
     const { bed } = this;
     if (this.#end !== undefined || bed.uncaught !== undefined) return false;
     this.#steps += 1;
+    if (!this.#drawn.step()) this.#ownSteps += 1;
     bed.spin.peeks = 0;
     bed.spin.retries = 0;
-    if (this.#steps > bed.setup.stepsMax) return false;
+    if (this.#ownSteps > bed.setup.stepsMax) return false;
     return this.#steps % lookEvery !== 0 || !isHopeless(bed);
   }
 
@@ -119,7 +150,7 @@ class SeedRun {
       const text = `'${violation.invariant}' does not hold: ${violation.text}`;
       return new RaftError('RAFT_BROKEN_INVARIANT', text, { cause: violation.error });
     }
-    const isEndless = this.#steps > bed.setup.stepsMax;
+    const isEndless = this.#ownSteps > bed.setup.stepsMax;
     return stuckError(bed, { isEndless, inForce: this.#byHand.inForce });
   }
 }

@@ -24,10 +24,14 @@ export async function shrinkFaults(
   const plain = await runWith([]);
   if (plain.failure !== undefined) return plain;
   let best = first;
-  for (let at = 0; at < best.faults.length && best.faults.length > 1 && stepsLeft > 0; ) {
-    const result = await runWith(best.faults.filter((_, position) => position !== at));
-    if (kindOf(result) === kindOf(first)) [best, at] = [result, 0];
-    else at += 1;
+  // A long run has many faults. So it drops halves, then quarters, and at last single ones.
+  for (let count = best.faults.length; count > 1; ) {
+    count = Math.ceil(count / 2);
+    for (let at = 0; at < best.faults.length && count < best.faults.length && stepsLeft > 0; ) {
+      const result = await runWith(best.faults.toSpliced(at, count));
+      if (kindOf(result) === kindOf(first)) [best, at] = [result, 0];
+      else at += count;
+    }
   }
   return best;
 }

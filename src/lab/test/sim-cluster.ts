@@ -8,11 +8,12 @@ import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions, Rule } from '../../network/rule.js';
 import type { Selector } from '../../network/selector.js';
 import type { NodeReport } from '../faults/nemesis.js';
-import { notedStore } from './calls.js';
+import { notedStore } from './calls/noted-store.js';
 import type { FaultLog } from './faults/fault-log.js';
 import { NetworkByHand } from './faults/network-by-hand.js';
 import { NodesByHand } from './faults/nodes-by-hand.js';
 import { memberMethodsOf } from './member-methods.js';
+import { openSimulated } from './open-simulated.js';
 import type { TestBed } from './test-bed.js';
 
 /** The store of the test itself. Its other methods do what those of a `Cluster` do. */
@@ -77,6 +78,9 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
     rule: (rule) => network.rule(rule),
     heal: (options) => network.heal(options),
   };
-  const cluster = Object.assign(notedStore(bed, bed.test), methods);
-  return Object.defineProperty(cluster, 'nodes', { get: () => world.members.ids });
+  const extend = (store: Client): SimCluster =>
+    Object.defineProperty(Object.assign(store, methods), 'nodes', { get: () => world.members.ids });
+  // A program may use `createCluster`, and call `waitForLeader` or `status`.
+  bed.open = (thread, options) => extend(openSimulated(bed, thread, options));
+  return extend(notedStore(bed, bed.test));
 }

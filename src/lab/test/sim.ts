@@ -5,11 +5,13 @@ import {
   checkOption,
   checkOptions,
   decimal,
+  invalidValue,
   type OptionTable,
   optional,
+  text,
 } from '../../options/options.js';
 import { inside } from './ambient/ambient.js';
-import { notedStore } from './calls.js';
+import { notedStore } from './calls/noted-store.js';
 import { ClientFaults } from './faults/client-faults.js';
 import type { FaultLog, Heal } from './faults/fault-log.js';
 import { type SimCluster, simClusterOf } from './sim-cluster.js';
@@ -42,6 +44,13 @@ export interface Sim {
    * and its leases end after their `ttlMs`. The next `run` of the name is a new client.
    */
   crash(this: void, name: string): void;
+  /** From now on, `Date` of this client is `byMs` ahead, or behind if that is negative. */
+  skewClock(this: void, name: string, byMs: number): void;
+  /**
+   * Says that some seed has to get here while `condition` is true. If none has, `simulate` rejects
+   * after the last seed. So a test cannot pass without the case that it is about.
+   */
+  sometimes(this: void, name: string, condition: unknown): void;
 }
 
 /** How long a fault of a client lasts. */
@@ -59,6 +68,8 @@ export interface ClientFault extends Disposable {
 export const clientFaultOptions: OptionTable<{ forMs: number | undefined }> = {
   forMs: optional(decimal({ min: 0 })),
 };
+
+const skew = decimal({ min: -1e12, max: 1e12 });
 
 /** `log` gets the faults that the test causes. */
 export function simOf(bed: TestBed, log: FaultLog): Sim {
@@ -83,6 +94,16 @@ export function simOf(bed: TestBed, log: FaultLog): Sim {
     loseReply: (name) => faults.loseReply(threadOf(name)),
     endLeases: (name) => faults.endLeases(threadOf(name)),
     crash: (name) => faults.crash(threadOf(name)),
+    skewClock: (name, byMs) => faults.skewClock(threadOf(name), checkOption(skew, 'byMs', byMs)),
+    sometimes: (name, condition) => {
+      bed.assertRunning();
+      checkOption(text('a name'), 'name', name);
+      // Both would always count as true.
+      if (typeof condition === 'function' || typeof Object(condition).then === 'function') {
+        throw invalidValue('condition', condition, 'its result, such as true or false');
+      }
+      bed.sometimes.set(name, bed.sometimes.get(name) || Boolean(condition));
+    },
     compact: async () => {
       bed.assertRunning();
       await faults.compact();

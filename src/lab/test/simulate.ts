@@ -3,15 +3,23 @@ import { isRaftError } from '../../errors.js';
 import { callback, checkOption, invalidOption } from '../../options/options.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { loadMachineMaker } from '../../replica/node/machine-module.js';
+import { mainProcess } from '../../time/clock.js';
 import { installAmbient } from './ambient/ambient.js';
 import { current } from './ambient/context.js';
+import { assertTimersAreVirtual } from './ambient/self-check.js';
+import { differenceOf, timerLeft } from './difference.js';
 import { drawnFaults, listedFaults } from './faults/draw.js';
 import type { FaultName } from './faults/names.js';
 import { type SimulateOptions, type SimulateSettings, settingsOf } from './options.js';
 import { writePage } from './page.js';
 import { runSeed, type SeedResult, type SimulatedTest } from './seed.js';
 import { shrinkFaults } from './shrink.js';
-import { printIfHidden, type SimulationError, simulationError } from './simulation-error.js';
+import {
+  printIfHidden,
+  type SimulationError,
+  simulationError,
+  wholeError,
+} from './simulation-error.js';
 import type { SimulationSetup } from './test-bed.js';
 
 /** What `simulate` resolves to when every seed has passed. */
@@ -20,6 +28,8 @@ export interface SimulationReport {
   readonly seeds: number;
   /** How often each fault has begun, in all seeds together. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>;
+  /** In how many seeds each condition of `sim.sometimes` was met. Absent if there is none. */
+  readonly sometimes?: Readonly<Record<string, number>>;
 }
 
 /**
@@ -48,6 +58,7 @@ export async function simulate(
   const setup = { ...settings, machineMakers: await machineMakersOf(settings) };
   const ambient = installAmbient();
   try {
+    assertTimersAreVirtual();
     return await runSeeds(setup, test);
   } finally {
     ambient[Symbol.dispose]();
@@ -71,29 +82,59 @@ async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<Si
   const { seed: only, size } = setup;
   const [first, seeds] = only === undefined ? [1, setup.seeds] : [only, 1];
   const faults: Partial<Record<FaultName, number>> = {};
+  const sometimes = new Map<string, number>();
+  let hasLeftTimers = false;
   for (let seed = first; seed < first + seeds; seed += 1) {
-    const plan = { seed, faults: drawnFaults(seed, setup.faults, size) };
-    const result = await runSeed(setup, test, plan);
+    const isRepeated = seed === first && only === undefined && setup.checkRepeat;
+    const keeps = isRepeated ? 'calls' : undefined;
+    const run = (): Promise<SeedResult> =>
+      runSeed(setup, test, { seed, faults: drawnFaults(seed, setup.faults, size), keeps });
+    const result = await run();
     if (result.failure !== undefined) {
-      const error = await explain(setup, test, seed, result);
+      const error = await explain(setup, test, { seed, hasLeftTimers }, result);
       printIfHidden(error);
       throw error;
     }
+    if (isRepeated) compareRuns(seed, result, await run());
+    hasLeftTimers ||= result.timersLeft > 0;
     for (const { name } of result.faults) faults[name] = (faults[name] ?? 0) + 1;
+    for (const [name, isMet] of result.sometimes) {
+      sometimes.set(name, (sometimes.get(name) ?? 0) + Number(isMet));
+    }
   }
-  return { seeds, faults };
+  if (sometimes.size === 0) return { seeds, faults };
+  // One seed that is repeated need not meet them.
+  if (only === undefined) assertMet(sometimes, seeds);
+  return { seeds, faults, sometimes: Object.fromEntries(sometimes) };
+}
+
+/** Other ids alone do not make a program wrong, or its seeds useless. So they only get a warning. */
+function compareRuns(seed: number, first: SeedResult, second: SeedResult): void {
+  const difference = differenceOf(first, second);
+  if (difference === undefined) return;
+  const text = `seed ${seed} depends on more than its seed; ${difference.text}`;
+  if (!difference.isOfValues) throw wholeError(text, seed, second.failure?.error);
+  mainProcess.emitWarning(text, { code: 'BALSA_SEED_DIFFERS' });
+}
+
+function assertMet(sometimes: ReadonlyMap<string, number>, seeds: number): void {
+  const missed = [...sometimes].filter(([, count]) => count === 0).map(([name]) => `'${name}'`);
+  if (missed.length === 0) return;
+  const text = `no seed of ${seeds} has met ${missed.join(', ')} of sim.sometimes`;
+  throw wholeError(`${text}; run more seeds, or let the test cause that case`, seeds);
 }
 
 /** The last run of the test is the one that the error tells of. */
 async function explain(
   setup: SimulationSetup,
   test: SimulatedTest,
-  seed: number,
+  { seed, hasLeftTimers }: { readonly seed: number; readonly hasLeftTimers: boolean },
   first: SeedResult,
 ): Promise<SimulationError> {
   let last = first;
   const rerun = async (faults: SeedResult['faults'], isRecorded = false): Promise<SeedResult> => {
-    last = await runSeed(setup, test, { seed, faults: listedFaults(faults), isRecorded });
+    const keeps = isRecorded ? 'recording' : undefined;
+    last = await runSeed(setup, test, { seed, faults: listedFaults(faults), keeps });
     return last;
   };
   const { shrink, stepsMax, page: file } = setup;
@@ -106,11 +147,14 @@ async function explain(
   } catch (error) {
     notes.push(`The page could not be written: ${(error as Error).message}`);
   }
-  const { failure, sentences, outside } = last.failure === undefined ? smallest : last;
-  if (outside.length > 0 && !isRaftError(failure?.error, 'RAFT_SIMULATION_STUCK')) {
+  const { failure, call, sentences, outside } = last.failure === undefined ? smallest : last;
+  const isStuck = isRaftError(failure?.error, 'RAFT_SIMULATION_STUCK');
+  if (outside.length > 0 && !isStuck) {
     notes.push(`Virtual time has not waited for what is outside: ${outside.join(', ')}`);
   }
-  const error = simulationError({ seed, cause: failure?.error, faults: sentences, page, notes });
+  if (isStuck && hasLeftTimers && sentences.length === 0) notes.push(timerLeft);
+  const cause = failure?.error;
+  const error = simulationError({ seed, cause, faults: sentences, page, notes }, call);
   // After an assertion of its own has failed, ava shows no other error. Then nobody would see this.
   if ((error.cause as Error | undefined)?.name === 'TestFailure') console.error(error.message);
   return error;

@@ -3,6 +3,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { packError, RaftError } from '../../errors.js';
 import { describe } from '../../options/options.js';
+import { type BegunCall, placedText } from './calls/call.js';
 
 /** What is known of a failed seed. */
 export interface SeedFailure {
@@ -27,10 +28,16 @@ export function messageOf(thrown: unknown): string {
   return typeof message === 'string' ? stripVTControlCharacters(message).trim() : describe(thrown);
 }
 
-export function simulationError(failure: SeedFailure): SimulationError {
+/** The same, after the call that has rejected with it. */
+export function failureText(thrown: unknown, call: BegunCall | undefined): string {
+  const message = messageOf(thrown);
+  return call === undefined ? message : `${call.client} calls ${placedText(call)}: ${message}`;
+}
+
+export function simulationError(failure: SeedFailure, call?: BegunCall): SimulationError {
   const { seed, cause, faults, page, notes } = failure;
   const lines = [
-    `seed ${seed} fails: ${messageOf(cause)}`,
+    `seed ${seed} fails: ${failureText(cause, call)}`,
     '',
     faults.length === 0 ? 'It fails without any drawn fault.' : 'Faults:',
     ...faults.map((sentence) => `  ${sentence}`),
@@ -38,9 +45,22 @@ export function simulationError(failure: SeedFailure): SimulationError {
     ...(page === undefined ? [] : [`This page replays it: ${page}`]),
     `Repeat it with the option { seed: ${seed} }, or with BALSA_SEED=${seed}`,
   ];
-  const error = new RaftError('RAFT_SIMULATION_FAILED', lines.join('\n'), { cause });
+  return errorOf(lines.join('\n'), failure, call?.site.frames);
+}
+
+/** The error of a simulation that is wrong as a whole. No fault explains it. */
+export function wholeError(message: string, seed: number, cause?: unknown): SimulationError {
+  return errorOf(message, { seed, cause, faults: [], page: undefined });
+}
+
+function errorOf(
+  message: string,
+  { seed, cause, faults, page }: Omit<SeedFailure, 'notes'>,
+  frames: string = framesOf(cause),
+): SimulationError {
+  const error = new RaftError('RAFT_SIMULATION_FAILED', message, { cause });
   // Test runners point at the first line of the user in a stack, and ava shows no cause.
-  error.stack = String(error.stack).replace(error.message, (text) => text + framesOf(cause));
+  error.stack = String(error.stack).replace(error.message, (text) => text + frames);
   // Vitest shows only this record. It first replaces the cause by a copy with its differences.
   const toJSON = (): unknown => {
     const copy = error.cause === cause ? {} : { cause: error.cause };

@@ -2,10 +2,10 @@
 import { RaftError } from '../../errors.js';
 import { ownerOf } from '../../protocol/frames.js';
 import { isTicket } from '../../store/leases/lease-row.js';
-import { callText } from './calls.js';
+import { type BegunCall, placedText } from './calls/call.js';
 import { roundedText } from './faults/fault-log.js';
 import type { TestBed } from './test-bed.js';
-import type { PendingCall, SimThread } from './thread.js';
+import type { SimThread } from './thread.js';
 
 /** A cluster without faults answers within this time, if it ever does. */
 const patienceMs = 30_000;
@@ -27,7 +27,7 @@ export function isHopeless(bed: TestBed): boolean {
     if (thread.isSilent && mayExpire) return false;
     if (thread.isPaused) return true;
     // `settle()` is no call of the store, but it has the time limit of one.
-    const isSettling = thread.calls.size === 0 && thread.store.counters.pendingCalls > 0;
+    const isSettling = thread.calls.size === 0 && thread.count('pendingCalls') > 0;
     const hasLimit = isSettling || [...thread.calls].some(({ untilMs }) => untilMs > nowMs);
     // A call keeps a real thread alive, also for timers that would not do so themselves.
     const hasTimer = [...thread.timers].some(({ isRef }) => thread.calls.size > 0 || isRef());
@@ -74,11 +74,11 @@ export function stuckError(bed: TestBed, { isEndless, inForce }: StuckDetails): 
 const unknownWait = 'waits for a promise that nothing inside the simulation settles';
 
 /** `, which a has not released`, if this is a wait for a lock. */
-function holderText({ method, args }: PendingCall, { leader, threads }: TestBed): string {
+function holderText({ method, args }: BegunCall, { leader, threads }: TestBed): string {
   const rows = method === 'lock' ? (leader?.machine.leases.rows ?? []) : [];
   const line = rows.filter(isTicket).filter(({ lock }) => lock === args[0]);
   const [first] = line.sort((one, other) => one.token - other.token);
-  const holder = first && threads.find(({ actor }) => actor === ownerOf(first.owner).actor);
+  const holder = first && threads.find((one) => one.owns(ownerOf(first.owner).actor));
   return holder === undefined ? '' : `, which ${holder.id} has not released`;
 }
 
@@ -86,7 +86,7 @@ function waitOf(thread: SimThread, bed: TestBed): string[] {
   const { id, calls, timers, runs, outsides, hasCrashed } = thread;
   const [call] = calls;
   if (hasCrashed) return [];
-  if (call !== undefined) return [`${id} waits for ${callText(call)}${holderText(call, bed)}`];
+  if (call !== undefined) return [`${id} waits for ${placedText(call)}${holderText(call, bed)}`];
   if (timers.size > 0) return [`${id} waits for a timer`];
   return thread === bed.test || runs.size === 0 || outsides.size > 0
     ? []

@@ -11,23 +11,34 @@ import type { BootedReplica } from '../../replica/boot.js';
 import { StoreReader } from '../../store/reader.js';
 import type { CallEvent } from '../recording/recording.js';
 import { leaderOf } from '../sim/checks/agreement.js';
+import type { SimClient, SimClientOptions } from '../sim/client.js';
 import { SimulatedCluster } from '../sim/cluster.js';
-import type { Probe } from '../sim/recording/probe.js';
+import { Probe } from '../sim/recording/probe.js';
 import type { ScenarioOptions } from '../sim/scenario.js';
+import type { BegunCall } from './calls/call.js';
+import { noFaults, type Occasions } from './faults/occasions.js';
+import { ProgramLimits } from './faults/program-limits.js';
 import type { SimulateSettings } from './options.js';
-import { SimThread, type ThreadHost } from './thread.js';
+import { Polls } from './polls.js';
+import { SecondClient } from './second-client.js';
+import { SimThread, type StoreSettings, type ThreadHost } from './thread.js';
 
 /** What all seeds of one `simulate` share. */
 export interface SimulationSetup extends SimulateSettings {
   readonly machineMakers: ReadonlyMap<string, () => Machine>;
 }
 
+/** What is kept of a run: its calls, or all that the page shows. */
+export type Kept = 'calls' | 'recording';
+
+export type EndedCall = Omit<CallEvent, 'kind'> & { readonly at: number };
+
 const mebibyte = 2 ** 20;
 /** Followers apply an entry within a few heartbeats. */
 const catchUpMs = 200;
 const settlingMs = 10_000;
 const dayMs = 86_400_000;
-/** Names in one seed. One that has crashed and runs again counts twice. */
+/** Named clients in one seed. One that has crashed and runs again counts twice. */
 const namesMax = 1_000;
 /** The threads of the test itself and of the operator. */
 const ownNames = ['the test', 'the operator'] as const;
@@ -35,6 +46,7 @@ const clientName = {
   expected: clientIdOption.expected,
   accept: clientIdOption.accept,
 } as Option<string>;
+const patient: StoreSettings = { retry: false, exactlyOnce: true, requestTimeoutMs: dayMs };
 const reserved: readonly string[] = [...ownNames, 'nodes', 'clients', 'everyone'];
 
 /** The timing and the limits are the defaults of `createCluster`, but for a smaller store. */
@@ -77,9 +89,17 @@ export class TestBed implements ThreadHost {
   readonly test: SimThread;
   /** The newest thread of each name. */
   readonly named: Map<string, SimThread> = new Map();
-  /** The calls that have ended, if the seed is recorded. */
-  readonly calls: (Omit<CallEvent, 'kind'> & { readonly at: number })[] = [];
-  onMoment: ThreadHost['onMoment'] = () => {};
+  faults: Occasions = noFaults;
+  open: ThreadHost['open'] = () => undefined;
+  readonly limits: ProgramLimits;
+  readonly polls: Polls;
+  /** Whether the calls that have ended are kept in `calls`. */
+  readonly isTraced: boolean;
+  readonly calls: EndedCall[] = [];
+  /** The first call that has rejected with each error. */
+  readonly failedCalls: WeakMap<object, BegunCall> = new WeakMap();
+  /** The names that `sim.sometimes` has got, and whether each was met. */
+  readonly sometimes: Map<string, boolean> = new Map();
   /** The first exception of the program that nobody could catch. */
   uncaught: { readonly error: unknown } | undefined;
   /** When the program last did something, in virtual ms. */
@@ -101,8 +121,9 @@ export class TestBed implements ThreadHost {
   readonly #busyMsMax: number;
   readonly #reader: StoreReader;
 
-  constructor(setup: SimulationSetup, seed: number, probe: Probe | undefined) {
+  constructor(setup: SimulationSetup, seed: number, keeps: Kept | undefined) {
     this.setup = setup;
+    this.isTraced = keeps !== undefined;
     const { size, requestTimeoutMs, machineMakers } = setup;
     const { latencyMs, busyMsMax } = new Prng(seed).fork('pace').pick(paces);
     this.#busyMsMax = busyMsMax;
@@ -113,7 +134,14 @@ export class TestBed implements ThreadHost {
       clientsMax: namesMax + ownNames.length,
       machines: machineMakers,
       options: { ...nodeOptions, requestTimeoutMs, latencyMs },
-      probe,
+      probe: keeps === 'recording' ? new Probe() : undefined,
+    });
+    this.polls = new Polls(this.world.time);
+    this.limits = new ProgramLimits({
+      requestTimeoutMs,
+      calendarMs: () => this.world.host.calendarMs,
+      leases: () => this.leader?.machine.leases.rows ?? [],
+      onFirstTtl: () => this.faults.firstUse(this.test, 'late-expiry'),
     });
     this.#reader = new StoreReader(this.world.slots.createSource());
     // Only a custom machine can make nodes differ. Its state may be large, so digests get rarer.
@@ -122,14 +150,14 @@ export class TestBed implements ThreadHost {
     this.world.onClientFrame = ({ kind, source, bytes, start }) => {
       // A batch without a session only opens one.
       if (kind !== clientFrame.write || !bytes.readDoubleLE(start + batchField.clientId)) return;
-      for (const thread of this.named.values()) if (thread.actor === source) thread.writes();
+      for (const thread of this.named.values()) if (thread.owns(source)) thread.writes();
     };
-    this.test = this.#add(ownNames[0], { requestTimeoutMs: dayMs, readsMemory: false });
+    this.test = this.#add(ownNames[0], patient);
   }
 
   /** It compacts the history, and reads shared memory for those who `peek`. */
   get operator(): SimThread {
-    this.#operator ??= this.#add(ownNames[1], { requestTimeoutMs: dayMs, readsMemory: true });
+    this.#operator ??= this.#add(ownNames[1], patient);
     return this.#operator;
   }
 
@@ -159,17 +187,20 @@ export class TestBed implements ThreadHost {
     if (this.isReserved(name)) {
       throw invalidValue('name', name, 'a name that means no node, no role and no group');
     }
-    if (this.#names === namesMax) {
-      throw new RaftError('RAFT_OVERLOADED', `a seed can have ${namesMax} named clients`, {
-        details: { outcome: 'rejected' },
-      });
-    }
-    const { requestTimeoutMs } = this.setup;
-    const thread = this.#add(name, { requestTimeoutMs, readsMemory: false });
-    this.#names += 1;
+    this.#countClient();
+    const { retry, exactlyOnce, requestTimeoutMs } = this.setup;
+    const thread = this.#add(name, { retry, exactlyOnce, requestTimeoutMs });
     if (known !== undefined) thread.succeed(known);
     this.named.set(name, thread);
     return thread;
+  }
+
+  /** A further client of a thread. */
+  addClient(thread: SimThread, settings: StoreSettings): SimClient {
+    const { world } = this;
+    const options = this.#optionsOf(thread.id, settings);
+    this.#countClient();
+    return world.addClient(thread.id, (self) => new SecondClient(world, self, options, thread));
   }
 
   /** Whether a name means a role, a group or a node, also one that is gone. */
@@ -206,7 +237,7 @@ export class TestBed implements ThreadHost {
   /** Stops the program, lets the nodes apply what is left, and compares their states. */
   async compareStates(): Promise<void> {
     const { world } = this;
-    for (const thread of this.threads) thread.stall();
+    for (const thread of this.threads) thread.halt();
     await world.runUntil(world.time.nowMs() + catchUpMs);
     for (const { id, booted } of world.nodes) {
       if (booted === undefined || booted.machine.isBusy) continue;
@@ -219,19 +250,32 @@ export class TestBed implements ThreadHost {
     this.world.discard();
   }
 
-  #add(name: string, own: { requestTimeoutMs: number; readsMemory: boolean }): SimThread {
-    const { requestTimeoutMs, readsMemory } = own;
-    const limits = { requestTimeoutMs, codec: this.setup.codec };
+  #countClient(): void {
+    if (this.#names === namesMax) {
+      throw new RaftError('RAFT_OVERLOADED', `a seed can have ${namesMax} named clients`, {
+        details: { outcome: 'rejected' },
+      });
+    }
+    this.#names += 1;
+  }
+
+  #add(name: string, settings: StoreSettings): SimThread {
+    const options = this.#optionsOf(name, settings);
+    return this.world.addClient(name, (self) => new SimThread(this, self, options, settings));
+  }
+
+  #optionsOf(name: string, { retry, requestTimeoutMs }: StoreSettings): SimClientOptions {
+    const limits = { ...(retry && { retry }), requestTimeoutMs, codec: this.setup.codec };
     const prng = this.world.prng.fork('busy').fork(name);
-    const options = {
+    return {
       isMain: false,
       isNamed: true,
-      readsMemory,
+      readsMemory: name === ownNames[1],
+      polls: this.polls,
       limits,
       // A watch begins at the present, as it does for a client that reads shared memory.
       newestRevision: () => this.#reader.newestRevision,
       drawWakeMs: () => this.#busyMsMax * prng.next() ** 4,
     };
-    return this.world.addClient(name, (self) => new SimThread(this, self, options));
   }
 }

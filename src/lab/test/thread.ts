@@ -2,6 +2,7 @@
  * One thread of the program under test: a simulated client, and the surroundings of the code that
  * uses it. While it is paused, its timers, its answers and its unsent calls wait.
  */
+import type { EmbeddedClient } from '../../client/embedded-client.js';
 import type { Prng } from '../../prng.js';
 import { clientFrame } from '../../protocol/frames.js';
 import { SimClient, type SimClientOptions } from '../sim/client.js';
@@ -9,22 +10,29 @@ import type { SimFrame } from '../sim/inbox.js';
 import type { End } from '../sim/wire.js';
 import type { World } from '../sim/world.js';
 import { inside, type Surroundings } from './ambient/ambient.js';
+import type { BegunCall } from './calls/call.js';
+import { HeldCalls } from './calls/held-calls.js';
 
-/** A call of the store that has no answer yet. */
-export interface PendingCall {
-  readonly method: string;
-  readonly args: readonly unknown[];
-  readonly begunAt: number;
-  /** When its own `timeoutMs` ends, in virtual ms. 0 if it has none. */
-  readonly untilMs: number;
+/** The options of a store that change how its calls end. */
+export interface StoreSettings {
+  readonly retry: boolean;
+  readonly exactlyOnce: boolean;
+  readonly requestTimeoutMs: number;
 }
 
 /** What a thread needs of the seed in which it runs. */
 export interface ThreadHost {
   readonly world: World;
   activeAtMs: number;
-  /** The thread is about to send calls, or to hear something. */
-  readonly onMoment: (thread: SimThread) => void;
+  readonly faults: {
+    /** A thread is about to send or to hear something, or has got a lock or a lease. */
+    moment(thread: SimThread, what: 'sends' | 'hears' | 'holds'): void;
+    /** A thread reads its calendar for the first time, or the program uses its first TTL. */
+    firstUse(thread: SimThread, name: 'clock-skew' | 'late-expiry'): void;
+  };
+  /** The store that the program gets if it opens one. */
+  readonly open: (thread: SimThread, options: unknown) => unknown;
+  addClient(thread: SimThread, settings: StoreSettings): SimClient;
   fail(error: unknown): void;
 }
 
@@ -40,13 +48,19 @@ const news: ReadonlySet<number> = new Set([
 ]);
 
 export class SimThread extends SimClient implements Surroundings {
-  /** How often it has sent or heard something. */
-  moments = 0;
+  /** Of the store that `sim.run` gives. */
+  readonly settings: StoreSettings;
+  readonly held: HeldCalls = new HeldCalls(this.clock);
+  lastCall: BegunCall | undefined;
+  /** How far its calendar is ahead. Absent until the program has looked at that. */
+  skewMs: number | undefined;
   /** The locks and leases that it has. */
   holdings = 0;
+  /** A key with a TTL may be a claim, which it can lose as it can lose a lock. */
+  hasWrittenTtl = false;
   /** The works of `sim.run` that have not ended. Each is given the error of a crash. */
   readonly runs: Set<(error: unknown) => void> = new Set();
-  readonly calls: Set<PendingCall> = new Set();
+  readonly calls: Set<BegunCall> = new Set();
   /** Timers of the program. Each says whether it is ref'd. */
   readonly timers: Set<{ readonly isRef: () => boolean }> = new Set();
   /** What the program has begun in the real world. */
@@ -55,19 +69,23 @@ export class SimThread extends SimClient implements Surroundings {
   readonly beforeWrite: (() => void)[] = [];
   /** They are called, and dropped, as soon as no call is pending. */
   readonly whenIdle: (() => void)[] = [];
-  /** The longest `timeoutMs` and `ttlMs` that the program has stated. */
-  readonly longest = { timeoutMs: 0, ttlMs: 0 };
   hasCrashed = false;
   readonly #host: ThreadHost;
+  /** By their settings. The thread itself is the first. */
+  readonly #clients = new Map<string, SimClient>();
+  /** What has become due during a pause, and has not run yet. */
+  readonly #overdue: (() => void)[] = [];
   readonly #random: Prng;
   #cuts = new Set<{ speak: () => void }>();
   #pauses = 0;
   #silences = 0;
   #hasToldOfCalls = false;
 
-  constructor(host: ThreadHost, self: End, options: SimClientOptions) {
+  constructor(host: ThreadHost, self: End, options: SimClientOptions, settings: StoreSettings) {
     super(host.world, self, options);
     this.#host = host;
+    this.settings = settings;
+    this.#clients.set(clientKey(settings), this);
     this.#random = host.world.prng.fork('Math.random').fork(self.actor);
   }
 
@@ -79,14 +97,51 @@ export class SimThread extends SimClient implements Surroundings {
     return this.#silences > 0;
   }
 
+  /** Whether a request is under way that it would repeat even after days. */
+  get isRepeating(): boolean {
+    for (const [key, { store }] of this.#clients) {
+      if (key.startsWith('retry') && store.counters.awaited > 0) return true;
+    }
+    return false;
+  }
+
+  /** A counter of all its clients together. */
+  count(name: 'pendingCalls' | 'readers'): number {
+    let sum = 0;
+    for (const { store } of this.#clients.values()) sum += store.counters[name];
+    return sum;
+  }
+
+  /** Whether this actor is one of its clients. */
+  owns(actor: number): boolean {
+    for (const client of this.#clients.values()) if (client.actor === actor) return true;
+    return false;
+  }
+
+  /** The client that has these settings. It is made if there is none. */
+  storeWith(settings: StoreSettings): EmbeddedClient {
+    const key = clientKey(settings);
+    const client = this.#clients.get(key) ?? this.#host.addClient(this, settings);
+    this.#clients.set(key, client);
+    return client.store;
+  }
+
   // ── what the program sees ──
+
+  open(options: unknown): unknown {
+    return this.#host.open(this, options);
+  }
 
   nowMs(): number {
     return Math.round(this.#host.world.time.nowMs() * partsPerMs) / partsPerMs;
   }
 
   calendarMs(): number {
-    return this.#host.world.host.calendarOffsetMs + this.nowMs();
+    if (this.skewMs === undefined) {
+      this.skewMs = 0;
+      this.#host.faults.firstUse(this, 'clock-skew');
+    }
+    return this.#host.world.host.calendarOffsetMs + this.skewMs + this.nowMs();
   }
 
   random(): number {
@@ -129,17 +184,24 @@ export class SimThread extends SimClient implements Surroundings {
   pause(): () => void {
     const speak = this.silence();
     this.#pauses += 1;
-    this.stall();
+    // Nobody waits for the nodes meanwhile, so they may rest. The next pass of a client ends that.
+    for (const { actor } of this.#clients.values())
+      this.#host.world.wiring.space.setWaiting(actor, false);
     return () => {
       this.#pauses -= 1;
       if (this.#pauses === 0) {
         // What it had made before the pause leaves before it hears anything.
-        this.endTick();
-        this.resume();
+        for (const client of this.#clients.values()) client.endTick();
+        this.#catchUp();
         this.stir();
       }
       speak();
     };
+  }
+
+  /** Stops the thread for good, and costs it no lease. */
+  halt(): void {
+    this.#pauses += 1;
   }
 
   /** As `silence`, but it also holds for the threads that follow this one after a crash. */
@@ -154,7 +216,7 @@ export class SimThread extends SimClient implements Surroundings {
 
   /** Takes the place of a thread with the same name, which has crashed. */
   succeed(crashed: SimThread): void {
-    this.moments = crashed.moments;
+    this.skewMs = crashed.skewMs;
     this.#cuts = crashed.#cuts;
     for (const cut of this.#cuts) cut.speak = this.silence();
   }
@@ -162,11 +224,20 @@ export class SimThread extends SimClient implements Surroundings {
   /** The nodes count it as gone until the result is called. */
   silence(): () => void {
     this.#silences += 1;
-    if (this.#silences === 1) this.setSilent(true);
+    if (this.#silences === 1) this.#setSilent(true);
     return () => {
       this.#silences -= 1;
-      if (this.#silences === 0) this.setSilent(false);
+      if (this.#silences === 0) this.#setSilent(false);
     };
+  }
+
+  #setSilent(isSilent: boolean): void {
+    for (const client of this.#clients.values()) client.setSilent(isSilent);
+  }
+
+  override endLeases(): void {
+    super.endLeases();
+    for (const client of this.#clients.values()) if (client !== this) client.endLeases();
   }
 
   /** A write is about to leave. */
@@ -177,30 +248,56 @@ export class SimThread extends SimClient implements Surroundings {
   // ── what the world does with it ──
 
   override do(action: () => void): void {
-    super.do(() => {
-      try {
-        inside(this, action);
-      } catch (error) {
-        this.fail(error);
-      }
-      if (this.whenIdle.length === 0 || this.store.counters.pendingCalls > 0) return;
-      for (const callback of this.whenIdle.splice(0)) callback();
-    });
+    if (this.isPaused || this.#overdue.length > 0) this.#overdue.push(action);
+    else this.#run(action);
   }
 
   override receive(frame: SimFrame): void {
-    if (this.hasCrashed) {
-      frame.settle();
-      return;
-    }
-    if (news.has(frame.kind)) this.#host.onMoment(this);
-    super.receive(frame);
+    if (this.hears(frame)) super.receive(frame);
   }
 
   override endTick(): boolean {
-    if (!this.hasUnsentCalls) return false;
-    if (!this.#hasToldOfCalls) this.#host.onMoment(this);
-    this.#hasToldOfCalls = this.#pauses > 0;
-    return this.#pauses === 0 && inside(this, () => super.endTick());
+    return this.hasUnsentCalls && this.sends(() => super.endTick());
   }
+
+  /** A frame has come for one of its clients. False if nobody will read it. */
+  hears(frame: SimFrame): boolean {
+    if (this.hasCrashed) frame.settle();
+    else if (news.has(frame.kind)) this.#host.faults.moment(this, 'hears');
+    return !this.hasCrashed;
+  }
+
+  /** One of its clients has calls to send. False if they have to wait. */
+  sends(send: () => boolean): boolean {
+    if (!this.#hasToldOfCalls) this.#host.faults.moment(this, 'sends');
+    this.#hasToldOfCalls = this.isPaused;
+    return !this.isPaused && inside(this, send);
+  }
+
+  /** Each takes a step of its own. So ticks and promises run between two timers, as in Node.js. */
+  #catchUp(): void {
+    if (this.#overdue.length === 0) return;
+    this.#host.world.time.setTimer(0, () => {
+      const action = this.isPaused ? undefined : this.#overdue.shift();
+      if (action === undefined) return;
+      this.#run(action);
+      this.#catchUp();
+    });
+  }
+
+  #run(action: () => void): void {
+    this.stir();
+    try {
+      inside(this, action);
+    } catch (error) {
+      this.fail(error);
+    }
+    if (this.whenIdle.length === 0 || this.count('pendingCalls') > 0) return;
+    for (const callback of this.whenIdle.splice(0)) callback();
+  }
+}
+
+/** `exactlyOnce` needs no client of its own: the embedded one always does a write once. */
+function clientKey({ retry, requestTimeoutMs }: StoreSettings): string {
+  return `${retry ? 'retry' : 'fail'} ${requestTimeoutMs}`;
 }

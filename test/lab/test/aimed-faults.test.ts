@@ -3,13 +3,11 @@ import test from 'ava';
 import { drawnFaults } from '../../../src/lab/test/faults/draw.js';
 import { type FaultName, usualFaultNames } from '../../../src/lab/test/faults/names.js';
 
-const nothing = { holds: false, reads: false };
-
-/** For each of 200 seeds, the faults of 20 moments that it has only because of these stakes. */
+/** For each of 200 seeds, the faults of 12 moments that it has only because of these stakes. */
 function aimed(stakes: object, names: readonly FaultName[] = usualFaultNames) {
   const faultsOf = (seed: number, own: object) => {
     const source = drawnFaults(seed, names, 3);
-    return Array.from({ length: 20 }, (_, at) => source('a', at + 1, { ...nothing, ...own }));
+    return Array.from({ length: 12 }, (_, at) => source({ id: `${at}`, rank: at + 1, ...own }));
   };
   return Array.from({ length: 200 }, (_, seed) => {
     const blind = faultsOf(seed, {});

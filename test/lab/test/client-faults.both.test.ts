@@ -168,7 +168,8 @@ test('drawn faults leave a node alone that the test has crashed or paused', asyn
 
 test('clients crash by a seed when that is asked for', async (t) => {
   let crashes = 0;
-  const report = await simulate({ seeds: 20, faults: ['client-crash'] }, async (sim) => {
+  const options = { seeds: 20, faults: ['client-crash'], checkRepeat: false } as const;
+  const report = await simulate(options, async (sim) => {
     await sim.run('a', countOnce).catch(() => (crashes += 1));
   });
 

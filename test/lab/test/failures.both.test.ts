@@ -119,7 +119,7 @@ const stuck: Record<string, [RegExp, (sim: Sim) => unknown]> = {
     (sim) => sim.run('a', () => readFile(process.execPath)),
   ],
   'a held lock': [
-    /b waits for lock 'x', which a has not released/,
+    /b waits for lock 'x' \(at failures\.both\.test\.\w+:\d+\), which a has not released/,
     (sim) =>
       sim.run('a', (store) => store.lock('x')).then(() => sim.run('b', (store) => store.lock('x'))),
   ],
@@ -160,7 +160,7 @@ soak('a loop that lets no time pass is ended', async (t) => {
   const retried = await failureOf({ faults: 'none' }, (sim) => sim.run('a', retry));
   const looked = await failureOf({ faults: 'none' }, (sim) => sim.run('a', look));
 
-  t.regex(retried.cause.message, /^a repeats set 'k' for ever, and it rejects at once: /);
+  t.regex(retried.cause.message, /^a repeats set 'k' \(at .*\) for ever, and it rejects at once: /);
   t.regex(looked.cause.message, /^a calls peek in a loop/);
 });
 

@@ -5,7 +5,7 @@ import { simulate } from '../../../src/lab/test/index.js';
 test.serial('members change under drawn faults while a client counts', async (t) => {
   const seen: unknown[] = [];
 
-  await simulate({ seeds: 2 }, async (sim) => {
+  await simulate({ seeds: 2, checkRepeat: false }, async (sim) => {
     const { cluster } = sim;
     await cluster.set('k', 1);
     const work = sim.run('reader', async (store) => {

@@ -9,13 +9,15 @@ import {
   simulate,
 } from '../../../src/lab/test/index.js';
 
+const passing = ['RAFT_TIMEOUT', 'RAFT_NODE_DOWN', 'RAFT_NO_QUORUM'];
+
 /** Repeats a call until it resolves. */
 export async function persist<T>(call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await call();
     } catch (error) {
-      if ((error as SimulationError).code !== 'RAFT_TIMEOUT') throw error;
+      if (!passing.includes((error as SimulationError).code)) throw error;
     }
   }
 }
@@ -40,4 +42,4 @@ export async function failureOf(options: SimulateOptions, run: SimulatedTest) {
 
 /** Runs a test with no faults but its own. */
 export const byHand = (run: SimulatedTest, options: SimulateOptions = {}) =>
-  simulate({ seeds: 3, faults: 'none', ...options }, run);
+  simulate({ seeds: 3, faults: 'none', checkRepeat: false, ...options }, run);

@@ -150,6 +150,8 @@ test('bad options are refused before any seed runs', async (t) => {
     { sedes: 5 },
     { faults: 'some' },
     { faults: ['cutoff'] },
+    { faultsExcept: ['all'] },
+    { retry: 'yes' },
     { size: 10 },
     { stateMachine: './machine.js' },
     null,
@@ -182,7 +184,7 @@ test('bad names are refused', async (t) => {
 test('what a seed leaves running is dropped, and what is kept of it refuses', async (t) => {
   let rounds = 0;
   let kept!: Sim;
-  await simulate({ seeds: 1, faults: 'none' }, async (sim) => {
+  await simulate({ seed: 1, faults: 'none' }, async (sim) => {
     kept = sim;
     void sim.run('server', () => new Promise(() => setInterval(() => rounds++, 10)));
     await sleep(105);

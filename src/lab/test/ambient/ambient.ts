@@ -10,6 +10,7 @@ import { type Simulations, simulations, simulationsKey } from '../../../time/rea
 import { current, type Owned, type Surroundings, surroundingsKey, within } from './context.js';
 import { CoverSet } from './covers.js';
 import { fakes } from './fakes.js';
+import { LiveStores } from './live-stores.js';
 import { exportedReadings, readings } from './readings.js';
 import { RealWork } from './real-work.js';
 import {
@@ -59,6 +60,7 @@ class Installation implements Simulations {
   holders = 0;
   readonly #covers = new CoverSet([...readings, ...fakes]);
   readonly #realWork = new RealWork();
+  readonly #liveStores = new LiveStores();
   readonly #rejections = divertRejections();
   readonly #hook = createHook({
     init: (id, type, _trigger, resource) => this.#made(id, type, resource),
@@ -73,6 +75,7 @@ class Installation implements Simulations {
 
   cover(): void {
     this.#covers.put();
+    this.#liveStores.guard();
     this.#isCovered = true;
   }
 
@@ -85,11 +88,16 @@ class Installation implements Simulations {
     return within(undefined, run);
   }
 
+  open(options: unknown): unknown {
+    return current()?.open?.(options);
+  }
+
   remove(): void {
     Reflect.deleteProperty(globalThis, simulationsKey);
     this.#hook.disable();
     this.#rejections[Symbol.dispose]();
     this.#realWork.stop();
+    this.#liveStores.remove();
     this.#covers.remove();
     unpark();
   }
@@ -101,10 +109,15 @@ class Installation implements Simulations {
     if (type === 'Timeout' && typeof (resource as NodeTimeout)._idleStart === 'number') return;
     resource[surroundingsKey] = surroundings;
     if (type === 'PROMISE' || resource instanceof AsyncResource) return;
-    if (type === 'TickObject') followTick(resource as NodeTick, surroundings);
-    else if (type === 'Timeout') takeTimeout(resource as NodeTimeout, surroundings);
-    else if (type === 'Immediate') takeImmediate(resource as NodeImmediate, surroundings);
-    else this.#realWork.notice(id, type, resource as object, surroundings);
+    try {
+      if (type === 'TickObject') followTick(resource as NodeTick, surroundings);
+      else if (type === 'Timeout') takeTimeout(resource as NodeTimeout, surroundings);
+      else if (type === 'Immediate') takeImmediate(resource as NodeImmediate, surroundings);
+      else this.#realWork.notice(id, type, resource as object, surroundings);
+    } catch (error) {
+      // An exception in a hook would end the process.
+      surroundings.fail(error);
+    }
   }
 
   #entered(): void {

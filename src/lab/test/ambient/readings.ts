@@ -4,6 +4,7 @@ import { performance as mainPerformance } from 'node:perf_hooks';
 import { mainProcess } from '../../../time/clock.js';
 import type { Surroundings } from './context.js';
 import type { Place } from './covers.js';
+import { draws, exportedDraws } from './random-bytes.js';
 
 /** Jest gives its test files a copy. */
 export const processes: readonly NodeJS.Process[] = [...new Set([process, mainProcess])];
@@ -18,14 +19,16 @@ const date: Pick<Place, 'call' | 'construct'> = {
 
 const nowMs = (surroundings: Surroundings): number => surroundings.nowMs();
 
-/** Those that a program may also import by name. */
-export const exportedReadings: readonly Place[] = [
+const ofModules: readonly Place[] = [
   { owner: () => crypto, name: 'randomUUID', call: uuid },
   ...processes.flatMap((owner): Place[] => [
     { owner: () => owner, name: 'hrtime', call: timePair },
     { owner: () => owner, name: 'uptime', call: (surroundings) => surroundings.nowMs() / 1_000 },
   ]),
 ];
+
+/** Those that a program may also import by name. */
+export const exportedReadings: readonly Place[] = [...ofModules, ...exportedDraws];
 
 export const readings: readonly Place[] = [
   { owner: () => globalThis, name: 'Date', ...date },
@@ -36,7 +39,8 @@ export const readings: readonly Place[] = [
   { owner: () => mainPerformance, name: 'now', call: nowMs },
   { owner: () => Math, name: 'random', call: (surroundings) => surroundings.random() },
   { owner: () => crypto.webcrypto, name: 'randomUUID', call: uuid },
-  ...exportedReadings,
+  ...ofModules,
+  ...draws,
   ...processes.map((owner): Place => {
     return { owner: () => owner.hrtime, name: 'bigint', call: nanoseconds };
   }),

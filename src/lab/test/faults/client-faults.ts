@@ -5,12 +5,7 @@ import { clientFrame } from '../../../protocol/frames.js';
 import { frameName } from '../../../replica/wire.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
-import type { FaultLog, Heal } from './fault-log.js';
-
-/** A fault that outlasts a limit does so by this factor and this time. */
-const beyond = { factor: 1.1, ms: 300 };
-/** Longer limits are not outlasted, because that would take many steps. */
-const limitMsMax = 120_000;
+import { type FaultLog, type Heal, roundedText } from './fault-log.js';
 
 const replies = [clientFrame.writeReply, clientFrame.partOfReply].map(frameName);
 
@@ -24,27 +19,19 @@ export class ClientFaults {
     this.#log = log;
   }
 
-  /** A time after which the calls of a thread have given up, and its leases have ended. */
-  longMs({ longest }: SimThread): number {
-    const { leader, setup } = this.#bed;
-    const ttls = leader?.machine.leases.rows.map(({ ttlMs }) => ttlMs) ?? [];
-    const limits = [setup.requestTimeoutMs, longest.timeoutMs, longest.ttlMs, ...ttls];
-    const limitMs = limits.reduce((most, ms) => (ms > limitMsMax ? most : Math.max(most, ms)), 0);
-    return Math.round(limitMs * beyond.factor) + beyond.ms;
-  }
-
   cutOff(thread: SimThread, forMs: number): Heal {
     const { wiring, members } = this.#bed.world;
     const cut = wiring.network.partition(isolate(members.ids, [thread.id]), { mode: 'drop' });
     const speak = thread.silenceName();
-    return this.#log.begin(`${thread.id} is cut off`, forMs, () => {
+    const undo = (): void => {
       cut.release();
       speak();
-    });
+    };
+    return this.#log.begin(`${thread.id} is cut off`, forMs, undo, { client: thread.id });
   }
 
   pause(thread: SimThread, forMs: number): Heal {
-    return this.#log.begin(`${thread.id} is paused`, forMs, thread.pause());
+    return this.#log.begin(`${thread.id} is paused`, forMs, thread.pause(), { client: thread.id });
   }
 
   /** The next write is done, but no answer to it arrives until its call has given up. */
@@ -54,7 +41,8 @@ export class ClientFaults {
       const { network } = this.#bed.world.wiring;
       const rule = network.install({ between, kinds: replies, effect: { kind: 'drop' } });
       const text = `the reply to a write of ${thread.id} is lost`;
-      const heal = this.#log.begin(text, this.longMs(thread), () => rule.release(), {
+      const heal = this.#log.begin(text, this.#bed.limits.longMs, () => rule.release(), {
+        client: thread.id,
         isTimed: false,
       });
       thread.whenIdle.push(heal);
@@ -62,8 +50,15 @@ export class ClientFaults {
   }
 
   endLeases(thread: SimThread): void {
-    this.#log.once(`the leases and locks of ${thread.id} end`);
+    this.#log.once(`the leases and locks of ${thread.id} end`, thread.id);
     thread.endLeases();
+  }
+
+  /** `Date` of this thread is ahead from now on, or behind if `byMs` is negative. */
+  skewClock(thread: SimThread, byMs: number): void {
+    const how = `${roundedText(Math.abs(byMs))} ${byMs < 0 ? 'behind' : 'ahead'}`;
+    this.#log.once(`the clock of ${thread.id} is ${how}`, thread.id);
+    thread.skewMs = byMs;
   }
 
   async compact(): Promise<void> {
@@ -82,7 +77,7 @@ export class ClientFaults {
   /** Nothing of it runs again. The nodes see only that it is silent. */
   crash(thread: SimThread): void {
     if (thread.hasCrashed) return;
-    this.#log.once(`${thread.id} crashes`);
+    this.#log.once(`${thread.id} crashes`, thread.id);
     thread.pause();
     thread.hasCrashed = true;
     const error = new RaftError('RAFT_STOPPED', `${thread.id} has crashed`, {

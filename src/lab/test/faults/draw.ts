@@ -2,43 +2,53 @@
  * Which faults a seed has, and when.
  *
  * Nobody knows how long a program runs: a millisecond or a day. So a fault has no time of its own.
- * It begins at a _moment_ of a named client, which is when that one sends or receives something, or
- * a while after it.
+ * It begins at a _moment_ of a named client, or a while after it: when that one makes a call, or
+ * sends or hears something. The chance of a moment falls with the number of those like it before
+ * (`moments.ts`). So a line that runs once, after a thousand writes, is hit as often as the first.
  */
 import { Prng } from '../../../prng.js';
 import type { FaultSpec } from '../../faults/fault.js';
 import { drawNamed } from '../../faults/fault-plan.js';
-import { type FaultName, isOfClient } from './names.js';
+import { type FaultName, isOfClient, isOfProgram, type ProgramFaultName } from './names.js';
 
 /** A fault as plain data, so that a seed can run again with fewer of them. */
 export interface DrawnFault {
   readonly name: FaultName;
-  readonly client: string;
-  /** Counts the moments of that client from 1. */
-  readonly moment: number;
+  /** The `id` of its moment. */
+  readonly moment: string;
   readonly delayMs: number;
   /** `long` outlasts the leases of the store and the time limits of the client. */
   readonly lengthMs: number | 'long';
+  /** In [0, 1). It chooses among the forms of the fault. */
+  readonly choice: number;
   /** Of a fault of the nodes. */
   readonly spec?: FaultSpec;
 }
 
-/** What a client has to lose at a moment. */
-export interface Stakes {
+export interface Moment {
+  /** It is the same when the seed runs again with fewer faults. */
+  readonly id: string;
+  /** 1 for the first moment of its kind, 2 for the second. It may have a fraction. */
+  readonly rank: number;
+  /** The only fault that fits. Default: it is a message, and all but those of the program fit. */
+  readonly only?: ProgramFaultName;
   /** It is the test itself, which has nothing to lose. Only the nodes get faults. */
-  readonly isTest: boolean;
-  /** It has a lock or a lease. */
-  readonly holds: boolean;
+  readonly isTest?: boolean;
+  /** The client has a lock or a lease. */
+  readonly holds?: boolean;
+  /** It has written a key with a TTL. */
+  readonly claims?: boolean;
   /** It has a watch, a scan or a transaction, which need the history. */
-  readonly reads: boolean;
+  readonly reads?: boolean;
 }
 
-/** Says which faults belong to a moment of a client. */
-export type FaultSource = (client: string, moment: number, stakes: Stakes) => DrawnFault[];
+/** Says which faults belong to a moment. */
+export type FaultSource = (moment: Moment) => DrawnFault[];
 
-/** The chance of a moment. High ones hit the start of a program, low ones also its end. */
-const rates = [0.5, 0.5, 0.3, 0.3, 0.2, 0.12, 0.06, 0.03, 0.01, 0.002];
-const countsMax = [1, 2, 2, 3, 4, 6];
+/** The chance of a new kind of moment. Each seed has one of them. */
+const rates = [0.5, 0.4, 0.3, 0.3, 0.2, 0.12, 0.08, 0.05, 0.03, 0.01];
+/** How many faults may follow each other closely. */
+const burstsMax = [1, 2, 2, 3, 4];
 const briefMs = [20, 100, 400, 1_500];
 /** A program that holds a lock and works has no moment meanwhile. */
 const delaysMaxMs = [0, 0, 0, 0, 2, 50, 1_000, 15_000];
@@ -49,23 +59,39 @@ const awayMs = [100, 400, 1_500, 4_000];
 /** A pause counts twice, because only then does the holder go on as if nothing had happened. */
 const losses: readonly FaultName[] = ['lease-end', 'cut-off', 'client-pause', 'client-pause'];
 const silences: readonly FaultName[] = ['cut-off', 'client-pause'];
+const heldMs = [2, 10, 10, 50, 400, 1_500];
+
+/** These cost few steps, so they come on top of the others. */
+const programDice: Readonly<Record<ProgramFaultName, Dice>> = {
+  'slow-call': { rates: [0, 0, 0.6, 0.4, 0.2, 0.1], burstsMax: [2, 4, 8] },
+  'connection-loss': { rates: [0, 0, 0, 0.5, 0.3, 0.1], burstsMax: [1, 2] },
+  'clock-skew': { rates: [0, 0, 0.5, 0.8], burstsMax: [4] },
+  'late-expiry': { rates: [0.25], burstsMax: [1] },
+};
 
 /** Only these faults. */
 export function listedFaults(faults: readonly DrawnFault[]): FaultSource {
-  return (client, moment) => faults.filter((one) => one.client === client && one.moment === moment);
+  return ({ id }) => faults.filter(({ moment }) => moment === id);
 }
 
 /** The faults of a seed. */
 export function drawnFaults(seed: number, names: readonly FaultName[], size: number): FaultSource {
+  const ofMessages = names.filter((name) => !isOfProgram(name));
   const sources = [
-    blindFaults(seed, names, size),
+    blindFaults(seed, ofMessages, size),
     holderFaults(seed, names),
+    claimantFaults(seed, names),
     readerFaults(seed, names),
   ];
-  const ofNodes = names.filter((name) => !isOfClient(name));
+  const ofNodes = ofMessages.filter((name) => !isOfClient(name));
   const ofTest = blindFaults(seed, ofNodes, size, 'faults of the test');
-  return (...when) =>
-    when[2].isTest ? ofTest(...when) : sources.flatMap((source) => source(...when));
+  const ofProgram = new Map(
+    names.filter(isOfProgram).map((one) => [one, programFaults(seed, one)]),
+  );
+  return (moment) => {
+    if (moment.only !== undefined) return ofProgram.get(moment.only)?.(moment) ?? [];
+    return moment.isTest ? ofTest(moment) : sources.flatMap((source) => source(moment));
+  };
 }
 
 /** Each seed leaves some kinds out, so that the others meet each other more often. */
@@ -76,53 +102,94 @@ function blindFaults(
   label = 'faults',
 ): FaultSource {
   const prng = new Prng(seed).fork(label);
-  const rate = prng.pick(rates);
-  let left = names.length === 0 ? 0 : prng.pick(countsMax);
+  const isHit = hits(prng, { rates, burstsMax });
   const some = names.filter((name) => prng.chance(isOfClient(name) ? 0.6 : 0.15));
   const kinds = some.length > 0 ? some : names;
-  return (client, moment) => {
-    if (left === 0 || !prng.chance(rate)) return [];
-    left -= 1;
+  return (moment) => {
+    if (kinds.length === 0 || !isHit(moment)) return [];
     const name = prng.pick(kinds);
     const delayMs = name === 'lost-reply' ? 0 : prng.pick(delaysMaxMs) * prng.next();
-    const drawn = { name, client, moment, delayMs, lengthMs: drawLength(name, prng) };
-    return [isOfClient(name) ? drawn : { ...drawn, spec: drawNamed(name, prng, { seed, size }) }];
+    const lengthMs = drawLength(name, prng);
+    const drawn = { name, moment: moment.id, delayMs, lengthMs, choice: prng.next() };
+    if (isOfClient(name) || isOfProgram(name)) return [drawn];
+    return [{ ...drawn, spec: drawNamed(name, prng, { seed, size }) }];
   };
 }
 
-/** Once takes away what a client holds. Blind faults are often used up before it holds anything. */
+/** Takes away what a client holds. */
 function holderFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of holders');
   const kinds = losses.filter((name) => names.includes(name));
-  const isNow = once(prng);
-  return (client, moment, { holds }) => {
-    if (!holds || kinds.length === 0 || !isNow()) return [];
+  const isHit = hits(prng, { rates: aimedRates, burstsMax: [1] });
+  return (moment) => {
+    if (!moment.holds || kinds.length === 0 || !isHit(moment)) return [];
     const delayMs = prng.pick(holderDelaysMaxMs) * prng.next();
-    return [{ name: prng.pick(kinds), client, moment, delayMs, lengthMs: 'long' }];
+    const name = prng.pick(kinds);
+    return [{ name, moment: moment.id, delayMs, lengthMs: 'long', choice: prng.next() }];
   };
 }
 
-/** Once compacts while a reader is away. At any other time, a compaction seldom hits a reader. */
+/** Pauses a client that may rely on a key with a TTL. The nodes rest meanwhile, so it is cheap. */
+function claimantFaults(seed: number, names: readonly FaultName[]): FaultSource {
+  const prng = new Prng(seed).fork('faults of claimants');
+  const name = 'client-pause';
+  const isHit = hits(prng, { rates: [0, 0.3, 0.2, 0.15, 0.1, 0.05], burstsMax: [1, 2, 3] });
+  return (moment) => {
+    if (!moment.claims || !names.includes(name) || !isHit(moment)) return [];
+    return [{ name, moment: moment.id, delayMs: 0, lengthMs: 'long', choice: prng.next() }];
+  };
+}
+
+/** Compacts while a reader is away. At any other time, a compaction seldom hits a reader. */
 function readerFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of readers');
   const kinds = names.includes('compaction') ? silences.filter((name) => names.includes(name)) : [];
-  const isNow = once(prng);
-  return (client, moment, { reads }) => {
-    if (!reads || kinds.length === 0 || !isNow()) return [];
+  const isHit = hits(prng, { rates: aimedRates, burstsMax: [1] });
+  return (moment) => {
+    if (!moment.reads || kinds.length === 0 || !isHit(moment)) return [];
     const lengthMs = prng.pick(awayMs);
+    const common = { moment: moment.id, choice: 0 };
     return [
-      { name: prng.pick(kinds), client, moment, delayMs: 0, lengthMs },
-      { name: 'compaction', client, moment, delayMs: 0.9 * lengthMs, lengthMs: 0 },
+      { ...common, name: prng.pick(kinds), delayMs: 0, lengthMs },
+      { ...common, name: 'compaction', delayMs: 0.9 * lengthMs, lengthMs: 0 },
     ];
   };
 }
 
-/** A function that says yes at most once. */
-function once(prng: Prng): () => boolean {
-  let rate = prng.pick(aimedRates);
-  return () => {
-    if (!prng.chance(rate)) return false;
-    rate = 0;
+function programFaults(seed: number, name: ProgramFaultName): FaultSource {
+  const prng = new Prng(seed).fork(name);
+  const isHit = hits(prng, programDice[name]);
+  return (moment) => {
+    if (!isHit(moment)) return [];
+    const lengthMs = prng.pick(heldMs);
+    return [{ name, moment: moment.id, delayMs: 0, lengthMs, choice: prng.next() }];
+  };
+}
+
+/** A seed picks one of each list. */
+interface Dice {
+  readonly rates: readonly number[];
+  readonly burstsMax: readonly number[];
+}
+
+/** So many moments of a kind have the full chance. */
+const fullRanks = 3;
+/** After so many moments, a burst has room for one more fault. */
+const refillMoments = 12;
+/** In these seeds, the chance falls more slowly. They hit the middle of a long loop. */
+const steadyShare = 0.25;
+
+/** Says which moments get a fault. Their number has no limit, but grows ever more slowly. */
+function hits(prng: Prng, dice: Dice): (moment: Moment) => boolean {
+  const rate = prng.pick(dice.rates);
+  const burstMax = prng.pick(dice.burstsMax);
+  const isSteady = prng.chance(steadyShare);
+  let room = burstMax;
+  return ({ rank }) => {
+    room = Math.min(burstMax, room + 1 / refillMoments);
+    const weight = Math.max(fullRanks / rank, isSteady ? 0.5 / Math.sqrt(rank) : 0);
+    if (!prng.chance(rate * Math.min(1, weight)) || room < 1) return false;
+    room -= 1;
     return true;
   };
 }

@@ -5,7 +5,7 @@ import type { TestBed } from '../test-bed.js';
 /** Heals a fault. It may be called twice. */
 export type Heal = () => void;
 
-interface Details extends Partial<Pick<FaultEvent, 'nodes' | 'links' | 'isCut'>> {
+interface Details extends Partial<Pick<FaultEvent, 'nodes' | 'links' | 'isCut' | 'client'>> {
   /** Whether the sentence says how long it lasts. Default true. */
   readonly isTimed?: boolean;
 }
@@ -23,6 +23,10 @@ export class FaultLog {
     this.#name = name;
   }
 
+  get isCalm(): boolean {
+    return this.#inForce.size === 0;
+  }
+
   get inForce(): string[] {
     return [...this.#inForce.values()];
   }
@@ -30,12 +34,20 @@ export class FaultLog {
   /** A fault has begun. `undo` is called once: after `forMs`, or through the result. */
   begin(text: string, forMs: number, undo: () => void, details: Details = {}): Heal {
     const { time, setup } = this.#bed.world;
-    const { isTimed = true, nodes = [], links = [], isCut = false } = details;
+    const { isTimed = true, nodes = [], links = [], isCut = false, client } = details;
     const heals = Number.isFinite(forMs);
     const length = isTimed && heals ? ` for ${roundedText(forMs)}` : '';
     this.sentences.push(`after ${roundedText(time.nowMs())}, ${text}${length}`);
     const fault = `${this.#name} ${this.sentences.length}`;
-    const event = { kind: 'fault', fault, text, nodes, links, isCut } as const;
+    const event = {
+      kind: 'fault',
+      fault,
+      text,
+      nodes,
+      links,
+      isCut,
+      ...(client && { client }),
+    } as const;
     setup.probe?.add({ at: time.nowMs(), ...event, isOver: false });
     const heal = (): void => {
       if (!this.#inForce.delete(heal) || this.#bed.isOver) return;
@@ -44,16 +56,18 @@ export class FaultLog {
       this.#bed.healedAtMs = time.nowMs();
       if (heals) this.#bed.healing -= 1;
       undo();
+      this.#bed.polls.hurry();
     };
     const timer = heals ? time.setTimer(forMs, heal) : undefined;
     this.#inForce.set(heal, text);
     if (heals) this.#bed.healing += 1;
+    this.#bed.polls.hurry();
     return heal;
   }
 
   /** A fault that takes no time. */
-  once(text: string): void {
-    this.begin(text, Number.POSITIVE_INFINITY, () => {})();
+  once(text: string, client?: string): void {
+    this.begin(text, Number.POSITIVE_INFINITY, () => {}, client ? { client } : {})();
   }
 }
 

@@ -24,17 +24,38 @@ export const clientFaultNames = [
   'client-crash',
 ] as const;
 
+/** These change a call, or what the program sees. They touch no message. */
+export const programFaultNames = [
+  'slow-call',
+  'connection-loss',
+  'clock-skew',
+  'late-expiry',
+] as const;
+
+export type ProgramFaultName = (typeof programFaultNames)[number];
+
 export type ClientFaultName = (typeof clientFaultNames)[number];
 
 /** A fault of the nodes, or of a named client. docs/lab/simulate.md says what each does. */
-export type FaultName = (typeof nodeFaultNames)[number] | (typeof clientFaultNames)[number];
+export type FaultName =
+  | (typeof nodeFaultNames)[number]
+  | (typeof clientFaultNames)[number]
+  | (typeof programFaultNames)[number];
 
-export const faultNames: readonly FaultName[] = [...nodeFaultNames, ...clientFaultNames];
+export const faultNames: readonly FaultName[] = [
+  ...nodeFaultNames,
+  ...clientFaultNames,
+  ...programFaultNames,
+];
 
 /** What `all` stands for. A crash changes what a test may expect, so it has to be asked for. */
 export const usualFaultNames: readonly FaultName[] = faultNames.filter((name) => {
   return name !== 'client-crash';
 });
+
+export function isOfProgram(name: FaultName): name is ProgramFaultName {
+  return programFaultNames.some((one) => one === name);
+}
 
 export function isOfClient(name: FaultName): name is ClientFaultName {
   return clientFaultNames.some((one) => one === name);

@@ -3,20 +3,41 @@ import { assertNever } from '../../../errors.js';
 import type { FaultSpec } from '../../faults/fault.js';
 import { type FaultTarget, Nemesis } from '../../faults/nemesis.js';
 import { faultSentence } from '../../faults/sentence.js';
+import { type BegunCall, callText } from '../calls/call.js';
+import { type Fate, lossCodes } from '../calls/lost-connection.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread } from '../thread.js';
 import { ClientFaults } from './client-faults.js';
-import type { DrawnFault, FaultSource } from './draw.js';
-import { FaultLog } from './fault-log.js';
-import { type ClientFaultName, isOfClient } from './names.js';
+import type { DrawnFault, FaultSource, Moment } from './draw.js';
+import { FaultLog, roundedText } from './fault-log.js';
+import { LongPause } from './long-pause.js';
+import { Moments } from './moments.js';
+import { type ClientFaultName, isOfClient, type ProgramFaultName } from './names.js';
+import type { CallFaults, CallRisks, Occasions } from './occasions.js';
 
-export class SeededFaults {
+const skewsMs = [50, 2_000, 40_000, 600_000].flatMap((ms) => [ms, -ms]);
+const fates: Readonly<Record<Fate, string>> = {
+  done: 'is done',
+  lost: 'is not done',
+  late: 'is done later',
+};
+const losses = (['done', 'done', 'lost', 'late'] as const).flatMap((fate) =>
+  lossCodes.map((code) => ({ fate, code })),
+);
+/** A longer pause is a `LongPause`. */
+const pauseMsMax = 140_000;
+
+export class SeededFaults implements Occasions {
   readonly log: FaultLog;
   /** Those whose time has come. */
   readonly begun: DrawnFault[] = [];
   readonly #bed: TestBed;
   readonly #source: FaultSource;
   readonly #clients: ClientFaults;
+  readonly #moments = new Moments();
+  #longPauses: LongPause[] = [];
+  /** The steps during which a drawn fault was in force. */
+  #steps = 0;
 
   constructor(bed: TestBed, source: FaultSource) {
     this.#bed = bed;
@@ -25,19 +46,73 @@ export class SeededFaults {
     this.#clients = new ClientFaults(bed, this.log);
   }
 
-  /** A thread is about to send or to hear something. */
-  moment(thread: SimThread): void {
-    if (!this.#isAtWork(thread)) return;
-    thread.moments += 1;
-    const stakes = {
+  /** Called before each step. True if a drawn fault is in force, so that the step is its cost. */
+  step(): boolean {
+    if (this.log.isCalm) return false;
+    this.#steps += 1;
+    if (this.#longPauses.length > 0)
+      this.#longPauses = this.#longPauses.filter((one) => one.step());
+    return true;
+  }
+
+  moment(thread: SimThread, what: 'sends' | 'hears' | 'holds'): void {
+    // Faults may take half as many steps as the program.
+    if (!this.#isAtWork(thread) || this.#steps > this.#bed.setup.stepsMax / 2) return;
+    const { id, rank } = this.#moments.next(thread.id, what, thread.lastCall);
+    const moment: Moment = {
+      id,
+      rank,
       isTest: thread === this.#bed.test,
       holds: thread.holdings > 0,
-      reads: thread.store.counters.readers > 0,
+      claims: thread.hasWrittenTtl,
+      reads: thread.count('readers') > 0,
     };
-    for (const fault of this.#source(thread.id, thread.moments, stakes)) {
+    for (const fault of this.#source(moment)) {
       if (fault.delayMs === 0) this.#begin(fault, thread);
       else this.#bed.world.time.setTimer(fault.delayMs, () => this.#begin(fault, thread));
     }
+  }
+
+  call(thread: SimThread, call: BegunCall, { delayMsMax, mayBreak }: CallRisks): CallFaults {
+    thread.lastCall = call;
+    if (thread === this.#bed.test) return { delayMs: 0 };
+    const named = (): string =>
+      `${callText({ ...call, args: call.args.slice(0, 1) })} of ${thread.id}`;
+    const slow = delayMsMax > 0 ? this.#draw(thread, 'slow-call', call) : undefined;
+    const delayMs = slow ? Math.min(Number(slow.lengthMs), delayMsMax) : 0;
+    if (slow) this.log.once(`${named()} is held up for ${roundedText(delayMs)}`, thread.id);
+    const broken = mayBreak ? this.#draw(thread, 'connection-loss', call) : undefined;
+    if (broken === undefined) return { delayMs };
+    const chosen = { ...pick(losses, broken), lateMs: Number(broken.lengthMs) };
+    const loss = call.method === 'transaction' ? { ...chosen, fate: 'done' as const } : chosen;
+    this.log.once(`${named()} loses its connection, and ${fates[loss.fate]}`, thread.id);
+    return { delayMs, loss };
+  }
+
+  firstUse(thread: SimThread, name: 'clock-skew' | 'late-expiry'): void {
+    const isOfClock = name === 'clock-skew';
+    if (this.#bed.isOver || (isOfClock && this.#bed.named.get(thread.id) !== thread)) return;
+    const fault = this.#draw(thread, name, undefined);
+    if (fault === undefined) return;
+    if (isOfClock) {
+      this.#clients.skewClock(thread, pick(skewsMs, fault));
+      return;
+    }
+    const lateness = pick([1, 2], fault);
+    const twice = lateness === 1 ? '' : ', and keys live twice as long';
+    this.#bed.limits.lateness = lateness;
+    this.log.once(`each TTL is rounded up to whole seconds, and to at least 2 s${twice}`);
+  }
+
+  #draw(
+    thread: SimThread,
+    only: ProgramFaultName,
+    call: BegunCall | undefined,
+  ): DrawnFault | undefined {
+    const { id, rank } = this.#moments.next(thread.id, only, call);
+    const [fault] = this.#source({ id, rank, only });
+    if (fault !== undefined) this.begun.push(fault);
+    return fault;
   }
 
   /** A client that has finished gets no fault. Its work may outlive `sim.run`. */
@@ -51,9 +126,14 @@ export class SeededFaults {
     if (!this.#isAtWork(thread)) return;
     this.begun.push(fault);
     const { name, lengthMs, spec } = fault;
-    const forMs = lengthMs === 'long' ? this.#clients.longMs(thread) : lengthMs;
+    const forMs = lengthMs === 'long' ? this.#longMs(fault, thread) : lengthMs;
     if (isOfClient(name)) this.#hurtClient(name, thread, forMs);
-    else if (spec !== undefined) this.#hurtNodes(spec, forMs, `${thread.id} ${fault.moment}`);
+    else if (spec !== undefined) this.#hurtNodes(spec, forMs, String(fault.choice));
+  }
+
+  #longMs({ name, choice }: DrawnFault, { isRepeating }: SimThread): number {
+    const { limits } = this.#bed;
+    return name === 'client-pause' ? limits.pauseMs(choice, { isRepeating }) : limits.longMs;
   }
 
   #hurtClient(name: ClientFaultName, thread: SimThread, forMs: number): unknown {
@@ -62,7 +142,8 @@ export class SeededFaults {
       case 'cut-off':
         return clients.cutOff(thread, forMs);
       case 'client-pause':
-        return clients.pause(thread, forMs);
+        if (forMs <= pauseMsMax) return clients.pause(thread, forMs);
+        return this.#longPauses.push(new LongPause(this.#bed, clients, thread, forMs));
       case 'lost-reply':
         return clients.loseReply(thread);
       case 'lease-end':
@@ -71,7 +152,7 @@ export class SeededFaults {
         return clients.crash(thread);
       case 'compaction':
         // It must not hit a watch or a scan of the test itself.
-        if (this.#bed.test.store.counters.readers > 0) return undefined;
+        if (this.#bed.test.count('readers') > 0) return undefined;
         return clients.compact().catch((error: unknown) => this.#bed.fail(error));
       default:
         return assertNever(name);
@@ -114,4 +195,8 @@ export class SeededFaults {
     });
     nemesis.schedule();
   }
+}
+
+function pick<T>(forms: readonly T[], { choice }: DrawnFault): T {
+  return forms[Math.floor(choice * forms.length)] as T;
 }

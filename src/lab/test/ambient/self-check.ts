@@ -1,0 +1,70 @@
+/**
+ * Tries whether the timers of this Node.js can be moved to virtual time. `timers.ts` relies on their
+ * private fields. With other ones, seeds would pass whose timers never fire.
+ */
+import { RaftError } from '../../../errors.js';
+import { inside } from './ambient.js';
+import { type Owned, type Surroundings, surroundingsKey } from './context.js';
+
+/** Throws `RAFT_SIMULATION_FAILED` if they cannot. It needs an installation. */
+export function assertTimersAreVirtual(): void {
+  const trial = new Trial();
+  let cause: unknown;
+  try {
+    if (inside(trial, () => trial.passes())) return;
+  } catch (error) {
+    cause = error;
+  }
+  throw new RaftError(
+    'RAFT_SIMULATION_FAILED',
+    `simulate does not understand the timers of this runtime (Node.js ${process.version}), ` +
+      'so no seed has run; use a newer balsa, or another version of Node.js',
+    { cause: cause ?? trial.error },
+  );
+}
+
+class Trial implements Surroundings {
+  error: unknown;
+  readonly #timers = new Set<{ readonly delayMs: number; readonly callback: () => void }>();
+
+  passes(): boolean {
+    const seen: unknown[] = [];
+    const see = (value: unknown): number => seen.push(value);
+    const timeout = setTimeout(see, 20, 'timeout');
+    const interval = setInterval(see, 30, 'interval');
+    const immediate = setImmediate(see, 'immediate');
+    try {
+      clearTimeout(setTimeout(see, 40, 'cleared'));
+      clearImmediate(setImmediate(see, 'cleared'));
+      for (const timer of [...this.#timers]) {
+        this.#timers.delete(timer);
+        see(timer.delayMs);
+        timer.callback();
+      }
+      see(this.#timers.size);
+    } finally {
+      clearTimeout(timeout);
+      clearInterval(interval);
+      clearImmediate(immediate);
+    }
+    const isFollowed = (Promise.resolve() as Owned)[surroundingsKey] === this;
+    const isInOrder = seen.join() === '20,timeout,30,interval,0,immediate,1';
+    return isFollowed && isInOrder && this.#timers.size === 0 && this.error === undefined;
+  }
+
+  setTimer(delayMs: number, callback: () => void): Disposable {
+    const timer = { delayMs, callback };
+    this.#timers.add(timer);
+    return { [Symbol.dispose]: () => void this.#timers.delete(timer) };
+  }
+
+  fail(error: unknown): void {
+    this.error ??= error;
+  }
+
+  readonly nowMs = (): number => 0;
+  readonly calendarMs = (): number => 0;
+  readonly random = (): number => 0;
+  readonly stir = (): void => {};
+  readonly outside = (): Disposable => ({ [Symbol.dispose]: () => {} });
+}

@@ -1,0 +1,79 @@
+/** Finds the line of the program that has made a call. */
+
+/** A place in the program. All calls from one place share the object. */
+export interface CallSite {
+  /** Differs from that of every other place in this thread. */
+  readonly id: number;
+  /** `shop.js:12`. Absent if the stack has no line of the program. */
+  readonly line: string | undefined;
+  /** The frames of the program in the first call from there, each after a line break. */
+  readonly frames: string;
+}
+
+type Entry = (...args: never[]) => unknown;
+
+/** Enough to get past the frames of balsa and of an adapter. */
+const framesMax = 16;
+/** Code that is made while it runs could have any number of places. */
+const sitesMax = 10_000;
+
+const sites = new Map<string, CallSite>();
+let lastId = 0;
+let ownFolder: string | undefined;
+
+/** `entry` is the function that the program has called. */
+export function callSiteOf(entry: Entry): CallSite {
+  // Formatting a stack takes longer than a call, so each place is formatted once.
+  const frame = frameOf(entry, 1) ?? frameOf(entry, framesMax);
+  const key = `${frame?.getFileName()} ${frame?.getPosition()}`;
+  let site = sites.get(key);
+  if (site === undefined) {
+    if (sites.size === sitesMax) sites.clear();
+    lastId += 1;
+    site = { id: lastId, ...describe(String(capture(entry, Error.prepareStackTrace))) };
+    sites.set(key, site);
+  }
+  return site;
+}
+
+function frameOf(entry: Entry, depth: number): NodeJS.CallSite | undefined {
+  const frames = capture(entry, (_, raw) => raw, depth);
+  if (!Array.isArray(frames)) return undefined;
+  return frames.find((one: NodeJS.CallSite) => isOfProgram(one.getFileName() ?? 'node:'));
+}
+
+function describe(stack: string): Omit<CallSite, 'id'> {
+  const frames = (stack.match(/\n {4}at .*:\d+:\d+\)?/g) ?? []).filter(isOfProgram);
+  const line = /([^/\\( ]+:\d+):\d+\)?$/.exec(frames[0] ?? '')?.[1];
+  return { line, frames: frames.join('') };
+}
+
+function isOfProgram(file: string): boolean {
+  ownFolder ??= findOwnFolder();
+  return !/(?:^|[( ])node:|node_modules/.test(file) && !file.includes(ownFolder);
+}
+
+/** The folder `src` of balsa, which a link may keep outside of `node_modules`. */
+function findOwnFolder(): string {
+  const frames = capture(capture, (_, raw) => raw) as NodeJS.CallSite[];
+  const file = frames[0]?.getFileName?.() ?? '';
+  return /^(?:file:\/\/)?(.*[/\\]src[/\\])/.exec(file)?.[1] ?? 'node_modules';
+}
+
+function capture(
+  entry: Entry,
+  prepare: typeof Error.prepareStackTrace,
+  depth = framesMax,
+): unknown {
+  const { stackTraceLimit, prepareStackTrace } = Error;
+  const holder: { stack?: unknown } = {};
+  Reflect.set(Error, 'stackTraceLimit', depth);
+  Reflect.set(Error, 'prepareStackTrace', prepare);
+  try {
+    Error.captureStackTrace(holder, entry);
+    return holder.stack;
+  } finally {
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
+    Reflect.set(Error, 'prepareStackTrace', prepareStackTrace);
+  }
+}

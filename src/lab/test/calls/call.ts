@@ -1,0 +1,94 @@
+/** A call of the program to its store, and the words for it. */
+import { inspect } from 'node:util';
+import { keyText } from '../../../api/key-range.js';
+import type { CallSite } from './call-site.js';
+
+/** A method with its arguments. */
+export interface Step {
+  readonly method: string;
+  readonly args: readonly unknown[];
+}
+
+export interface Call extends Step {
+  /** What an atomic write has collected, or what the last run of a transaction has done. */
+  readonly steps?: readonly Step[] | undefined;
+}
+
+/** A call that has begun. */
+export interface BegunCall extends Call {
+  readonly client: string;
+  readonly site: CallSite;
+  readonly begunAt: number;
+  /** When its own `timeoutMs` ends, in virtual ms. 0 if it has none. */
+  readonly untilMs: number;
+}
+
+const textCharactersMax = 80;
+const stepsShownMax = 12;
+
+/** `lock 'cron', { ttlMs: 500 }`, or `commit [set 'a', 1; delete 'b']`. */
+export function callText({ method, args, steps = [] }: Call): string {
+  const shown = args.filter((arg) => arg !== undefined && typeof arg !== 'function');
+  const head = `${method} ${shown.map(valueText).join(', ')}`.trim();
+  if (steps.length === 0) return head;
+  const more = steps.length > stepsShownMax ? [`${steps.length - stepsShownMax} more`] : [];
+  return `${head} [${[...steps.slice(0, stepsShownMax).map(callText), ...more].join('; ')}]`;
+}
+
+/** The same with the line of the program: `get 'a' (at shop.js:12)`. */
+export function placedText(call: BegunCall): string {
+  const { line } = call.site;
+  return line === undefined ? callText(call) : `${callText(call)} (at ${line})`;
+}
+
+export function valueText(value: unknown): string {
+  const text = inspect(value, { depth: 2, breakLength: Infinity, compact: true });
+  return text.length > textCharactersMax ? `${text.slice(0, textCharactersMax)}…` : text;
+}
+
+/** What follows the text of a call that has resolved. */
+export function resultText(method: string, value: unknown): string {
+  const { succeeded, token, done, value: next } = Object(value);
+  if (['set', 'setMany', 'commit', 'cas'].includes(method)) return succeeded ? '' : ': refused';
+  if (['lease', 'release', 'close', 'compact'].includes(method)) return '';
+  if (method === 'transaction' && value === undefined) return '';
+  if (method === 'lock') return `: token ${token}`;
+  if (!['watch', 'entries', 'keys'].includes(method)) return `: ${valueText(value)}`;
+  return done ? ': the end' : `: ${valueText(next)}`;
+}
+
+/** The methods that change keys or locks, and that etcd has too. */
+export const writes: ReadonlySet<string> = new Set([
+  'set',
+  'delete',
+  'deleteMany',
+  'increment',
+  'cas',
+  'setMany',
+  'expire',
+  'persist',
+  'commit',
+  'transaction',
+  'breakLock',
+]);
+
+/** The keys that a call writes. `all` if they are not known before it runs. */
+export function writtenKeys({ method, args: [first], steps = [] }: Call): string[] | 'all' {
+  if (!writes.has(method) || method === 'breakLock') return [];
+  let keys: unknown[] = [first];
+  if (method === 'commit') keys = steps.filter(isWrite).map(({ args }) => args[0]);
+  else if (method === 'deleteMany' && Array.isArray(first)) keys = first;
+  else if (method === 'setMany' && Array.isArray(first)) keys = first.map((pair) => pair?.[0]);
+  const names = keys.map((key) => (key instanceof Uint8Array ? keyText(key) : key));
+  return names.every((name) => typeof name === 'string') ? names : 'all';
+}
+
+export function isWrite({ method }: Step): boolean {
+  return writes.has(method);
+}
+
+/** The part of its key that is no id: `order/` of `order/17`, and all of `stock`. */
+export function keyKindOf({ args, steps }: Call): string {
+  const [key] = steps?.[0]?.args ?? args;
+  return typeof key === 'string' ? (/^[a-z]+(?:[/:.]|$)/i.exec(key)?.[0] ?? '') : '';
+}

@@ -1,0 +1,110 @@
+/**
+ * The calls of one client that a fault holds up. Other calls overtake them, as the contract allows.
+ * Only writes to one key keep their order.
+ */
+import { AsyncResource } from 'node:async_hooks';
+import type { Codec } from '../../../api/codec.js';
+import { isPlain } from '../../../options/fields.js';
+import type { Value } from '../../../protocol/value.js';
+import type { Clock } from '../../../time/clock.js';
+import type { Step } from './call.js';
+
+type Keys = readonly string[] | 'all';
+
+interface Held {
+  readonly keys: Keys;
+  readonly send: () => void;
+  isDue: boolean;
+}
+
+export class HeldCalls {
+  readonly #clock: Clock;
+  /** In the order of the calls. */
+  #held: Held[] = [];
+  /** The keys that they write. */
+  #keys: Set<string> | 'all' = new Set();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get isEmpty(): boolean {
+    return this.#held.length === 0;
+  }
+
+  /** Whether a write of these keys has to wait for one that is held. */
+  blocks(keys: Keys): boolean {
+    const held = this.#keys;
+    if (keys === 'all') return held === 'all' || held.size > 0;
+    return keys.some((key) => held === 'all' || held.has(key));
+  }
+
+  /** Calls `send` after `delayMs`, and after the earlier writes of these keys. */
+  hold(keys: Keys, delayMs: number, send: () => Promise<unknown>): Promise<unknown> {
+    return new Promise((resolve) => {
+      const held = { keys, send: AsyncResource.bind(() => resolve(send())), isDue: delayMs === 0 };
+      this.#keep(held);
+      if (held.isDue) return;
+      this.#clock.setTimer(delayMs, () => {
+        held.isDue = true;
+        this.#sendDue();
+      });
+    });
+  }
+
+  /** Sends them all now. */
+  readonly flush = (): void => {
+    for (const held of this.#held) held.isDue = true;
+    this.#sendDue();
+  };
+
+  #sendDue(): void {
+    const all = this.#held;
+    const due: Held[] = [];
+    this.#held = [];
+    this.#keys = new Set();
+    for (const held of all) {
+      if (held.isDue && !this.blocks(held.keys)) due.push(held);
+      else this.#keep(held);
+    }
+    for (const { send } of due) send();
+  }
+
+  #keep(held: Held): void {
+    this.#held.push(held);
+    if (held.keys === 'all') this.#keys = 'all';
+    else if (this.#keys !== 'all') for (const key of held.keys) this.#keys.add(key);
+  }
+}
+
+/** Which arguments of a method are values. */
+const valuesAt: Readonly<Record<string, readonly number[]>> = { set: [1], cas: [1, 2] };
+
+/**
+ * The arguments as they are now, because the program may change them while the call is held.
+ * `undefined` if they cannot be copied.
+ */
+export function copyArguments({ method, args }: Step, codec: Codec): unknown[] | undefined {
+  const copyValue = (value: unknown): unknown =>
+    value === undefined ? value : codec.decode(codec.encode(value as Value));
+  const copyPair = ([key, value]: unknown[]): unknown => [copy(key), copyValue(value)];
+  try {
+    return args.map((arg, at) => {
+      if (valuesAt[method]?.includes(at)) return copyValue(arg);
+      if (at > 0 || !method.endsWith('Many')) return copy(arg);
+      // An iterator can be read only once, and may have no end.
+      if (!Array.isArray(arg) && !(arg instanceof Map)) throw new TypeError('not a list');
+      return Array.from(arg as unknown[][], method === 'setMany' ? copyPair : copy);
+    });
+  } catch {
+    return undefined;
+  }
+}
+
+/** Of a key, a range or options. */
+function copy(arg: unknown): unknown {
+  if (arg instanceof Uint8Array) return Uint8Array.from(arg);
+  if (typeof arg !== 'object' || arg === null || Array.isArray(arg) || !isPlain(arg)) return arg;
+  const { once } = arg as { once?: unknown };
+  return typeof once === 'object' ? { ...arg, once: copy(once) } : { ...arg };
+}

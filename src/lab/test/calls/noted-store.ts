@@ -1,0 +1,198 @@
+/** A store whose calls are noted: for faults, for the page, and to say what a program waits for. */
+import { tryGet } from '../../../api/refusal.js';
+import type { Client } from '../../../client/client.js';
+import { EmbeddedClient } from '../../../client/embedded-client.js';
+import { isPlain } from '../../../options/fields.js';
+import type { TestBed } from '../test-bed.js';
+import type { SimThread, StoreSettings } from '../thread.js';
+import { type Call, type Step, writes } from './call.js';
+import { CallNotes, optionsPosition } from './call-notes.js';
+import { callSiteOf } from './call-site.js';
+
+type Method = (...args: unknown[]) => unknown;
+type Methods = Record<string, Method>;
+
+/** The methods of a store that resolve to something. `withLock` is made of them. */
+const storeCalls = [
+  ...[...writes].filter((name) => name !== 'commit' && name !== 'transaction'),
+  ...['get', 'entry', 'getMany', 'has', 'ttl', 'count', 'readIndex'],
+  ...['lease', 'lock', 'locks', 'compact'],
+];
+
+/** Methods that give an object with calls of its own. */
+const objectCalls = {
+  machine: ['submit', 'query'],
+  watch: ['next'],
+  entries: ['next'],
+  keys: ['next'],
+} as const;
+
+/** The same for methods that resolve to such an object. */
+const resultCalls: Readonly<Record<string, string>> = { lock: 'release', lease: 'close' };
+
+/** The methods of an atomic write and of a transaction. */
+const stepCalls = ['check', 'get', 'getMany', 'set', 'delete', 'increment'];
+
+/** A handle of its own to a client of a thread. Closing it leaves the others open. */
+export function notedStore(
+  bed: TestBed,
+  thread: SimThread,
+  settings: StoreSettings = thread.settings,
+): Client {
+  return new NotedStore(bed, thread, settings).store;
+}
+
+class NotedStore {
+  readonly store: EmbeddedClient;
+  readonly #bed: TestBed;
+  readonly #thread: SimThread;
+  readonly #notes: CallNotes;
+  /** Whether a method of the store runs. The methods that it calls are not the program's calls. */
+  #isInside = false;
+
+  constructor(bed: TestBed, thread: SimThread, settings: StoreSettings) {
+    const store = new EmbeddedClient(thread.storeWith(settings));
+    const methods = store as unknown as Methods;
+    this.store = store;
+    this.#bed = bed;
+    this.#thread = thread;
+    this.#notes = new CallNotes(bed, thread, settings);
+    for (const name of storeCalls) this.#wrap(methods, name, (args) => ({ method: name, args }));
+    for (const [method, inner] of Object.entries(objectCalls)) {
+      this.#wrapResult(methods, method, (made, first) => {
+        for (const name of inner) {
+          const named = (args: unknown[]): Call =>
+            name === 'next' ? { method, args: first } : { method: name, args: [...first, ...args] };
+          this.#wrap(made, name, named, { hasOwnArguments: true });
+        }
+      });
+    }
+    this.#wrapResult(methods, 'atomic', (write) => {
+      const steps: Step[] = [];
+      this.#noteSteps(write, steps);
+      this.#wrap(write, 'commit', (args) => ({ method: 'commit', args, steps: [...steps] }));
+    });
+    this.#wrap(methods, 'transaction', (args) => this.#transaction(args));
+    replace(methods, 'close', (close) => () => {
+      thread.held.flush();
+      return close();
+    });
+    // Every other read is a message, as on etcd, so that a fault can come between any two calls.
+    replace(methods, 'peek', (peek) => (key) => {
+      bed.assertRunning();
+      if (store.isClosed) return peek(key);
+      this.#notes.countPeek();
+      if (thread.isSilent) throw tryGet('a fault has cut this client off from the nodes');
+      return bed.operator.store.peek(key as string);
+    });
+  }
+
+  /** `hasOwnArguments`: those of the call only describe it, and the method gets the given ones. */
+  #wrap(
+    object: Methods,
+    name: string,
+    callOf: (args: unknown[]) => Call,
+    { hasOwnArguments = false } = {},
+  ): void {
+    replace(object, name, (original) => {
+      const entry: Method = (...given) => {
+        if (this.#isInside) return original(...given);
+        const call = hasOwnArguments ? callOf(given) : this.#withTtl(callOf(given));
+        return this.#notes.follow(call, callSiteOf(entry), (args) => {
+          const result = this.#as({ isInside: true }, () =>
+            original(...(hasOwnArguments ? given : args)),
+          );
+          return this.#finish(call, result as Promise<unknown>);
+        });
+      };
+      return entry;
+    });
+  }
+
+  #finish({ method, args }: Call, result: Promise<unknown>): Promise<unknown> {
+    const name = resultCalls[method];
+    if (method === 'ttl') return result.then((leftMs) => this.#bed.limits.asStated(leftMs));
+    if (name === undefined) return result;
+    return result.then((holding) => {
+      const call = { method: name, args: method === 'lock' ? args.slice(0, 1) : [] };
+      this.#wrap(holding as Methods, name, () => call, { hasOwnArguments: true });
+      return holding;
+    });
+  }
+
+  #wrapResult(object: Methods, name: string, wrap: (made: Methods, args: unknown[]) => void): void {
+    replace(object, name, (original) => (...args) => {
+      const made = original(...args) as Methods;
+      if (!this.#isInside) wrap(made, args);
+      return made;
+    });
+  }
+
+  #transaction([code, ...others]: unknown[]): Call {
+    const method = 'transaction';
+    if (typeof code !== 'function') return { method, args: [code, ...others] };
+    const steps: Step[] = [];
+    const run = (tx: Methods): unknown => {
+      steps.length = 0;
+      this.#noteSteps(tx, steps);
+      return this.#as({ isInside: false }, () => code(tx));
+    };
+    return { method, args: [run, ...others], steps };
+  }
+
+  /** Notes the calls of an atomic write or of a transaction. */
+  #noteSteps(object: Methods, steps: Step[]): void {
+    for (const method of stepCalls) {
+      replace(object, method, (original) => (...args) => {
+        if (this.#isInside) return original(...args);
+        // A commit that is held must not get what is added after it.
+        if ('commit' in object && this.#isCommitting(steps)) this.#thread.held.flush();
+        const step = this.#withTtl({ method, args });
+        steps.push(step);
+        return this.#as({ isInside: true }, () => original(...step.args));
+      });
+    }
+  }
+
+  #isCommitting([first]: readonly Step[]): boolean {
+    if (first === undefined || this.#thread.held.isEmpty) return false;
+    return [...this.#thread.calls].some(({ steps }) => steps?.[0] === first);
+  }
+
+  /** Notes the TTL and the deadlines of a call, and gives it the TTL that this seed makes of it. */
+  #withTtl(call: Call): Call {
+    const { limits } = this.#bed;
+    const { method, args } = call;
+    if (this.#bed.isOver) return call;
+    const value = method === 'set' ? args[1] : method === 'cas' ? args[2] : undefined;
+    const at = optionsPosition(call);
+    const options = Object(args[at]) as { readonly ttlMs?: unknown };
+    const stated = method === 'expire' ? args[1] : options.ttlMs;
+    const isOfKey = !(method in resultCalls);
+    const hasDeadline = value !== undefined && limits.noteDeadlines(value);
+    if (hasDeadline || (isOfKey && stated !== undefined)) this.#thread.hasWrittenTtl = true;
+    if (stated === undefined) return call;
+    const ttlMs = limits.ttlOf(stated, { isOfKey });
+    if (method === 'expire') return { ...call, args: args.with(1, ttlMs) };
+    const isSame = ttlMs === stated || !isPlain(options);
+    return isSame ? call : { ...call, args: args.with(at, { ...options, ttlMs }) };
+  }
+
+  #as<T>({ isInside }: { readonly isInside: boolean }, run: () => T): T {
+    const before = this.#isInside;
+    this.#isInside = isInside;
+    try {
+      return run();
+    } finally {
+      this.#isInside = before;
+    }
+  }
+}
+
+/** Puts a method of its own on an object that has one of this name. */
+function replace(object: Methods, name: string, around: (original: Method) => Method): void {
+  const original = object[name];
+  if (original === undefined) return;
+  const value = around((...args) => original.apply(object, args));
+  Object.defineProperty(object, name, { value, writable: true, configurable: true });
+}

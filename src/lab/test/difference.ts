@@ -1,0 +1,55 @@
+/** Compares two runs of one seed, and says what has probably made them differ. */
+import type { SeedResult } from './seed.js';
+import { messageOf } from './simulation-error.js';
+import type { EndedCall } from './test-bed.js';
+
+export interface Difference {
+  /** Whether only keys and values differ. The same calls have ended at the same times. */
+  readonly isOfValues: boolean;
+  readonly text: string;
+}
+
+const inModule =
+  'The likely cause is state that an earlier run has left in a module or outside the function, ' +
+  'such as a counter, a cache, a queue or a pool of random bytes. Make it anew in each run.';
+
+/** `undefined` if the runs were the same. The first one has passed. */
+export function differenceOf(first: SeedResult, second: SeedResult): Difference | undefined {
+  const cause = first.timersLeft > 0 ? `${inModule} ${timerLeft}` : inModule;
+  if (second.failure !== undefined) {
+    const text = `it passed, and failed when it ran again: ${messageOf(second.failure.error)}`;
+    return { isOfValues: false, text: `${text}\n${cause}` };
+  }
+  const ofCalls = firstChange(first, second, shapeOf);
+  const found = ofCalls ?? firstChange(first, second, (call) => call.text);
+  if (found === undefined) return undefined;
+  const text = `two runs of it differ:\n${found}\n${cause}`;
+  return { isOfValues: ofCalls === undefined, text };
+}
+
+export const timerLeft: string =
+  'An earlier run has ended while a timer was pending. That timer never fires, and a throttle or ' +
+  'a queue at the top of a module may still wait for it.';
+
+function firstChange(
+  first: SeedResult,
+  second: SeedResult,
+  partOf: (call: EndedCall) => string,
+): string | undefined {
+  for (let at = 0; at < Math.max(first.calls.length, second.calls.length); at += 1) {
+    const [one, other] = [first.calls[at], second.calls[at]];
+    if (one && other && partOf(one) === partOf(other)) continue;
+    return `  first:  ${textOf(one)}\n  second: ${textOf(other)}`;
+  }
+  return undefined;
+}
+
+function shapeOf({ client, text, begunAt, at, outcome }: EndedCall): string {
+  return `${client} ${/^\w*/.exec(text)} ${begunAt} ${at} ${outcome}`;
+}
+
+function textOf(call: EndedCall | undefined): string {
+  if (call === undefined) return 'no further call';
+  const { begunAt, client, text, line } = call;
+  return `after ${begunAt.toFixed(1)} ms, ${client}: ${text}${line ? ` (at ${line})` : ''}`;
+}

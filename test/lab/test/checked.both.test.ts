@@ -1,0 +1,130 @@
+/** A seed never passes without a check. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Client, connect, createCluster, openStore, type Store } from '../../../src/index.js';
+import { simulate } from '../../../src/lab/test/index.js';
+import { seedsOf } from '../../seeds.js';
+import { sized, test } from '../../soak.js';
+import { simulateEach } from './many-seeds.js';
+import { byHand, failureOf, twoCount } from './programs.js';
+
+const seeds = seedsOf('simulated programs', { quick: 10, full: 2_000 });
+
+test('every way to open a store gives the simulated one', async (t) => {
+  const ways: (() => Promise<Store>)[] = [
+    () => openStore(),
+    () => openStore('./never-made'),
+    () => openStore({ dataDir: './never-made', shared: true }),
+    () => openStore('etcd://127.0.0.1:1', { exactlyOnce: true }),
+    () => createCluster({ size: 5 }),
+    () => connect(),
+  ];
+  await byHand(async (sim) => {
+    for (const open of ways) {
+      await sim.run('a', async () => {
+        await using store = await open();
+        t.is((store as Client).id, 'a');
+        await store.increment('n');
+      });
+    }
+
+    t.is(await (await openStore()).get('n'), ways.length);
+    await t.throwsAsync(openStore({ codec: 'json' }), { message: /options of simulate/ });
+    await t.throwsAsync(openStore({ retry: 1 as never }), { code: 'RAFT_INVALID_OPTION' });
+  });
+});
+
+test('a store with options of its own gets the faults of its client', async (t) => {
+  await byHand(async (sim) => {
+    const store = await sim.run('a', () => openStore({ requestTimeoutMs: 300 }));
+    const lock = await store.lock('x', { ttlMs: 500 });
+
+    const cut = sim.cutOff('a');
+    await t.throwsAsync(store.get('k'), { message: /within 300 ms/ });
+    cut.release();
+    const pause = sim.pause('a');
+    const write = store.set('k', 1, { timeoutMs: 60_000 });
+    await sim.cluster.lock('x');
+    t.is(await sim.cluster.get('k'), undefined);
+    pause.release();
+    await write;
+
+    t.true(lock.signal.aborted);
+  });
+});
+
+sized('with retry, no fault reaches a program, wherever the option is given', async (t) => {
+  const open = async () => (await openStore({ retry: true })).increment('n');
+
+  await simulateEach(
+    { seeds, retry: true },
+    twoCount((store) => store.increment('n')),
+  );
+  await simulateEach({ seeds }, twoCount(open));
+
+  t.pass();
+});
+
+test('a call to a live store fails the seed, and does not arrive', async (t) => {
+  await using live = await createCluster({ size: 1 });
+  await using client = await connect(await live.port());
+  const bound = client.set.bind(client);
+  const calls = [
+    () => live.set('k', 1),
+    () => client.get('k'),
+    () => client.atomic().set('k', 1).commit(),
+    () => client.transaction((tx) => tx.set('k', 1)),
+    () => client.watch('k').next(),
+    () => bound('k', 1),
+  ];
+
+  for (const call of calls) {
+    const careless = async () => Promise.race([call(), sleep(10_000)]);
+    const error = await failureOf({}, (sim) => sim.run('a', () => careless().catch(() => {})));
+    t.regex(error.message, /\(at checked\.both\.test\.\w+:\d+\) goes to a live store/, `${call}`);
+  }
+
+  const [, count] = await Promise.all([byHand(() => sleep(1)), live.increment('beside')]);
+  t.deepEqual([await live.get('k'), count], [undefined, 1]);
+});
+
+test('a store that a module keeps from one run to the next is named', async (t) => {
+  let kept: Store | undefined;
+
+  const error = await failureOf({ faults: 'none' }, (sim) =>
+    sim.run('a', async () => {
+      kept ??= await openStore();
+      await kept.get('k');
+    }),
+  );
+
+  t.regex(error.message, /get 'k' goes to the store of an earlier run/);
+});
+
+test('work that still waits for the outside fails a seed that would pass', async (t) => {
+  const error = await failureOf({}, (sim) =>
+    sim.run('a', () => Promise.race([readFile(new URL(import.meta.url)), sleep(5_000)])),
+  );
+
+  t.regex(error.cause.message, /outside the simulation: a file \(at checked/);
+});
+
+test('sometimes counts the seeds that meet a condition, and fails if none does', async (t) => {
+  const options = { seeds: 4, faults: 'none' } as const;
+
+  const report = await simulate(options, ({ sometimes, seed }) => {
+    sometimes('odd', seed % 2);
+    sometimes('odd', false);
+  });
+  const error = await failureOf(options, ({ sometimes }) => sometimes('never', false));
+
+  t.deepEqual(report.sometimes, { odd: 2 });
+  t.regex(error.message, /^no seed of 4 has met 'never'/);
+  await simulate({ seed: 2 }, ({ sometimes }) => {
+    sometimes('one seed need not meet it', false);
+    for (const bad of [() => false, Promise.resolve(false)]) {
+      assert.throws(() => sometimes('x', bad), { code: 'RAFT_INVALID_OPTION' });
+    }
+  });
+});

@@ -1,0 +1,142 @@
+/** A simulation does what the contract allows and only etcd does. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Client, RaftError } from '../../../src/index.js';
+import { simulate } from '../../../src/lab/test/index.js';
+import { seedsOf } from '../../seeds.js';
+import { sized, test } from '../../soak.js';
+import { simulateEach } from './many-seeds.js';
+import { countOnce, failureOf, twoCount } from './programs.js';
+
+const slow = { faults: ['slow-call'] } as const;
+const losses = { faults: ['connection-loss'] } as const;
+const seeds = seedsOf('simulated programs', { quick: 12, full: 500 });
+
+test('another client comes between two writes of one tick', async (t) => {
+  const error = await failureOf(slow, async (sim) => {
+    const sale = sim.run('shop', (store) => Promise.all([store.set('x', 1), store.set('y', 1)]));
+    await sim.run('audit', async (store) => {
+      for (let look = 0; look < 5; look += 1) {
+        const [x, y] = await store.getMany(['x', 'y']);
+        assert.equal(x, y);
+      }
+    });
+    await sale;
+  });
+
+  t.regex(error.faults.join(), /set '[xy]' of shop is held up for/);
+});
+
+test('a read overtakes a write that nobody has awaited', async (t) => {
+  const error = await failureOf(slow, (sim) =>
+    sim.run('a', async (store) => {
+      void store.set('x', 1);
+      await sleep(40);
+      assert.equal(await store.get('x'), 1);
+    }),
+  );
+
+  t.is(error.cause.code, 'ERR_ASSERTION');
+});
+
+sized('writes to one key keep their order, and the values of their calls', async (t) => {
+  const report = await simulateEach({ ...slow, seeds }, (sim) =>
+    sim.run('a', async (store) => {
+      const value = { n: 1 };
+      const write = store.atomic().set('k', 3);
+      const calls = [
+        store.set('copy', value),
+        store.setMany([['copies', value]]),
+        store.set('k', 1),
+        store.delete({ prefix: 'k' }),
+        store.setMany(new Map([['k', 2]])),
+        write.commit(),
+        store.cas('k', 3, 4),
+        store.increment(Buffer.from('k')),
+      ];
+      value.n = 2;
+      write.set('later', 1);
+      await Promise.all(calls);
+
+      const values = await store.getMany(['k', 'copy', 'copies', 'later']);
+      assert.deepEqual(values, [5, { n: 1 }, { n: 1 }, undefined]);
+    }),
+  );
+
+  t.true(Number(report.faults['slow-call']) > 0);
+});
+
+test('a signal ends a call that is held up at once', async (t) => {
+  const report = await simulate({ ...slow, seeds: 10 }, (sim) =>
+    sim.run('a', async (store) => {
+      const controller = new AbortController();
+      const beganMs = performance.now();
+      const call = store.get('k', { signal: controller.signal });
+      controller.abort('mine');
+      await assert.rejects(call, (reason) => reason === 'mine');
+      assert.equal(performance.now(), beganMs);
+    }),
+  );
+
+  t.true(Number(report.faults['slow-call']) > 0);
+});
+
+test('a write that loses its connection has the codes and the fates of etcd', async (t) => {
+  const seen = new Set<string>();
+
+  await simulate({ ...losses, seeds: 20 }, (sim) =>
+    sim.run('a', async (store) => {
+      for (const key of ['a', 'b', 'c', 'd', 'e', 'f']) {
+        const error: RaftError | undefined = await store.set(key, 1).then(
+          () => undefined,
+          (thrown) => thrown,
+        );
+        if (error === undefined) continue;
+        assert.equal(error.details.outcome, 'unknown');
+        await assert.rejects(error.settle(), /stays unknown/);
+        const now = await store.get(key);
+        await sleep(2_000);
+        seen.add(error.code).add(`${now} then ${await store.get(key)}`);
+      }
+    }),
+  );
+
+  t.deepEqual([...seen].sort(), [
+    '1 then 1',
+    'RAFT_NODE_DOWN',
+    'RAFT_NO_QUORUM',
+    'RAFT_TIMEOUT',
+    'undefined then 1',
+    'undefined then undefined',
+  ]);
+});
+
+test('a program that asks settle() until it knows is told that it never will', async (t) => {
+  const ask = (error: RaftError): Promise<unknown> => error.settle().catch(() => ask(error));
+
+  const error = await failureOf({ ...losses, shrink: false }, (sim) =>
+    sim.run('a', (store) => store.set('k', 1).catch(ask)),
+  );
+
+  t.regex(error.cause.message, /^a repeats settle\(\) for ever.*exactlyOnce/);
+});
+
+test('no connection is lost with retry, with exactlyOnce, or if the fault is left out', async (t) => {
+  const count = twoCount((store: Client) => store.increment('n'));
+  const ways = [{ retry: true }, { exactlyOnce: true }, { faultsExcept: losses.faults }];
+  const { seed } = await failureOf(losses, count);
+
+  for (const way of ways)
+    t.deepEqual((await simulate({ ...losses, seed, ...way }, count)).faults, {});
+  t.deepEqual((await simulate({ ...losses, seed }, twoCount(countOnce))).faults, {});
+});
+
+test('a key may live for whole seconds, and for at least two', async (t) => {
+  const error = await failureOf({ faults: ['late-expiry'] }, async ({ cluster }) => {
+    await cluster.atomic().set('k', 1, { ttlMs: 100 }).commit();
+    await sleep(1_900);
+    assert.equal(await cluster.get('k'), undefined);
+  });
+
+  t.regex(error.faults.join(), /each TTL is rounded up/);
+});

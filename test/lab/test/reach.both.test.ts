@@ -1,0 +1,133 @@
+/** Faults reach the whole run, and outlast every TTL. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Client } from '../../../src/index.js';
+import { type Sim, simulate } from '../../../src/lab/test/index.js';
+import { soak, test } from '../../soak.js';
+import { byHand, countBlindly, failureOf, persist } from './programs.js';
+
+const hourMs = 3_600_000;
+
+function payingAfter(writes: number, pay: (store: Client) => Promise<unknown> = countBlindly) {
+  return async (sim: Sim) => {
+    await sim.run('shop', async (store) => {
+      for (let at = 0; at < writes; at += 1) await persist(() => store.set(`item/${at}`, at));
+      await pay(store);
+    });
+    assert.equal(await sim.cluster.get('n'), 1);
+  };
+}
+
+test('a double payment is found after 30 harmless writes', async (t) => {
+  const error = await failureOf({ faults: ['lost-reply'], shrink: false }, payingAfter(30));
+
+  t.like(error.cause, { actual: 2 });
+});
+
+soak('default options find it after 1,000 writes, and shrink it to one fault', async (t) => {
+  const error = await failureOf({}, payingAfter(1_000));
+
+  t.like(error.cause, { actual: 2 });
+  t.is(error.faults.length, 1);
+});
+
+soak('it is also found if one line of the program makes all calls', async (t) => {
+  const error = await failureOf({ faults: ['lost-reply'], shrink: false }, async (sim) => {
+    const keys = [...Array.from({ length: 300 }, (_, at) => `views/${at}`), 'paid'];
+    await sim.run('shop', async (store) => {
+      for (const key of keys) await persist(() => store.increment(key));
+    });
+    assert.equal(await sim.cluster.get('paid'), 1);
+  });
+
+  t.like(error.cause, { actual: 2 });
+});
+
+type Claim = (store: Client, ttlMs: number) => Promise<boolean>;
+
+/** Each takes the key `claim`, unless somebody has it. */
+const claims: Record<string, Claim> = {
+  set: async (store, ttlMs) => (await store.set('claim', 1, { ifAbsent: true, ttlMs })).succeeded,
+  atomic: async (store, ttlMs) => {
+    const write = store.atomic().check({ key: 'claim' }).set('claim', 1, { ttlMs });
+    return (await write.commit()).succeeded;
+  },
+  transaction: (store, ttlMs) =>
+    store.transaction(async (tx) => {
+      if (await tx.get('claim')) return false;
+      tx.set('claim', 1, { ttlMs });
+      return true;
+    }),
+  'a value': (store, ttlMs) =>
+    store.transaction(async (tx) => {
+      if (((await tx.get<{ until: number }>('claim'))?.until ?? 0) > Date.now()) return false;
+      tx.set('claim', { until: Date.now() + ttlMs });
+      return true;
+    }),
+};
+
+/** The bug: the holder does not check that it still has the claim. */
+function unfenced(claim: Claim, ttlMs: number, pollMs: number) {
+  return async (sim: Sim) => {
+    const work = async (store: Client) => {
+      await persist(() => store.set(`note/${store.id}`, 1, { ttlMs: hourMs }));
+      while (!(await persist(() => claim(store, ttlMs)))) await sleep(pollMs);
+      const names = (await persist(() => store.get<string[]>('names'))) ?? [];
+      await persist(() => store.set('names', [...new Set([...names, store.id])]));
+      await persist(() => store.delete('claim'));
+    };
+    await Promise.all(['a', 'b'].map((name) => sim.run(name, work)));
+    assert.equal((await sim.cluster.get<string[]>('names'))?.length, 2);
+  };
+}
+
+const pauses = { faults: ['client-pause'], shrink: false } as const;
+
+for (const [where, claim] of Object.entries(claims)) {
+  soak(`a pause outlasts a TTL of 30 days in ${where}`, async (t) => {
+    const error = await failureOf(pauses, unfenced(claim, 720 * hourMs, 24 * hourMs));
+
+    t.like(error.cause, { actual: 1 });
+  });
+}
+
+soak('a long TTL does not hide a short one', async (t) => {
+  t.like((await failureOf(pauses, unfenced(claims['set'], 20_000, 500))).cause, { actual: 1 });
+});
+
+soak('a pause outlasts hours, although another client polls each second', async (t) => {
+  const error = await failureOf(pauses, unfenced(claims['set'], 6 * hourMs, 1_000));
+
+  t.like(error.cause, { actual: 1 });
+  t.regex(error.faults.join(), /is paused for 6.6 hours/);
+});
+
+test('the clocks of clients differ, but not that of the test', async (t) => {
+  const error = await failureOf({}, async (sim) => {
+    const [a, b] = await Promise.all(['a', 'b'].map((name) => sim.run(name, () => Date.now())));
+    assert.equal(a, b);
+  });
+
+  t.regex(error.faults.join(), /^after \d+ ms, the clock of [ab] is .* (ahead|behind)$/);
+  await byHand(async (sim) => {
+    await sim.run('a', () => {});
+    sim.skewClock('a', -500);
+    t.is((await sim.run('a', () => Date.now())) - Date.now(), -500);
+    t.throws(() => sim.skewClock('a', Number.NaN), { code: 'RAFT_INVALID_OPTION' });
+  });
+});
+
+test('a standby waits for days in a few steps, and still hears of a free lock', async (t) => {
+  await simulate({ seed: 1, faults: 'none', stepsMax: 20_000 }, async (sim) => {
+    const lock = await sim.run('a', (store) => store.lock('cron'));
+    const standby = sim.run('b', (store) => store.lock('cron'));
+    await sleep(72 * hourMs);
+
+    sim.cutOff('b', { forMs: 500 });
+    const beganMs = performance.now();
+    await lock.release();
+    await standby;
+
+    t.true(performance.now() - beganMs < 3_000);
+  });
+});

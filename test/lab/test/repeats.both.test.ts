@@ -1,0 +1,128 @@
+/** `simulate` accuses no correct code, and its seeds repeat. */
+import { execFileSync } from 'node:child_process';
+import crypto, { randomBytes, randomFill, randomFillSync, randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { simulate } from '../../../src/lab/test/index.js';
+import { soak, test } from '../../soak.js';
+import { byHand, failureOf } from './programs.js';
+
+test('after a pause, ticks and promises run between two timers', async (t) => {
+  await byHand(async (sim) => {
+    const order: string[] = [];
+    const running = sim.run('a', async () => {
+      const watchdog = setTimeout(() => order.push('watchdog'), 300);
+      setTimeout(() => process.nextTick(() => order.push('tick')), 10);
+      setTimeout(() => order.push('timer'), 10);
+      await sleep(50);
+      clearTimeout(watchdog);
+      await sleep(1_000);
+    });
+
+    sim.pause('a', { forMs: 600 });
+    await running;
+
+    t.deepEqual(order, ['tick', 'timer']);
+  });
+});
+
+test('random bytes follow the seed, and keep their ranges and their checks', async (t) => {
+  const draw = async (seed: number) => {
+    let drawn: string[] = [];
+    await simulate({ seed, faults: 'none' }, async () => {
+      const part = randomFillSync(new Uint16Array(8), 2, 4);
+      t.deepEqual([...part.slice(0, 2), ...part.slice(6)], [0, 0, 0, 0]);
+      t.is(randomInt(7, 8), 7);
+      t.throws(() => randomBytes(-1), { code: 'ERR_OUT_OF_RANGE' });
+      drawn = [
+        part,
+        randomBytes(8).toString('hex'),
+        (await promisify(randomBytes)(8)).toString('hex'),
+        await promisify(randomFill)(new Uint8Array(8)),
+        randomInt(2 ** 40),
+        crypto.getRandomValues(new Uint32Array(2)),
+        globalThis.crypto.getRandomValues(new BigUint64Array(1)),
+      ].map(String);
+    });
+    return drawn;
+  };
+
+  const [one, again, other] = [await draw(1), await draw(1), await draw(2)];
+
+  t.deepEqual(again, one);
+  t.true(other.every((text, at) => text !== one[at]));
+});
+
+test('a cache outside the function is reported with the first call that differs', async (t) => {
+  let isKnown = false;
+  const error = await failureOf({ faults: 'none' }, async ({ cluster }) => {
+    if (!isKnown) await cluster.get('config');
+    isKnown = true;
+  });
+
+  t.regex(error.message, /first: .* get 'config'.*\n.*second: no further call\n.*in a module/);
+});
+
+test.serial('other ids alone get a warning', async (t) => {
+  let id = 0;
+  const warned = once(process, 'warning');
+
+  await simulate({ seeds: 1, faults: 'none' }, ({ cluster }) => cluster.set(`job/${id++}`, 1));
+
+  t.regex((await warned)[0].message, /set 'job\/0'.*\n.*set 'job\/1'/);
+});
+
+test('a throttle that waits for the timer of an earlier run is told so', async (t) => {
+  let free: Promise<unknown> = Promise.resolve();
+  const turn = async () => {
+    await free;
+    free = sleep(60_000);
+  };
+
+  const error = await failureOf({ faults: 'none' }, (sim) => sim.run('a', turn));
+
+  t.regex(error.message, /^seed 1 depends on more than its seed.*while a timer was pending/s);
+});
+
+const strangeRuntimes = {
+  'hooks that do nothing': `hooks.createHook = () => ({ enable() { return this; }, disable() {} });`,
+  'timers with other fields': `
+    const { createHook } = hooks;
+    const hide = (timer) => Object.create(timer, { _idleTimeout: { writable: true } });
+    hooks.createHook = ({ init, ...others }) => createHook({ ...others,
+      init: (id, type, by, made) => init?.(id, type, by, type === 'Timeout' ? hide(made) : made) });`,
+};
+
+for (const [what, change] of Object.entries(strangeRuntimes)) {
+  soak(`a runtime with ${what} is refused`, (t) => {
+    const program = `
+      import hooks from 'node:async_hooks';
+      import { syncBuiltinESMExports } from 'node:module';
+      ${change}
+      syncBuiltinESMExports();
+      const { simulate } = await import('${new URL('../../../src/lab/test/index.js', import.meta.url)}');
+      await simulate({ seeds: 1 }, () => console.log('ran')).catch((error) => console.log(error.message));`;
+
+    const output = execFileSync(process.execPath, ['--input-type=module', '-e', program]);
+
+    t.regex(`${output}`, /^simulate does not understand the timers/);
+  });
+}
+
+test('a timeout names its client, its call, its key and its line', async (t) => {
+  const error = await failureOf({ faults: 'none' }, (sim) =>
+    sim.run('web', async function checkOut(store) {
+      sim.cutOff('web');
+      await store.set('cart/7', 1, { timeoutMs: 50 }).catch((cause) => {
+        throw new Error('no cart', { cause });
+      });
+    }),
+  );
+
+  t.regex(
+    error.message,
+    /^seed 1 fails: web calls set 'cart\/7', .* \(at repeats.*:\d+\): no cart/,
+  );
+  t.regex(String(error.stack), /BALSA_SEED=1\n {4}at checkOut /);
+});
