@@ -8,6 +8,7 @@ import { openShared } from './cluster/shared/shared-store.js';
 import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';
 import { openEtcdStore } from './etcd/store.js';
 import { checkOption, flag, invalidOption } from './options/options.js';
+import { simulatedStore } from './runtime/simulated.js';
 
 export type { EtcdCredentials, EtcdOptions, SharedStatus, SharedStore };
 
@@ -76,6 +77,8 @@ export async function openStore(
   target?: string | OpenOptions,
   options?: EtcdOptions | OpenOptions,
 ): Promise<BalsaStore> {
+  const simulated = simulatedStore<BalsaStore>(options ?? target);
+  if (simulated !== undefined) return simulated;
   if (typeof target === 'string' && address.test(target)) {
     return await openEtcdStore(target, options as EtcdOptions | undefined);
   }

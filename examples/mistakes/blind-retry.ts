@@ -8,10 +8,9 @@ export async function wrong(store: Store, payment: { id: string; amount: number 
   await retry(() => store.increment('balance', payment.amount));
 }
 
-/** Names the write, so that a repeat changes nothing. */
+/** Gives the write an idempotency key, so that a repeat changes nothing. */
 export async function right(store: Store, payment: { id: string; amount: number }): Promise<void> {
-  const once = { session: payment.id, serial: 1 };
-  await retry(() => store.increment('balance', payment.amount, { once }));
+  await retry(() => store.increment('balance', payment.amount, { once: payment.id }));
 }
 
 export async function check(sim: Sim, deposit: typeof right): Promise<void> {

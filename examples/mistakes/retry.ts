@@ -1,16 +1,17 @@
 /** What the programs of this folder do when the store does not answer in time. */
 import type { RaftError } from 'balsa';
 
+const passing = [
+  'RAFT_TIMEOUT',
+  'RAFT_NODE_DOWN',
+  'RAFT_NO_QUORUM',
+  'RAFT_LEASE_ENDED',
+  'RAFT_COMPACTED',
+];
+
 /** Whether a call has failed for a reason that passes. A write may have been done all the same. */
 export function isPassing(error: unknown): boolean {
-  const { code } = error as RaftError;
-  return (
-    code === 'RAFT_TIMEOUT' ||
-    code === 'RAFT_NODE_DOWN' ||
-    code === 'RAFT_NO_QUORUM' ||
-    code === 'RAFT_LEASE_ENDED' ||
-    code === 'RAFT_COMPACTED'
-  );
+  return passing.includes((error as RaftError).code);
 }
 
 /** Calls until the call succeeds. */

@@ -20,6 +20,7 @@ import {
   optional,
   text,
 } from '../options/options.js';
+import { simulatedStore } from '../runtime/simulated.js';
 import { limitClock } from '../time/clock.js';
 import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../time/waiting.js';
 import type { Client } from './client.js';
@@ -74,6 +75,8 @@ export async function connect(
     'options',
     typeof options === 'number' ? {} : options,
   );
+  const simulated = simulatedStore<Client>({ retry, ...target });
+  if (simulated !== undefined) return simulated;
   if ('guest' in checked) return openClient(checked, { id, retry });
   return openClusters().connect({
     ...checked,

@@ -1,6 +1,7 @@
 /** The way from the options of a program to its cluster. */
 
 import { copyOptions } from '../options/options.js';
+import { simulatedStore } from '../runtime/simulated.js';
 import { Cluster } from './cluster.js';
 import { openWith } from './opening.js';
 import { type ClusterOptions, clusterOptions } from './options.js';
@@ -21,6 +22,8 @@ import { openAfterCommands, refuseShared, warnInClusterWorker } from './other-pr
  * await cluster.set('answer', 42);
  */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
+  const simulated = simulatedStore<Cluster>(options);
+  if (simulated !== undefined) return simulated;
   const given = copyClusterOptions(options);
   refuseShared(given);
   warnInClusterWorker();

@@ -89,7 +89,7 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   etcd: ['protocol', 'api', 'actor', ...leaves],
-  'open-store': ['cluster', 'api (types)', 'etcd', 'options'],
+  'open-store': ['cluster', 'api (types)', 'etcd', 'options', 'runtime'],
   index: [
     'status (types)',
     'open-store',

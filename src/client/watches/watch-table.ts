@@ -285,7 +285,8 @@ export class WatchTable implements WatchOwner, LinkOwner {
     }
     if (delayMs >= (this.#timer?.delayMs ?? none)) return;
     this.#timer?.timer[Symbol.dispose]();
-    const timer = this.#parts.clock.setTimer(delayMs, this.#pass, { keepsAlive: false });
+    const options = { keepsAlive: false, isPoll: delayMs === calmMs };
+    const timer = this.#parts.clock.setTimer(delayMs, this.#pass, options);
     this.#timer = { timer, delayMs };
   }
 

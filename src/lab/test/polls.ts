@@ -1,7 +1,8 @@
 /**
- * The timers with which clients ask for news that a fault may have lost, such as a free lock.
+ * The timers with which clients ask for news that a fault may have lost, such as a free lock or
+ * a change of a watched key.
  *
- * Each question wakes the nodes. So while nothing happens, the questions get rarer, and a client
+ * Each question wakes the nodes. So while no fault happens, the questions get rarer, and a client
  * can wait for days in a few steps. Every fault brings them back to their usual pace.
  */
 import type { Clock, Timer } from '../../time/clock.js';
@@ -14,16 +15,18 @@ interface Poll {
 
 export class Polls {
   readonly #time: Clock;
+  readonly #network: { readonly hasFaults: boolean };
   readonly #slowed = new Set<Poll>();
   #faultAtMs = 0;
 
-  constructor(time: Clock) {
+  constructor(time: Clock, network: { readonly hasFaults: boolean }) {
     this.#time = time;
+    this.#network = network;
   }
 
   setTimer(usualMs: number, callback: () => void): Timer {
     const poll: Poll = { usualMs, callback };
-    const calmMs = this.#time.nowMs() - this.#faultAtMs;
+    const calmMs = this.#network.hasFaults ? 0 : this.#time.nowMs() - this.#faultAtMs;
     this.#set(poll, Math.max(usualMs, calmMs / 2));
     if (calmMs / 2 > usualMs) this.#slowed.add(poll);
     return { [Symbol.dispose]: () => this.#clear(poll) };

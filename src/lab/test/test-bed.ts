@@ -49,7 +49,7 @@ const clientName = {
 const patient: StoreSettings = { retry: false, exactlyOnce: true, requestTimeoutMs: dayMs };
 const reserved: readonly string[] = [...ownNames, 'nodes', 'clients', 'everyone'];
 
-/** The timing and the limits are the defaults of `createCluster`, but for a smaller store. */
+/** The timing and the limits are the defaults of `createCluster`, but for the store. */
 const nodeOptions = {
   tickMs: 10,
   heartbeatTicks: 5,
@@ -64,6 +64,8 @@ const nodeOptions = {
   storeBytesMax: 64 * mebibyte,
   inflightEntriesMax: 1_024,
   sessionsMax: 10_000,
+  // A pause may last a year, and a client with `retry` must be able to go on after it.
+  store: { sessionTtlMs: 36_600 * dayMs },
   serialWindowMax: 65_536,
   forwardsMax: 65_536,
   controlBytes: mebibyte,
@@ -136,7 +138,7 @@ export class TestBed implements ThreadHost {
       options: { ...nodeOptions, requestTimeoutMs, latencyMs },
       probe: keeps === 'recording' ? new Probe() : undefined,
     });
-    this.polls = new Polls(this.world.time);
+    this.polls = new Polls(this.world.time, this.world.wiring.network);
     this.limits = new ProgramLimits({
       requestTimeoutMs,
       calendarMs: () => this.world.host.calendarMs,
@@ -265,7 +267,7 @@ export class TestBed implements ThreadHost {
   }
 
   #optionsOf(name: string, { retry, requestTimeoutMs }: StoreSettings): SimClientOptions {
-    const limits = { ...(retry && { retry }), requestTimeoutMs, codec: this.setup.codec };
+    const limits = { retry, requestTimeoutMs, codec: this.setup.codec };
     const prng = this.world.prng.fork('busy').fork(name);
     return {
       isMain: false,

@@ -97,14 +97,6 @@ export class SimThread extends SimClient implements Surroundings {
     return this.#silences > 0;
   }
 
-  /** Whether a request is under way that it would repeat even after days. */
-  get isRepeating(): boolean {
-    for (const [key, { store }] of this.#clients) {
-      if (key.startsWith('retry') && store.counters.awaited > 0) return true;
-    }
-    return false;
-  }
-
   /** A counter of all its clients together. */
   count(name: 'pendingCalls' | 'readers'): number {
     let sum = 0;
@@ -299,5 +291,5 @@ export class SimThread extends SimClient implements Surroundings {
 
 /** `exactlyOnce` needs no client of its own: the embedded one always does a write once. */
 function clientKey({ retry, requestTimeoutMs }: StoreSettings): string {
-  return `${retry ? 'retry' : 'fail'} ${requestTimeoutMs}`;
+  return `${retry} ${requestTimeoutMs}`;
 }

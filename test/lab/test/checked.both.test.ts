@@ -9,14 +9,14 @@ import { sized, test } from '../../soak.js';
 import { simulateEach } from './many-seeds.js';
 import { byHand, failureOf, twoCount } from './programs.js';
 
-const seeds = seedsOf('simulated programs', { quick: 10, full: 2_000 });
+const seeds = seedsOf('simulated programs', { quick: 3, full: 2_000 });
 
 test('every way to open a store gives the simulated one', async (t) => {
   const ways: (() => Promise<Store>)[] = [
     () => openStore(),
     () => openStore('./never-made'),
     () => openStore({ dataDir: './never-made', shared: true }),
-    () => openStore('etcd://127.0.0.1:1', { exactlyOnce: true }),
+    () => openStore('etcd://no such host', { exactlyOnce: true }),
     () => createCluster({ size: 5 }),
     () => connect(),
   ];

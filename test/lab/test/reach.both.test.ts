@@ -102,6 +102,24 @@ soak('a pause outlasts hours, although another client polls each second', async 
   t.regex(error.faults.join(), /is paused for 6.6 hours/);
 });
 
+soak('with retry, a write outlasts a pause of a month and a new leader', async (t) => {
+  await byHand(
+    async (sim) => {
+      await sim.run('a', (store) => store.increment('n'));
+      sim.loseReply('a');
+      const write = sim.run('a', (store) => store.increment('n'));
+      await sleep(100);
+      sim.pause('a', { forMs: 720 * hourMs });
+      await sleep(500 * hourMs);
+      await sim.cluster.restart('leader');
+      await sim.cluster.set('k', 1);
+
+      t.is(await write, 2);
+    },
+    { retry: true },
+  );
+});
+
 test('the clocks of clients differ, but not that of the test', async (t) => {
   const error = await failureOf({}, async (sim) => {
     const [a, b] = await Promise.all(['a', 'b'].map((name) => sim.run(name, () => Date.now())));
@@ -117,16 +135,18 @@ test('the clocks of clients differ, but not that of the test', async (t) => {
   });
 });
 
-test('a standby waits for days in a few steps, and still hears of a free lock', async (t) => {
+test('a standby waits for days in a few steps, and still hears of a free lock and a change', async (t) => {
   await simulate({ seed: 1, faults: 'none', stepsMax: 20_000 }, async (sim) => {
     const lock = await sim.run('a', (store) => store.lock('cron'));
     const standby = sim.run('b', (store) => store.lock('cron'));
+    const change = sim.run('b', (store) => store.watch('k').next());
     await sleep(72 * hourMs);
 
     sim.cutOff('b', { forMs: 500 });
     const beganMs = performance.now();
     await lock.release();
-    await standby;
+    await sim.cluster.set('k', 1);
+    await Promise.all([standby, change]);
 
     t.true(performance.now() - beganMs < 3_000);
   });

@@ -153,7 +153,7 @@ export class CallNotes {
       if (loss.fate === 'late') thread.clock.setTimer(loss.lateMs, late);
       await sleep(thread.clock, 1);
     }
-    throw connectionError(loss, thread);
+    throw connectionError(loss, thread, optionsOf(call).once);
   }
 
   /** Whether calls follow failures without end, while no time passes. That fails the seed. */

@@ -19,7 +19,7 @@ const sitesMax = 10_000;
 
 const sites = new Map<string, CallSite>();
 let lastId = 0;
-let ownFolder: string | undefined;
+let ownFolders: readonly string[] | undefined;
 
 /** `entry` is the function that the program has called. */
 export function callSiteOf(entry: Entry): CallSite {
@@ -49,15 +49,19 @@ function describe(stack: string): Omit<CallSite, 'id'> {
 }
 
 function isOfProgram(file: string): boolean {
-  ownFolder ??= findOwnFolder();
-  return !/(?:^|[( ])node:|node_modules/.test(file) && !file.includes(ownFolder);
+  ownFolders ??= findOwnFolders();
+  return (
+    !/(?:^|[( ])node:|node_modules/.test(file) &&
+    !ownFolders.some((folder) => file.includes(folder))
+  );
 }
 
-/** The folder `src` of balsa, which a link may keep outside of `node_modules`. */
-function findOwnFolder(): string {
-  const frames = capture(capture, (_, raw) => raw) as NodeJS.CallSite[];
-  const file = frames[0]?.getFileName?.() ?? '';
-  return /^(?:file:\/\/)?(.*[/\\]src[/\\])/.exec(file)?.[1] ?? 'node_modules';
+/** The folder `src` of balsa, as it is and after a source map. It may be outside `node_modules`. */
+function findOwnFolders(): string[] {
+  const [frame] = capture(capture, (_, raw) => raw) as NodeJS.CallSite[];
+  const [, line = ''] = String(capture(capture, Error.prepareStackTrace)).split('\n');
+  const files = [frame?.getFileName?.() ?? '', line.replace(/^.*?\(/, '')];
+  return files.flatMap((file) => /^(?:file:\/\/)?(.*[/\\]src[/\\])/.exec(file)?.[1] ?? []);
 }
 
 function capture(

@@ -24,8 +24,14 @@ const settlesMax = 1_000;
 /** Lets time pass between two questions. */
 const settleMs = 1;
 
-export function connectionError({ code }: ConnectionLoss, thread: SimThread): RaftError {
-  const details = { outcome: 'unknown' } as const;
+/** `once` is the option of the write. With a key, the error is `retryable`. */
+export function connectionError(
+  { code }: ConnectionLoss,
+  thread: SimThread,
+  once: unknown,
+): RaftError {
+  const key = typeof once === 'string' ? once : Object(once).key;
+  const details = { outcome: 'unknown', ...(key !== undefined && { once: key }) } as const;
   const advice = 'a store that is opened with retry: true or exactlyOnce: true can find out';
   let settles = 0;
   const settle = async (): Promise<never> => {

@@ -132,8 +132,11 @@ class NotedStore {
     const method = 'transaction';
     if (typeof code !== 'function') return { method, args: [code, ...others] };
     const steps: Step[] = [];
-    const run = (tx: Methods): unknown => {
+    const run = (own: Methods): unknown => {
       steps.length = 0;
+      // The store makes calls of its own, such as for `once`. Those are not noted.
+      const tx: Methods = {};
+      for (const name of stepCalls) if (own[name]) tx[name] = own[name].bind(own);
       this.#noteSteps(tx, steps);
       return this.#as({ isInside: false }, () => code(tx));
     };

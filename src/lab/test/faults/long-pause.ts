@@ -47,7 +47,7 @@ export class LongPause {
     if (this.#steps > busySteps) {
       for (const other of named.values()) {
         const isBusy = other.timers.size + other.calls.size > 0;
-        if (other.isPaused || other.isRepeating || !isBusy) continue;
+        if (other.isPaused || !isBusy) continue;
         this.#heals.push(this.#clients.pause(other, leftMs - aheadMs));
       }
     }

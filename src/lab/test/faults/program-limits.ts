@@ -13,7 +13,7 @@ const beyond = { factor: 1.1, ms: 300 };
 /** Only a pause outlasts longer limits. During any other fault, each second takes many steps. */
 const busyMsMax = 120_000;
 const yearMs = 366 * 86_400_000;
-/** The store remembers a write for a day: by its `once`, or while its client repeats it. */
+/** The store remembers a write with `once` for a day. */
 export const rememberedMs: number = 20 * 3_600_000;
 /** etcd counts whole seconds, and at least two. */
 const etcdTtl = { unitMs: 1_000, minMs: 2_000 };
@@ -83,8 +83,8 @@ export class ProgramLimits {
    * How long a long pause is. Half of them outlast the longest TTL, a quarter any one TTL, and the
    * rest last `longMs`. `choice` is in [0, 1).
    */
-  pauseMs(choice: number, { isRepeating }: { readonly isRepeating: boolean }): number {
-    const leftMs = this.hasOnce || isRepeating ? rememberedMs - this.#pausedMs : Infinity;
+  pauseMs(choice: number): number {
+    const leftMs = this.hasOnce ? rememberedMs - this.#pausedMs : Infinity;
     const ttls = this.#upTo(leftMs / beyond.factor);
     const isLongest = choice < 0.5;
     const ttlMs = isLongest ? ttls.at(-1) : ttls[Math.floor((choice - 0.5) * 4 * ttls.length)];

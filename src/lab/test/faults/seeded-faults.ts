@@ -126,14 +126,14 @@ export class SeededFaults implements Occasions {
     if (!this.#isAtWork(thread)) return;
     this.begun.push(fault);
     const { name, lengthMs, spec } = fault;
-    const forMs = lengthMs === 'long' ? this.#longMs(fault, thread) : lengthMs;
+    const forMs = lengthMs === 'long' ? this.#longMs(fault) : lengthMs;
     if (isOfClient(name)) this.#hurtClient(name, thread, forMs);
     else if (spec !== undefined) this.#hurtNodes(spec, forMs, String(fault.choice));
   }
 
-  #longMs({ name, choice }: DrawnFault, { isRepeating }: SimThread): number {
+  #longMs({ name, choice }: DrawnFault): number {
     const { limits } = this.#bed;
-    return name === 'client-pause' ? limits.pauseMs(choice, { isRepeating }) : limits.longMs;
+    return name === 'client-pause' ? limits.pauseMs(choice) : limits.longMs;
   }
 
   #hurtClient(name: ClientFaultName, thread: SimThread, forMs: number): unknown {
