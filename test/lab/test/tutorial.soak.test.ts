@@ -1,4 +1,4 @@
-/** The three programs of docs/lab/tutorial.md under ava: each prints what the page shows. */
+/** The four programs of docs/lab/tutorial.md under ava: each prints what the page shows. */
 import { spawnSync } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,11 +7,20 @@ import { exampleFiles, examplesOf, pages } from '../../markdown.js';
 import { emptyProject, link, type ProjectFiles, root, run } from '../../package/project.js';
 
 const page = pages.find(({ path }) => path === 'docs/lab/tutorial.md');
-const programs = examplesOf(page).filter(({ file }) => file === 'payments.mjs');
+const [program, , ...edits] = examplesOf(page).map(({ text }) => text);
 const outputs = Array.from(page.text.matchAll(/^```text\n(.*?)^```$/gms), ([, text]) => text);
 
 /** ava indents the lines. The ms at which a fault begins moves with any change of the nodes. */
-const words = (text: string): string => text.trim().replace(/after \d+ ms|\s+/g, ' ');
+const words = (text: string): string => text.trim().replace(/after [\d.]+ m?s|\s+/g, ' ');
+
+/** Each further example of the page replaces one export of the program. */
+function programAfter(count: number): string {
+  return edits.slice(0, count).reduce((text, edit) => {
+    const [head] = /^export (?:const|async function) \w+/.exec(edit);
+    const parts = text.split('\n\n').map((part) => (part.startsWith(head) ? edit.trimEnd() : part));
+    return parts.join('\n\n');
+  }, program);
+}
 
 function projectOf(t: ExecutionContext, files: ProjectFiles): string {
   const cwd = emptyProject(t, files);
@@ -22,7 +31,7 @@ function projectOf(t: ExecutionContext, files: ProjectFiles): string {
 
 function check(t: ExecutionContext, step: number, status: number, variables = {}): void {
   const cwd = projectOf(t, {
-    'payments.mjs': programs[step].text,
+    'payments.mjs': programAfter(step),
     'payments.test.mjs': exampleFiles['payments.test.mjs'],
   });
   const env = { TMPDIR: process.env['TMPDIR'], ...variables };
@@ -35,15 +44,17 @@ function check(t: ExecutionContext, step: number, status: number, variables = {}
   t.true(words(result.stdout).includes(words(outputs[step])), result.stdout);
 }
 
-test.serial('the first program of the tutorial lets a timeout escape', check, 0, 1);
+test.serial('the first program of the tutorial pays twice', check, 0, 1);
 
-test.serial('the second program of the tutorial pays twice', check, 1, 1);
+test.serial('the second program of the tutorial lets an error escape', check, 1, 1);
 
-test.serial('the variable of the tutorial repeats that failure', check, 1, 1, {
+test.serial('the third program of the tutorial writes an old statement', check, 2, 1);
+
+test.serial('the variable of the tutorial repeats that failure', check, 2, 1, {
   BALSA_SEED: /`BALSA_SEED=(\d+) npx ava`/.exec(page.text)?.[1] ?? 'none',
 });
 
-test.serial('the mended program of the tutorial passes', check, 2, 0);
+test.serial('the mended program of the tutorial passes', check, 3, 0);
 
 test.serial('the README of the mistakes shows how to try one', async (t) => {
   const cwd = projectOf(t, { 'mistake.mjs': exampleFiles['mistake.mjs'] });
