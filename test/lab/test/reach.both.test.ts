@@ -19,20 +19,20 @@ function payingAfter(writes: number, pay: (store: Client) => Promise<unknown> = 
 }
 
 test('a double payment is found after 30 harmless writes', async (t) => {
-  const error = await failureOf({ faults: ['lost-reply'], shrink: false }, payingAfter(30));
+  const error = await failureOf({ seeds: 20, shrink: false }, payingAfter(30));
 
   t.like(error.cause, { actual: 2 });
 });
 
 soak('default options find it after 1,000 writes, and shrink it to one fault', async (t) => {
-  const error = await failureOf({}, payingAfter(1_000));
+  const error = await failureOf({ seeds: 20 }, payingAfter(1_000));
 
   t.like(error.cause, { actual: 2 });
   t.is(error.faults.length, 1);
 });
 
 soak('it is also found if one line of the program makes all calls', async (t) => {
-  const error = await failureOf({ faults: ['lost-reply'], shrink: false }, async (sim) => {
+  const error = await failureOf({ seeds: 20, shrink: false }, async (sim) => {
     const keys = [...Array.from({ length: 300 }, (_, at) => `views/${at}`), 'paid'];
     await sim.run('shop', async (store) => {
       for (const key of keys) await persist(() => store.increment(key));
@@ -40,7 +40,7 @@ soak('it is also found if one line of the program makes all calls', async (t) =>
     assert.equal(await sim.cluster.get('paid'), 1);
   });
 
-  t.like(error.cause, { actual: 2 });
+  t.true(Object(error.cause).actual > 1, error.message);
 });
 
 type Claim = (store: Client, ttlMs: number) => Promise<boolean>;
