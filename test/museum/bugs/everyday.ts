@@ -146,10 +146,10 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/commands/key-commands.js',
-        find: 'const range = records.rangeOf(command);',
+        find: 'for (const range of records.rangesOf(command)) {',
         replace:
-          'const range = records.rangeOf(command); ' +
-          'contents.leases.end(contents.leases.locks.holderOf(command.key()));',
+          'contents.leases.end(contents.leases.locks.holderOf(command.key())); ' +
+          'for (const range of records.rangesOf(command)) {',
       },
     ],
   },

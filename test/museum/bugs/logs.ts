@@ -1,4 +1,5 @@
 /** Entries on their way into the logs, and what counts as committed. */
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 import type { Exhibit } from '../exhibit.js';
 import { acknowledgedBefore } from './pinned.js';
 
@@ -210,6 +211,7 @@ export const logs: readonly Exhibit[] = [
     pitfall: 20,
     title: 'a lost append is never sent again while nothing new is written',
     seen: 'etcd 8ecce32, a370b6f',
+    scenario: drawScenario(67),
     edits: [
       {
         file: 'raft/replication.js',
