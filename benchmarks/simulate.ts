@@ -1,6 +1,5 @@
 /** How many seeds a second a test of `balsa/test` gets, on one thread. */
-import type { Store } from '../src/api/store.js';
-import { isRaftError, RaftError } from '../src/errors.js';
+import { RaftError } from '../src/errors.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { Sim } from '../src/lab/test/index.js';
 import { whole } from '../src/options/options.js';
@@ -14,9 +13,8 @@ export const simulate: Benchmark = benchmark({
   question: 'How many seeds a second does a test of your code get?',
   method:
     'Calls `simulate` of `balsa/test` on one thread, first without faults and then with all. ' +
-    'In each seed, two clients on three nodes add 1 to a counter, and the test reads it. A ' +
-    'client repeats its named write until it is answered. The time includes the first seeds, ' +
-    'in which the compiler warms up.',
+    'In each seed, two clients on three nodes add 1 to a counter with `retry`, and the test ' +
+    'reads it. The time includes the first seeds, in which the compiler warms up.',
   options: { seeds: setting('runs of each', whole({ min: 1, max: 1_000_000, default: 1_000 })) },
   examples: { 'one thread': '' },
   tiny: '--seeds 1',
@@ -28,7 +26,7 @@ export const simulate: Benchmark = benchmark({
       tell(rows.length / kinds.length, `faults: ${faults}`);
       const elapsed = stopwatch();
       const report = await entry
-        .simulate({ seeds, faults, shrink: false }, (sim) => countTwice(sim, signal))
+        .simulate({ seeds, faults, retry: true, shrink: false }, (sim) => countTwice(sim, signal))
         .finally(() => signal.throwIfAborted());
       const { ms, cpuMs } = elapsed();
       const faultCount = Object.values(report.faults).reduce((sum, count) => sum + count, 0);
@@ -54,17 +52,7 @@ export const simulate: Benchmark = benchmark({
 
 async function countTwice(sim: Sim, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted();
-  await Promise.all(['a', 'b'].map((name) => sim.run(name, (store) => addOne(store, name))));
+  await Promise.all(['a', 'b'].map((name) => sim.run(name, (store) => store.increment('n'))));
   const count = await sim.cluster.get('n');
   if (count !== 2) throw new RaftError('RAFT_BROKEN_INVARIANT', `the count is ${count}, not 2`);
-}
-
-async function addOne(store: Store, session: string): Promise<number> {
-  for (;;) {
-    try {
-      return await store.increment('n', 1, { once: { session, serial: 1 } });
-    } catch (error) {
-      if (!isRaftError(error, 'RAFT_TIMEOUT')) throw error;
-    }
-  }
 }

@@ -37,7 +37,10 @@ export interface TimerOptions {
    * timer, so it does not count the time in which the process is frozen.
    */
   readonly keepsAlive?: boolean;
-  /** Whether it only asks for news that a fault may have lost. A simulation then asks less often. */
+  /**
+   * Whether it only asks for news that a fault may have lost. A simulation then asks less often.
+   * Default false.
+   */
   readonly isPoll?: boolean;
 }
 
