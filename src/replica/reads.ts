@@ -15,6 +15,8 @@ import type { Origin, Replies } from './replies.js';
 interface Read extends ReadRequest {
   /** One of `consistencyCode`. */
   readonly consistency: number;
+  /** Whether its client may ask the leader instead. */
+  readonly mayMove: boolean;
 }
 
 /** Bytes of answers after which further reads wait for the next turn. */
@@ -58,7 +60,9 @@ export class Reads {
     }
     const copy = Buffer.from(bytes.subarray(from, end));
     const batch = { bytes: copy, start: 0, end: copy.length };
-    this.#asked.push({ ...origin, consistency: bytes.readUInt32LE(start), batch });
+    const consistency = bytes.readUInt32LE(start);
+    const mayMove = consistency !== consistencyCode.stale && bytes.readUInt32LE(start + 4) === 0;
+    this.#asked.push({ ...origin, consistency, mayMove, batch });
   }
 
   /** Asks the core about all reads of a drain that need it. */
@@ -95,8 +99,11 @@ export class Reads {
     }
   }
 
-  /** Answers reads whose index is applied, as many as fit into a turn. True if more are due. */
-  serve(lastApplied: number): boolean {
+  /**
+   * Answers reads whose index is applied, as many as fit into a turn. True if more are due.
+   * `isUnsure`: only the leader can tell whether this state may be read, so clients should ask it.
+   */
+  serve(lastApplied: number, isUnsure: boolean): boolean {
     if (this.#confirmed.length === 0) return false;
     const { machine, limits, clock, raft } = this.#parts;
     const { run, startedAtMs, tickMs } = clock;
@@ -109,6 +116,8 @@ export class Reads {
     for (const one of due) {
       if (one.index > lastApplied || bytesLeft <= 0 || pageLooks() >= lastLook) {
         this.#confirmed.push(one);
+      } else if (isUnsure && one.read.mayMove) {
+        this.#replies.refuse(one.read, 'read-aborted');
       } else {
         bytesLeft -= answerRead(machine, one.read, options, this.#replies);
         this.served += 1;

@@ -312,7 +312,8 @@ export class Replica {
     const mayWait = !this.#isLeader && this.#raft.ticks < this.#patientUntil;
     const isStale = mayWait && (this.#leases.isBehind || this.#leases.hasDoubtfulPeers);
     const isHeld = isEarly || this.#leases.isLate || isStale;
-    const hasReads = !isHeld && this.#reads.serve(lastApplied);
+    const isUnsure = !this.#isLeader && this.#leases.isBehind;
+    const hasReads = !isHeld && this.#reads.serve(lastApplied, isUnsure);
     this.#lockNotifier.send();
     return isSaving || hasReads || (isEarly && !hadCaughtUp);
   }
