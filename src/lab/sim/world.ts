@@ -182,7 +182,7 @@ export class World implements NodeWorld, ClientWorld {
   proposed(node: SimNode, steps: readonly MemberChange[], voters: readonly string[]): void {
     const text = steps.map(({ kind, id }) => `${kind} ${id}`).join(', ');
     this.note(`${node.id} begins change ${node.booted?.raft.membership.index}: ${text}`);
-    this.invariants.configurations.proposed(node, voters);
+    this.invariants.proposed(node, voters);
   }
 
   /** Ends a node for good. No configuration that counts may have it. */

@@ -65,6 +65,12 @@ export class Invariants {
     if (node !== undefined) this.configurations.append(node, entries);
   }
 
+  /** A leader has accepted a change. What it has committed since its turn had the old voters. */
+  proposed(node: SimNode, voters: readonly string[]): void {
+    this.#committed(node, this.#lastTurnOf(node).commitIndex);
+    this.configurations.proposed(node, voters);
+  }
+
   /** A node has done a turn. */
   turned(node: SimNode): void {
     const { booted, storage } = node;
