@@ -131,8 +131,11 @@ export class Loop {
     const { runnable } = registration;
     registration.isReady = false;
     try {
+      const { mailbox } = runnable;
+      mailbox.isDrained = false;
       const hasMore = runnable.turn();
-      if (hasMore || !runnable.mailbox.isEmpty) registration.isReady = true;
+      // What has come after a complete drain has rung the bell.
+      if (hasMore || (!mailbox.isDrained && !mailbox.isEmpty)) registration.isReady = true;
     } catch (error) {
       this.#leave(registration);
       runnable.fail(error);

@@ -118,8 +118,10 @@ export class GaugeBoard {
     values[16] = gauges.storeBytes;
     values[17] = gauges.usedRatio;
     values[roleAt] = roles.indexOf(gauges.role);
-    values[leaderAt] = this.#numberOf(gauges.leaderId);
-    values[votedForAt] = this.#numberOf(gauges.votedFor);
+    const leader = this.#numberOf(gauges.leaderId);
+    values[leaderAt] = leader;
+    values[votedForAt] =
+      gauges.votedFor === gauges.leaderId ? leader : this.#numberOf(gauges.votedFor);
     Atomics.add(this.#sequence, 0, 1);
   }
 

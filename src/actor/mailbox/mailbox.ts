@@ -83,6 +83,10 @@ export class Mailbox {
     end: 0,
   };
   #next = 0;
+  /** The links that a drain has taken frames from since the last `release`. */
+  #taken: LinkReader[] = [];
+  /** @internal Whether the last drain has left nothing behind. The loop clears it. */
+  isDrained = false;
 
   /** An owner that may be declared dead at any time states its own incarnation. */
   constructor(space: Space, owner: ActorId, incarnation: number = space.incarnation(owner)) {
@@ -93,19 +97,21 @@ export class Mailbox {
 
   /** Reads a link from now on; what its producer wrote before is found too. */
   attach(buffers: LinkBuffers): void {
-    const others = this.#links.filter((link) => link.source !== buffers.source);
-    this.#links = [...others, new LinkReader(buffers)];
+    this.detach(buffers.source);
+    this.#links = [...this.#links, new LinkReader(buffers)];
     this.#space.ring(this.owner);
   }
 
   /** Stops reading the link from this source. */
   detach(source: ActorId): void {
     this.#links = this.#links.filter((link) => link.source !== source);
+    this.#taken = this.#taken.filter((link) => link.source !== source);
   }
 
   /** Lets go of all links. */
   close(): void {
     this.#links = [];
+    this.#taken.length = 0;
     this.#frame.bytes = nobody;
   }
 
@@ -127,7 +133,8 @@ export class Mailbox {
 
   /** Whether no frame waits to be handed out. */
   get isEmpty(): boolean {
-    for (const link of this.#links) if (!link.isEmpty) return false;
+    const links = this.#links;
+    for (let at = 0; at < links.length; at += 1) if (links[at]?.isEmpty === false) return false;
     return true;
   }
 
@@ -143,17 +150,20 @@ export class Mailbox {
     const bytesBefore = this.#counters.bytes;
     this.#counters.drains += 1;
     const links = this.#links;
-    for (const link of links) {
+    const count = links.length;
+    this.isDrained = true;
+    for (let at = 0; at < count; at += 1) {
+      const link = links[at] as LinkReader;
       if (!link.control.isEmpty) this.#drainLane(link, 'control', handler, controlFramesMax);
     }
-    const count = links.length;
     for (let step = 0; step < count; step += 1) {
       const link = links[(this.#next + step) % count];
       if (link === undefined || link.isHeld || link.bulk.isEmpty) continue;
       const framesLeft = framesMax - (this.#counters.frames - before);
       const bytesLeft = bytesMax - (this.#counters.bytes - bytesBefore);
-      if (framesLeft <= 0 || bytesLeft <= 0) break;
-      this.#drainLane(link, 'bulk', handler, framesLeft, bytesLeft);
+      if (framesLeft > 0 && bytesLeft > 0)
+        this.#drainLane(link, 'bulk', handler, framesLeft, bytesLeft);
+      else this.isDrained = false;
     }
     this.#next = count === 0 ? 0 : (this.#next + 1) % count;
     return this.#counters.frames - before;
@@ -161,7 +171,9 @@ export class Mailbox {
 
   /** Gives the room of all drained frames back, and rings the producers that wait for it. */
   release(): void {
-    for (const link of this.#links) if (link.release()) this.#space.remind(link.source);
+    for (let link = this.#taken.pop(); link !== undefined; link = this.#taken.pop()) {
+      if (link.release()) this.#space.remind(link.source);
+    }
   }
 
   #linkOf(source: ActorId): LinkReader | undefined {
@@ -178,6 +190,7 @@ export class Mailbox {
     const reader = lane === 'bulk' ? link.bulk : link.control;
     // A producer that writes while it is read must find room: half of the ring is released first.
     let bytesLeft = Math.min(bytesMax, reader.capacity >> 1);
+    this.#noteTaken(link);
     for (let taken = 0; taken < framesMax && bytesLeft > 0; taken += 1) {
       if (lane === 'bulk' && link.isHeld) return;
       const at = reader.take();
@@ -186,6 +199,11 @@ export class Mailbox {
       if (this.#isDetoured(link, reader, at)) this.#drainDirect(reader, lane, at, handler);
       if (this.#open(link, reader, lane, at)) handler(this.#frame);
     }
+    this.isDrained = false;
+  }
+
+  #noteTaken(link: LinkReader): void {
+    if (!this.#taken.includes(link)) this.#taken.push(link);
   }
 
   /** A frame of another actor that the supervisor brings. */
@@ -202,6 +220,7 @@ export class Mailbox {
     const link = this.#linkOf((routed.memory.words[(at >> 2) + 1] ?? 0) & 0xffff);
     if (link === undefined) return;
     const reader = link[lane];
+    this.#noteTaken(link);
     for (let direct = reader.take(); direct >= 0; direct = reader.take()) {
       if (this.#open(link, reader, lane, direct)) handler(this.#frame);
     }

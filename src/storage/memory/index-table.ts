@@ -40,6 +40,14 @@ export class IndexTable {
     };
   }
 
+  /** Points a cursor at the payload. Every entry is read so for each follower, and to be applied. */
+  locate(index: number, cursor: { start: number; end: number }): void {
+    const { rows } = this.#memory;
+    const at = this.#rowAt(index);
+    cursor.start = asInteger(rows[at + 2] ?? 0);
+    cursor.end = cursor.start + asInteger(Math.floor((rows[at + 3] ?? 0) / kindsMax));
+  }
+
   /** Only the term, which is needed much more often than the rest. */
   termAt(index: number): number {
     return asInteger(this.#memory.rows[this.#rowAt(index) + 1] ?? 0);

@@ -100,13 +100,14 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
 
   get usage(): StorageUsage {
     const { entriesMax, entryBytesMax } = this.#memory.buffers;
+    const { firstIndex, lastIndex, snapshotBytes } = this.#bounds.current;
     return {
       logBytes: this.#segments.usedBytes,
       logBytesMax: this.#memory.log.byteLengthMax,
-      entries: this.lastIndex - this.firstIndex + 1,
+      entries: lastIndex - firstIndex + 1,
       entriesMax,
       entryBytesMax,
-      snapshotBytes: this.#bounds.current.snapshotBytes,
+      snapshotBytes,
       snapshotBytesMax: this.#memory.snapshots[0].byteLengthMax,
     };
   }
@@ -155,13 +156,12 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   }
 
   payload(index: number): StoredPayload {
-    if (!(index >= this.firstIndex && index <= this.lastIndex)) {
-      throw broken(`entry ${index} is not held; ${this.firstIndex} to ${this.lastIndex} are`);
+    const { firstIndex, lastIndex } = this.#bounds.current;
+    if (!(index >= firstIndex && index <= lastIndex)) {
+      throw broken(`entry ${index} is not held; ${firstIndex} to ${lastIndex} are`);
     }
-    const { start, byteLength } = this.#index.read(index);
+    this.#index.locate(index, this.#cursor);
     this.#cursor.bytes = this.#memory.log.written;
-    this.#cursor.start = start;
-    this.#cursor.end = start + byteLength;
     return this.#cursor;
   }
 
@@ -307,8 +307,9 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   /** The last entry that stays when those after `index` are removed; `undefined` if none stays. */
   #keptTail(index: number): KeptTail | undefined {
     if (index < this.firstIndex) return undefined;
-    const { start, byteLength } = this.#index.read(index);
-    return { index, end: start + footprint(byteLength) };
+    const place = { start: 0, end: 0 };
+    this.#index.locate(index, place);
+    return { index, end: place.start + footprint(place.end - place.start) };
   }
 
   #fits(entries: readonly Entry[], keptIndex: number, kept: KeptTail | undefined): boolean {

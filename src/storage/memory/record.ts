@@ -34,18 +34,15 @@ interface Form<T> {
 export class SwitchedRecord<T> {
   readonly #memory: SharedMemory;
   readonly #form: Form<T>;
-  #current: T;
+  /** Only `save` changes it. */
+  current: T;
 
   constructor(memory: SharedMemory, form: Form<T>) {
     this.#memory = memory;
     this.#form = form;
     const at = this.#slotAt(memory.published(form.location.word));
     const cells = memory.cells.subarray(at, at + form.location.length);
-    this.#current = form.decode(Array.from(cells, asInteger));
-  }
-
-  get current(): T {
-    return this.#current;
+    this.current = form.decode(Array.from(cells, asInteger));
   }
 
   /** Replaces the record, completely or not at all. */
@@ -58,7 +55,7 @@ export class SwitchedRecord<T> {
       this.#memory.write(this.#memory.cells, at++, value);
     }
     this.#memory.publish(word, sequence);
-    this.#current = next;
+    this.current = next;
   }
 
   #slotAt(sequence: number): number {
