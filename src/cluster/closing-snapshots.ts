@@ -1,7 +1,11 @@
-/** Nodes stop one after the other, each with little time to save. First they save together. */
+/**
+ * Nodes stop one after the other, each with little time to save. First they save together, and
+ * learn which of their files none of them needs any more.
+ */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
+import type { NodeAnswer, NodeCall, NodeCalls } from '../replica/node/node-calls.js';
 import { savingMsMax } from '../replica/node/saving-limit.js';
-import type { ClusterMembers, MemberNode } from './members.js';
+import type { ClusterMembers } from './members.js';
 import type { ResolvedOptions } from './options.js';
 
 interface ClosingCluster {
@@ -10,36 +14,35 @@ interface ClosingCluster {
   readonly options: ResolvedOptions;
 }
 
-/** A node saves a smaller state in the time that it gets when it stops. */
-const largeStateBytes = 2 ** 23;
-
 /** Never rejects: a node that is down, or does not answer, has it all in its log. */
-export async function saveBeforeClose({
-  supervisor,
-  members,
-  options,
-}: ClosingCluster): Promise<void> {
+export async function saveBeforeClose(cluster: ClosingCluster): Promise<void> {
+  const { members, options } = cluster;
   if (options.dataDir === undefined) return;
-  const ask = (
-    some: readonly MemberNode[],
-    method: string,
-    args: unknown[] = [],
-    timeoutMs = savingMsMax,
-  ): Promise<unknown[]> => {
-    const answers = some.map(async ({ id }) =>
-      supervisor.child(id).call(method, args, { timeoutMs }),
-    );
-    return Promise.all(answers.map((answer) => answer.catch(() => undefined)));
-  };
-  const nodes = members.nodes.filter(({ actor }) => !supervisor.space.isPaused(actor));
+  const commitIndexes = (): number[] => members.nodes.map(({ gauges }) => gauges().commitIndex);
   const hasMachines = Object.keys(options.machines).length > 0;
-  const ends = hasMachines ? await ask(nodes, 'seal') : [];
-  const indexes = ends.filter((end) => typeof end === 'number');
-  if (indexes.length > 0) {
-    // The next version of a machine can restore a snapshot, but may not replay the log.
-    await ask(nodes, 'saveThrough', [Math.max(...indexes)], options.startTimeoutMs);
-    return;
-  }
-  const large = nodes.filter(({ gauges }) => gauges().storeBytes >= largeStateBytes);
-  await ask(large, 'saveLargeState');
+  const ends = hasMachines ? await askAll(cluster, ['seal']) : [];
+  const sealed = ends.filter((end) => end !== undefined);
+  // The next version of a machine can restore a snapshot, but may not replay the log.
+  const [order, timeoutMs] =
+    sealed.length > 0
+      ? [{ index: Math.max(...sealed) }, options.startTimeoutMs]
+      : [{ index: Math.max(...commitIndexes()), limitMs: savingMsMax }, savingMsMax];
+  const answers = await askAll(cluster, ['saveAtClose', order], timeoutMs);
+  // A cluster that lacks a node keeps all that could help it back.
+  if (answers.length < members.nodes.length) return;
+  await askAll(cluster, ['shrinkAtClose', Math.min(...commitIndexes())]);
+}
+
+/** The answers of the nodes that give one. */
+async function askAll<Name extends keyof NodeCalls>(
+  { supervisor, members }: ClosingCluster,
+  [name, ...args]: NodeCall<Name>,
+  timeoutMs: number = savingMsMax,
+): Promise<NodeAnswer<Name>[]> {
+  const awake = members.nodes.filter(({ actor }) => !supervisor.space.isPaused(actor));
+  const calls = awake.map(async ({ id }) => supervisor.child(id).call(name, args, { timeoutMs }));
+  const results = await Promise.allSettled(calls);
+  return results.flatMap((one) =>
+    one.status === 'fulfilled' ? [one.value as NodeAnswer<Name>] : [],
+  );
 }

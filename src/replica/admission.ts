@@ -16,13 +16,9 @@ import { hasQuorum } from '../raft/quorum.js';
 import { storeBytesDefault } from '../store/capacity.js';
 import { mayAdd } from '../store/commands/quota.js';
 import type { ReplicaOptions } from './parts.js';
-import type { Checkpoint } from './snapshots/checkpoint.js';
+import type { LogSpace } from './snapshots/log-space.js';
 import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.js';
 
-/** Bytes that come in between two looks at the room. Looking for each batch would cost time. */
-const creditBytes = 2 ** 16;
-/** What a batch counts at least, so that a credit also stands for few rows of the log. */
-const batchBytesMin = 2 ** 8;
 /** The limit in the log moves in steps of this share, so that it is rarely written. */
 const limitSteps = 64;
 /** Ticks between two attempts to hand the leadership to a node with room. */
@@ -34,19 +30,17 @@ const lastResorts: readonly number[] = [op.deleteSpan, op.register];
 export class Admission {
   readonly #options: ReplicaOptions;
   readonly #usage: UsageMonitor;
-  readonly #checkpoint: Checkpoint;
+  readonly #space: LogSpace;
   readonly #reader = new BatchReader();
-  #creditBytes = 0;
-  #creditTick = 0;
   /** The limit that holds at the end of the log, and the one that should. */
   #logged: number = storeBytesDefault;
   #wanted: number = storeBytesDefault;
   #handoverTick = 0;
 
-  constructor(options: ReplicaOptions, usage: UsageMonitor, checkpoint: Checkpoint) {
+  constructor(options: ReplicaOptions, usage: UsageMonitor, space: LogSpace) {
     this.#options = options;
     this.#usage = usage;
-    this.#checkpoint = checkpoint;
+    this.#space = space;
   }
 
   /**
@@ -54,22 +48,11 @@ export class Admission {
    * gathered, and not in the log yet.
    */
   admit(batch: ByteRange, unstoredBytes: number): ByteRange | RefusalReason {
-    const byteLength = batch.end - batch.start;
-    const { ticks } = this.#options.raft;
-    this.#creditBytes -= Math.max(byteLength, batchBytesMin);
-    if (this.#creditBytes > 0 && this.#creditTick === ticks) return batch;
-    this.#creditBytes = 0;
-    this.#creditTick = ticks;
     this.#usage.look();
     this.#chooseLimit();
     const lack = this.#usage.isAmple ? shortage.none : this.#lack();
-    const wanted = unstoredBytes + byteLength;
-    if (lack === shortage.none && this.#checkpoint.hasSpaceFor(wanted + creditBytes, 'add')) {
-      // A full store must notice at once that leases or locks have ended.
-      this.#creditBytes = this.#usage.usedRatio < 0.9 ? creditBytes : 0;
-      return batch;
-    }
-    if (lack === shortage.none && this.#checkpoint.hasSpaceFor(wanted, 'add')) return batch;
+    const wanted = unstoredBytes + batch.end - batch.start;
+    if (lack === shortage.none && this.#space.hasSpaceFor(wanted, 'add')) return batch;
     return this.#sift(batch, lack, unstoredBytes);
   }
 
@@ -149,8 +132,7 @@ export class Admission {
     if (adding > 0 && (!isFull || isAtomic || adding === reader.count)) return refusal;
     reader.rewind();
     const sifted = adding === 0 ? batch : withoutAdditions(reader);
-    const hasSpace =
-      isLastResort || this.#checkpoint.hasSpaceFor(unstoredBytes + sifted.end, 'free');
+    const hasSpace = isLastResort || this.#space.hasSpaceFor(unstoredBytes + sifted.end, 'free');
     return hasSpace ? sifted : refusal;
   }
 }

@@ -11,8 +11,8 @@ import { DigestCheck } from './corruption/digest-check.js';
 import type { ReplicaOptions } from './parts.js';
 import type { Proposals } from './proposals.js';
 import type { Replies } from './replies.js';
-import { BacklogPace } from './snapshots/backlog-pace.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
+import { costOf, type Pace } from './snapshots/pace.js';
 import { readerForInstall } from './snapshots/snapshot-reader.js';
 
 /** The keys of so many steps take 1 to 4 ms. */
@@ -22,6 +22,14 @@ const stepsMax = 2_048;
 interface Coming {
   readonly sink: SnapshotSink;
   readonly reader: SnapshotReader;
+  readonly sinceTick: number;
+}
+
+interface ApplierParts extends ReplicaOptions {
+  readonly checkpoint: Checkpoint;
+  readonly pace: Pace;
+  readonly proposals: Proposals;
+  readonly replies: Replies;
 }
 
 export class Applier {
@@ -29,7 +37,7 @@ export class Applier {
   readonly #checkpoint: Checkpoint;
   readonly #proposals: Proposals;
   readonly #replies: Replies;
-  readonly #pace: BacklogPace;
+  readonly #pace: Pace;
   readonly #check: DigestCheck;
   #coming: Coming | undefined;
   #lastApplied: number;
@@ -37,20 +45,16 @@ export class Applier {
   #entryBytes = 0;
   /** Since this incarnation of the node began. */
   commandsApplied = 0;
-  bytesApplied = 0;
+  /** A learner catches up within the budget until this tick. 0: it has caught up. */
+  #pacedUntil = 0;
 
-  constructor(
-    parts: ReplicaOptions,
-    checkpoint: Checkpoint,
-    proposals: Proposals,
-    replies: Replies,
-  ) {
+  constructor(parts: ApplierParts) {
     this.#parts = parts;
-    this.#checkpoint = checkpoint;
-    this.#proposals = proposals;
-    this.#replies = replies;
-    this.#pace = new BacklogPace(parts.clock.tickMs);
-    this.#check = new DigestCheck(parts);
+    this.#checkpoint = parts.checkpoint;
+    this.#proposals = parts.proposals;
+    this.#replies = parts.replies;
+    this.#pace = parts.pace;
+    this.#check = new DigestCheck(parts, parts.pace);
     this.#lastApplied = parts.storage.log.snapshotIndex;
   }
 
@@ -58,40 +62,48 @@ export class Applier {
     return this.#lastApplied;
   }
 
-  /** Whether it has work for each tick. */
+  /** Whether it has work that waits for the budget. */
   get isPaced(): boolean {
-    return this.#check.isRunning || this.#isSpreading;
-  }
-
-  /** Whether this is a learner that applies only a share of its backlog in each tick. */
-  get #isSpreading(): boolean {
-    const { raft, self } = this.#parts;
-    return this.#pace.isSpreading(raft.ticks) && !isVoter(raft.configuration, self.id);
+    return this.#check.isRunning || this.#isCatchingUp;
   }
 
   /**
-   * Applies what is committed, within the budget of one flush, and then frees old history. True
-   * when there is more. If it `mayWait`, no further entry is begun.
+   * Whether this is a learner that applies what was written while its snapshot came. A new thread
+   * runs cold code, so at full speed it takes one core and its compiler another. Nobody depends on
+   * it yet. So it keeps to the budget, for at most as long as the snapshot took.
    */
-  apply(mayWait = false): boolean {
+  get #isCatchingUp(): boolean {
+    const { raft, self } = this.#parts;
+    if (raft.ticks >= this.#pacedUntil || isVoter(raft.configuration, self.id)) {
+      this.#pacedUntil = 0;
+    }
+    return this.#pacedUntil > 0;
+  }
+
+  /**
+   * Applies what is committed, as much as fits into one flush, and then frees old history. True
+   * when there is more.
+   */
+  apply(): boolean {
     const { raft, machine, limits } = this.#parts;
     const before = this.#lastApplied;
-    const last = this.#isSpreading
-      ? this.#pace.limit(raft.ticks, raft.commitIndex)
-      : raft.commitIndex;
+    const last = raft.commitIndex;
+    const isPaced = this.#pacedUntil > 0 && this.#isCatchingUp;
+    const bytesMax = isPaced ? this.#pace.turnBytes / costOf.coldApply : limits.applyBytesMax;
     machine.budget.left = limits.applyStepsMax ?? stepsMax;
     // Reads and snapshots have waited for a long entry, so they come before the next one.
     if (machine.isBusy) this.#note(machine.resume());
-    else if (!mayWait) this.#applyEntries(last);
+    else if (!this.#checkpoint.isBehind) this.#applyEntries(last, bytesMax);
     if (this.#lastApplied > before) raft.applied(this.#lastApplied);
-    const isChecking = !machine.isBusy && this.#check.step();
+    if (machine.isBusy) return true;
+    const isChecking = this.#check.step();
     const isUntidy = machine.tidy();
-    return isChecking || isUntidy || machine.isBusy || (!mayWait && this.#lastApplied < last);
+    return isChecking || isUntidy || (this.#lastApplied < last && bytesMax > 0);
   }
 
-  #applyEntries(last: number): void {
+  #applyEntries(last: number, bytesMax: number): void {
     const { storage, machine, limits } = this.#parts;
-    let bytesLeft = limits.applyBytesMax;
+    let bytesLeft = bytesMax;
     while (this.#lastApplied < last && bytesLeft > 0) {
       const index = this.#lastApplied + 1;
       const term = storage.log.termAt(index) ?? 0;
@@ -121,8 +133,9 @@ export class Applier {
   #note(commands: number): void {
     if (this.#parts.machine.isBusy) return;
     this.commandsApplied += commands;
-    this.bytesApplied += this.#entryBytes;
     this.#lastApplied += 1;
+    if (this.#pacedUntil === 0) this.#pace.earn(this.#entryBytes);
+    else this.#pace.spend(this.#entryBytes, costOf.coldApply);
     this.#checkpoint.note(this.#entryBytes);
     this.#check.applied(this.#lastApplied);
   }
@@ -136,10 +149,10 @@ export class Applier {
   install({ snapshotIndex: index, snapshotTerm: term, offset, bytes, isLast }: SnapshotPart): void {
     const { raft, storage, machine } = this.#parts;
     if (offset === 0) {
-      this.#pace.transferBegan(raft.ticks);
       this.#coming = {
         sink: storage.beginSnapshot({ index, term }),
         reader: readerForInstall(this.#parts),
+        sinceTick: raft.ticks,
       };
     }
     const coming = this.#coming;
@@ -156,7 +169,7 @@ export class Applier {
     this.#coming = undefined;
     coming.reader.finish();
     this.#lastApplied = index;
-    this.#pace.transferEnded(raft.ticks, index);
+    this.#pacedUntil = raft.ticks + (raft.ticks - coming.sinceTick);
     this.#checkpoint.forget();
     raft.installed(index, term, machine.membership);
   }

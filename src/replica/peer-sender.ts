@@ -1,42 +1,70 @@
 /** Sends the messages of the core to the other nodes, with their entries and snapshot parts. */
-import type { OutboundMessage } from '../raft/index.js';
+import type { NodeId, OutboundMessage } from '../raft/index.js';
 import type { ReplicaOptions } from './parts.js';
-import type { TransferPace } from './snapshots/transfer-pace.js';
+import { costOf, type Pace } from './snapshots/pace.js';
 import type { Wakes } from './wakes.js';
 import { encodeMessage, type MessageSource } from './wire.js';
+
+/** A shorter part would not be worth its answer. */
+const partBytesMin = 2 ** 14;
 
 export class PeerSender {
   /** Messages that found no room, or whose bytes were gone. The core takes them for lost. */
   refused = 0;
+  /** Parts of snapshots that wait for the budget. To the core they are on their way. */
+  readonly waitingParts: Map<NodeId, OutboundMessage> = new Map();
   readonly #options: ReplicaOptions;
   readonly #wakes: Wakes;
+  readonly #pace: Pace;
   readonly #source: MessageSource;
+  /** The length of the part that was read last. */
+  #partBytes = 0;
 
-  constructor(options: ReplicaOptions, wakes: Wakes, pace: TransferPace) {
+  constructor(options: ReplicaOptions, wakes: Wakes, pace: Pace) {
     const { storage, limits } = options;
     this.#options = options;
     this.#wakes = wakes;
+    this.#pace = pace;
     this.#source = {
       payload: (index) => storage.log.payload(index),
       termAt: (index) => storage.log.termAt(index),
-      snapshotPart: ({ to, snapshotIndex: index, snapshotTerm: term, offset }) => {
-        const bytesMax = Math.min(pace.nextPartBytes(to), limits.entryBytesMax);
-        return storage.snapshots.part({ index, term }, offset, bytesMax);
+      snapshotPart: ({ snapshotIndex: index, snapshotTerm: term, offset }) => {
+        // One part is under way at a time. The budget grows meanwhile, so a slow link gets long ones.
+        const bytesMax = Math.min(Math.max(partBytesMin, pace.leftBytes), limits.entryBytesMax);
+        const part = storage.snapshots.part({ index, term }, offset, bytesMax);
+        this.#partBytes = part?.bytes.length ?? 0;
+        return part;
       },
     };
   }
 
   send(messages: readonly OutboundMessage[]): void {
-    const { members, exchange } = this.#options;
     for (const message of messages) {
-      const actor = members.withId(message.to)?.actor;
-      const channel = actor === undefined ? undefined : exchange.channel(actor);
-      if (channel && actor !== undefined) channel.isQuiet = this.#wakes.mayWait(message, actor);
-      const isSent = channel && encodeMessage(channel, message, this.#source);
-      // The answer to a forwarded write uses the same channel, and must wake the follower.
-      if (channel) channel.isQuiet = false;
-      if (!isSent) this.#reportLoss(message);
+      if (message.kind === 'install-snapshot') this.waitingParts.set(message.to, message);
+      else this.#send(message);
     }
+    if (this.waitingParts.size > 0) this.sendParts();
+  }
+
+  /** Sends the parts that the budget allows. Who has waited longest comes first. */
+  sendParts(): void {
+    for (const [to, message] of this.waitingParts) {
+      if (this.#pace.leftBytes <= 0) return;
+      this.waitingParts.delete(to);
+      if (this.#send(message)) this.#pace.spend(this.#partBytes, costOf.snapshot);
+    }
+  }
+
+  #send(message: OutboundMessage): boolean {
+    const { members, exchange } = this.#options;
+    const actor = members.withId(message.to)?.actor;
+    const channel = actor === undefined ? undefined : exchange.channel(actor);
+    if (channel && actor !== undefined) channel.isQuiet = this.#wakes.mayWait(message, actor);
+    const isSent = channel !== undefined && encodeMessage(channel, message, this.#source);
+    // The answer to a forwarded write uses the same channel, and must wake the follower.
+    if (channel) channel.isQuiet = false;
+    if (!isSent) this.#reportLoss(message);
+    return isSent;
   }
 
   #reportLoss(message: OutboundMessage): void {

@@ -9,14 +9,14 @@ import type { LeaseExpiry } from './leases/lease-expiry.js';
 import type { ReplicaParts } from './parts.js';
 import type { Proposals } from './proposals.js';
 import { nobody, type Origin, type Replies } from './replies.js';
-import type { Checkpoint } from './snapshots/checkpoint.js';
+import type { LogSpace } from './snapshots/log-space.js';
 import { WriteOrder } from './write-order.js';
 
 export interface ProposerParts extends ReplicaParts {
   readonly settings: StoreSettings;
   readonly proposals: Proposals;
   readonly replies: Replies;
-  readonly checkpoint: Checkpoint;
+  readonly space: LogSpace;
   readonly expiry: LeaseExpiry;
   readonly admission: Admission;
   /** Stores and sends what was proposed. */
@@ -97,10 +97,10 @@ export class Proposer {
 
   /** What was gathered becomes an entry. Returns why not, if it does not. */
   propose(): RefusalReason | undefined {
-    const { proposals, checkpoint, raft } = this.#parts;
+    const { proposals, space, raft } = this.#parts;
     if (proposals.isEmpty) return undefined;
     const { payload, origins, unstoredBytes } = proposals.takePayload();
-    if (!checkpoint.hasSpaceFor(unstoredBytes, 'propose')) return this.#refuse(origins, 'log-full');
+    if (!space.hasSpaceFor(unstoredBytes, 'propose')) return this.#refuse(origins, 'log-full');
     const result = raft.propose(payload);
     if (!result.accepted) {
       const { reason } = result;

@@ -8,6 +8,9 @@
  *     flush: propose ─> ready ─┬─> storage.append ─> send ─> sync ─> send after durable
  *                              └─> apply committed ─> answer
  *
+ * Most turns only bring writes, entries or acknowledgements. Such a turn does no chores: leases,
+ * reads and the upkeep of the storage get a look after any other frame, and at each tick.
+ *
  * Nothing here awaits. Between two calls every promise to a client stands in exactly one of four
  * places: `Proposals`, `Forwards`, `Reads` or `Replies`.
  */
@@ -36,15 +39,24 @@ import type { ReplicaOptions } from './parts.js';
 import { PeerSender } from './peer-sender.js';
 import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
+import { ReadGate } from './read-gate.js';
 import { Reads } from './reads.js';
 import { type Origin, originOf, Replies } from './replies.js';
 import { Checkpoint } from './snapshots/checkpoint.js';
 import type { ExportStream } from './snapshots/export-stream.js';
-import { type Activity, TransferPace } from './snapshots/transfer-pace.js';
+import { LogSpace } from './snapshots/log-space.js';
+import { costOf, Pace } from './snapshots/pace.js';
 import { UsageMonitor } from './usage-monitor.js';
-import { areSmall, Wakes } from './wakes.js';
+import { Wakes } from './wakes.js';
 import { Watches } from './watches/watches.js';
-import { decodeMessage } from './wire.js';
+import { decodeMessage, messageCode } from './wire.js';
+
+/** The frames that a write causes. */
+const plainKinds: ReadonlySet<number> = new Set([
+  clientFrame.write,
+  messageCode['append-entries'],
+  messageCode['append-entries-response'],
+]);
 
 export class Replica {
   readonly #options: ReplicaOptions;
@@ -61,14 +73,16 @@ export class Replica {
   readonly watches: Watches;
   readonly changes: LeaderChanges;
   readonly #wakes: Wakes;
+  readonly #space: LogSpace;
   readonly #checkpoint: Checkpoint;
+  readonly #gate: ReadGate;
   readonly #usage: UsageMonitor;
   readonly #applier: Applier;
   readonly #leases: LeaseExpiry;
   readonly #peers: PeerOwners | undefined;
   readonly #proposer: Proposer;
   readonly #lockNotifier: LockNotifier;
-  readonly #pace: TransferPace;
+  readonly #pace: Pace;
   readonly #sender: PeerSender;
   /** Ticks that `receive` has given to the core. The next `tick` must not count them again. */
   #lateTicks = 0;
@@ -76,19 +90,13 @@ export class Replica {
   #passed: TickOptions | undefined;
   /** The next tick prepares something for later, or follows a write to storage. */
   #needsMaintenance = true;
-  /**
-   * This turn stored one small entry. A follower then skips applying, unless the turn has a tick,
-   * read or watch. The next tick catches up. This costs less, and delays no acknowledgement.
-   */
-  #isTrickling = false;
+  /** Whether this turn must do the chores. One that no frame has brought does them, too. */
+  #hasChores = true;
+  #hasMail = false;
   #leaderId: NodeId | undefined;
   #isLeader = false;
-  /** The tick until which a follower lets reads wait for the first entry of a new leader. */
-  #patientUntil = 0;
-  /** Whether this leader has applied an entry of its term, and so all that came before. */
-  #hasCaughtUp = false;
-  /** Whether other threads may read the store of this leader. */
-  #isReadable = false;
+  /** See `shrinkAtClose`. */
+  #storedByAll: number | undefined;
   readonly #counts = { campaigns: 0, electionsWon: 0 };
 
   constructor(options: ReplicaOptions) {
@@ -108,30 +116,25 @@ export class Replica {
     this.#reads = new Reads(options, this.#replies);
     this.watches = new Watches(options, this.#replies);
     this.#wakes = new Wakes(options);
-    this.#checkpoint = new Checkpoint(options);
-    this.changes = new LeaderChanges(options, this.#checkpoint);
-    this.#usage = new UsageMonitor(options, this.#checkpoint);
-    this.#applier = new Applier(options, this.#checkpoint, this.#proposals, this.#replies);
+    const [space, pace] = [new LogSpace(options), new Pace(options.clock.tickMs)];
+    const checkpoint = new Checkpoint({ ...options, space, pace });
+    this.#space = space;
+    this.#pace = pace;
+    this.#checkpoint = checkpoint;
+    this.changes = new LeaderChanges(options, space);
+    this.#usage = new UsageMonitor(options, checkpoint);
+    const parts = { ...options, proposals: this.#proposals, replies: this.#replies };
+    this.#applier = new Applier({ ...parts, checkpoint, pace });
     this.#peers = gateway === undefined ? undefined : new PeerOwners(this.#replies, gateway);
     this.#leases = new LeaseExpiry({ ...options.clock, machine, peers: this.#peers });
-    this.#proposer = new Proposer({
-      ...options,
-      proposals: this.#proposals,
-      replies: this.#replies,
-      checkpoint: this.#checkpoint,
-      expiry: this.#leases,
-      admission: new Admission(options, this.#usage, this.#checkpoint),
-      pump: () => this.#pump(),
-    });
+    const [expiry, admission] = [this.#leases, new Admission(options, this.#usage, space)];
+    this.#proposer = new Proposer({ ...parts, space, expiry, admission, pump: () => this.#pump() });
+    const onReadable = (): void => this.changes.publish();
+    this.#gate = new ReadGate({ ...options, expiry, proposer: this.#proposer, onReadable });
     this.#lockNotifier = new LockNotifier(this.#replies, options.clock.run, gateway);
     machine.onLockUpdate = (ticket, state) => {
       if (this.#isLeader) this.#lockNotifier.add(ticket, state);
     };
-    const activity = (): Activity => {
-      const { lastApplied: entries, bytesApplied: bytes } = this.#applier;
-      return { ticks: raft.ticks, entries, bytes };
-    };
-    this.#pace = new TransferPace(activity, options.clock.tickMs, this.#checkpoint);
     this.#sender = new PeerSender(options, this.#wakes, this.#pace);
   }
 
@@ -145,6 +148,8 @@ export class Replica {
       this.#raft.elapse(lateTicks - this.#lateTicks);
       this.#lateTicks = lateTicks;
     }
+    this.#hasMail = true;
+    if (!plainKinds.has(frame.kind)) this.#hasChores = true;
     const from = this.#members.withActor(frame.source)?.id;
     if (from !== undefined) this.#receiveFromNode(frame, from);
     else this.#receiveFromClient(frame);
@@ -166,6 +171,7 @@ export class Replica {
     if (actor === this.#options.gateway) this.watches.endChannels(actor, 0);
     else this.watches.forget(actor);
     this.#leases.clientLeft(actor);
+    this.#hasChores = true;
   }
 
   /**
@@ -177,12 +183,13 @@ export class Replica {
     this.#lateTicks = 0;
     this.#wakes.wakeAll(this.#raft.commitIndex < this.#raft.lastLogIndex);
     this.#passed = options;
+    this.#hasChores = true;
   }
 
   /** After how many ticks this node needs a turn without a frame. Infinity: it is quiescent. */
   get dueTicks(): number {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
-    const isPaced = this.#pace.isGentle || this.#applier.isPaced;
+    const isPaced = this.#waitsForBudget;
     if (this.#needsMaintenance || waiting > 0 || this.#wakes.areDue || isPaced) return 1;
     const { ticks, dueTicks } = this.#raft;
     return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
@@ -190,24 +197,27 @@ export class Replica {
 
   /** Does what is due after `tick` and the last drain. True if there is more to do at once. */
   flush(silences?: readonly ClientSilence[]): boolean {
-    this.#leases.silent.clients = silences;
-    const isRead = !this.#reads.isEmpty || this.watches.isServing;
-    const isUrgent = this.#isLeader || this.#passed !== undefined || isRead;
-    if (this.#passed !== undefined) this.#keepTime(this.#passed);
     const { machine } = this.#options;
-    if (this.#hasCaughtUp && !machine.isBusy) this.#proposer.expireLeases();
-    this.#proposer.propose();
-    this.#reads.ask(this.#raft.ticks);
+    const hasChores = this.#hasChores || !this.#hasMail || silences !== undefined;
+    this.#hasChores = false;
+    this.#hasMail = false;
+    if (hasChores) this.#beginChores(silences);
+    if (this.#isLeader || hasChores) this.#proposer.propose();
+    if (hasChores) this.#reads.ask(this.#raft.ticks);
     this.#pump();
     this.#proposals.release();
-    this.#checkpoint.noteStored();
-    const hasMore = this.#applier.apply(this.#isTrickling && !isUrgent);
-    this.#isTrickling = false;
-    const hasStateWork = !machine.isBusy && this.#useState();
-    const hasChanges = this.watches.serve(machine.isBusy);
-    this.#pump();
+    this.#space.noteStored();
+    const hasMore = this.#applier.apply();
+    const { isBusy } = machine;
+    const hasStateWork = !isBusy && this.#useState(hasChores || this.#hasChores);
+    const hasChanges = this.watches.serve(isBusy);
+    if (hasChores) this.#pump();
     if (this.#replies.size > 0) this.#replies.flush();
-    return hasMore || hasStateWork || hasChanges || this.#raft.hasReady();
+    const { stage } = this.#gate;
+    const isUnfinished = hasMore || hasStateWork || hasChanges;
+    const isWaiting = stage === 'elected' || stage === 'caught-up' || !this.#reads.isEmpty;
+    if (isUnfinished || isWaiting || silences !== undefined) this.#hasChores = true;
+    return isUnfinished;
   }
 
   /** Queues an export. The caller must make sure that `flush` runs soon. */
@@ -276,13 +286,17 @@ export class Replica {
   /** Takes no more writes of clients, and lets `prepareClose` save all that is applied. */
   seal(): void {
     this.#proposer.isSealed = true;
-    this.#checkpoint.mustSaveAtClose = true;
+    this.#checkpoint.isSealed = true;
   }
 
-  /** Does a piece of what makes the next start short; true when there is more. */
-  prepareClose(): boolean {
-    if (this.#options.machine.isBusy) return false;
-    return this.#checkpoint.stepBeforeClose(this.#applier.lastApplied);
+  /** Does a piece of what makes the next start short. */
+  prepareClose(): void {
+    if (!this.#options.machine.isBusy) this.#checkpoint.stepBeforeClose(this.#applier.lastApplied);
+  }
+
+  /** All members have the log up to this index. So `close` may give back the room of old files. */
+  shrinkAtClose(index: number): void {
+    this.#storedByAll = index;
   }
 
   /** Settles everybody who waits: this node is about to stop. */
@@ -297,40 +311,34 @@ export class Replica {
       ),
     );
     this.#replies.flush();
-    this.#storage.close();
+    try {
+      if (this.#storedByAll !== undefined) this.#space.shrink(this.#storedByAll);
+    } finally {
+      this.#storage.close();
+    }
+  }
+
+  get #waitsForBudget(): boolean {
+    const isSending = this.#sender.waitingParts.size > 0 || this.#raft.transfer !== undefined;
+    const isFreeing = this.#storage.disk?.hasLeftovers === true;
+    return isSending || isFreeing || this.#checkpoint.isSaving || this.#applier.isPaced;
+  }
+
+  #beginChores(silences: readonly ClientSilence[] | undefined): void {
+    this.#leases.silent.clients = silences;
+    if (this.#passed !== undefined) this.#keepTime(this.#passed);
+    if (this.#gate.hasCaughtUp && !this.#options.machine.isBusy) this.#proposer.expireLeases();
   }
 
   /** Does what needs the state between two entries. True if there is more to do at once. */
-  #useState(): boolean {
+  #useState(hasChores: boolean): boolean {
     const { lastApplied } = this.#applier;
-    const hadCaughtUp = this.#hasCaughtUp;
-    if (this.#isLeader && !this.#isReadable) this.#letRead();
-    // At a gentle pace the next piece waits for the turn that a write brings.
-    const isSaving = this.#checkpoint.step(lastApplied) && !this.#pace.isGentle;
-    const isEarly = this.#hasCaughtUp && !this.#isReadable;
-    // A follower cannot know whether the leader has room to end what was due, so it waits briefly.
-    const mayWait = !this.#isLeader && this.#raft.ticks < this.#patientUntil;
-    const isStale = mayWait && (this.#leases.isBehind || this.#leases.hasDoubtfulPeers);
-    const isHeld = isEarly || this.#leases.isLate || isStale;
-    const isUnsure = !this.#isLeader && this.#leases.isBehind;
-    const hasReads = !isHeld && this.#reads.serve(lastApplied, isUnsure);
+    const gate = this.#gate;
+    const hasCaughtUp = hasChores && gate.advance(lastApplied);
+    const isSaving = this.#checkpoint.hasWork && this.#checkpoint.step(lastApplied);
+    const hasReads = hasChores && !gate.isHeld && this.#reads.serve(lastApplied, gate.isUnsure);
     this.#lockNotifier.send();
-    return isSaving || hasReads || (isEarly && !hadCaughtUp);
-  }
-
-  /**
-   * A leader that has applied an entry of its term has everything that was acknowledged before.
-   * After a start, it first ends what was due while the store was closed, if its log has room.
-   * It also waits briefly for the end of the leases of processes that have died.
-   */
-  #letRead(): void {
-    const { currentTerm } = this.#raft;
-    this.#hasCaughtUp ||= this.#storage.log.termAt(this.#applier.lastApplied) === currentTerm;
-    if (!this.#hasCaughtUp || (this.#leases.isBehind && !this.#proposer.wasRefused)) return;
-    if (this.#raft.ticks < this.#patientUntil && this.#leases.hasDoubtfulPeers) return;
-    this.#isReadable = true;
-    this.changes.publish();
-    this.#options.machine.readableTerm = currentTerm;
+    return isSaving || hasReads || hasCaughtUp;
   }
 
   #keepTime(options: TickOptions): void {
@@ -340,8 +348,11 @@ export class Replica {
     this.#forwards.giveUpOlderThan(oldest);
     this.#reads.giveUpOlderThan(oldest);
     this.watches.askAgain(this.#raft.ticks);
-    this.#pace.tick(this.#raft.transfer !== undefined);
-    this.#checkpoint.trim();
+    const pace = this.#pace;
+    pace.tick(this.#raft, this.#waitsForBudget);
+    pace.spend(this.#storage.disk?.free(pace.leftBytes / costOf.freeing) ?? 0, costOf.freeing);
+    this.#sender.sendParts();
+    this.#checkpoint.tick();
     this.#needsMaintenance = this.#storage.maintain();
     if (this.#usage.look()) this.#needsMaintenance = true;
   }
@@ -370,7 +381,7 @@ export class Replica {
     // What cannot be stored is not heard: the leader probes again later, when there is room.
     if (
       message.kind === 'append-entries' &&
-      !this.#checkpoint.hasSpaceFor(frame.end - frame.start, 'store')
+      !this.#space.hasSpaceFor(frame.end - frame.start, 'store')
     ) {
       return;
     }
@@ -435,7 +446,6 @@ export class Replica {
 
   #persist({ hardState, entries }: Ready): void {
     if (hardState || entries.length > 0) this.#needsMaintenance = true;
-    if (entries.length === 1 && areSmall(entries)) this.#isTrickling = true;
     if (hardState) {
       // Before anybody hears of a vote: readers of the old leader's store must see that it may end.
       this.#options.machine.promisedTerm = hardState.currentTerm;
@@ -467,13 +477,11 @@ export class Replica {
       this.#replies.refuseAll(this.#proposals.takeAll(), 'in-doubt');
     }
     this.#isLeader = role === 'leader';
-    this.#hasCaughtUp = false;
-    this.#isReadable = false;
-    this.#options.machine.readableTerm = undefined;
+    this.#hasChores = true;
+    this.#gate.reset({ leads: this.#isLeader, isNewLeader: leaderId !== this.#leaderId });
     this.#proposer.reset();
     if (leaderId !== this.#leaderId) {
       this.#leaderId = leaderId;
-      this.#patientUntil = this.#raft.ticks + this.#options.limits.patienceTicks;
       this.#forwards.giveUpOthers(this.#leaderActor);
       for (const client of this.#clients) this.#hint(client);
     }

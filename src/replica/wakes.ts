@@ -6,12 +6,12 @@
 
 import type { ActorId } from '../actor/space.js';
 import type { Member, MemberTable } from '../memory/member-table.js';
-import type { EntryHeader, OutboundMessage, Raft } from '../raft/index.js';
+import type { OutboundMessage, Raft } from '../raft/index.js';
 import { hasQuorum } from '../raft/quorum.js';
 import type { Exchange } from './channel.js';
 
-/** Bytes of entries. Whoever writes more does not wait for single answers. */
-const smallBytes = 2048;
+/** Bytes of entries. With more, the copy and not the wake-up is what costs. */
+const smallBytes = 2 ** 16;
 
 interface WakeParts {
   readonly exchange: Pick<Exchange, 'wake'>;
@@ -73,11 +73,6 @@ export class Wakes {
 }
 
 function isSmall(message: OutboundMessage): boolean {
-  return message.kind === 'append-entries'
-    ? areSmall(message.entries)
-    : message.kind === 'heartbeat';
-}
-
-export function areSmall(entries: readonly EntryHeader[]): boolean {
-  return entries.reduce((sum, { byteLength }) => sum + byteLength, 0) <= smallBytes;
+  if (message.kind !== 'append-entries') return message.kind === 'heartbeat';
+  return message.entries.reduce((sum, { byteLength }) => sum + byteLength, 0) <= smallBytes;
 }

@@ -24,12 +24,19 @@ export const draftNames: readonly string[] = [preparedName, partName, ballastNam
 
 const mebi = 2 ** 20;
 /** A log begins with a short segment, and each one is twice as long as the one before. */
-const segmentBytes = { least: segmentBytesMin, first: 2 * mebi, most: 16 * mebi } as const;
+const segmentBytes = {
+  least: segmentBytesMin,
+  closed: mebi / 2,
+  first: 2 * mebi,
+  most: 16 * mebi,
+} as const;
 const ballastBytes = mebi;
 /** Room for some 800 deletes that come one at a time, and then for deletes of ranges. */
 const reserveBytesMax = 2 ** 18;
 /** A disk with more free bytes than this is asked for them once a second, others every 10 ms. */
 const plentyBytes = 2 ** 32;
+/** With fewer free bytes than this, the next write may need the blocks of a removed file. */
+const holdingBytesMin = 2 ** 28;
 /** Calls of `maintain` for which a refused write is remembered: until the log has tried again. */
 const exhaustedCalls = 110;
 
@@ -38,6 +45,7 @@ export interface DiskOwner {
   /** Uses the disk. Any error there ends the storage. */
   useLog<T>(action: (wal: Wal) => T): T;
   snapshotBytes(): number;
+  snapshotIndex(): number;
   /** Room has become scarce: the storage removes what it can do without. */
   onScarce(): void;
 }
@@ -86,6 +94,31 @@ export class DiskSpace implements DiskUsage {
     return this.#owner.snapshotBytes() + this.#owner.useLog((wal) => wal.olderBytes);
   }
 
+  get neededBytes(): number {
+    const owner = this.#owner;
+    return owner.snapshotBytes() + owner.useLog((wal) => wal.bytesAfter(owner.snapshotIndex()));
+  }
+
+  get hasLeftovers(): boolean {
+    return this.#options.removal?.isDone === false;
+  }
+
+  free(byteLength: number): number {
+    return this.isFreeing ? 0 : (this.#options.removal?.free(byteLength) ?? 0);
+  }
+
+  /** This file is about to be removed. On a disk with little room, it is free at once. */
+  holdForRemoval(path: string): void {
+    if (!this.#isScarce && this.freeBytes > holdingBytesMin) this.#options.removal?.hold(path);
+  }
+
+  /** See `Storage.shrink`. No start will need the entries before `index`. */
+  shrink(index: number): void {
+    // On a disk with little room, the spare segment is what a later start can give up.
+    if (this.#isScarce || this.segments.lengthOfNext === undefined) return;
+    this.#owner.useLog((wal) => wal.leaveBefore(index, segmentBytes.closed));
+  }
+
   get isExhausted(): boolean {
     return this.#exhaustedCalls > 0;
   }
@@ -101,6 +134,7 @@ export class DiskSpace implements DiskUsage {
   set isScarce(isScarce: boolean) {
     if (isScarce === this.#isScarce) return;
     this.#isScarce = isScarce;
+    if (isScarce) void this.#options.removal?.close();
     this.#owner.useLog((wal) => {
       if (isScarce) this.#owner.onScarce();
       else wal.spare.endPause();
@@ -190,9 +224,10 @@ export class DiskSpace implements DiskUsage {
     }
   }
 
-  #lengthOfNext({ bytesBefore, bytesMin }: SegmentRequest): number {
+  #lengthOfNext({ bytesBefore, bytesMin, bytesWanted }: SegmentRequest): number {
     const { least, first, most } = segmentBytes;
-    const usual = this.#isScarce ? first : Math.min(most, Math.max(first, 2 * bytesBefore));
+    const grown = Math.min(most, Math.max(first, 2 * bytesBefore));
+    const usual = bytesWanted ?? (this.#isScarce ? first : grown);
     const share = this.#ask() / (2 * (this.#options.nodesOnDisk ?? 1));
     this.#askAtMs = Number.NEGATIVE_INFINITY;
     return least * Math.ceil(Math.max(least, bytesMin, Math.min(usual, share)) / least);

@@ -1,4 +1,5 @@
 /** The options of a storage on disk. */
+import type { GradualRemoval } from './directory/gradual-removal.js';
 import type { FileSystem } from './file-system/file-system.js';
 
 /**
@@ -40,6 +41,8 @@ export interface FileStorageOptions {
   readonly logGrows?: boolean;
   /** Default: the disks of this machine. */
   readonly fileSystem?: FileSystem;
+  /** Keeps the room of removed files until `DiskUsage.free`. Default: it is free at once. */
+  readonly removal?: Pick<GradualRemoval, 'hold' | 'free' | 'close' | 'isDone'>;
   /** For a file system that works later: calls `done` when everything so far is done. */
   readonly whenDone?: (done: (error?: unknown) => void) => void;
 }

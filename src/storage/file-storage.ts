@@ -112,6 +112,7 @@ class FileStorage implements Storage {
         return this.#attempt('preparing its log', () => action(this.#wal));
       },
       snapshotBytes: () => this.#snapshotBytes,
+      snapshotIndex: () => this.log.snapshotIndex,
       onScarce: () => {
         this.#hasGarbage = true;
         this.#syncNow();
@@ -295,9 +296,18 @@ class FileStorage implements Storage {
     yield* readBack(this.#fs, this.#options, stored);
   }
 
+  shrink({ keepsFallback }: { readonly keepsFallback: boolean }): void {
+    if (this.#isClosed || this.#failure !== undefined) return;
+    if (!keepsFallback) this.#fallbackIndex = this.log.snapshotIndex;
+    this.#attempt('closing its log', () => this.#assertInPlace());
+    this.disk.shrink(this.#firstIndexOnDisk);
+    this.#hasGarbage = true;
+  }
+
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    void this.#options.removal?.close();
     using wal = this.#wal;
     using _snapshots = this.snapshots;
     using writer = this.#writer;
@@ -387,6 +397,7 @@ class FileStorage implements Storage {
     const nowMs = this.#options.nowMs?.() ?? 0;
     if (nowMs - this.#lookedAtMs[occasion] < lookEveryMs) return;
     this.#lookedAtMs[occasion] = nowMs;
+    this.#lookedAtMs.upkeep = nowMs;
     this.#assertInPlace();
   }
 
@@ -408,19 +419,26 @@ class FileStorage implements Storage {
     this.#assertInPlace();
     this.#hasGarbage = false;
     const { directory } = this.#options;
-    const { firstIndex, snapshotIndex } = this.log;
+    const { snapshotIndex } = this.log;
     const { isScarce } = this.disk;
     if (isScarce) this.#fallbackIndex = snapshotIndex;
-    this.#wal.removeBefore(Math.min(firstIndex, this.#fallbackIndex + 1));
+    const hold = (path: string): unknown => this.#isClosed || this.disk.holdForRemoval(path);
+    this.#wal.removeBefore(this.#firstIndexOnDisk, hold);
     const known = listSnapshots(this.#fs, directory);
     const hasFallback = this.#fallbackIndex < snapshotIndex;
     const older = hasFallback ? known.find(({ index }) => index < snapshotIndex) : undefined;
     for (const name of known) {
       if (name.index === snapshotIndex || name === older) continue;
       this.snapshots.release();
+      if (!this.snapshots.isKept(name)) hold(snapshotPath(directory, name));
       this.#fs.remove(snapshotPath(directory, name));
     }
-    if (isScarce) this.disk.noteRemoval();
+    if (isScarce || this.disk.hasLeftovers) this.disk.noteRemoval();
+  }
+
+  /** The oldest entry that a start may need. */
+  get #firstIndexOnDisk(): number {
+    return Math.min(this.log.firstIndex, this.#fallbackIndex + 1);
   }
 
   /** Uses the disk. Any error there ends this storage. */

@@ -57,6 +57,8 @@ export interface DiskUsage {
   readonly freeBytes: number;
   /** Bytes of the files that a new snapshot replaces: the newest one, and older segments. */
   readonly replacedBytes: number;
+  /** Bytes of the files that a start reads: the newest snapshot, and the segments after it. */
+  readonly neededBytes: number;
   /** Bytes at the end of the log that new data must leave for votes and deletes. */
   readonly reserveBytes: number;
   /** Whether the disk has lately refused a write for lack of room. */
@@ -65,6 +67,10 @@ export interface DiskUsage {
   readonly isFreeing: boolean;
   /** While this is true, the storage keeps only what it needs, in short segments. */
   isScarce: boolean;
+  /** Whether removed files still take room, which `free` gives back. */
+  readonly hasLeftovers: boolean;
+  /** Frees about so many bytes of those. Returns how many. */
+  free(byteLength: number): number;
   /** Whether the log can take so many bytes even if somebody else fills the disk now. */
   reserveLog(byteLength: number): boolean;
   /** Whether a snapshot of this length fits. The storage gives up spare files if that helps. */
@@ -206,6 +212,12 @@ export interface Storage {
    * `_FAILED`. What cannot be read does not end the storage. Absent: there is no disk.
    */
   verify?(): Generator<undefined, void, undefined>;
+
+  /**
+   * Removes the files that only serve further writes, and goes on in a short segment if that frees
+   * a long one. Call it just before `close`. Absent: there is no disk.
+   */
+  shrink?(options: { readonly keepsFallback: boolean }): void;
 
   /** Frees the resources of this object, but keeps the stored data. May be repeated. */
   close(): void;

@@ -187,8 +187,8 @@ export class StateMachine {
   }
 
   /** As `digesting`, for a check that nobody has asked for. See `backgroundDigest`. */
-  digestingInBackground(): Work<string | undefined> {
-    return backgroundDigest(this.#state);
+  digestingInBackground(pieceBytes: number = 2 ** 18): Work<string | undefined> {
+    return backgroundDigest(this.#state, pieceBytes);
   }
 
   get settings(): StoreSettings {

@@ -1,6 +1,7 @@
 /** At which entries a node computes the digest of its state. */
 import test from 'ava';
 import { DigestCheck } from '../../src/replica/corruption/digest-check.js';
+import { Pace } from '../../src/replica/snapshots/pace.js';
 
 /** The log of a start with two elections: index 3 and 4 are the no-ops of their leaders. */
 const terms = [0, 1, 1, 2, 3];
@@ -9,27 +10,34 @@ const terms = [0, 1, 1, 2, 3];
 function reportsOf(present: number[], { pieces }) {
   const indexes = [];
   const raft = { currentTerm: 0, ticks: 0 };
-  const check = new DigestCheck({
-    raft,
-    machine: {
-      *digestingInBackground() {
-        yield* Array(pieces);
-        return 'digest';
+  const pace = new Pace(10);
+  const check = new DigestCheck(
+    {
+      raft,
+      machine: {
+        *digestingInBackground() {
+          yield* Array(pieces);
+          return 'digest';
+        },
+        machines: new Map(),
+        time: { run: 'the last run' },
       },
-      records: { history: { bytesWritten: 0 } },
-      time: { run: 'the last run' },
+      clock: { run: 'this run' },
+      storage: { log: { termAt: (index) => terms[index] } },
+      limits: { corruptionCheck: { intervalMs: 1_000, sinceMs: 0 } },
+      members: { all: ['n1', 'n2', 'n3'] },
+      onDigest: ({ index }) => indexes.push(index),
     },
-    clock: { run: 'this run' },
-    storage: { log: { termAt: (index) => terms[index] } },
-    limits: { corruptionCheck: { intervalMs: 1_000, sinceMs: 0 } },
-    members: { all: ['n1', 'n2', 'n3'] },
-    onDigest: ({ index }) => indexes.push(index),
-  });
+    pace,
+  );
   for (const [at, term] of present.entries()) {
     raft.currentTerm = term;
     check.applied(at + 1);
   }
-  for (raft.ticks = 1; check.isRunning; raft.ticks += 1) check.step();
+  for (raft.ticks = 1; check.isRunning; raft.ticks += 1) {
+    pace.tick({ ...raft, commitIndex: 0 }, true);
+    check.step();
+  }
   return indexes;
 }
 

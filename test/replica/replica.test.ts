@@ -39,28 +39,24 @@ test('the answer to a forwarded write wakes its follower, even the slower one', 
   }
 });
 
-for (const [until, act] of Object.entries<(fleet: Fleet, node: FleetNode) => unknown>({
-  'its next tick': (_fleet, { replica }) => replica.tick(),
-  'a read': (fleet, { id }) => fleet.get(id, ['a'], 'stale'),
-})) {
-  test(`a follower delays applying single small entries until ${until}`, (t) => {
-    const fleet = new Fleet();
-    const leader = fleet.elect();
-    const node = follower(fleet);
-    const write = (): void => {
-      fleet.set(leader.id, 'a', 1);
-      fleet.round({ ticks: 0 });
-    };
-    for (let writes = 0; writes < 10; writes += 1) write();
-    t.true(node.replica.lastApplied < node.raft.commitIndex);
-    t.is(node.replica.dueTicks, 1);
+test('a short write does not ask whether a checkpoint is due, and the next tick does', (t) => {
+  const fleet = new Fleet();
+  const leader = fleet.elect();
+  fleet.answer(fleet.set(leader.id, 'a', 1));
+  fleet.round({ ticks: 0 });
+  let looks = 0;
+  const { snapshots } = leader.storage;
+  snapshots.keep = () => {
+    looks += 1;
+  };
 
-    act(fleet, node);
-    write();
+  for (let writes = 0; writes < 10; writes += 1) fleet.set(leader.id, 'a', 1);
+  for (let rounds = 0; rounds < 5; rounds += 1) fleet.round({ ticks: 0 });
+  t.deepEqual([looks, leader.replica.lastApplied], [0, leader.raft.lastLogIndex]);
+  fleet.round();
 
-    t.is(node.replica.lastApplied, node.raft.commitIndex);
-  });
-}
+  t.is(looks, 1);
+});
 
 test('what one drain finds becomes one entry, and every batch gets its own answer', (t) => {
   const fleet = new Fleet();

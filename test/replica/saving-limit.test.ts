@@ -4,7 +4,7 @@ import { SavingLimit, savingMsMax, trialMs } from '../../src/replica/node/saving
 
 /** When a snapshot that would take `neededMs` is given up; `undefined` if it is finished. */
 function givenUpAt(neededMs: number, stallsAtMs = Number.POSITIVE_INFINITY): number | undefined {
-  const limit = new SavingLimit(1_000);
+  const limit = new SavingLimit(1_000, savingMsMax);
   for (let ms = 0; Math.min(ms, stallsAtMs) < neededMs; ms += 10) {
     const share = Math.min(ms, stallsAtMs) / neededMs;
     if (!limit.allows({ nowMs: 1_000 + ms, share })) return ms;

@@ -53,6 +53,6 @@ test('votes, snapshots and long entries wake everybody', (t) => {
   const { wakes } = wakesOf(3);
   wakes.answered(2);
 
-  t.false(wakes.mayWait(append(5000), 3));
+  t.false(wakes.mayWait(append(100_000), 3));
   t.false(wakes.mayWait({ kind: 'request-vote' } as OutboundMessage, 3));
 });

@@ -41,7 +41,8 @@ test('a removed file is shortened, but not one that stays or has a hard link', a
   const sizes = [fstatSync(witness), statSync(backup), statSync(stays)].map(
     ({ size }) => size / mib,
   );
-  t.deepEqual(sizes, [0, 20, 20]);
+  // Closing the file frees the last step.
+  t.deepEqual(sizes, [4, 20, 20]);
 });
 
 test('a removal that fails harms no file, and one of a lost directory still runs', async (t) => {
@@ -67,5 +68,20 @@ test('closing does not wait for the steps', async (t) => {
 
   await removal.close();
 
-  t.is(fstatSync(witness).size, 20 * mib);
+  t.is(fstatSync(witness).size, 16 * mib, 'only the first step was made');
+});
+
+test('a held file is freed by as much as the budget allows, one step at a time', async (t) => {
+  const path = largeFile(directoryOf(t), 'gone');
+  const witness = openSync(path, 'r');
+  t.teardown(() => closeSync(witness));
+  const removal = new GradualRemoval();
+  removal.hold(path);
+  await rm(path);
+
+  t.deepEqual([removal.free(0), removal.free(mib), removal.free(mib)], [0, mib, 0]);
+  await removal.close();
+
+  t.is(fstatSync(witness).size, 19 * mib);
+  t.true(removal.isDone);
 });

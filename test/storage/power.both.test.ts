@@ -330,3 +330,34 @@ for (const [syncPolicy, lostMsMax] of [
     if (syncPolicy !== 'always') t.true(lostMost > 50, `${lostMost} ms`);
   });
 }
+
+test('power lost at any write while a storage shrinks for its close: nothing is lost', (t) => {
+  const { segmentBytes: _, ...growing } = options;
+  const disk = new SimulatedDisk();
+  const storage = openFileStorage({ ...growing, fileSystem: disk });
+  storage.saveHardState({ currentTerm: 2, votedFor: 'n2' });
+  for (const index of [1, 2]) {
+    storage.append([makeEntry(index, index)]);
+    saveSnapshot(storage, { index, term: index, bytes: new Uint8Array([index]) });
+  }
+  storage.trim(2);
+  storage.sync(() => {});
+  const before = JSON.stringify(observe(storage));
+  const cuts: SimulatedDisk[] = [];
+  disk.onChange = () => cuts.push(disk.clone());
+
+  storage.shrink?.({ keepsFallback: false });
+  storage.close();
+
+  t.deepEqual(disk.list('/node').sort(), [
+    '0000000000000002-0000000000000002.snapshot',
+    '0000000002.wal',
+  ]);
+  for (const [at, cut] of cuts.entries()) {
+    for (const survival of ['none', 'all', 'some'] as const) {
+      const fileSystem = cut.clone();
+      fileSystem.losePower(survival, new Prng(propertySeed() + at));
+      t.is(JSON.stringify(observe(openFileStorage({ ...growing, fileSystem }))), before);
+    }
+  }
+});

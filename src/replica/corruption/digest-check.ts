@@ -11,32 +11,35 @@
 import { pieceBytes } from '../../protocol/snapshot-format.js';
 import type { Work } from '../../store/work.js';
 import type { ReplicaOptions } from '../parts.js';
+import { costOf, type Pace } from '../snapshots/pace.js';
 
 /**
  * The interval doubles whenever the state does, from this size on. So the check takes a constant
  * share of the time, and nodes whose sizes differ still meet at the entries of the larger one.
  */
 const smallStateBytes = 2 ** 21;
-/** The history keeps every version that is replaced meanwhile, so the digest must outrun writes. */
-const readPerWrittenByte = 16;
+/** A new leader reads the first piece before it answers a write, with code that is still cold. */
+const shortPieceBytes = 2 ** 13;
 
 interface Running {
   readonly index: number;
   readonly work: Work<string | undefined>;
-  /** The next piece is due after this tick, or when the history has got so many bytes. */
-  tick: number;
-  dueBytes: number;
+  readonly pieceBytes: number;
+  /** It keeps up with the writes as long as `Pace.earnedBytes` is not above this. */
+  doneBytes: number;
 }
 
 export class DigestCheck {
   readonly #options: ReplicaOptions;
+  readonly #pace: Pace;
   #running: Running | undefined;
   /** The interval of the entry that was applied last. */
   #interval: number;
   /** The last term whose first entry it has applied while that term was the present one. */
   #begunTerm = 0;
 
-  constructor(options: ReplicaOptions) {
+  constructor(options: ReplicaOptions, pace: Pace) {
+    this.#pace = pace;
     this.#options = options;
     this.#interval = this.#presentInterval();
   }
@@ -47,7 +50,7 @@ export class DigestCheck {
 
   /** The state is that after this entry. */
   applied(index: number): void {
-    const { machine, raft, limits, members } = this.#options;
+    const { machine, limits, members } = this.#options;
     if (limits.corruptionCheck === undefined) return;
     const before = this.#interval;
     this.#interval = this.#presentInterval();
@@ -56,26 +59,36 @@ export class DigestCheck {
     if (!isFirst && !this.#hasCrossed(before)) return;
     if ((this.isRunning && !isFirst) || index === 1 || members.all.length === 1) return;
     this.#running?.work.return(undefined);
-    const work = machine.digestingInBackground();
-    const dueBytes = machine.records.history.bytesWritten;
-    this.#running = { index, work, tick: raft.ticks, dueBytes };
-    this.step();
+    // A custom machine gives pieces of the usual length.
+    const length = machine.machines.size > 0 ? pieceBytes : shortPieceBytes;
+    const work = machine.digestingInBackground(length);
+    // The writes that have waited for a new leader do not hurry it.
+    const doneBytes = this.#pace.earnedBytes + pieceBytes;
+    this.#running = { index, work, pieceBytes: length, doneBytes };
+    this.#read(this.#running);
   }
 
-  /** Reads the next piece, if it is due. True if another one is due at once. */
+  /** Reads what is due. True if more is due at once. Nobody waits for it, so it never hurries. */
   step(): boolean {
     const running = this.#running;
     if (running === undefined) return false;
-    const { machine, raft, onDigest } = this.#options;
-    const { bytesWritten } = machine.records.history;
-    if (raft.ticks === running.tick && bytesWritten < running.dueBytes) return false;
-    running.tick = raft.ticks;
-    running.dueBytes += pieceBytes / readPerWrittenByte;
+    const pace = this.#pace;
+    const isOwed = (): boolean => running.doneBytes < pace.earnedBytes;
+    if (!isOwed() && !pace.hasSpare) return false;
+    let bytesLeft = pieceBytes;
+    do bytesLeft -= this.#read(running);
+    while (this.isRunning && isOwed() && bytesLeft > 0);
+    return this.isRunning && (isOwed() || pace.hasSpare);
+  }
+
+  /** Reads one piece, and returns its length. */
+  #read(running: Running): number {
     const { done, value: digest } = running.work.next();
-    if (!done) return bytesWritten >= running.dueBytes;
-    this.#running = undefined;
-    if (digest !== undefined) onDigest?.({ index: running.index, digest });
-    return false;
+    running.doneBytes += running.pieceBytes;
+    this.#pace.spend(running.pieceBytes, costOf.digest);
+    if (done) this.#running = undefined;
+    if (digest !== undefined) this.#options.onDigest?.({ index: running.index, digest });
+    return running.pieceBytes;
   }
 
   #beginsPresentTerm(index: number): boolean {

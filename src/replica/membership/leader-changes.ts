@@ -10,7 +10,7 @@ import type {
 } from '../../raft/index.js';
 import { changeConfiguration } from '../../raft/membership/change.js';
 import type { ReplicaOptions } from '../parts.js';
-import type { Checkpoint } from '../snapshots/checkpoint.js';
+import type { LogSpace } from '../snapshots/log-space.js';
 
 /** The members as a leader sees them that has committed an entry of its term. */
 export interface LeaderView extends RaftMembership {
@@ -35,11 +35,11 @@ export type ChangeAnswer =
 
 export class LeaderChanges {
   readonly #options: ReplicaOptions;
-  readonly #checkpoint: Checkpoint;
+  readonly #space: LogSpace;
 
-  constructor(options: ReplicaOptions, checkpoint: Checkpoint) {
+  constructor(options: ReplicaOptions, space: LogSpace) {
     this.#options = options;
-    this.#checkpoint = checkpoint;
+    this.#space = space;
   }
 
   /** Undefined unless this node leads, and has committed an entry of its term. */
@@ -65,7 +65,7 @@ export class LeaderChanges {
       const { byteLength } = encodeConfiguration(next.configuration);
       if (byteLength > limits.entryBytesMax) return { accepted: false, reason: 'too-long' };
       // The final entry follows by itself, so it needs its room now.
-      if (!this.#checkpoint.hasSpaceFor(2 * byteLength, 'propose')) {
+      if (!this.#space.hasSpaceFor(2 * byteLength, 'propose')) {
         return { accepted: false, reason: 'log-full' };
       }
     }

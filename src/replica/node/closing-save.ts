@@ -4,7 +4,7 @@
  */
 import { nextTurn, sleep, systemClock } from '../../time/clock.js';
 import type { Replica } from '../replica.js';
-import { SavingLimit, stoppingMsMax } from './saving-limit.js';
+import { SavingLimit } from './saving-limit.js';
 
 export interface ClosingNode {
   readonly replica: Replica;
@@ -15,31 +15,38 @@ export interface ClosingNode {
   wake(): void;
 }
 
-/** A node that applies nothing for so long has no leader. */
-const stallMsMax = 3_000;
+export interface ClosingOrder {
+  /** The state should have this entry. Default: it has enough. */
+  readonly index?: number;
+  /** The time for all of it. Default: it must be saved, however long that takes. */
+  readonly limitMs?: number | undefined;
+}
+
+/** How long a node that applies nothing waits for the entry: if it must, and if it only should. */
+const stallMs = { must: 3_000, should: 100 } as const;
 const lookEveryMs = 5;
 
-/** For a node that is being stopped, and gets no more turns. */
-export async function saveBriefly(node: ClosingNode): Promise<void> {
-  const endMs = systemClock.nowMs() + stoppingMsMax;
-  while (node.replica.prepareClose() && systemClock.nowMs() < endMs) {
-    await node.settled();
-    if (node.hasEnded()) return;
+/** Saves the state if that is worth it, and if the time is enough. */
+export async function saveAtClose(node: ClosingNode, order: ClosingOrder): Promise<void> {
+  const { replica } = node;
+  const { index = 0, limitMs = Number.POSITIVE_INFINITY } = order;
+  const must = order.limitMs === undefined;
+  const limit = new SavingLimit(systemClock.nowMs(), limitMs);
+  if (must || replica.closingShare !== undefined) {
+    await waitForEntry(node, index, must ? stallMs.must : stallMs.should);
   }
-}
-
-/** Saves the state if a long log follows the last snapshot, and the time is enough. */
-export async function saveLargeState(node: ClosingNode): Promise<void> {
-  const limit = new SavingLimit(systemClock.nowMs());
   while (!node.hasEnded()) {
-    const share = node.replica.closingShare;
+    const share = replica.closingShare;
     if (share === undefined || !limit.allows({ nowMs: systemClock.nowMs(), share })) return;
-    await savePiece(node);
+    replica.prepareClose();
+    // The node has its turns in between, so the others do not miss it.
+    node.wake();
+    await node.settled();
+    await nextTurn();
   }
 }
 
-/** Saves the state of a sealed replica once it has applied `index`. */
-export async function saveThrough(node: ClosingNode, index: number): Promise<void> {
+async function waitForEntry(node: ClosingNode, index: number, stallMsMax: number): Promise<void> {
   const { replica } = node;
   for (let stalledMs = 0; replica.lastApplied < index && stalledMs < stallMsMax; ) {
     const { lastApplied } = replica;
@@ -47,14 +54,4 @@ export async function saveThrough(node: ClosingNode, index: number): Promise<voi
     if (node.hasEnded()) return;
     stalledMs = replica.lastApplied === lastApplied ? stalledMs + lookEveryMs : 0;
   }
-  while (!node.hasEnded() && (await savePiece(node)));
-}
-
-/** The node has its turns in between, so the others do not miss it. True if there is more. */
-async function savePiece(node: ClosingNode): Promise<boolean> {
-  const hasMore = node.replica.prepareClose();
-  node.wake();
-  await node.settled();
-  await nextTurn();
-  return hasMore;
 }

@@ -11,6 +11,7 @@ import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { LogTail } from '../log-tail.js';
 import type { ChangeAnswer, ChangeCondition, LeaderView } from '../membership/leader-changes.js';
 import type { ExportOptions, ExportPart } from '../snapshots/export-stream.js';
+import type { ClosingOrder } from './closing-save.js';
 import type { TurnReport } from './turn-meter.js';
 
 export interface NodeCalls {
@@ -38,12 +39,12 @@ export interface NodeCalls {
   /** Rejects with `RAFT_NODE_DOWN` if the export has ended. */
   readExport(id: string): Promise<ExportPart>;
   endExport(id: string): void;
-  /** The cluster is about to close. Saves the state if a long log follows the last snapshot. */
-  saveLargeState(): Promise<void>;
   /** If a custom machine has a version: takes no more writes, and returns the end of its log. */
   seal(): number | undefined;
-  /** After `seal`: saves a state that has this entry. */
-  saveThrough(index: number): Promise<void>;
+  /** The cluster is about to close. Saves the state, if that is worth it. */
+  saveAtClose(order: ClosingOrder): Promise<void>;
+  /** All members have the log up to this entry. The node will close with short files. */
+  shrinkAtClose(index: number): void;
   /** Makes the disk of this node fail like this from now on; false if it has none. */
   failDisk(faults: DiskFaults): boolean;
 }

@@ -2,6 +2,7 @@
 
 import { type ErrorRecord, isRaftError, unpackError } from '../../errors.js';
 import type { Identity, MachineNames } from '../../storage/descriptions.js';
+import { GradualRemoval } from '../../storage/directory/gradual-removal.js';
 import { claimDirectory } from '../../storage/directory/identity.js';
 import { draftNames, makeSpaceToOpen } from '../../storage/disk-space.js';
 import { FaultyFileSystem } from '../../storage/file-system/faulty.js';
@@ -22,7 +23,7 @@ export type NodeStorage =
   | { readonly kind: 'memory'; readonly buffers: MemoryStorageBuffers }
   | {
       readonly kind: 'file';
-      readonly options: Omit<FileStorageOptions, 'nowMs' | 'fileSystem' | 'whenDone'>;
+      readonly options: Omit<FileStorageOptions, 'nowMs' | 'fileSystem' | 'whenDone' | 'removal'>;
       /** The node stops when this file is gone (`storage/owner/fence.ts`). */
       readonly claimFile?: string | undefined;
       /** What the directory is to record. */
@@ -67,6 +68,7 @@ export function openNodeStorage(
         ...options,
         nowMs: () => systemClock.nowMs(),
         fileSystem: disk,
+        removal: new GradualRemoval(),
         whenDone: (done) => {
           if (queue === undefined) done(fence?.loss);
           else queue.whenDone((error) => inTurn(() => done(error ?? fence?.loss)));

@@ -35,7 +35,7 @@ import { tailOf } from '../log-tail.js';
 import type { ChangeCondition } from '../membership/leader-changes.js';
 import type { UsageNotice } from '../usage-warning.js';
 import { isAbsentMachine } from './absent-machine.js';
-import { type ClosingNode, saveBriefly, saveLargeState, saveThrough } from './closing-save.js';
+import { type ClosingOrder, saveAtClose } from './closing-save.js';
 import { loadMachine } from './machine-module.js';
 import { answerCall, type NodeCalls } from './node-calls.js';
 import { NodeExports } from './node-exports.js';
@@ -47,6 +47,7 @@ import {
 } from './node-storage.js';
 import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
 import { RevisionTimeline } from './revision-timeline.js';
+import { stoppingMsMax } from './saving-limit.js';
 import { Timekeeper } from './timekeeper.js';
 import { TurnMeter } from './turn-meter.js';
 
@@ -264,14 +265,14 @@ class Node implements Behavior {
     },
     refusal: () => undefined,
     checkStorage: () => this.#checkStorage(),
-    saveLargeState: () => this.#save(saveLargeState),
     seal: () => {
       const { machine, replica, raft } = this.#booted;
       if (![...machine.machines.values()].some(({ version }) => version)) return undefined;
       replica.seal();
       return raft.lastLogIndex;
     },
-    saveThrough: (index: number) => this.#save((node) => saveThrough(node, index)),
+    saveAtClose: (order: ClosingOrder) => this.#save(order),
+    shrinkAtClose: (index: number) => this.#booted.replica.shrinkAtClose(index),
     failDisk: (faults: DiskFaults) => {
       if (this.#opened.disk === undefined) return false;
       this.#opened.disk.faults = faults;
@@ -316,7 +317,7 @@ class Node implements Behavior {
     this.#meter?.close();
     this.#exports.close();
     if (this.#refused !== undefined) return;
-    if (this.#opened.disk !== undefined) await this.#save(saveBriefly);
+    if (this.#opened.disk !== undefined) await this.#save({ limitMs: stoppingMsMax });
     if (this.#isAbandoned) return;
     try {
       this.#booted.replica.close();
@@ -356,14 +357,15 @@ class Node implements Behavior {
     if (work !== undefined) await this.#inPieces(work).finally(() => this.#context.wake());
   }
 
-  async #save(save: (node: ClosingNode) => Promise<void>): Promise<void> {
+  async #save(order: ClosingOrder): Promise<void> {
+    const node = {
+      replica: this.#booted.replica,
+      hasEnded: () => this.#isAbandoned || this.#refused !== undefined,
+      settled: () => this.#opened.queue?.settled(),
+      wake: () => this.#context.wake(),
+    };
     try {
-      await save({
-        replica: this.#booted.replica,
-        hasEnded: () => this.#isAbandoned || this.#refused !== undefined,
-        settled: () => this.#opened.queue?.settled(),
-        wake: () => this.#context.wake(),
-      });
+      await saveAtClose(node, order);
     } catch (error) {
       // Nothing is lost: the log has all of it.
       if (!mustRefuse(error)) throw error;

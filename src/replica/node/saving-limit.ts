@@ -10,12 +10,14 @@ export const trialMs = 500;
 /** A snapshot that is not finished is worth nothing. So one that will be late is given up early. */
 export class SavingLimit {
   readonly #beganMs: number;
+  readonly #limitMs: number;
   #share: number | undefined;
   /** Shares that were saved since the beginning. They may be of more than one snapshot. */
   #saved = 0;
 
-  constructor(nowMs: number) {
+  constructor(nowMs: number, limitMs: number) {
     this.#beganMs = nowMs;
+    this.#limitMs = limitMs;
   }
 
   /** Whether to go on with a snapshot of which this share is saved, from 0 to 1. */
@@ -23,7 +25,7 @@ export class SavingLimit {
     this.#saved += Math.max(0, share - (this.#share ?? share));
     this.#share = share;
     const elapsedMs = nowMs - this.#beganMs;
-    if (elapsedMs < trialMs) return true;
-    return elapsedMs + (elapsedMs * (1 - share)) / this.#saved < savingMsMax;
+    const leftMs = elapsedMs < trialMs || share === 1 ? 0 : (elapsedMs * (1 - share)) / this.#saved;
+    return elapsedMs + leftMs <= this.#limitMs;
   }
 }

@@ -113,6 +113,10 @@ export class SnapshotFiles implements StoredSnapshots, Disposable {
     });
   }
 
+  isKept(name: SnapshotName): boolean {
+    return isReaderOf(this.#kept, name);
+  }
+
   /** Closes the snapshot that was read last. A removed file takes its room while it is open. */
   release(): void {
     this.#last?.[Symbol.dispose]();

@@ -15,6 +15,8 @@ export interface SegmentRequest {
   /** The length of the segment before it. */
   readonly bytesBefore: number;
   readonly bytesMin: number;
+  /** Default: it follows from `bytesBefore`. */
+  readonly bytesWanted?: number;
 }
 
 export interface SpareOptions extends SegmentOptions {
@@ -58,7 +60,7 @@ export class SpareSegment implements Disposable {
 
   /** Makes a part of it. True when it is ready. */
   step(request: SegmentRequest): boolean {
-    if (this.#callsToWait === 0) return this.#attempt(() => this.#makerFor(request).step());
+    if (this.#callsToWait === 0) return this.#attempt(() => this.#makerFor(request).stepDurably());
     this.#callsToWait -= 1;
     return false;
   }

@@ -20,9 +20,7 @@ const magic = 'balsaWAL';
 const crcAt = 24;
 const nameDigits = 10;
 export const preparedName = 'next.wal';
-/**
- * The bytes that are written at once when a segment is made: a pause of less than a millisecond.
- */
+/** The bytes that are written at once when a segment is made. */
 const stepBytes = 2 ** 20;
 
 const zeros = Buffer.alloc(stepBytes);
@@ -163,6 +161,13 @@ export class SegmentMaker implements Disposable {
     this.#file.sync();
     this.#isWhole = true;
     return true;
+  }
+
+  /** The same in a node that serves. One sync of a whole segment would stop it for tens of ms. */
+  stepDurably(): boolean {
+    if (this.step()) return true;
+    this.#file.sync();
+    return false;
   }
 
   /** Does the remaining steps and gives the segment its name. The name is durable on return. */

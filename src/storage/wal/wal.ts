@@ -188,6 +188,22 @@ export class Wal implements Disposable {
     return this.#segments.reduce((sum, { byteLength }) => sum + byteLength, -this.#segmentBytes);
   }
 
+  /** Bytes of the segments that have entries after this one. */
+  bytesAfter(index: number): number {
+    const later = this.#segments.filter(({ highestIndex }) => highestIndex > index);
+    return later.reduce((sum, { byteLength }) => sum + byteLength, 0);
+  }
+
+  /**
+   * Gives up the spare segment. If the newest one is longer than `bytesWanted`, and its entries are
+   * all before `index`, goes on in a short one. Then `removeBefore` can remove it.
+   */
+  leaveBefore(index: number, bytesWanted: number): void {
+    this.spare.discard();
+    if (this.#segmentBytes <= bytesWanted || this.bytesAfter(index - 1) > 0) return;
+    if (this.spare.complete({ ...this.#request(0), bytesWanted })) this.#roll(0);
+  }
+
   /** Whether records of so many bytes have their place in files that exist. It may make one. */
   reserve(byteLength: number): boolean {
     if (byteLength <= this.spaceBytes) return true;
@@ -237,10 +253,12 @@ export class Wal implements Disposable {
   }
 
   /** Removes the oldest segments whose entries are all before `index`. Call `sync` first. */
-  removeBefore(index: number): void {
+  removeBefore(index: number, onRemoval?: (path: string) => void): void {
     const { fs, directory } = this.#options;
     while (this.#segments.length > 1 && (this.#segments[0]?.highestIndex ?? index) < index) {
-      fs.remove(segmentPath(directory, this.#segments[0]?.sequence ?? 0));
+      const path = segmentPath(directory, this.#segments[0]?.sequence ?? 0);
+      onRemoval?.(path);
+      fs.remove(path);
       this.#segments.shift();
       this.spare.endPause();
       // One after the other. Otherwise a loss of power could leave a gap between two segments.

@@ -2,7 +2,7 @@
  * The digest of the contents of a store. Equal contents have equal ones, whatever their history.
  */
 
-import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
+import { PieceBuffer } from '../../protocol/snapshot-format.js';
 import type { Contents } from '../contents.js';
 import type { Machines } from '../machine-host.js';
 import { addEntry } from '../queries/range-read.js';
@@ -13,7 +13,11 @@ import { Digest } from './digest.js';
 const lookBytes = 16;
 
 /** Reads the contents of this moment a piece at a time, while they go on changing. */
-export function* digestContents(contents: Contents, machines: Machines): Work<string> {
+export function* digestContents(
+  contents: Contents,
+  machines: Machines,
+  pieceBytes: number,
+): Work<string> {
   const { records, leases, compacted, staged } = contents;
   const { revision, history } = records;
   const { rows } = leases;

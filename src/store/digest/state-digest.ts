@@ -1,4 +1,5 @@
 /** The digest of the whole state: its settings, its time, its sessions and its contents. */
+import { pieceBytes as usualBytes } from '../../protocol/snapshot-format.js';
 import type { SessionTable } from '../sessions/session.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
@@ -10,7 +11,7 @@ const turnBytes = 2 ** 17;
 
 /** See `StateMachine.digesting`. */
 export function digestState(state: State): Work<string | undefined> {
-  return digestParts(state, { hasMachines: true });
+  return digestParts(state, { hasMachines: true, pieceBytes: usualBytes });
 }
 
 /**
@@ -18,10 +19,10 @@ export function digestState(state: State): Work<string | undefined> {
  * the message of a machine's error may differ between two versions of Node.js. `undefined` if a
  * snapshot came in between.
  */
-export function* backgroundDigest(state: State): Work<string | undefined> {
+export function* backgroundDigest(state: State, pieceBytes: number): Work<string | undefined> {
   const machines = [...state.machines].sort(([a], [b]) => (a < b ? -1 : 1));
   const parts: Work<string | number | undefined>[] = [
-    digestParts(state, { hasMachines: false }),
+    digestParts(state, { hasMachines: false, pieceBytes }),
     ...machines.map(([, machine]) => machine.checksum()),
   ];
   try {
@@ -38,9 +39,11 @@ export function* backgroundDigest(state: State): Work<string | undefined> {
   }
 }
 
-/** Whether a digest has the states of custom machines, and the answers with their results. */
 interface Scope {
+  /** Whether a digest has the states of custom machines, and the answers with their results. */
   readonly hasMachines: boolean;
+  /** Bytes of keys and values that are read in one step. */
+  readonly pieceBytes: number;
 }
 
 function* digestParts(state: State, scope: Scope): Work<string | undefined> {
@@ -49,7 +52,8 @@ function* digestParts(state: State, scope: Scope): Work<string | undefined> {
   digest.text(JSON.stringify(state.settings));
   for (const ms of [time.nowMs, time.sessionMs, time.calendarMs]) digest.number(Math.floor(ms));
   const sessions = digestSessions(state.sessions, digest, scope);
-  const contents = digestContents(state.contents, scope.hasMachines ? state.machines : new Map());
+  const machines = scope.hasMachines ? state.machines : new Map();
+  const contents = digestContents(state.contents, machines, scope.pieceBytes);
   try {
     for (; state.time === time; yield) {
       const step = contents.next();

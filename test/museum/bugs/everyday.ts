@@ -192,10 +192,9 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/replica.js',
-        find: 'const hasStateWork = !machine.isBusy && this.#useState();',
+        find: 'const hasStateWork = !isBusy &&',
         replace:
-          'if (machine.isBusy) this.#reads.serve(this.lastApplied); ' +
-          'const hasStateWork = !machine.isBusy && this.#useState();',
+          'if (isBusy) this.#reads.serve(this.lastApplied); ' + 'const hasStateWork = !isBusy &&',
       },
     ],
   },

@@ -253,7 +253,7 @@ export const logs: readonly Exhibit[] = [
     seen: 'openraft 71a290cd; MicroRaft d300e13',
     edits: [
       {
-        file: 'replica/snapshots/checkpoint.js',
+        file: 'replica/snapshots/log-space.js',
         find: 'Math.min(storage.log.snapshotIndex, raft.stableIndex,',
         replace: 'Math.min(raft.stableIndex,',
       },

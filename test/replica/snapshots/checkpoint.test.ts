@@ -1,9 +1,11 @@
 /** Saving the state piece by piece, when something else comes in between. */
 import test from 'ava';
 import type { Raft } from '../../../src/raft/index.js';
-import type { ReplicaLimits } from '../../../src/replica/parts.js';
+import type { ReplicaLimits, ReplicaParts } from '../../../src/replica/parts.js';
 import { Checkpoint } from '../../../src/replica/snapshots/checkpoint.js';
 import { type ExportPart, ExportStream } from '../../../src/replica/snapshots/export-stream.js';
+import { LogSpace } from '../../../src/replica/snapshots/log-space.js';
+import { Pace } from '../../../src/replica/snapshots/pace.js';
 import { createMemory, openMemoryStorage } from '../../../src/storage/index.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, set } from '../../protocol/batches.js';
@@ -15,6 +17,7 @@ const raft = {
   snapshotTaken: () => {},
   compact: () => {},
   indexLeaving: () => 0,
+  ticks: 0,
   stableIndex: 0,
   replicatedByAll: 0,
   transfer: undefined,
@@ -27,6 +30,10 @@ const limits: ReplicaLimits = {
   forwardsMax: 1,
   patienceTicks: 1,
 };
+
+function checkpointOf(parts: ReplicaParts, pace = new Pace(10)): Checkpoint {
+  return new Checkpoint({ ...parts, space: new LogSpace(parts), pace });
+}
 
 /** An export that is fetched in one part. */
 function exportOf(id: string, minIndex: number) {
@@ -42,7 +49,7 @@ test('an export whose snapshot is overtaken fails, and the state is still saved'
     storage.append([makeEntry(index, 1, 8)]);
     apply(machine, index, { commands: [set(`k${index}`, 'v'.repeat(100_000))] });
   }
-  const checkpoint = new Checkpoint({ raft, storage, machine, limits });
+  const checkpoint = checkpointOf({ raft, storage, machine, limits });
   const job = exportOf('one', 39);
 
   t.false(checkpoint.step(40), 'nobody wants a snapshot yet');
@@ -61,13 +68,14 @@ test('an export whose snapshot is overtaken fails, and the state is still saved'
   t.is(storage.log.snapshotIndex, 41);
 });
 
-/** A node with one large value. An export is queued, and no checkpoint is due. */
-function exporting(snapshotBytesMax = 2 ** 20) {
+/** A node with values that take a whole turn. An export is queued, and no checkpoint is due. */
+function exporting(snapshotBytesMax = 2 ** 23) {
   const storage = openMemoryStorage(createMemory({ snapshotBytesMax }));
   const machine = new StateMachine();
   storage.append([makeEntry(1, 1, 8)]);
-  apply(machine, 1, { commands: [set('k', 'v'.repeat(100_000))] });
-  const checkpoint = new Checkpoint({ raft, storage, machine, limits });
+  for (const index of [1, 2])
+    apply(machine, index, { commands: [set(`k${index}`, 'v'.repeat(600_000))] });
+  const checkpoint = checkpointOf({ raft, storage, machine, limits });
   const queue = (name: string) => {
     const job = exportOf(name, 1);
     checkpoint.queueExport(job);
@@ -102,7 +110,7 @@ test('a node that closes during an export still saves its state', (t) => {
   checkpoint.note(2 ** 20);
   t.true(checkpoint.step(1));
 
-  while (checkpoint.stepBeforeClose(1));
+  while (checkpoint.closingShare !== undefined) checkpoint.stepBeforeClose(1);
 
   t.is(storage.log.snapshotIndex, 1);
 });
@@ -137,7 +145,7 @@ test('pitfall 19: a snapshot has the index of what was applied, whatever is comm
   }
   const ahead = Object.assign({ commitIndex: 40 }, raft);
   const eager = { ...limits, checkpointBytes: 8 };
-  const checkpoint = new Checkpoint({ raft: ahead, storage, machine, limits: eager });
+  const checkpoint = checkpointOf({ raft: ahead, storage, machine, limits: eager });
 
   checkpoint.note(8);
   while (checkpoint.step(30));
@@ -153,7 +161,7 @@ test('a small state is saved where its history has no room', (t) => {
     apply(machine, index, { commands: [set('k', 'v'.repeat(1_000))] });
   }
   const eager = { ...limits, checkpointBytes: 8 };
-  const checkpoint = new Checkpoint({ raft, storage, machine, limits: eager });
+  const checkpoint = checkpointOf({ raft, storage, machine, limits: eager });
 
   checkpoint.note(8);
   while (checkpoint.step(100));
@@ -164,13 +172,13 @@ test('a small state is saved where its history has no room', (t) => {
 test('the frames of one turn share the room that is left in the log', (t) => {
   const { entryBytesMax } = limits;
   const storage = openMemoryStorage(createMemory({ logBytesMax: 16 * entryBytesMax }));
-  const checkpoint = new Checkpoint({ raft, storage, machine: new StateMachine(), limits });
+  const space = new LogSpace({ raft, storage, limits });
   const accepted = (): number =>
-    Array.from({ length: 20 }).filter(() => checkpoint.hasSpaceFor(entryBytesMax, 'store')).length;
+    Array.from({ length: 20 }).filter(() => space.hasSpaceFor(entryBytesMax, 'store')).length;
 
   t.is(accepted(), 13, 'three entries are the reserve');
   t.is(accepted(), 0);
-  checkpoint.noteStored();
+  space.noteStored();
   t.is(accepted(), 13);
 });
 
@@ -181,13 +189,15 @@ test('a closing cluster waits for a snapshot only if the log is long beside the 
     storage.append([makeEntry(index, 1, 8)]);
     apply(machine, index, { commands: [set(`k${index}`, 'v'.repeat(1_000_000))] });
   }
-  const checkpoint = new Checkpoint({ raft, storage, machine, limits });
+  const checkpoint = checkpointOf({ raft, storage, machine, limits });
 
   checkpoint.note(2 ** 20);
   const afterShortLog = checkpoint.closingShare;
   checkpoint.note(2 ** 20);
   const shares = [checkpoint.closingShare];
-  while (checkpoint.stepBeforeClose(24)) shares.push(checkpoint.closingShare);
+  for (checkpoint.stepBeforeClose(24); checkpoint.isSaving; checkpoint.stepBeforeClose(24)) {
+    shares.push(checkpoint.closingShare);
+  }
 
   t.is(afterShortLog, undefined);
   t.is(shares[0], 0);
@@ -203,7 +213,7 @@ function streaming() {
     storage.append([makeEntry(index, 1, 8)]);
     apply(machine, index, { commands: [set(`k${index}`, 'v'.repeat(100_000))] });
   }
-  const checkpoint = new Checkpoint({ raft, storage, machine, limits });
+  const checkpoint = checkpointOf({ raft, storage, machine, limits });
   const stream = new ExportStream({ minIndex: 80, id: 'one' }, 100_000);
   checkpoint.queueExport(stream);
   while (checkpoint.step(80));
@@ -240,4 +250,21 @@ test('a reader that stands still holds no checkpoint back, and still gets it all
 
   t.is(storage.log.snapshotIndex, 80);
   t.true(Buffer.concat(parts.map(({ bytes }) => bytes)).equals(snapshotOf(machine)));
+});
+
+test('writes that outrun a snapshot wait for it', (t) => {
+  const { storage, machine } = streaming();
+  const pace = new Pace(10);
+  const checkpoint = checkpointOf({ raft, storage, machine, limits }, pace);
+  pace.tick({ ticks: 10, commitIndex: 80 }, false);
+  checkpoint.note(limits.checkpointBytes);
+  t.false(checkpoint.step(80), 'the budget is spent');
+  t.false(checkpoint.isBehind);
+
+  pace.earn(2 ** 18);
+
+  t.true(checkpoint.isBehind);
+  while (checkpoint.step(80));
+  t.false(checkpoint.isBehind);
+  t.true(checkpoint.savedBytes >= 2 ** 21 && checkpoint.savedBytes < 2 ** 22);
 });

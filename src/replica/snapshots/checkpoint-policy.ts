@@ -1,0 +1,110 @@
+/** When a node saves its state. Pure: `checkpoint.ts` gathers the facts, and acts on the answer. */
+import type { LogAmount } from './pace.js';
+
+export interface CheckpointFacts {
+  /** What was applied since the last snapshot. */
+  readonly unsaved: LogAmount;
+  /** See `LogSpace`. */
+  readonly capacity: LogAmount;
+  readonly isCrowded: boolean;
+  /** The option of this name. */
+  readonly checkpointBytes: number;
+  /** The length of the last snapshot, and about that of the next one. */
+  readonly lastBytes: number;
+  readonly nextBytes: number;
+  /** The largest that the next one would have been since the last attempt began. */
+  readonly peakBytes: number;
+  /** Ticks since the last attempt ended. */
+  readonly restedTicks: number;
+  /** Present if that attempt found no room. `isChanged`: entries were applied since it began. */
+  readonly failure: { readonly isChanged: boolean } | undefined;
+  /** A follower waits for a snapshot. */
+  readonly hasTransfer: boolean;
+  /** A custom machine may have filled the store, or emptied it. Only a snapshot tells. */
+  readonly mustMeasure: boolean;
+  /** See `PartialCheckpoints.isDue`. */
+  readonly isPartialDue: boolean;
+  /** Absent in memory. */
+  readonly disk: DiskFacts | undefined;
+}
+
+/** As in `DiskUsage`. */
+interface DiskFacts {
+  /** New data is refused for lack of room. */
+  readonly isShort: boolean;
+  readonly isScarce: boolean;
+  readonly freeBytes: number;
+  readonly replacedBytes: number;
+  readonly neededBytes: number;
+}
+
+/** Ticks to wait after a snapshot that found no room, and after one that was to make room. */
+export const pauseTicks = { failure: 50, relief: 10, measure: 100 } as const;
+
+const mebi = 2 ** 20;
+/** A snapshot is not worth writing for less room on the disk than this. */
+const reliefBytesMin = 2 ** 16;
+/** A state that has lost most of its bytes, and at least so many, is saved at once. */
+const shrunkBytesMin = 8 * mebi;
+/** A log of this size is read and applied in a few ms. */
+const closingBytesMin = mebi;
+/** The files of a closed node may exceed its state by so much: the first segment of a log. */
+const closedSlackBytes = 2 * mebi;
+/** A log or a waste below this share of a large state is not worth the wait at a close. */
+const closingShare = 1 / 16;
+
+export function isCheckpointDue(facts: CheckpointFacts): boolean {
+  const { failure, disk, restedTicks, nextBytes } = facts;
+  if (failure !== undefined) {
+    // Others may make room on a disk. In memory, only a smaller state helps.
+    const mayWork = failure.isChanged || disk !== undefined;
+    if (!mayWork || restedTicks < pauseTicks.failure) return false;
+  }
+  if (facts.isPartialDue || isLogLong(facts)) return true;
+  // A large state is measured less often: each MiB waits for a tick.
+  if (facts.mustMeasure && restedTicks >= Math.min(pauseTicks.measure, nextBytes / mebi)) {
+    return true;
+  }
+  if (disk === undefined || restedTicks < pauseTicks.relief) return false;
+  const hasShrunk = facts.peakBytes > 4 * nextBytes + shrunkBytesMin;
+  // What a snapshot would free must not take most of the room that is left beside it.
+  const isWasting = disk.isScarce && disk.replacedBytes > disk.freeBytes;
+  return (disk.isShort || hasShrunk || isWasting) && wouldRelieve(facts);
+}
+
+/** Whether a snapshot is shorter than the files that it replaces. */
+export function wouldRelieve({ disk, unsaved, nextBytes }: CheckpointFacts): boolean {
+  if (disk === undefined || unsaved.entries === 0) return false;
+  const gainMin = Math.max(reliefBytesMin, disk.isShort ? nextBytes / 16 : nextBytes);
+  return disk.replacedBytes - nextBytes >= gainMin;
+}
+
+/**
+ * Whether a node that closes saves its state, so that its next start is short and its files are
+ * small. If it `isSealed`, the next start may be unable to apply the log at all.
+ */
+export function isWorthSavingAtClose(facts: CheckpointFacts, isSealed: boolean): boolean {
+  const { unsaved, nextBytes, disk, failure } = facts;
+  if (unsaved.entries === 0 || failure?.isChanged === false) return false;
+  const bytesMin = isSealed ? 1 : Math.max(closingBytesMin, closingShare * nextBytes);
+  if (unsaved.bytes >= bytesMin) return true;
+  if (disk === undefined) return false;
+  const isWasting = disk.neededBytes > (1 + closingShare) * nextBytes + closedSlackBytes;
+  return isWasting || (disk.isShort && wouldRelieve(facts));
+}
+
+/**
+ * The larger the state, the longer saving takes. So a state larger than the interval is saved less
+ * often, and the work for each applied byte stays constant. A log that fills up cannot wait: once
+ * it is full, nothing is applied that would make a checkpoint due.
+ */
+function isLogLong(facts: CheckpointFacts): boolean {
+  const { unsaved, capacity, checkpointBytes, lastBytes } = facts;
+  if (facts.isCrowded) {
+    return unsaved.bytes >= capacity.bytes / 8 || unsaved.entries >= capacity.entries / 8;
+  }
+  // While a snapshot is under way to a follower, a new one needs room beside it.
+  if (facts.hasTransfer) return false;
+  const intervalBytes = Math.max(checkpointBytes, Math.min(2 * lastBytes, capacity.bytes / 4));
+  return unsaved.bytes >= intervalBytes || unsaved.entries >= capacity.entries / 4;
+}

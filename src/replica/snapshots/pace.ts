@@ -1,0 +1,96 @@
+/**
+ * The budget of a node for its background work: saving and exporting the state, sending it to a
+ * follower, catching up as a learner, the corruption check, and freeing old files.
+ *
+ * Each of these could take a whole core, or the disk. So while clients write, they share a number
+ * of bytes for each ms. Every write adds what is needed to keep up with it, so the log cannot outrun
+ * a snapshot. A node without writes works at full speed.
+ *
+ * It counts bytes and ticks, and reads no clock. So the simulator can repeat it.
+ */
+
+export interface LogAmount {
+  readonly entries: number;
+  readonly bytes: number;
+}
+
+/** What a byte of each kind of work costs, in bytes of a snapshot. */
+export const costOf = { snapshot: 1, digest: 2, coldApply: 8, freeing: 0.25 } as const;
+export type Cost = (typeof costOf)[keyof typeof costOf];
+
+/** The most that one turn does. It takes several ms. */
+export const turnBytesMax: number = 2 ** 20;
+/** The same while clients write. It takes less time than a sync. */
+const busyTurnBytes = 2 ** 16;
+/** About a fifth of what one core can save. */
+const bytesPerMs = 2 ** 15;
+/** Until a snapshot ends, the history keeps every version that is replaced. This bounds it. */
+const bytesPerAppliedByte = 8;
+/** The share of the log that may fill while a snapshot is written, and again while it is sent. */
+const logShare = 1 / 8;
+/** A node is busy if it has committed so many entries in this time. */
+const busyFrom = { entries: 2, ms: 100 } as const;
+
+export class Pace {
+  /** What all writes so far have added to the budget. */
+  earnedBytes = 0;
+  readonly #tickMs: number;
+  /** Below 0 if the last piece was too long. */
+  #leftBytes = 0;
+  #isBusy = false;
+  #ticks = 0;
+  #counted = { ticks: 0, commitIndex: 0 };
+  #perByte = bytesPerAppliedByte;
+  #perEntry = 0;
+
+  constructor(tickMs: number) {
+    this.#tickMs = tickMs;
+  }
+
+  /** All that may be done now. */
+  get leftBytes(): number {
+    return this.#isBusy ? Math.min(this.#leftBytes, turnBytesMax) : turnBytesMax;
+  }
+
+  /** What of it may hold up this turn. If the turns are few, the budget piles up, and they get more. */
+  get turnBytes(): number {
+    const { leftBytes } = this;
+    return this.#isBusy ? Math.min(leftBytes, Math.max(busyTurnBytes, leftBytes / 4)) : leftBytes;
+  }
+
+  /** For work that keeps to the budget even while nobody writes. */
+  get hasSpare(): boolean {
+    return this.#leftBytes > 0;
+  }
+
+  /** Time has passed. Unless work `waits` for the budget, nothing is saved up. */
+  tick(now: { readonly ticks: number; readonly commitIndex: number }, waits: boolean): void {
+    const { ticks, commitIndex } = now;
+    const gained = (ticks - this.#ticks) * this.#tickMs * bytesPerMs;
+    this.#ticks = ticks;
+    this.#leftBytes = waits ? Math.min(this.#leftBytes + gained, turnBytesMax) : 0;
+    const countedMs = (ticks - this.#counted.ticks) * this.#tickMs;
+    if (countedMs < busyFrom.ms) return;
+    const entries = commitIndex - this.#counted.commitIndex;
+    this.#isBusy = entries * busyFrom.ms >= busyFrom.entries * countedMs;
+    this.#counted = { ticks, commitIndex };
+  }
+
+  /** Sets what a write adds: enough for a snapshot of this length beside a log of this capacity. */
+  resize(snapshotBytes: number, capacity: LogAmount): void {
+    this.#perByte = Math.max(bytesPerAppliedByte, snapshotBytes / (logShare * capacity.bytes));
+    this.#perEntry = snapshotBytes / (logShare * capacity.entries);
+  }
+
+  /** An entry of this length was applied. */
+  earn(byteLength: number): void {
+    const earned = Math.max(this.#perByte * byteLength, this.#perEntry);
+    this.earnedBytes += earned;
+    this.#leftBytes += earned;
+  }
+
+  spend(byteLength: number, cost: Cost): void {
+    const spent = Math.ceil(byteLength * cost);
+    this.#leftBytes = Math.max(this.#leftBytes - spent, -turnBytesMax);
+  }
+}

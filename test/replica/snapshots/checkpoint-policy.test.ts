@@ -1,0 +1,75 @@
+/** When a node saves its state. */
+import test from 'ava';
+import {
+  type CheckpointFacts,
+  isCheckpointDue,
+  isWorthSavingAtClose,
+} from '../../../src/replica/snapshots/checkpoint-policy.js';
+
+const mib = 2 ** 20;
+const disk = {
+  isShort: false,
+  isScarce: false,
+  freeBytes: 2 ** 40,
+  replacedBytes: 0,
+  neededBytes: 0,
+};
+const calm: CheckpointFacts = {
+  unsaved: { entries: 1, bytes: 100 },
+  capacity: { entries: 2 ** 18, bytes: 256 * mib },
+  isCrowded: false,
+  checkpointBytes: 16 * mib,
+  lastBytes: mib,
+  nextBytes: mib,
+  peakBytes: mib,
+  restedTicks: 1_000,
+  failure: undefined,
+  hasTransfer: false,
+  mustMeasure: false,
+  isPartialDue: false,
+  disk,
+};
+const after = (mibs: number) => ({ unsaved: { entries: 1, bytes: mibs * mib } });
+const wasted = { ...disk, replacedBytes: 100 * mib };
+
+const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
+  'a short log': [after(15), false],
+  'a log of checkpointBytes': [after(16), true],
+  'the same beside a large state': [{ ...after(16), lastBytes: 20 * mib }, false],
+  'twice that state': [{ ...after(40), lastBytes: 20 * mib }, true],
+  'a quarter of the log, whatever the state': [{ ...after(64), lastBytes: 900 * mib }, true],
+  'many small entries': [{ unsaved: { entries: 2 ** 16, bytes: mib } }, true],
+  'a long log during a transfer': [{ ...after(64), hasTransfer: true }, false],
+  'a crowded log during a transfer': [{ ...after(32), hasTransfer: true, isCrowded: true }, true],
+  'a crowded log that a snapshot would not relieve': [{ ...after(16), isCrowded: true }, false],
+  'a failure a moment ago': [{ ...after(16), failure: { isChanged: true }, restedTicks: 9 }, false],
+  'an old failure on disk': [{ ...after(16), failure: { isChanged: false } }, true],
+  'an old failure in memory': [
+    { ...after(16), failure: { isChanged: false }, disk: undefined },
+    false,
+  ],
+  'a machine of unknown size': [{ mustMeasure: true }, true],
+  'a state that has shrunk': [{ peakBytes: 100 * mib, disk: wasted }, true],
+  'old files on a large disk': [{ disk: wasted }, false],
+  'old files on a full disk': [{ disk: { ...wasted, isShort: true } }, true],
+};
+
+for (const [name, [facts, isDue]] of Object.entries(running)) {
+  test(`a checkpoint is ${isDue ? 'due' : 'not due'} for ${name}`, (t) => {
+    t.is(isCheckpointDue({ ...calm, ...facts }), isDue);
+  });
+}
+
+test('a closing node saves a long log, and a short one in long files', (t) => {
+  const saves = (facts: Partial<CheckpointFacts>, isSealed = false): boolean =>
+    isWorthSavingAtClose({ ...calm, ...facts }, isSealed);
+  const long = { disk: { ...disk, neededBytes: 17 * mib } };
+
+  t.false(saves({ disk: { ...disk, neededBytes: 3 * mib } }));
+  t.true(saves({}, true));
+  t.true(saves(after(1)));
+  t.false(saves({ ...after(1), nextBytes: 100 * mib }));
+  t.true(saves(long));
+  t.false(saves({ ...long, unsaved: { entries: 0, bytes: 0 } }));
+  t.false(saves({ ...long, failure: { isChanged: false } }));
+});
