@@ -18,7 +18,7 @@ export const pauses: Benchmark = benchmark({
   question: 'How long does a large state keep its node busy at a time?',
   method:
     'Fills the state machine with keys of 100 bytes, takes a snapshot while more sets are ' +
-    'applied, and restores it. Times each step that a node cannot interrupt. `longest` comes ' +
+    'applied, and restores it. Times each step that a node cannot interrupt. All figures come ' +
     'from the least disturbed round.',
   options: {
     keys: { ...settings.keys, default: 1_000_000 },
@@ -91,23 +91,30 @@ class FilledStore {
 /** The times of each kind of work. */
 class Times {
   round = 0;
-  readonly #kinds = new Map<string, { count: number; sumMs: number; longestMs: number[] }>();
+  /** For each round. */
+  readonly #kinds = new Map<string, { count: number; sumMs: number; longestMs: number }[]>();
 
   measure<T>(name: string, work: () => T): T {
     const beganMs = systemClock.nowMs();
     const result = work();
     const tookMs = systemClock.nowMs() - beganMs;
-    const kind = this.#kinds.get(name) ?? { count: 0, sumMs: 0, longestMs: [] };
-    this.#kinds.set(name, kind);
-    kind.count += 1;
-    kind.sumMs += tookMs;
-    kind.longestMs[this.round] = Math.max(kind.longestMs[this.round] ?? 0, tookMs);
+    const rounds = this.#kinds.get(name) ?? [];
+    const { count, sumMs, longestMs } = rounds[this.round] ?? { count: 0, sumMs: 0, longestMs: 0 };
+    rounds[this.round] = {
+      count: count + 1,
+      sumMs: sumMs + tookMs,
+      longestMs: Math.max(longestMs, tookMs),
+    };
+    this.#kinds.set(name, rounds);
     return result;
   }
 
   summary() {
-    return Array.from(this.#kinds, ([name, { count, sumMs, longestMs }]) => {
-      return { name, longestMs: Math.min(...longestMs), meanMs: sumMs / count, count };
+    return Array.from(this.#kinds, ([name, rounds]) => {
+      const { count, sumMs, longestMs } = rounds.reduce((best, one) =>
+        one.longestMs < best.longestMs ? one : best,
+      );
+      return { name, longestMs, meanMs: sumMs / count, count };
     });
   }
 }

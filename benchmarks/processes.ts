@@ -5,7 +5,7 @@ import { count, micros, ms, ratioText } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
-import { decimal, whole } from '../src/options/options.js';
+import { decimal, oneOf, optional, whole } from '../src/options/options.js';
 import { setting, type ValuesOf } from '../src/options/setting.js';
 import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
@@ -13,25 +13,30 @@ import { ParticipantGroup, type ParticipantProcess } from './harness/participant
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
-import { loadKeys, type OpenInput } from './jobs/participant.js';
+import { loadKeys, type OpenInput, type ServerLoad, serverKeys } from './jobs/participant.js';
 import { echoBytes } from './jobs/targets.js';
 
 const units = { micros, ms, perSecond: count };
 
-interface Row {
+export interface ProcessRow {
   readonly what: string;
-  readonly unit: keyof typeof units;
+  readonly unit: 'micros' | 'ms' | 'perSecond';
   readonly figure: number;
   /** What the figure is divided by, in the same unit. It has no figure if it is not installed. */
   readonly reference: { readonly what: string; readonly figure: number | undefined };
   readonly ratio: number | undefined;
+  /** Present in the rows of a web server beside redis. */
+  readonly load?: ServerLoad;
 }
 
 const smallKeys = 1_000;
-const sliceMs = { sets: 200, gets: 20 } as const;
+const sliceMs = { sets: 200, gets: 20, server: 100 } as const;
+const serverLoads = [1, 16, 64, 1_024];
 const idleJoiners = 2;
 
 const options = {
+  only: setting('measure only the calls beside redis', optional(oneOf(['redis']))),
+  nodes: settings.nodes,
   seconds: setting(
     'time that is measured for each speed, after a warm-up of at least that length',
     decimal({ min: 0.1, max: 600, default: 3 }),
@@ -53,15 +58,18 @@ export const processes: Benchmark = benchmark({
   question: 'What does it cost to share a store between processes, beside redis?',
   method: [
     'Divides each figure by a reference from the same run. Every contestant is a process of its ' +
-      'own, and every store has three nodes on disk. A run takes a few minutes.',
-    `Gets are made one at a time, and sets 1,024 at a time, on ${count(loadKeys)} keys with ` +
+      'own, and every store is on disk. A run takes a few minutes.',
+    `The rows with calls in flight are those of a web server that has joined the store. It sets ` +
+      `and gets a cart of ten items, which redis keeps as JSON, and increments counters, on ` +
+      `${serverKeys} keys. It takes turns with redis in slices of ${sliceMs.server} ms.`,
+    `In the other rows, gets are made one at a time, and sets 1,024 at a time, on ${count(loadKeys)} keys with ` +
       `values of 100 bytes. After a warm-up the contestants take turns, in slices of ` +
       `${sliceMs.gets} ms for gets and ${sliceMs.sets} ms for sets. A figure is the median of ` +
       'its slices. At the end each key must have its last value. On the bare Unix socket, one ' +
       `Node.js process sends ${echoBytes} bytes and another one sends them back.`,
     'redis is reached through ioredis on a Unix socket. Both stores sync a write before they ' +
       "answer: redis has `appendfsync always`, and balsa `syncPolicy: 'always'`. redis writes " +
-      'one copy, and balsa three. `pipelined` is ioredis with `enableAutoPipelining`. It needs ' +
+      'one copy, and balsa one for each node. `pipelined` is ioredis with `enableAutoPipelining`. It needs ' +
       'the program redis-server, and ioredis in the working directory or in `NODE_PATH`.',
     'A takeover lasts from SIGKILL of the host until a write of a joined process is ' +
       'acknowledged. An opening lasts from the call of `openStore` until the first write is ' +
@@ -73,10 +81,10 @@ export const processes: Benchmark = benchmark({
       `of the shared one is the sum of its host and ${idleJoiners} joined processes.`,
   ].join('\n\n'),
   options,
-  examples: { '3 nodes on disk': '' },
+  examples: { '3 nodes': '', '1 node': '--nodes 1 --only redis' },
   tiny: `--seconds 0.1 --keys ${smallKeys} --rounds 1 --waiters 2`,
   run: measure,
-  rows: (result: { readonly ratios: readonly Row[] }) => result.ratios,
+  rows: (result: { readonly ratios: readonly ProcessRow[] }) => result.ratios,
   columns: [
     { head: 'what', of: ({ what }) => what },
     { head: 'figure', show: inUnit, of: ({ figure }) => figure },
@@ -90,7 +98,7 @@ export const processes: Benchmark = benchmark({
   ],
 });
 
-function inUnit(figure: number, { unit }: Row): string {
+function inUnit(figure: number, { unit }: ProcessRow): string {
   return units[unit](figure);
 }
 
@@ -99,13 +107,15 @@ type Run = ValuesOf<typeof options> & Context;
 async function measure(size: ValuesOf<typeof options>, context: Context) {
   using subject = new Subject(size, context);
   const run = { ...size, ...context, dataDir: subject.path };
+  const served = await serve(run);
+  if (run.only === 'redis') return { ratios: served, disk: subject.disk };
   await using idlers = new ParticipantGroup(run.signal);
   run.tell(0, 'opening the idle stores');
   const idle = await openIdle(idlers, run);
   const { joined, alone } = await calls(run);
   // By now V8 has tidied the memory of the idle processes, which it does once.
   const meters = { shared: await cpuMeter(idle.shared), plain: await cpuMeter(idle.plain) };
-  const takeovers: Row[] = [];
+  const takeovers: ProcessRow[] = [];
   for (const keys of new Set([smallKeys, run.keys])) {
     run.tell(keys === smallKeys ? 0.5 : 0.7, `takeovers with ${count(keys)} keys`);
     const { takeover, opening } = await handOver({ ...run, keys });
@@ -119,14 +129,14 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
     { what, unit: 'micros', figure: await meters.shared() },
     { 'idle, not shared': await meters.plain() },
   );
-  return { ratios: [...joined, ...takeovers, ...alone, ...idling], disk: subject.disk };
+  return { ratios: [...served, ...joined, ...takeovers, ...alone, ...idling], disk: subject.disk };
 }
 
 /** One row for each reference. */
 function rowsOf(
-  own: Pick<Row, 'what' | 'unit' | 'figure'>,
+  own: Omit<ProcessRow, 'reference' | 'ratio'>,
   references: Readonly<Record<string, number | undefined>>,
-): Row[] {
+): ProcessRow[] {
   return Object.entries(references).map(([what, figure]) => {
     return { ...own, reference: { what, figure }, ratio: figure ? own.figure / figure : undefined };
   });
@@ -138,7 +148,44 @@ async function opened(group: ParticipantGroup, input: OpenInput): Promise<Partic
   return one;
 }
 
-async function calls(run: Run): Promise<Record<'joined' | 'alone', Row[]>> {
+async function serve(run: Run): Promise<ProcessRow[]> {
+  const { nodes: size, seconds, signal } = run;
+  using directory = new ScratchDirectory(run.dataDir);
+  using sockets = new ScratchDirectory();
+  const path = join(sockets.path, 'redis');
+  await using server = (await isRedisInstalled())
+    ? await startRedis({ directory: directory.path, socket: path }, signal)
+    : undefined;
+  await using group = new ParticipantGroup(signal);
+  const shared = { dataDir: join(directory.path, 'shared'), shared: true, size };
+  await opened(group, shared);
+  const joiner = await opened(group, shared);
+  const redis = server && (await group.start());
+  await redis?.ask('connectRedis', { path, enableAutoPipelining: false });
+  const kinds = ['set', 'increment', 'get'] as const;
+  run.tell(0, 'warming up');
+  for (const one of [joiner, redis])
+    await one?.ask('serve', { kind: 'set', outstanding: serverKeys }, 0);
+  for (const kind of kinds) {
+    await joiner.ask('serve', { kind, outstanding: 4 }, (kind === 'get' ? 500 : 2_000) * seconds);
+    await redis?.ask('serve', { kind, outstanding: 4 }, 300 * seconds);
+  }
+  const rows: ProcessRow[] = [];
+  for (const load of kinds.flatMap((kind) =>
+    serverLoads.map((outstanding) => ({ kind, outstanding })),
+  )) {
+    const what = `${load.kind}s a second, ${count(load.outstanding)} in flight`;
+    run.tell(0, what);
+    const speeds = await medians({ joiner, redis }, Math.ceil(5 * seconds), (one) =>
+      one.ask('serve', load, sliceMs.server),
+    );
+    const own = { what, unit: 'perSecond', figure: speeds.joiner, load } as const;
+    rows.push(...rowsOf(own, { redis: speeds.redis }));
+  }
+  return rows;
+}
+
+async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>> {
   const { dataDir, signal, tell } = run;
   // The path of a socket must be short, whatever `--data-dir` is.
   using sockets = new ScratchDirectory();
@@ -147,12 +194,16 @@ async function calls(run: Run): Promise<Record<'joined' | 'alone', Row[]>> {
     ? await startRedis({ directory: dataDir, socket: redisPath }, signal)
     : undefined;
   await using group = new ParticipantGroup(signal);
-  const shared = { dataDir: join(dataDir, 'shared'), shared: true };
+  const shared = { dataDir: join(dataDir, 'shared'), shared: true, size: run.nodes };
 
   tell(0.05, 'a store that nobody joins');
   const host = await opened(group, shared);
-  const plain = await opened(group, { dataDir: join(dataDir, 'plain'), shared: false });
-  const alone: Row[] = [];
+  const plain = await opened(group, {
+    dataDir: join(dataDir, 'plain'),
+    shared: false,
+    size: run.nodes,
+  });
+  const alone: ProcessRow[] = [];
   for (const order of ['sets', 'gets'] as const) {
     const speeds = await inTurns(order, { host, plain }, run);
     const what = `${order} a second, shared but alone`;
@@ -165,23 +216,22 @@ async function calls(run: Run): Promise<Record<'joined' | 'alone', Row[]>> {
 
   tell(0.2, 'calls from another process');
   const joiner = await opened(group, shared);
-  const [redis, pipelined] = server ? [await group.start(), await group.start()] : [];
-  await redis?.ask('connectRedis', { path: redisPath, enableAutoPipelining: false });
+  const pipelined = server && (await group.start());
   await pipelined?.ask('connectRedis', { path: redisPath, enableAutoPipelining: true });
   const [echo, bare] = [await group.start(), await group.start()];
   await echo.ask('serveEcho', echoPath);
   await bare.ask('connectEcho', echoPath);
-  const sets = await inTurns('sets', { joiner, host, redis, pipelined }, run);
-  const gets = await inTurns('gets', { joiner, bare, redis }, run);
-  for (const one of [joiner, host, redis, pipelined]) await one?.ask('verify');
+  const sets = await inTurns('sets', { joiner, host, pipelined }, run);
+  const gets = await inTurns('gets', { joiner, bare }, run);
+  for (const one of [joiner, host, pipelined]) await one?.ask('verify');
   const joined = [
     ...rowsOf(
       { what: 'a get from another process', unit: 'micros', figure: 1e6 / gets.joiner },
-      { 'a bare round trip': 1e6 / gets.bare, redis: gets.redis && 1e6 / gets.redis },
+      { 'a bare round trip': 1e6 / gets.bare },
     ),
     ...rowsOf(
       { what: 'sets a second from another process', unit: 'perSecond', figure: sets.joiner },
-      { 'those of the host': sets.host, redis: sets.redis, 'redis, pipelined': sets.pipelined },
+      { 'those of the host': sets.host, 'redis, pipelined': sets.pipelined },
     ),
   ];
   return { joined, alone };
@@ -192,37 +242,46 @@ type Speeds<All> = {
   [Name in keyof All]: undefined extends All[Name] ? number | undefined : number;
 };
 
-/** The calls a second of each contestant that is there. They also take turns in going first. */
+/** The calls a second of each contestant that is there, after a warm-up. */
 async function inTurns<All extends Contestants>(
-  order: keyof typeof sliceMs,
+  order: 'sets' | 'gets',
   contestants: All,
   { seconds }: Run,
+): Promise<Speeds<All>> {
+  // Under load, the threads of a store compile their code for some seconds.
+  for (let round = 0; round < (order === 'sets' ? 3 : 1); round += 1) {
+    for (const one of Object.values(contestants)) await one?.ask(order, 1_000 * seconds);
+  }
+  const slices = Math.ceil((1_000 * seconds) / sliceMs[order]);
+  return await medians(contestants, slices, (one) => one.ask(order, sliceMs[order]));
+}
+
+/** Measures each contestant that is there in so many slices. They take turns in going first. */
+async function medians<All extends Contestants>(
+  contestants: All,
+  slices: number,
+  measureSlice: (one: ParticipantProcess) => Promise<number>,
 ): Promise<Speeds<All>> {
   const turns = Object.entries(contestants).flatMap(([name, one]) =>
     one === undefined ? [] : { name, one, speeds: [] as number[] },
   );
-  // Under load, the threads of a store compile their code for some seconds.
-  for (let round = 0; round < (order === 'sets' ? 3 : 1); round += 1) {
-    for (const { one } of turns) await one.ask(order, 1_000 * seconds);
-  }
-  const slices = Math.ceil((1_000 * seconds) / sliceMs[order]);
   for (let slice = 0; slice < slices; slice += 1) {
-    for (const { one, speeds } of turns) speeds.push(await one.ask(order, sliceMs[order]));
+    for (const { one, speeds } of turns) speeds.push(await measureSlice(one));
     turns.reverse();
   }
-  const medians = turns.map(({ name, speeds }) => [name, spreadOf(speeds).median]);
-  return Object.fromEntries(medians);
+  const found = turns.map(({ name, speeds }) => [name, spreadOf(speeds).median]);
+  return Object.fromEntries(found);
 }
 
 /**
  * Passes one directory from process to process, and kills each. In a round, one opens it without
  * `shared`, one opens it with `shared`, and one takes over. Each of them adds a key.
  */
-async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Row>> {
+async function handOver(run: Run): Promise<Record<'takeover' | 'opening', ProcessRow>> {
   using directory = new ScratchDirectory(run.dataDir);
   await using group = new ParticipantGroup(run.signal);
   const dataDir = directory.path;
-  let owner = await opened(group, { dataDir, shared: false });
+  let owner = await opened(group, { dataDir, shared: false, size: run.nodes });
   await owner.ask('fill', run.keys);
   let { keys } = run;
   const times = { plain: [] as number[], shared: [] as number[], takeover: [] as number[] };
@@ -230,20 +289,24 @@ async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Row>> 
     for (const [way, found] of Object.entries(times)) {
       const key = `key${keys}`;
       const isTakeover = way === 'takeover';
-      const next = await (isTakeover ? opened(group, { dataDir, shared: true }) : group.start());
+      const next = await (isTakeover
+        ? opened(group, { dataDir, shared: true, size: run.nodes })
+        : group.start());
       if (isTakeover) found.push(await next.ask('takeOver', { pid: owner.pid, key }));
       await owner.kill();
       if (!isTakeover)
-        found.push(await next.ask('open', { dataDir, shared: way !== 'plain', key }));
+        found.push(
+          await next.ask('open', { dataDir, shared: way !== 'plain', size: run.nodes, key }),
+        );
       keys += 1;
       await next.ask('assertCount', keys);
       owner = next;
     }
   }
-  const rowOf = (what: string, found: readonly number[]): Row => {
+  const rowOf = (what: string, found: readonly number[]): ProcessRow => {
     const own = { what: `${what}, ${count(run.keys)} keys`, figure: spreadOf(found).median };
     const references = { 'an opening, not shared': spreadOf(times.plain).median };
-    return rowsOf({ ...own, unit: 'ms' }, references)[0] as Row;
+    return rowsOf({ ...own, unit: 'ms' }, references)[0] as ProcessRow;
   };
   return {
     takeover: rowOf('a takeover', times.takeover),
@@ -252,11 +315,11 @@ async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Row>> 
 }
 
 /** In a round, a process opens a directory of the same size, and then the host of a crowd dies. */
-async function handOverInCrowd(run: Run): Promise<Row> {
+async function handOverInCrowd(run: Run): Promise<ProcessRow> {
   using directory = new ScratchDirectory(run.dataDir);
   await using group = new ParticipantGroup(run.signal);
-  const plain = { dataDir: join(directory.path, 'plain'), shared: false };
-  const shared = { dataDir: join(directory.path, 'shared'), shared: true };
+  const plain = { dataDir: join(directory.path, 'plain'), shared: false, size: run.nodes };
+  const shared = { dataDir: join(directory.path, 'shared'), shared: true, size: run.nodes };
   let [owner, host] = [await opened(group, plain), await opened(group, shared)];
   for (const one of [owner, host]) await one.ask('fill', smallKeys);
   const waiters: ParticipantProcess[] = [];
@@ -275,7 +338,10 @@ async function handOverInCrowd(run: Run): Promise<Row> {
   }
   const what = `a takeover with ${run.waiters} waiting, ${count(smallKeys)} keys`;
   const references = { 'an opening, not shared': spreadOf(openings).median };
-  return rowsOf({ what, unit: 'ms', figure: spreadOf(takeovers).median }, references)[0] as Row;
+  return rowsOf(
+    { what, unit: 'ms', figure: spreadOf(takeovers).median },
+    references,
+  )[0] as ProcessRow;
 }
 
 /** The processes of a shared store, and that of one that is not shared. */
@@ -283,10 +349,22 @@ async function openIdle(
   group: ParticipantGroup,
   run: Run,
 ): Promise<Record<'shared' | 'plain', ParticipantProcess[]>> {
-  const plain = [await opened(group, { dataDir: join(run.dataDir, 'idle-plain'), shared: false })];
+  const plain = [
+    await opened(group, {
+      dataDir: join(run.dataDir, 'idle-plain'),
+      shared: false,
+      size: run.nodes,
+    }),
+  ];
   const shared: ParticipantProcess[] = [];
   while (shared.length <= idleJoiners) {
-    shared.push(await opened(group, { dataDir: join(run.dataDir, 'idle-shared'), shared: true }));
+    shared.push(
+      await opened(group, {
+        dataDir: join(run.dataDir, 'idle-shared'),
+        shared: true,
+        size: run.nodes,
+      }),
+    );
   }
   return { shared, plain };
 }

@@ -1,7 +1,7 @@
 /** How long the saving of a large state holds up a node, and what its clients notice. */
 
 import type { Cluster } from '../src/cluster/cluster.js';
-import { ms } from '../src/format/figures.js';
+import { ms, ratioText } from '../src/format/figures.js';
 import {
   countLatency,
   emptyLatencies,
@@ -34,6 +34,7 @@ interface Side extends TurnTimes {
   readonly writes: number;
   readonly latencyMicros: LatencyMicros;
   readonly snapshots?: number;
+  readonly ratio?: number;
   readonly snapshotMs?: number | undefined;
 }
 
@@ -44,7 +45,8 @@ export const snapshot: Benchmark = benchmark({
     'Writes at a steady rate to a cluster with many keys, whose nodes save their states when ' +
     'that is due. `turn` is the longest time in which a node did nothing else. `own` is the ' +
     'same without the time in which it waited for a CPU. `loop` is how late its event loop ' +
-    'was (p99). The percentiles on the right are those of the writes.',
+    'was (p99). The percentiles on the right are those of the writes. `ratio` divides ' +
+    'their p99 while a node saves by that of the other time.',
   options,
   examples: { 'in memory': '', 'on disk': '--data-dir' },
   tiny: '--keys 10 --value-bytes 100000 --rate 300 --seconds 1',
@@ -55,8 +57,9 @@ export const snapshot: Benchmark = benchmark({
     otherwise,
     snapshots,
     snapshotMs,
+    ratio,
   }: Awaited<ReturnType<typeof run>>): readonly Side[] => [
-    { name: 'saving', ...saving, snapshots, snapshotMs },
+    { name: 'saving', ...saving, snapshots, snapshotMs, ratio },
     { name: 'otherwise', ...otherwise },
   ],
   columns: [
@@ -68,6 +71,7 @@ export const snapshot: Benchmark = benchmark({
     { head: 'loop', show: ms, of: ({ loopDelayMs }) => loopDelayMs.p99 },
     { head: 'writes', of: ({ writes }) => writes },
     ...latencyColumns,
+    { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
   ],
 });
 
@@ -123,6 +127,7 @@ async function run(
   const savingMs = sum(saved.map((one) => one.endedMs - one.beganMs));
   return {
     snapshots: saved.length,
+    ratio: writes.saving.latencyMicros.p99 / Math.max(1, writes.otherwise.latencyMicros.p99),
     snapshotMs: saved.length === 0 ? undefined : savingMs / saved.length,
     saving: { ...join(reports.map(({ saving }) => saving)), ...writes.saving },
     otherwise: { ...join(reports.map(({ otherwise }) => otherwise)), ...writes.otherwise },

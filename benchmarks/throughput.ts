@@ -91,6 +91,7 @@ export const throughput: Benchmark = benchmark({
     'half gets, half sets': '--read-ratio 0.5',
     'sets from 2 threads': '--clients 2 --no-baseline',
     '100,000 sets a second': '--rate 100000 --no-baseline',
+    'sets on 1 node': '--nodes 1 --no-baseline',
     'sets on 5 nodes': '--nodes 5 --no-baseline',
     '1,024 sets on disk': '--data-dir --no-baseline',
     '64 sets on disk': '--data-dir --no-baseline --outstanding 64',

@@ -9,6 +9,7 @@ import { type Plot, plotFile } from '../../src/format/plot/plot.js';
 import { markdownLines, withoutEmpty } from '../../src/format/table.js';
 import { describeMachine } from '../../src/lab/measure/machine.js';
 import { benchmarks, commandOf } from '../catalogue.js';
+import { type ProcessRow, processes } from '../processes.js';
 import type { Benchmark } from './benchmark.js';
 import type { Measured } from './report.js';
 import { sections } from './sections.js';
@@ -71,6 +72,23 @@ export function withFigures(readme: string, benchmark: Benchmark, example: Measu
   return readme.replace(between, () => `\n${table}\n\n${caption}\n\n`);
 }
 
+/** The same for the shared store beside redis. Without redis, the README stays as it is. */
+export function withRedisFigures(readme: string, { label, command, runs }: Measured): string {
+  const shown = runs.map((run) => {
+    const rows = run['ratios'] as readonly ProcessRow[];
+    return { ratios: rows.filter(({ load }) => load && load.outstanding !== 16) };
+  });
+  if (shown.some(({ ratios }) => ratios.some(({ ratio }) => ratio === undefined))) return readme;
+  const rows = processes.table(shown).rows.map((row) => row.filter((cell) => cell !== 'redis'));
+  const head = ['from another process', 'balsa', 'redis', 'balsa ÷ redis'];
+  const caption = `\`${command}\`, with ${label} on disk. Both sync each write before they answer.`;
+  const between = /(?<=<!-- beside redis -->\n).*(?=<!-- end of beside redis -->)/s;
+  return readme.replace(
+    between,
+    () => `\n${markdownLines({ head, rows }).join('\n')}\n\n${caption}\n\n`,
+  );
+}
+
 function pageOpening(): string {
   const commands = benchmarks.filter(({ readsBack }) => readsBack).map(commandOf);
   const [first, ...others] = commands.map((command) => `\`${command}\``);
@@ -83,6 +101,8 @@ function pageOpening(): string {
     '- Every row is measured by the command beside it, in a fresh process. One process holds the',
     '  nodes of balsa, the network between them and the clients.',
     '- A figure is the median of the runs. Brackets show the smallest and the largest.',
+    '- A table that needs a reference measures it again, in the same run. The machine is noisy, so',
+    '  compare figures only within a table.',
     '- Each section names its commit, its runs and its machine. A `+` after a commit marks changes',
     '  on top of it.',
     '- Nodes start without the bytecode of `balsa compile`, unless a section says otherwise.',

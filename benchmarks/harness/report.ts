@@ -45,14 +45,16 @@ export async function* measureSections(
   options: ReportOptions,
 ): AsyncGenerator<readonly [Section, readonly Measured[]]> {
   const { benchmarks, runs, against, signal } = options;
-  const total = runs * benchmarks.flatMap(({ examples }) => Object.keys(examples)).length;
+  const examplesOf = ({ examples, examplesAgainst }: Section): Benchmark['examples'] =>
+    against === undefined ? examples : { ...examples, ...examplesAgainst };
+  const total = runs * benchmarks.flatMap((section) => Object.keys(examplesOf(section))).length;
   let done = 0;
   const onRun = (command: string): void => {
     options.onRun(done / total, command);
     done += 1;
   };
   for (const section of benchmarks) {
-    const { examples } = section;
+    const examples = examplesOf(section);
     const words = sizeOf(section, options);
     const asked = { examples, words, runs, against, signal, onRun };
     yield [section, await measureExamples(section, asked)];

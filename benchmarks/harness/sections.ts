@@ -3,7 +3,7 @@
 import { mebibytes } from '../../src/format/figures.js';
 import { benchmarks } from '../catalogue.js';
 import { pauses } from '../pauses.js';
-import { partNames, ratios } from '../ratios.js';
+import { ratios } from '../ratios.js';
 import { simulation } from '../simulation.js';
 import { snapshot } from '../snapshot.js';
 import { type Throughput, throughput } from '../throughput.js';
@@ -12,6 +12,8 @@ import { type Benchmark, benchmark, type Result } from './benchmark.js';
 export interface Section extends Benchmark {
   /** The options for `--seconds` of the report. Default: the same, if the benchmark has it. */
   readonly wordsFor?: (seconds: number | undefined) => string;
+  /** Examples that are measured only beside another build. */
+  readonly examplesAgainst?: Benchmark['examples'];
 }
 
 const durable: Section = {
@@ -53,10 +55,27 @@ function ofFixedSize(one: Benchmark, words = ''): Section {
 const ratiosByPart: Section = {
   ...ofFixedSize(ratios),
   examples: {
-    ...Object.fromEntries(partNames.map((name) => [name, `--only ${name}`])),
+    ...Object.fromEntries(
+      ['memory', 'disk', 'calls', 'warmup', 'tail'].map((name) => [name, `--only ${name}`]),
+    ),
+    'disk, 1 node': '--only disk --nodes 1',
+  },
+  examplesAgainst: {
+    speed: '--only speed',
+    failover: '--only failover',
     // An opening takes long, and varies less than a speed.
     opening: '--only opening --rounds 3',
   },
+};
+
+/** The runs of a report repeat these, so each run needs few rounds of its own. */
+const fixedSizes: Readonly<Record<string, string>> = {
+  growth: '--rounds 1',
+  processes: '--seconds 2 --rounds 2',
+  backup: '--rounds 1',
+  recovery: '--recoveries 1',
+  simulate: '--seeds 500',
+  changes: '',
 };
 
 const byBenchmark: Readonly<Record<string, readonly [string, Section]>> = {
@@ -67,8 +86,8 @@ const byBenchmark: Readonly<Record<string, readonly [string, Section]>> = {
 };
 
 function sectionOf(one: Benchmark): readonly [string, Section] {
-  const isFixed = ['growth', 'processes', 'changes', 'backup'].includes(one.name);
-  return byBenchmark[one.name] ?? [one.name, isFixed ? ofFixedSize(one) : one];
+  const words = fixedSizes[one.name];
+  return byBenchmark[one.name] ?? [one.name, words === undefined ? one : ofFixedSize(one, words)];
 }
 
 /** By name, in the order of the page. */
@@ -78,7 +97,10 @@ export const sections: ReadonlyMap<string, Section> = new Map([
   ['durable', durable],
 ]);
 
-/** What a report has if nothing is named. The rows of `durable` are in `throughput`, too. */
+/**
+ * What a report has if nothing is named. `throughput` has rows of `durable` and `sizes`, and
+ * `changes` is a search for bugs that takes half an hour.
+ */
 export const defaultSections: readonly string[] = [...sections.keys()].filter(
-  (name) => name !== 'durable',
+  (name) => !['durable', 'sizes', 'changes'].includes(name),
 );

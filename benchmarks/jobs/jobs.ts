@@ -11,6 +11,7 @@ import { assertCount, fill, type KeysInput, openCluster, type PublicEntry } from
 import { type LoadInput, latenciesAtRate, noStore, setsPerSecond } from './loads.js';
 import { participate } from './participant.js';
 import { peakResidentBytes } from './peak-memory.js';
+import { failovers, firstSlices } from './young-cluster.js';
 
 /** Writes all keys several times and closes the cluster. Gives the peak of memory, in bytes. */
 async function write(
@@ -33,6 +34,28 @@ async function open(balsa: PublicEntry, input: KeysInput): Promise<number> {
   return ms;
 }
 
+/** Writes one key again and again, 200 times at once, and closes the cluster. */
+async function churn(
+  balsa: PublicEntry,
+  input: Omit<KeysInput, 'keys'> & { readonly writes: number; readonly valueBytes: number },
+): Promise<null> {
+  await using cluster = await openCluster(balsa, input);
+  const bytes = new Uint8Array(input.valueBytes);
+  for (let left = input.writes; left > 0; left -= 200) {
+    await Promise.all(Array.from({ length: Math.min(200, left) }, () => cluster.set('key', bytes)));
+  }
+  return null;
+}
+
+/** Opens what `write` has left, deletes all keys, and closes the cluster. */
+async function empty(balsa: PublicEntry, input: KeysInput): Promise<null> {
+  await using cluster = await openCluster(balsa, input);
+  await assertCount(cluster, input.keys);
+  await cluster.delete({ prefix: '' });
+  await assertCount(cluster, 0);
+  return null;
+}
+
 interface CallFigures {
   /** Of the calls that were asked for. */
   readonly micros: Readonly<Record<CallName, number>>;
@@ -42,7 +65,7 @@ interface CallFigures {
   readonly peakBytes: number;
 }
 
-async function calls(balsa: PublicEntry, input: CallsInput): Promise<CallFigures> {
+async function calls(balsa: PublicEntry, input: CallsInput & KeysInput): Promise<CallFigures> {
   await using cluster = await openCluster(balsa, input);
   await cluster.waitForLeader();
   const filling = stopwatch();
@@ -83,13 +106,28 @@ async function speeds(
 export interface Jobs {
   readonly write: typeof write;
   readonly open: typeof open;
+  readonly churn: typeof churn;
+  readonly empty: typeof empty;
+  readonly firstSlices: typeof firstSlices;
+  readonly failovers: typeof failovers;
   readonly calls: typeof calls;
   readonly tail: typeof tail;
   readonly speeds: typeof speeds;
   readonly participate: typeof participate;
 }
 
-const jobs: Jobs = { write, open, calls, tail, speeds, participate };
+const jobs: Jobs = {
+  write,
+  open,
+  churn,
+  empty,
+  firstSlices,
+  failovers,
+  calls,
+  tail,
+  speeds,
+  participate,
+};
 
 /** Runs the job that the words of this process name, prints its result, and ends the process. */
 export async function serveJob([entry = '', name, input = '']: readonly string[]): Promise<void> {

@@ -12,6 +12,8 @@ export interface PublicEntry {
 
 export interface KeysInput {
   readonly keys: number;
+  /** Default 3. */
+  readonly nodes?: number;
   /** Default: in memory. */
   readonly dataDir?: string;
 }
@@ -22,9 +24,10 @@ export const value: Uint8Array = new Uint8Array(100).fill(0x61);
 export const patience = { requestTimeoutMs: 600_000, startTimeoutMs: 600_000 } as const;
 export const outstanding = 1_024;
 
-/** Three nodes with the default options. */
-export function openCluster(balsa: PublicEntry, { dataDir }: KeysInput): Promise<Cluster> {
-  return balsa.createCluster({ ...patience, ...(dataDir !== undefined && { dataDir }) });
+/** A cluster with the default options. */
+export function openCluster(balsa: PublicEntry, input: Omit<KeysInput, 'keys'>): Promise<Cluster> {
+  const { dataDir, nodes: size = 3 } = input;
+  return balsa.createCluster({ ...patience, size, ...(dataDir !== undefined && { dataDir }) });
 }
 
 /**

@@ -13,9 +13,9 @@ import {
   runLoad,
 } from '../../src/lab/load/load.js';
 import { Prng } from '../../src/prng.js';
+import type { KeysInput } from './keys.js';
 
-export interface LoadInput {
-  readonly keys: number;
+export interface LoadInput extends KeysInput {
   /** Time that is measured. */
   readonly seconds: number;
   readonly seed: number;

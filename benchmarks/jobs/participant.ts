@@ -12,7 +12,9 @@ import {
   connectEcho,
   connectRedis,
   type RedisInput,
+  type ServerCalls,
   serveEcho,
+  serverCallsOf,
 } from './targets.js';
 
 export interface ParticipantReply {
@@ -23,7 +25,17 @@ export interface ParticipantReply {
 export interface OpenInput {
   readonly dataDir: string;
   readonly shared: boolean;
+  readonly size: number;
 }
+
+/** So many calls of one kind are in flight. */
+export interface ServerLoad {
+  readonly kind: keyof ServerCalls;
+  readonly outstanding: number;
+}
+
+/** The keys of `serve`. */
+export const serverKeys = 500;
 
 /** The keys of `sets` and `gets`. */
 export const loadKeys = 10_000;
@@ -35,7 +47,7 @@ export class Participant {
   /** No other participant writes them. Their length is the same in all. */
   readonly #keys = Array.from({ length: loadKeys }, (_, at) => `${ownName()}/${at}`);
   #opened: Store | undefined;
-  #connected: CallTarget | undefined;
+  #connected: (CallTarget & { readonly server?: ServerCalls }) | undefined;
   #sets = 0;
   #gets = 0;
 
@@ -131,6 +143,23 @@ export class Participant {
       }
     } while (systemClock.nowMs() - beganMs < sliceMs);
     return (1_000 * (this.#gets - before)) / (systemClock.nowMs() - beganMs);
+  }
+
+  /** Calls a second. Only a key that was set can be read. */
+  async serve({ kind, outstanding: loops }: ServerLoad, sliceMs: number): Promise<number> {
+    const call = (this.#connected?.server ?? serverCallsOf(this.#store))[kind];
+    const elapsed = stopwatch();
+    const endMs = systemClock.nowMs() + sliceMs;
+    let calls = 0;
+    const loop = async (): Promise<void> => {
+      do {
+        const key = `${calls % serverKeys}`;
+        calls += 1;
+        if (!(await call(key))) throw new Error(`the key ${key} is missing`);
+      } while (systemClock.nowMs() < endMs);
+    };
+    await Promise.all(Array.from({ length: loops }, loop));
+    return (1_000 * calls) / elapsed().ms;
   }
 
   /** Throws unless each key has what `sets` wrote last. */

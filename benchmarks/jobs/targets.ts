@@ -1,6 +1,7 @@
 /** What a participant calls beside a store: redis, and the echo on a bare socket. */
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
+import type { Store } from '../../src/api/store.js';
 import { loadInstalled } from '../harness/installed-package.js';
 
 export interface CallTarget {
@@ -8,8 +9,28 @@ export interface CallTarget {
   get(key: string): Promise<unknown>;
 }
 
+/** What a web server does: it keeps carts, and counts. */
+export type ServerCalls = Readonly<
+  Record<'set' | 'increment' | 'get', (key: string) => Promise<unknown>>
+>;
+
+const cart = {
+  user: 'ann',
+  cart: Array.from({ length: 10 }, (_, id) => ({ id, name: `item ${id}`, price: id * 1.5 })),
+};
+
+export function serverCallsOf(store: Store): ServerCalls {
+  return {
+    set: (key) => store.set(`cart:${key}`, cart),
+    increment: (key) => store.increment(`hits:${key}`),
+    get: (key) => store.get(`cart:${key}`),
+  };
+}
+
 interface Redis {
-  set: CallTarget['set'];
+  set(key: string, value: Buffer | string): Promise<unknown>;
+  get(key: string): Promise<string>;
+  incr(key: string): Promise<number>;
   getBuffer: CallTarget['get'];
   connect(): Promise<void>;
 }
@@ -19,13 +40,20 @@ export interface RedisInput {
   readonly enableAutoPipelining: boolean;
 }
 
-export async function connectRedis(input: RedisInput): Promise<CallTarget> {
+export async function connectRedis(
+  input: RedisInput,
+): Promise<CallTarget & { readonly server: ServerCalls }> {
   const ioredis = loadInstalled<{ Redis: new (options: object) => Redis }>('ioredis');
   if (ioredis === undefined) throw new Error('ioredis is not installed');
   // Without a retry, calls fail when the server is gone.
   const redis = new ioredis.Redis({ ...input, lazyConnect: true, retryStrategy: null });
   await redis.connect();
-  return { set: (key, value) => redis.set(key, value), get: (key) => redis.getBuffer(key) };
+  const server: ServerCalls = {
+    set: (key) => redis.set(`cart:${key}`, JSON.stringify(cart)),
+    increment: (key) => redis.incr(`hits:${key}`),
+    get: async (key) => JSON.parse(await redis.get(`cart:${key}`)),
+  };
+  return { server, set: (key, value) => redis.set(key, value), get: (key) => redis.getBuffer(key) };
 }
 
 export async function serveEcho(path: string): Promise<void> {

@@ -2,6 +2,7 @@
 import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { withRedisFigures } from '../../../benchmarks/harness/page.js';
 import { Participant } from '../../../benchmarks/jobs/participant.js';
 import { processes } from '../../../benchmarks/processes.js';
 import { directoryOf } from '../../directory.js';
@@ -22,10 +23,13 @@ test.serial('without redis its cells say so, and all other rows have a ratio', a
       ([what, , reference, its, ratio]) => `${what} / ${reference}${ratio ? '' : `: ${its}`}`,
     ),
     [
+      ...['sets', 'increments', 'gets'].flatMap((calls) =>
+        ['1', '16', '64', '1,024'].map(
+          (count) => `${calls} a second, ${count} in flight / redis: not installed`,
+        ),
+      ),
       'a get from another process / a bare round trip',
-      'a get from another process / redis: not installed',
       'sets a second from another process / those of the host',
-      'sets a second from another process / redis: not installed',
       'sets a second from another process / redis, pipelined: not installed',
       'a takeover, 1,000 keys / an opening, not shared',
       'a takeover with 2 waiting, 1,000 keys / an opening, not shared',
@@ -73,6 +77,31 @@ test.serial('SIGINT leaves neither redis nor a directory', async (t) => {
   t.deepEqual(await running.ended, { exitCode: 130, stdout: '', stderr: '' });
   t.throws(() => process.kill(pid(), 0), { code: 'ESRCH' });
   t.deepEqual(readdirSync(env.TMPDIR), []);
+});
+
+test('the README gets the rows beside redis, and keeps its own if redis is missing', (t) => {
+  const readme = 'before\n<!-- beside redis -->\nold\n<!-- end of beside redis -->\n';
+  const measured = (figure?: number) => {
+    const ratios = [1, 16, undefined].map((outstanding) => ({
+      ...{
+        what: `sets, ${outstanding}`,
+        unit: 'perSecond',
+        figure: 500,
+        ratio: figure && 500 / figure,
+      },
+      reference: { what: 'redis', figure },
+      load: outstanding && { kind: 'set', outstanding },
+    }));
+    return { label: '3 nodes', command: 'balsa bench processes', runs: [{ ratios }] };
+  };
+
+  const lines = withRedisFigures(readme, measured(2_000)).replaceAll(/ +/g, ' ').split('\n');
+
+  t.deepEqual(
+    lines.filter((line) => line.includes('sets')),
+    ['| sets, 1 | 500 | 2,000 | 0.25 |'],
+  );
+  t.is(withRedisFigures(readme, measured()), readme);
 });
 
 test('a participant notices a key that has an earlier value', async (t) => {

@@ -63,6 +63,9 @@ soak('without another build, speed and opening have figures, and the rest ratios
     [
       'peak memory, 1,000 keys in memory / the data',
       'peak memory, 1,000 keys on disk / the data',
+      'disk, closed: one key after 20 writes of 1 kB / what was written',
+      'disk, closed: 1,000 keys / the data on each node',
+      'disk, closed: the same store, emptied / the data on each node',
       'get with timeoutMs / a plain get',
       'get with signal / a plain get',
       'getMany of 2 keys / a plain get',
@@ -70,15 +73,35 @@ soak('without another build, speed and opening have figures, and the rest ratios
       'transaction that reads and writes a key / a set',
       'a free lock, taken and released / a set',
       'setMany of 1,000 keys / 1,000 sets at once',
+      'sets a second in seconds 1 and 2, 1 outstanding / in seconds 7 and 8',
+      'sets a second in seconds 1 and 2, 64 outstanding / in seconds 7 and 8',
       'p99 at 1,000 sets/s, 10,000 keys / no store',
       'p99 at 1,000 sets/s, 1,000 keys / no store',
       'sets a second, 1,024 outstanding',
       'sets a second, 64 outstanding',
       'sets a second, 1 outstanding',
       'gets a second, 1 outstanding',
+      'sets a second, 1,024 outstanding, in seconds 2 and 3',
+      'sets a second, 64 outstanding, in seconds 2 and 3',
+      'sets a second, 1 outstanding, in seconds 2 and 3',
+      'a failover',
       'opening 1,000 keys',
     ],
   );
+});
+
+soak('one node has every row but the failover', async (t) => {
+  const { folder, notes } = otherBuild(
+    t,
+    'note(options.size); return real.createCluster(options);',
+  );
+
+  const speed = await balsa([...tiny, '--nodes', '1', '--only', 'speed', '--against', folder]);
+  const failover = await balsa([...tiny, '--nodes', '1', '--only', 'failover', '--json']);
+
+  t.like(speed, { exitCode: 0, stderr: '' });
+  t.deepEqual(new Set(notes()), new Set(['1']));
+  t.deepEqual(JSON.parse(failover.stdout).ratios, []);
 });
 
 soak('balsa bench report passes the other build on, and does not show its folder', async (t) => {
@@ -89,7 +112,7 @@ soak('balsa bench report passes the other build on, and does not show its folder
   t.like(await balsa(['bench', 'report', ...words]), { exitCode: 0, stderr: '' });
 
   const page = readFileSync(out, 'utf8');
-  t.is(page.match(/\| version 9\.9\.9 \|.* --against \.\.\/other` \|/g)?.length, 5);
+  t.is(page.match(/\| version 9\.9\.9 \|.* --against \.\.\/other` \|/g)?.length, 9);
   t.false(page.includes(folder));
 });
 

@@ -7,10 +7,12 @@ import {
   plotFolder,
   sectionOf,
   withFigures,
+  withRedisFigures,
   withSection,
 } from '../../../../benchmarks/harness/page.js';
 import { type Measured, measureSections } from '../../../../benchmarks/harness/report.js';
 import { defaultSections, sections } from '../../../../benchmarks/harness/sections.js';
+import { processes } from '../../../../benchmarks/processes.js';
 import { decimal, flag, invalidValue, optional, text, whole } from '../../../options/options.js';
 import { setting, type ValuesOf } from '../../../options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
@@ -47,7 +49,9 @@ export const reportCommand: CommandMaker = define({
     'folder plots beside it. Each section is written as soon as it is measured, and the other ' +
     'sections of the page stay. Bytecode of balsa compile is not used. One run of all ' +
     'benchmarks with --seconds 2 --trials 30 takes about half an hour.',
-  words: { '[names...]': `what to measure: ${[...sections.keys()].join(', ')} (default: all)` },
+  words: {
+    '[names...]': `what to measure: ${[...sections.keys()].join(', ')} (default: all but sizes, changes and durable)`,
+  },
   options: settings,
   examples: `
 Examples:
@@ -89,7 +93,7 @@ async function run(
       await writePlots(join(dirname(out), plotFolder), section.plots);
       page = withSection(page, section.text);
       if (!isPipe) await writeOutput('--out', out, page);
-      if (benchmark === compare && out === settings.out.default) renewReadme(measured);
+      if (out === settings.out.default) renewReadme(benchmark.name, measured);
     }
   }
   if (isPipe) await writeOutput('--out', out, page);
@@ -104,7 +108,9 @@ async function writePlots(folder: string, plots: Readonly<Record<string, string>
   }
 }
 
-function renewReadme([example]: readonly Measured[]): void {
+function renewReadme(name: string, [example]: readonly Measured[]): void {
   if (example === undefined || !existsSync(readme)) return;
-  writeFileSync(readme, withFigures(readFileSync(readme, 'utf8'), compare, example));
+  const text = readFileSync(readme, 'utf8');
+  if (name === compare.name) writeFileSync(readme, withFigures(text, compare, example));
+  if (name === processes.name) writeFileSync(readme, withRedisFigures(text, example));
 }

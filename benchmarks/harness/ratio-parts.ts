@@ -1,0 +1,232 @@
+/** The parts of `balsa bench ratios`. Each gives rows of a figure and its reference. */
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { count } from '../../src/format/figures.js';
+import { spreadOf } from '../../src/format/spread.js';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
+import type { CallName } from '../jobs/calls.js';
+import { dataBytesOf } from '../jobs/keys.js';
+import type { Context } from './benchmark.js';
+import { runJob } from './job-process.js';
+import type { OtherBuild } from './other-build.js';
+
+/** One line of the table, as a part has measured it. */
+export interface Ratio {
+  readonly what: string;
+  readonly unit: 'bytes' | 'micros' | 'ms' | 'perSecond';
+  readonly figure: number;
+  /** What the figure is divided by, in the same unit. Absent: no other build was named. */
+  readonly reference: { readonly what: string; readonly figure: number } | undefined;
+}
+
+interface Run
+  extends Context,
+    Readonly<Record<'nodes' | 'keys' | 'rate' | 'seconds' | 'rounds', number>> {
+  readonly dataDir: string;
+  readonly other: OtherBuild | undefined;
+}
+
+export const smallKeys = 10_000;
+export const passes = 3;
+
+export const parts: Readonly<Record<string, (run: Run) => Promise<Ratio[]>>> = {
+  memory,
+  disk,
+  calls,
+  warmup,
+  tail,
+  speed,
+  failover,
+  opening,
+};
+
+async function memory({ nodes, keys, dataDir, signal, tell }: Run): Promise<Ratio[]> {
+  using directory = new ScratchDirectory(dataDir);
+  const places = { 'in memory': {}, 'on disk': { dataDir: directory.path } };
+  const reference = { what: 'the data', figure: dataBytesOf(keys) };
+  const rows: Ratio[] = [];
+  for (const [where, place] of Object.entries(places)) {
+    tell(rows.length / 2, where);
+    const figure = await runJob('write', { nodes, keys, passes, ...place }, { signal });
+    const what = `peak memory, ${count(keys)} keys ${where}`;
+    rows.push({ what, unit: 'bytes', figure, reference });
+  }
+  return rows;
+}
+
+async function disk({ nodes, keys, dataDir, signal, tell }: Run): Promise<Ratio[]> {
+  using one = new ScratchDirectory(dataDir);
+  using many = new ScratchDirectory(dataDir);
+  const rowOf = (
+    what: string,
+    { path }: ScratchDirectory,
+    reference: Ratio['reference'],
+  ): Ratio => {
+    return { what: `disk, closed: ${what}`, unit: 'bytes', figure: bytesBelow(path), reference };
+  };
+  const [writes, valueBytes] = [Math.ceil(keys / 50), 1_000];
+  tell(0, 'one key');
+  await runJob('churn', { nodes, writes, valueBytes, dataDir: one.path }, { signal });
+  const written = { what: 'what was written', figure: writes * valueBytes };
+  const rows = [rowOf(`one key after ${count(writes)} writes of 1 kB`, one, written)];
+  tell(0.2, `${count(keys)} keys`);
+  const input = { nodes, keys, dataDir: many.path };
+  await runJob('write', { ...input, passes: 1 }, { signal });
+  const copies = { what: 'the data on each node', figure: nodes * dataBytesOf(keys) };
+  rows.push(rowOf(`${count(keys)} keys`, many, copies));
+  tell(0.7, 'deleting them');
+  await runJob('empty', input, { signal });
+  return [...rows, rowOf('the same store, emptied', many, copies)];
+}
+
+function bytesBelow(directory: string): number {
+  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
+  const files = names.map((name) => statSync(join(directory, name))).filter((one) => one.isFile());
+  return files.reduce((sum, { size }) => sum + size, 0);
+}
+
+/** The mean speed in two slices of a young cluster, which are seconds unless the run is shorter. */
+async function youngSpeeds(
+  { nodes, seconds, signal }: Run,
+  load: { readonly outstanding: number; readonly slices: number },
+  build?: OtherBuild,
+): Promise<(first: number) => number> {
+  const input = { ...load, nodes, keys: smallKeys, sliceMs: 1_000 * Math.min(1, seconds) };
+  const speeds = await runJob('firstSlices', input, { signal, entry: build?.entry });
+  return (first) => ((speeds[first] ?? 0) + (speeds[first + 1] ?? 0)) / 2;
+}
+
+async function warmup(run: Run): Promise<Ratio[]> {
+  const rows: Ratio[] = [];
+  for (const outstanding of [1, 64]) {
+    run.tell(rows.length / 2, `${outstanding} outstanding`);
+    const speedFrom = await youngSpeeds(run, { outstanding, slices: 8 });
+    rows.push({
+      what: `sets a second in seconds 1 and 2, ${outstanding} outstanding`,
+      ...{ unit: 'perSecond', figure: speedFrom(0) },
+      reference: { what: 'in seconds 7 and 8', figure: speedFrom(6) },
+    });
+  }
+  return rows;
+}
+
+const callTexts: Readonly<Record<CallName, string>> = {
+  get: 'a plain get',
+  getWithTimeout: 'get with timeoutMs',
+  getWithSignal: 'get with signal',
+  getMany: 'getMany of 2 keys',
+  set: 'a set',
+  entries: 'entries of 10 keys',
+  transaction: 'transaction that reads and writes a key',
+  lock: 'a free lock, taken and released',
+  sets: '1,000 sets at once',
+  setMany: 'setMany of 1,000 keys',
+};
+
+/** Each call with its reference. */
+const callPairs: readonly (readonly [CallName, CallName])[] = [
+  ['getWithTimeout', 'get'],
+  ['getWithSignal', 'get'],
+  ['getMany', 'get'],
+  ['entries', 'set'],
+  ['transaction', 'set'],
+  ['lock', 'set'],
+  ['setMany', 'sets'],
+];
+
+async function calls({ nodes, seconds, seed, signal, tell }: Run): Promise<Ratio[]> {
+  tell(0, 'in turn');
+  const names = Object.keys(callTexts) as CallName[];
+  const input = { names, nodes, keys: smallKeys, seconds, seed };
+  const { micros: times } = await runJob('calls', input, { signal });
+  return callPairs.map(([call, plain]) => ({
+    ...{ what: callTexts[call], unit: 'micros', figure: times[call] },
+    reference: { what: callTexts[plain], figure: times[plain] },
+  }));
+}
+
+async function tail(run: Run): Promise<Ratio[]> {
+  const { nodes, keys: many, rate, seconds, seed, signal, tell } = run;
+  const rows: Ratio[] = [];
+  for (const keys of new Set([smallKeys, many])) {
+    tell(rows.length / 2, `${count(keys)} keys`);
+    const { loop, store } = await runJob('tail', { nodes, keys, rate, seconds, seed }, { signal });
+    rows.push({
+      what: `p99 at ${count(rate)} sets/s, ${count(keys)} keys`,
+      ...{ unit: 'micros', figure: store.p99 },
+      reference: { what: 'no store', figure: Math.max(1, loop.p99) },
+    });
+  }
+  return rows;
+}
+
+async function speed(run: Run): Promise<Ratio[]> {
+  const { nodes, seconds, rounds, seed, signal } = run;
+  const outstanding = [1_024, 64, 1];
+  const input = { outstanding, nodes, keys: smallKeys, seconds: seconds / rounds, seed };
+  const sets = outstanding.map((calls) => `sets a second, ${count(calls)} outstanding`);
+  const young = sets.map((what) => `${what}, in seconds 2 and 3`);
+  const whats = [...sets, 'gets a second, 1 outstanding', ...young];
+  const measure = async (build?: OtherBuild): Promise<number[]> => {
+    const figures = await runJob('speeds', input, { signal, entry: build?.entry });
+    for (const calls of outstanding) {
+      figures.push((await youngSpeeds(run, { outstanding: calls, slices: 3 }, build))(1));
+    }
+    return figures;
+  };
+  return await inTurns({ whats, unit: 'perSecond', measure }, run);
+}
+
+async function failover(run: Run): Promise<Ratio[]> {
+  const { nodes, seconds, signal } = run;
+  // Fewer nodes do not survive the loss of one.
+  if (nodes < 3) return [];
+  const input = { nodes, keys: 1_000, kills: Math.ceil(2 * seconds) };
+  const measure = async (build?: OtherBuild): Promise<number[]> => [
+    await runJob('failovers', input, { signal, entry: build?.entry }),
+  ];
+  return await inTurns({ whats: ['a failover'], unit: 'ms', measure }, run);
+}
+
+async function opening(run: Run): Promise<Ratio[]> {
+  const { nodes, keys, dataDir, other, signal, tell } = run;
+  // Each build opens what it has written itself: a conversion of the format is no opening.
+  using own = new ScratchDirectory(dataDir);
+  using others = new ScratchDirectory(dataDir);
+  const inputOf = (build?: OtherBuild) => ({ nodes, keys, dataDir: (build ? others : own).path });
+  tell(0, 'writing the keys');
+  for (const build of new Set([undefined, other])) {
+    await runJob('write', { ...inputOf(build), passes: 1 }, { signal, entry: build?.entry });
+  }
+  const measure = async (build?: OtherBuild): Promise<number[]> => [
+    await runJob('open', inputOf(build), { signal, entry: build?.entry }),
+  ];
+  return await inTurns({ whats: [`opening ${count(keys)} keys`], unit: 'ms', measure }, run);
+}
+
+interface Comparison {
+  readonly whats: readonly string[];
+  readonly unit: Ratio['unit'];
+  /** A figure for each of `whats`: of the other build, or by default of this one. */
+  readonly measure: (build?: OtherBuild) => Promise<readonly number[]>;
+}
+
+/** Measures both builds in each round. They also take turns in going first. */
+async function inTurns(
+  { whats, unit, measure }: Comparison,
+  { other, rounds, tell }: Run,
+): Promise<Ratio[]> {
+  const builds = [...new Set([undefined, other])];
+  const found: { build: OtherBuild | undefined; figures: readonly number[] }[] = [];
+  for (let round = 0; round < rounds; round += 1) {
+    tell(round / rounds, `round ${round + 1}`);
+    for (const build of builds) found.push({ build, figures: await measure(build) });
+    builds.reverse();
+  }
+  return whats.map((what, at) => {
+    const medianOf = (build?: OtherBuild): number =>
+      spreadOf(found.flatMap((one) => (one.build === build ? (one.figures[at] ?? []) : []))).median;
+    const reference = other && { what: other.name, figure: medianOf(other) };
+    return { what, unit, figure: medianOf(), reference };
+  });
+}
