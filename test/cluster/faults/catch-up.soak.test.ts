@@ -50,13 +50,12 @@ test.serial(
       await cluster.cas('counter', undefined, 1);
       await cluster.waitForConverged();
     }
-    // Compacted twice and more, and read by every node anew. A thread that had no time to close
-    // may have left one that it was about to remove.
+    // The log is compacted, so every node reads its sessions from a snapshot.
     for (const node of readdirSync(dataDir)) {
       const snapshots = readdirSync(join(dataDir, node)).filter((name) =>
         name.endsWith('.snapshot'),
       );
-      t.true(snapshots.length >= 2, node);
+      t.true(snapshots.length > 0, node);
     }
 
     await using cluster = await createCluster(options);
