@@ -5,6 +5,7 @@
  * drift apart, which leases count on (`raft/reads/lease.ts`).
  */
 
+import { advanceSequence, isSequenceKept } from '../memory/fences.js';
 import {
   type Cancel,
   type Clock,
@@ -100,9 +101,9 @@ export class SharedClock implements Clock {
   }
 
   #change({ sinceMs, shownMs, slowness }: Pace): void {
-    Atomics.add(this.#sequence, 0, 1);
+    advanceSequence(this.#sequence, 0);
     this.#values.set([sinceMs, shownMs, slowness]);
-    Atomics.add(this.#sequence, 0, 1);
+    advanceSequence(this.#sequence, 0);
   }
 
   #pace(): Pace {
@@ -110,7 +111,7 @@ export class SharedClock implements Clock {
       const before = Atomics.load(this.#sequence, 0);
       if (before === 0) return fullSpeed;
       const [sinceMs = 0, shownMs = 0, slowness = 1] = this.#values;
-      const isWhole = (before & 1) === 0 && Atomics.load(this.#sequence, 0) === before;
+      const isWhole = (before & 1) === 0 && isSequenceKept(this.#sequence, 0, before);
       if (isWhole) return { sinceMs, shownMs, slowness };
     }
   }

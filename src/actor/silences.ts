@@ -9,6 +9,7 @@
  * leader reads the clock before the state, and the end of a silence changes the state before it
  * reads the clock.
  */
+import { addFenced, exchangeFenced } from '../memory/fences.js';
 import type { Clock } from '../time/clock.js';
 
 /** What a leader has to know of a client. Input logs store these fields. */
@@ -121,27 +122,27 @@ export class Silence {
   setSilent(isSilent: boolean): boolean {
     if (isSilent === this.isSilent) return false;
     if (isSilent) this.#floats[float.sinceMs] = this.#clock.nowMs();
-    Atomics.store(this.#words, word.isSilent, isSilent ? 1 : 0);
+    exchangeFenced(this.#words, word.isSilent, isSilent ? 1 : 0);
     if (!isSilent) {
       const lastedMs = Math.min(this.#clock.nowMs() - (this.#floats[float.sinceMs] ?? 0), wordMax);
       const isLongest = lastedMs > Atomics.load(this.#words, word.longestMs);
       if (isLongest) Atomics.store(this.#words, word.longestMs, lastedMs);
     }
-    Atomics.add(this.#changes, 0, 1);
+    addFenced(this.#changes, 0, 1);
     return true;
   }
 
   /** Revokes all leases that the client has asked for until now. */
   revoke(): void {
     this.#floats[float.revokedTicket] = this.#floats[float.lastTicket] ?? 0;
-    Atomics.add(this.#changes, 0, 1);
+    addFenced(this.#changes, 0, 1);
   }
 
   /** The client has ended. */
   clear(): void {
     const wasAffected = this.isSilent || this.revokedTicket !== 0;
     this.#words.fill(0);
-    if (wasAffected) Atomics.add(this.#changes, 0, 1);
+    if (wasAffected) addFenced(this.#changes, 0, 1);
   }
 
   // ── for the client ──
@@ -153,12 +154,12 @@ export class Silence {
   /** The client releases the revoked leases itself from now on. */
   noteRevoked(ticket: number): void {
     this.#floats[float.noticedTicket] = ticket;
-    Atomics.add(this.#changes, 0, 1);
+    addFenced(this.#changes, 0, 1);
   }
 
   /** The longest silence that has ended since the last call, in whole ms. */
   takeLongestMs(): number {
     const words = this.#words;
-    return Atomics.load(words, word.longestMs) && Atomics.exchange(words, word.longestMs, 0);
+    return Atomics.load(words, word.longestMs) && exchangeFenced(words, word.longestMs, 0);
   }
 }

@@ -5,6 +5,7 @@
  * space once and hands it to every thread; nothing in it is ever moved.
  */
 
+import { addFenced, exchangeFenced, orFenced } from '../memory/fences.js';
 import type { Clock } from '../time/clock.js';
 import { allocateClock, SharedClock } from './shared-clock.js';
 import { allocateSilences, Silences } from './silences.js';
@@ -114,9 +115,9 @@ export class Space {
    * they may be quiescent.
    */
   setWaiting(id: ActorId, isWaiting: boolean): void {
-    const before = Atomics.exchange(this.#waits, id, isWaiting ? waiting : neither);
+    const before = exchangeFenced(this.#waits, id, isWaiting ? waiting : neither);
     if (isWaiting === (before === waiting)) return;
-    Atomics.add(this.#waits, this.actorsMax, isWaiting ? 1 : -1);
+    addFenced(this.#waits, this.actorsMax, isWaiting ? 1 : -1);
     if (isWaiting) this.#rouse();
   }
 
@@ -126,7 +127,7 @@ export class Space {
    * is quiescent. So at least one of the two sees the other.
    */
   mayQuiesce(id: ActorId, peers: readonly ActorId[]): boolean {
-    const before = Atomics.exchange(this.#waits, id, quiescent);
+    const before = exchangeFenced(this.#waits, id, quiescent);
     if (before !== roused && !this.#isWatchNeeded(peers)) return true;
     Atomics.store(this.#waits, id, roused);
     return false;
@@ -166,7 +167,7 @@ export class Space {
    * or the sender rings the new bell.
    */
   setHome(id: ActorId, bell: ActorId): void {
-    Atomics.store(this.#homes, id, bell);
+    exchangeFenced(this.#homes, id, bell);
   }
 
   /** Notes why an actor needs a turn, and wakes its thread if it sleeps. */
@@ -179,14 +180,14 @@ export class Space {
     const word = id * doorbellStride + 1;
     // The write is expensive. In a flood of frames, the bit is usually set already.
     const isNew = (Atomics.load(this.#doorbells, word) & reason) === 0;
-    if (isNew) Atomics.or(this.#doorbells, word, reason);
+    if (isNew) orFenced(this.#doorbells, word, reason);
     if (Atomics.load(this.#doorbells, bell * doorbellStride) === bellAsleep) this.endWait(bell);
   }
 
   /** Ends the wait for a doorbell. */
   endWait(bell: ActorId): void {
     const word = bell * doorbellStride;
-    if (Atomics.exchange(this.#doorbells, word, bellAwake) === bellAsleep) {
+    if (exchangeFenced(this.#doorbells, word, bellAwake) === bellAsleep) {
       Atomics.notify(this.#doorbells, word);
     }
   }
@@ -199,7 +200,7 @@ export class Space {
   /** Why other threads have rung for an actor since the last call: bits of `ringReason`. */
   takeReasons(id: ActorId): number {
     const word = id * doorbellStride + 1;
-    return Atomics.load(this.#doorbells, word) && Atomics.exchange(this.#doorbells, word, 0);
+    return Atomics.load(this.#doorbells, word) && exchangeFenced(this.#doorbells, word, 0);
   }
 
   /**

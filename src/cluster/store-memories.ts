@@ -8,8 +8,10 @@
  * The new list is on the port of every client before the counter is raised. So a reader that sees
  * the counter can take the list without a turn of its event loop (`client/reads/memory-feed.ts`).
  */
+
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import type { FeedRecord, MemoryList } from '../client/reads/memory-feed.js';
+import { addFenced } from '../memory/fences.js';
 import { MemoryView } from '../store/memory/memory.js';
 import { inheritPromises, publishedBytes } from '../store/memory/published.js';
 import type { MemorySource } from '../store/reader.js';
@@ -76,7 +78,7 @@ export class StoreMemories implements MemorySource {
   #publish(memories: readonly SharedArrayBuffer[]): void {
     this.#memories = memories;
     for (const port of this.#ports.values()) port.postMessage(this.#list);
-    Atomics.add(this.#counter, 0, 1);
+    addFenced(this.#counter, 0, 1);
     this.onChange?.();
   }
 }

@@ -12,9 +12,11 @@
  * The table tells whom to talk to. It may lag behind the log, so no decision about safety may
  * depend on it: a node counts the configuration of its core, and a reader that of the leader.
  */
+
 import type { ActorId } from '../actor/space.js';
 import { RaftError } from '../errors.js';
 import type { Configuration, NodeId } from '../raft/index.js';
+import { advanceSequence, isSequenceKept } from './fences.js';
 
 /** A node, and the actor that plays it. */
 export interface Member {
@@ -81,8 +83,7 @@ export function publishMembership(memory: SharedArrayBuffer, membership: Members
   }
   text.copy(target);
   words[lengthsWord + (version & 1)] = text.length;
-  // An exchange, unlike a store, keeps the text of the next version from being seen earlier.
-  Atomics.exchange(words, versionWord, version);
+  advanceSequence(words, versionWord);
 }
 
 /** One version, ready for look-ups. */
@@ -171,8 +172,7 @@ function copyOf(memory: SharedArrayBuffer): Copy {
   for (;;) {
     const version = Atomics.load(words, versionWord);
     const text = textOf(memory, version).toString('utf8', 0, words[lengthsWord + (version & 1)]);
-    // Unlike a load, this comes after the reads above.
-    if (Atomics.or(words, versionWord, 0) === version) return indexed(version, JSON.parse(text));
+    if (isSequenceKept(words, versionWord, version)) return indexed(version, JSON.parse(text));
   }
 }
 

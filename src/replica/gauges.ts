@@ -6,6 +6,7 @@
  * whole. The writer fills the other, and then moves the word. So a writer that stalls or dies hides
  * nothing. A reader that saw the word move reads again, so it never sees half of an update.
  */
+import { advanceSequence, isSequenceKept } from '../memory/fences.js';
 import type { MemberTable } from '../memory/member-table.js';
 import type { NodeId, Role } from '../raft/index.js';
 
@@ -122,7 +123,7 @@ export class GaugeBoard {
     values[leaderAt] = leader;
     values[votedForAt] =
       gauges.votedFor === gauges.leaderId ? leader : this.#numberOf(gauges.votedFor);
-    Atomics.add(this.#sequence, 0, 1);
+    advanceSequence(this.#sequence, 0);
   }
 
   /** `undefined` if the writer has overtaken every attempt to read. */
@@ -131,7 +132,7 @@ export class GaugeBoard {
     for (let tries = 0; tries < triesMax; tries += 1) {
       const before = Atomics.load(this.#sequence, 0);
       const gauges = this.#copy(this.#valuesAt(before));
-      if (Atomics.load(this.#sequence, 0) === before) return gauges;
+      if (isSequenceKept(this.#sequence, 0, before)) return gauges;
     }
     return undefined;
   }

@@ -20,6 +20,7 @@
  *
  * Only a majority can delete a key at its deadline. If that is overdue, the reader gives no answer.
  */
+import { isSequenceKept } from '../memory/fences.js';
 import { deadlineOf, firstDeadlineId, overdueMs } from '../protocol/entry.js';
 import { type ByteSource, findKey, hashOf, partOf } from './keys/key-table.js';
 import {
@@ -92,7 +93,6 @@ export class StoreReader {
   /** The version of the source that `#nodes` has. */
   #version = 0;
   #nodes: readonly MemoryView[] = [];
-  readonly #fence = new Int32Array(new SharedArrayBuffer(4));
   #leader: MemoryView | undefined;
   #term = 0;
   readonly #clock: { nowMs(): number } | undefined;
@@ -204,12 +204,11 @@ export class StoreReader {
       const key = findKey(leader, part, hash, source, start, end);
       const version = key === 0 ? 0 : versionAt(leader, publishedVersion(leader, key), revision);
       const length = version > 0 ? this.#take(leader, version) : isAbsent;
-      // All reads above come before all reads below.
-      Atomics.or(this.#fence, 0, 0);
+      // Its fence also puts the next two checks after the copy.
+      const isWhole = isSequenceKept(leader.words, part, sequence) && (sequence & 1) === 0;
       const isKept = termWordOf(leader) === this.#term && tableOf(leader) === root;
       if (!isKept || oldestRevision(leader, this.present) > revision) return isOutdated;
-      const isMoved = (sequence & 1) === 1 || Atomics.load(leader.words, part) !== sequence;
-      if (isMoved || version === isBeyondView) continue;
+      if (!isWhole || version === isBeyondView) continue;
       return version === isTooDeep || this.#hasEnded(leader, length) ? isUnreadable : length;
     }
     return isUnreadable;

@@ -6,6 +6,7 @@
  * producer goes back to express only once everything that it sent on the detour has settled, so
  * the order of a link is kept whatever the switch does.
  */
+import { addFenced, exchangeFenced } from '../../memory/fences.js';
 import { bytesOf, growMemory, reserveMemory } from '../../memory/lazy-memory.js';
 import { setBytes } from '../../memory/shared-copy.js';
 import { type ActorId, type Space, supervisorId } from '../space.js';
@@ -186,7 +187,7 @@ export class LinkMemory implements FrameMemory {
 
   /** Counts a frame that is about to be sent on the detour; the generation that it belongs to. */
   countRouted(): number {
-    return Atomics.add(this.words, word.route, 1) >>> routeCountBits;
+    return addFenced(this.words, word.route, 1) >>> routeCountBits;
   }
 
   /** Only the producer calls this. */
@@ -195,7 +196,7 @@ export class LinkMemory implements FrameMemory {
   }
 
   countRefusal(): void {
-    Atomics.add(this.words, word.refusedFull, 1);
+    addFenced(this.words, word.refusedFull, 1);
   }
 
   /** The producer asks to be rung when room is given back. */
@@ -206,7 +207,7 @@ export class LinkMemory implements FrameMemory {
   takeRequestForSpace(): boolean {
     return (
       Atomics.load(this.words, word.wantsSpace) === 1 &&
-      Atomics.exchange(this.words, word.wantsSpace, 0) === 1
+      exchangeFenced(this.words, word.wantsSpace, 0) === 1
     );
   }
 }

@@ -1,4 +1,5 @@
 /** The nodes that have failed for good, in memory that all clients share. */
+import { exchangeFenced, isSequenceKept } from '../../memory/fences.js';
 import type { MemberTable } from '../../memory/member-table.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
@@ -55,7 +56,7 @@ export class FailureBoard {
   /** The node is being started, or is about to lose its row in the table. */
   clear(nodeId: NodeId): void {
     const row = this.#members.slotOf(nodeId);
-    if (row >= 0) Atomics.store(this.#words, row * wordsOfRow, 0);
+    if (row >= 0) exchangeFenced(this.#words, row * wordsOfRow, 0);
   }
 
   /** Why a node stays down, if it does. */
@@ -91,7 +92,7 @@ export class FailureBoard {
       const length = this.#words[row * wordsOfRow + 1] ?? 0;
       const [code = '', ...lines] = this.#bytes.toString('utf8', text, text + length).split('\n');
       // The writer may have changed the row in the meantime.
-      if (Atomics.load(this.#words, row * wordsOfRow) !== generation) continue;
+      if (!isSequenceKept(this.#words, row * wordsOfRow, generation)) continue;
       return { nodeId, code, message: lines.join('\n') };
     }
     return undefined;

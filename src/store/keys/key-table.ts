@@ -14,6 +14,7 @@
  * Invariant: `keysOfTable` finds every key, even if the thread is killed between any two stores.
  * A node in memory has no other copy of its keys (`snapshot/partial-snapshot.ts`).
  */
+import { advanceSequence } from '../../memory/fences.js';
 import type { Address, MemoryView, Pages } from '../memory/memory.js';
 import { publishResize, resizedFrom } from '../memory/published.js';
 import type { Slab } from '../memory/slab.js';
@@ -173,7 +174,7 @@ export class KeyTable {
     const mask = (1 << bits) - 1;
     let hole = homeOf(hash, bits);
     while (words[slots + 2 * hole + 1] !== key) hole = (hole + 1) & mask;
-    Atomics.add(words, part, 1);
+    advanceSequence(words, part);
     for (let at = (hole + 1) & mask; words[slots + 2 * at + 1] !== 0; at = (at + 1) & mask) {
       const home = homeOf(words[slots + 2 * at] ?? 0, bits);
       // It may move unless its home lies between the hole and itself.
@@ -184,7 +185,7 @@ export class KeyTable {
     words[slots + 2 * hole + 1] = 0;
     const count = (words[part + 3] ?? 0) - 1;
     words[part + 3] = count;
-    Atomics.add(words, part, 1);
+    advanceSequence(words, part);
     if (bits > slotBitsKept && count * 16 < mask) this.#resize(part, bits - 2);
   }
 
@@ -219,14 +220,14 @@ export class KeyTable {
     const old = words[part + 1] ?? 0;
     const end = 2 * old + (2 << (words[part + 2] ?? 0));
     publishResize(this.#pages, part);
-    Atomics.add(words, part, 1);
+    advanceSequence(words, part);
     words[part + 1] = target;
     words[part + 2] = bits;
     for (let slot = 2 * old; slot < end; slot += 2) {
       const key = words[slot + 1] ?? 0;
       if (key !== 0) words[takeSlot(words, part, words[slot] ?? 0)] = key;
     }
-    Atomics.add(words, part, 1);
+    advanceSequence(words, part);
     publishResize(this.#pages, undefined);
     this.#slab.free(old);
   }

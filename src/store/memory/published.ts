@@ -6,7 +6,6 @@
  *     word 2   the oldest revision whose memory is not in use again
  *     word 3   the term in which this node leads and may be read; 0: it may not
  *     word 6   the newest term in which this node may have voted
- *     word 7   nothing: an exchange there separates the writes before it from those after it
  *     word 8   the voters of this leader, a bit for each slot; the outgoing ones in the upper half
  *     word 9   all its members, also the learners
  *     word 10  the part of a hash table that is being resized, or 0; words 11 and 12: its old slots
@@ -16,9 +15,10 @@
  *     f64 at 80 bytes: the first deadline of a key, in the time of the store
  *
  * Words have the last 32 bits of a number. Two of them are compared by their distance, which is
- * small. An exchange, unlike a store, also keeps later writes from being seen earlier.
+ * small. A word is written as a fence wherever later writes must not be seen before it.
  */
 
+import { addFenced, exchangeFenced, fence } from '../../memory/fences.js';
 import type { SlotConfiguration } from '../../memory/member-table.js';
 import { hasQuorumOfBits } from '../../raft/quorum.js';
 import { type ChangeNumber, column, type History, rowWords } from '../keys/history.js';
@@ -29,7 +29,6 @@ const revisionWord = 1;
 const oldestWord = 2;
 const termWord = 3;
 const promiseWord = 6;
-const fenceWord = 7;
 const votersWord = 8;
 const membersWord = 9;
 const resizeWord = 10;
@@ -47,13 +46,13 @@ export const publishedBytes: number = 8 * (deadlineFloat + 1);
 export const slotsMax = 16;
 
 export function publishTable({ words }: MemoryView, root: Address): void {
-  Atomics.exchange(words, tableWord, root);
+  exchangeFenced(words, tableWord, root);
 }
 
 /** Notes the slots of a part of a hash table before it gets new ones. `undefined`: it is done. */
 export function publishResize({ words }: MemoryView, part: number | undefined): void {
   if (part !== undefined) words.copyWithin(resizeWord + 1, part + 1, part + 3);
-  Atomics.exchange(words, resizeWord, part ?? 0);
+  exchangeFenced(words, resizeWord, part ?? 0);
 }
 
 /** The old slots of a part and log2 of their number, if the new ones may lack keys. */
@@ -67,7 +66,7 @@ export function publishRevision({ words, floats }: MemoryView, revision: number)
 }
 
 export function publishOldest({ words }: MemoryView, revision: number): void {
-  Atomics.exchange(words, oldestWord, revision | 0);
+  exchangeFenced(words, oldestWord, revision | 0);
 }
 
 /** Lets readers see the newest versions of some keys. Their revision is published next. */
@@ -77,9 +76,8 @@ export function publishVersions(
   first: ChangeNumber,
   end: ChangeNumber,
 ): void {
-  const { words } = memory;
-  // One exchange for all: a store for each would wait for the memory of each version.
-  Atomics.exchange(words, fenceWord, 0);
+  // One fence for all: a store for each would wait for the memory of each version.
+  fence();
   history.visit(first, end, (rows, start, stop) => {
     for (let row = start; row < stop; row += rowWords) {
       publishVersion(memory, rows[row + column.key] ?? 0, rows[row + column.version] ?? 0);
@@ -98,7 +96,7 @@ export function publishedVersion({ words }: MemoryView, key: Address): Address {
 
 /** `undefined`: this node does not lead, or has not applied an entry of its term. */
 export function publishTerm({ words }: MemoryView, term: number | undefined): void {
-  Atomics.exchange(words, termWord, term === undefined ? 0 : wordOfTerm(term));
+  exchangeFenced(words, termWord, term === undefined ? 0 : wordOfTerm(term));
 }
 
 /**
@@ -111,8 +109,8 @@ export function publishConfiguration(
 ): void {
   const members = [...voters, ...outgoing, ...learners];
   const fits = members.every((slot) => slot >= 0 && slot < slotsMax);
-  Atomics.exchange(words, membersWord, fits ? bitsOf(members) : 0);
-  Atomics.exchange(words, votersWord, fits ? bitsOf(voters) | (bitsOf(outgoing) << slotsMax) : 0);
+  exchangeFenced(words, membersWord, fits ? bitsOf(members) : 0);
+  exchangeFenced(words, votersWord, fits ? bitsOf(voters) | (bitsOf(outgoing) << slotsMax) : 0);
 }
 
 function bitsOf(slots: readonly number[]): number {
@@ -134,18 +132,18 @@ export function memberBitsOf({ words }: MemoryView): number {
 export function publishPromise({ words }: MemoryView, term: number): void {
   const before = Atomics.load(words, promiseWord);
   const word = wordOfTerm(term);
-  if (before === 0 || ((word - before) | 0) > 0) Atomics.exchange(words, promiseWord, word);
+  if (before === 0 || ((word - before) | 0) > 0) exchangeFenced(words, promiseWord, word);
 }
 
 /** Another process may vote with the files of this node. No leader can count it in this term. */
 export function forfeitPromise({ words }: MemoryView): void {
-  Atomics.add(words, promiseWord, 1);
+  addFenced(words, promiseWord, 1);
 }
 
 /** Gives a new memory the promised term and the newest revision of one that nobody writes. */
 export function inheritPromises(heir: MemoryView, former: MemoryView): void {
   heir.floats[revisionFloat] = newestRevision(former);
-  Atomics.exchange(heir.words, promiseWord, promiseWordOf(former));
+  exchangeFenced(heir.words, promiseWord, promiseWordOf(former));
 }
 
 /** A term as a word that is never 0. The next term always has another one. */
