@@ -13,12 +13,9 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, relative } from 'node:path';
 import { build } from 'esbuild';
-import { hideBundlerComments, restoreBundlerComments } from './build/bundler-comments.js';
 import { writeDeclarations } from './build/declarations.js';
-import { embedThreads } from './build/embedded-threads.js';
 import { noticeComment, noticeFile, packagesIn } from './build/notices.js';
 import { splitForCommonJs, withWholeLibrary } from './build/shared-code.js';
-import { compactMap } from './build/source-map.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
 
@@ -114,12 +111,6 @@ const commonJs = {
   },
 };
 
-/** Every thread reads all of its code before it can start. */
-const short = { minifySyntax: true, minifyWhitespace: true };
-
-/** Saves a third of the space. Lines stay short: Node.js prints the line of an uncaught error. */
-const dense = { ...short, lineLimit: 100 };
-
 /** The folders of all packages that have code in lib/. */
 const bundled = new Set();
 
@@ -135,7 +126,7 @@ async function bundle(options, alsoOf = []) {
     const packages = packagesIn([metafile.outputs[relative('.', path).replaceAll('\\', '/')]]);
     for (const folder of packages) bundled.add(folder);
     const notices = [...alsoOf, ...packages];
-    let content = path.endsWith('.map') ? compactMap(text) : restoreBundlerComments(text);
+    let content = text;
     if (/\.(?:c?js|css)$/.test(path)) {
       if (notices.length > 0) content += noticeComment(notices);
       if (options.sourcemap) content += `//# sourceMappingURL=${basename(path)}.map\n`;
@@ -145,14 +136,10 @@ async function bundle(options, alsoOf = []) {
   }
 }
 
-/**
- * @param {string} folder
- * @param {BuildOptions} options
- */
-async function buildNode(folder, options) {
+/** @param {string} folder */
+async function buildNode(folder) {
   await bundle({
     ...published,
-    ...options,
     entryPoints: ['dist/src/replica/node/node.js'],
     outfile: `${folder}/workers/replica-script.js`,
     format: 'cjs',
@@ -167,14 +154,10 @@ async function buildNode(folder, options) {
   });
 }
 
-/**
- * @param {string} folder
- * @param {BuildOptions} options
- */
-function buildGateway(folder, options) {
+/** @param {string} folder */
+function buildGateway(folder) {
   return bundle({
     ...published,
-    ...options,
     format: 'cjs',
     entryPoints: ['dist/workers/gateway.js'],
     outfile: `${folder}/workers/gateway-bundle.cjs`,
@@ -193,27 +176,27 @@ function buildPages(outdir) {
 
 async function buildLibrary() {
   const outfile = 'lib/workers/replica-bundle.js';
-  await bundle({ ...published, ...short, entryPoints: ['dist/workers/replica.js'], outfile });
-  // A program that is bundled itself has lost the file, so its text is in the program as well.
-  await buildGateway('lib', short);
-  const thread = embedThreads({
-    NODE_THREAD: withoutMap(outfile),
-    GATEWAY_THREAD: withoutMap('lib/workers/gateway-bundle.cjs'),
-  });
+  await bundle({ ...published, entryPoints: ['dist/workers/replica.js'], outfile });
+  await buildGateway('lib');
+  // A program that is bundled itself has lost these files, so their text is in the library as well.
+  const threads = {
+    NODE_THREAD: threadText(outfile, 'balsa-node-thread'),
+    GATEWAY_THREAD: threadText('lib/workers/gateway-bundle.cjs', 'balsa-gateway-thread'),
+  };
   const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
   const external = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
-  const library = { ...published, outdir: 'lib', external };
+  // The limit breaks only those texts. Node.js prints the line of an uncaught error.
+  const library = { ...published, outdir: 'lib', external, lineLimit: 400 };
   // Chunks lie in src/, too: `src/built-file.ts` counts on it.
   const chunks = { splitting: true, chunkNames: 'src/[name]-[hash]' };
-  const modules = { ...library, ...dense, alias: comlink.module, define: version };
+  const modules = { ...library, alias: comlink.module, define: version };
   const required = { ...modules, ...commonJs, outExtension: { '.js': '.cjs' } };
   const doors = doorsOf(clusterEntries);
   const sharing = [...doors, ...[...programs, ...lateModules].map(programAt)];
   const shared = {
     ...chunks,
-    inject: thread.inject,
-    define: { ...thread.define, ...version },
-    plugins: [hideBundlerComments, withWholeLibrary(sharing.map((file) => file.in))],
+    define: { ...threads, ...version },
+    plugins: [withWholeLibrary(sharing.map((file) => file.in))],
   };
   const entryPoints = [...doors, ...doorsOf(smallEntries), ...programs.map(programAt)];
   const split = splitForCommonJs({
@@ -232,9 +215,17 @@ async function buildLibrary() {
       ...required,
       entryPoints: doorsOf({ ...smallEntries, ...adapters }),
       alias: comlink.commonJs,
-      plugins: [hideBundlerComments],
     }),
   ]);
+}
+
+/**
+ * The code of a thread as a string literal. Stack traces show `name` instead of its data URL.
+ * @param {string} path
+ * @param {string} name
+ */
+function threadText(path, name) {
+  return JSON.stringify(`${withoutMap(path)}//# sourceURL=${name}\n`);
 }
 
 /** @param {string} out */
@@ -272,9 +263,9 @@ function removeBytecode() {
 rmSync('lib', { recursive: true, force: true });
 removeBytecode();
 await Promise.all([
-  buildNode('dist', {}),
-  buildNode('lib', short),
-  buildGateway('dist', {}),
+  buildNode('dist'),
+  buildNode('lib'),
+  buildGateway('dist'),
   buildPages('dist/web'),
   buildPages('lib/web'),
   buildLibrary(),

@@ -68,3 +68,16 @@ test('each script names its map, and each map names files of the repository', (t
     }
   }
 });
+
+test('the scripts can be read without their maps', (t) => {
+  const lib = join(root, 'lib');
+
+  for (const script of filesIn(lib).filter((path) => /(?<!\/page)\.c?js$/.test(path))) {
+    const lines = readFileSync(join(lib, script), 'utf8').split('\n');
+    t.true(lines.some((line) => line.startsWith('  ')) || lines.length < 40, script);
+    t.true(
+      lines.every((line) => line.length < 1_000),
+      script,
+    );
+  }
+});
