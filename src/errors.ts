@@ -119,6 +119,8 @@ export interface ErrorRecord {
 /** A chain of causes is kept this deep, so that a cyclic one ends too. */
 const causeDepthMax = 8;
 
+const threadUrl = /data:text\/javascript,[^\s"]{200,}/g;
+
 const knownCodes: ReadonlySet<unknown> = new Set(errorCodes);
 
 /** Their causes usually pass by themselves. */
@@ -155,7 +157,7 @@ export class RaftError extends Error {
 
   /** Makes an error with this code. */
   constructor(code: ErrorCode, message: string, options: RaftErrorOptions = {}) {
-    super(message, 'cause' in options ? { cause: options.cause } : undefined);
+    super(withoutCode(message), 'cause' in options ? { cause: options.cause } : undefined);
     this.name = 'RaftError';
     this.code = code;
     this.details = options.details ?? {};
@@ -257,12 +259,17 @@ function pack(error: unknown, depth: number): ErrorRecord {
   const code: unknown = 'code' in error ? error.code : undefined;
   return {
     name: error.name ?? 'Error',
-    message: error.message,
-    ...(error.stack === undefined ? {} : { stack: error.stack }),
+    message: withoutCode(error.message),
+    ...(error.stack === undefined ? {} : { stack: withoutCode(error.stack) }),
     ...(typeof code === 'string' ? { code } : {}),
     ...(error instanceof RaftError ? { details: error.details } : {}),
     ...(error.cause === undefined || depth === 0 ? {} : { cause: pack(error.cause, depth - 1) }),
   };
+}
+
+/** In a bundled program, the URL of a thread is all of its code. Node.js quotes it in errors. */
+function withoutCode(text: string): string {
+  return typeof text === 'string' ? text.replace(threadUrl, 'a thread of balsa') : text;
 }
 
 /** Under Jest, errors of Node.js have another class. Vitest replaces a cause by a plain copy. */

@@ -10,6 +10,7 @@ import { refuseNewerFiles } from '../storage/directory/newer-files.js';
 import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
 import { dataFormat } from '../storage/format.js';
 import { Assembly } from './assembly.js';
+import { warnOfBuildOutput } from './directories/build-output.js';
 import { onCopy, resolveStored } from './directories/stored-nodes.js';
 import { LiveHost } from './membership/live-host.js';
 import { MemberChanges } from './membership/member-changes.js';
@@ -48,6 +49,7 @@ export async function openWith<T extends Pick<ClusterObserver, 'status'>>(
     if (!isLocked || versionOf(resolveStored(given)) === versionOf(options)) throw error;
     return await openWith(given, open);
   }
+  warnOfBuildOutput(Object.values(options.dataDir ?? {}));
   for (const { id, failure } of options.dataDir ? cluster.status().nodes : []) {
     if (failure === undefined || options.layout?.stored?.tentative.includes(id)) continue;
     const message = `balsa runs without ${id}: ${failure.message}`;

@@ -13,6 +13,9 @@ interface MachineModule {
   readonly createStateMachine?: unknown;
 }
 
+const bundleAdvice =
+  '. If the program is bundled, the machine must be a file of its own: see docs/guide/bundlers.md';
+
 export const machineMethods: readonly (keyof Machine)[] = ['apply', 'query', 'snapshot', 'restore'];
 
 /** Rejects with `RAFT_MACHINE_FAILED` if the module, its factory or the machine is not right. */
@@ -43,7 +46,12 @@ async function factoryOf(url: string): Promise<MachineFactory> {
     const loading = typeof importModule === 'function' ? importModule(url) : importHere(url);
     module = (await loading) as typeof module;
   } catch (cause) {
-    throw failed(`${url} cannot be loaded: ${messageWithFlag(cause)}`, cause);
+    const { code, url: missing = url } = Object(cause);
+    const isMissing = code === 'ERR_MODULE_NOT_FOUND' && missing === url;
+    throw failed(
+      `${url} cannot be loaded: ${messageWithFlag(cause)}${isMissing ? bundleAdvice : ''}`,
+      cause,
+    );
   }
   // Node.js does not find the names in all CommonJS that is made of TypeScript.
   const createStateMachine = module.createStateMachine ?? module.default?.createStateMachine;

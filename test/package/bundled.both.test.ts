@@ -1,0 +1,73 @@
+/** A program that esbuild has bundled, as docs/guide/bundlers.md says. */
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import { warnOfBuildOutput } from '../../src/cluster/directories/build-output.js';
+import { directoryOf } from '../directory.js';
+import { soak, test } from '../soak.js';
+import { run, unpacked } from './project.js';
+
+const files = {
+  'server.js': `import { inspect } from 'node:util';
+    import { createCluster } from 'balsa';
+    const machines = { jobs: new URL('./jobs.js', import.meta.url) };
+    try {
+      const cluster = await createCluster({ size: 1, machines, ...JSON.parse(process.argv[2]) });
+      console.log((await cluster.machine('jobs').submit(1)).result);
+      await cluster.close();
+    } catch (error) {
+      console.log(inspect(error, { depth: 9, maxStringLength: null }), JSON.stringify(error));
+    }`,
+  'jobs.js': `import { next } from './next.js';
+    export const createStateMachine = () => ({ apply: next, query() {}, snapshot: () => [], restore() {} });`,
+  'next.js': 'export const next = (n) => n + 1;',
+};
+
+soak('a machine is a second entry point, and the error without it is short', async (t) => {
+  const cwd = await unpacked(t, files);
+  const outdir = join(directoryOf(t), '.output');
+  const entryPoints = ['server.js', 'jobs.js'];
+  await build({
+    absWorkingDir: cwd,
+    entryPoints,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    outdir,
+    external: ['@grpc/grpc-js'],
+  });
+  writeFileSync(join(outdir, 'package.json'), '{ "type": "module" }');
+  const serve = (options: object) =>
+    run(outdir, process.execPath, 'server.js', JSON.stringify(options));
+
+  const { stdout, stderr } = await serve({ dataDir: 'data' });
+  t.is(stdout, '2\n');
+  t.is(stderr.match(/BALSA_DATA_IN_BUILD_OUTPUT/g)?.length, 1);
+
+  rmSync(join(outdir, 'jobs.js'));
+  for (const options of [{}, { threads: 0 }]) {
+    const failed = await serve(options);
+    t.regex(failed.stdout, /jobs\.js cannot be loaded: .* a file of its own/);
+    t.true(failed.stdout.length < 10_000, `${failed.stdout.length} characters`);
+  }
+});
+
+test('a directory in the output of a framework is warned of, and no other one', (t) => {
+  const root = directoryOf(t);
+  mkdirSync(join(root, 'out'));
+  writeFileSync(join(root, 'out/required-server-files.json'), '{}');
+  const { emitWarning } = process;
+  const warnings: string[] = [];
+  process.emitWarning = (message) => void warnings.push(String(message));
+
+  try {
+    for (const path of ['.next/standalone/data', 'out/standalone/data', 'build/data', 'my.next']) {
+      warnOfBuildOutput(['n1', 'n2'].map((node) => join(root, path, node)));
+    }
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+
+  const outputs = warnings.map((text) => /is inside (.*), which/.exec(text)?.[1]);
+  t.deepEqual(outputs, [join(root, '.next'), join(root, 'out')]);
+});
