@@ -216,7 +216,7 @@ const dashboard: PageOutline = {
   file: 'dashboard.md',
   title: '`balsa/dashboard`',
   summary: 'The live page of a cluster in your program',
-  introduction: 'Serves the live page of a cluster. docs/dashboard.md explains what it shows.',
+  introduction: 'Serves the dashboard of a cluster. docs/dashboard.md explains what it shows.',
   entry: 'balsa/dashboard',
   sections: [section('Serving the page', '', 'dashboard DashboardOptions Dashboard')],
 };

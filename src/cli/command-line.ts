@@ -96,7 +96,7 @@ const makers: readonly CommandMaker[] = [
 /** All commands. `end` hears the exit code of the one that ran. */
 export function createProgram(terminal: Terminal, end: (exitCode: number) => void): Command {
   const program = new Command('balsa')
-    .description('A Raft cluster on worker threads: watch it, hurt it, measure it.')
+    .description('A Raft cluster on worker threads: watch it, inject faults, measure it.')
     .version(version(), '-V, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
     .helpCommand('help [command]', 'print the help of a command')
@@ -141,4 +141,4 @@ Exit codes:
   2    the command line is wrong, or names something that cannot be used
   3    a check did not finish: not enough time or memory; or an outcome is not known
   4    the key does not exist, a condition did not hold, or a lock was not free in time
-  130  ended by Ctrl-C; for another signal 128 plus its number (SIGTERM: 143)`;
+  130  interrupted by Ctrl-C; for another signal 128 plus its number (SIGTERM: 143)`;

@@ -23,7 +23,7 @@ export const machineFlags: {
   readonly stateMachine: Setting<string | undefined>;
 } = {
   machines: setting(
-    'the modules of the machines of a closed cluster',
+    'the modules of the state machines of a closed cluster',
     optional({ expected: 'NAME=FILE for each, with commas between them', accept: acceptModules }),
   ),
   stateMachine: setting('the module of its stateMachine', optional(text('a file'))),

@@ -52,7 +52,7 @@ Exit codes:
   0    every run passed: it finished, each line could be run, and its output was as expected
   1    a run failed
   2    nothing could be run
-  130  ended by Ctrl-C`,
+  130  interrupted by Ctrl-C`,
   run,
 });
 

@@ -37,7 +37,7 @@ Exit codes:
   0    the lines ended, quit was run, or a node crashed while it started
   1    with --virtual-time: an invariant of Raft broke
   2    the command line is wrong
-  130  ended by Ctrl-C
+  130  interrupted by Ctrl-C
   255  the configuration is wrong`,
   commands: [batchCommand],
   run: async ({ seed, virtualTime, ...given }: ValuesOf<typeof options> & ChiOptions, terminal) => {

@@ -24,19 +24,19 @@ const options = {
     'nodes of the cluster, by default 3 or those of --data-dir',
     optional(clusterSize),
   ),
-  port: setting('port of the page, 0 for a free one', portOption),
+  port: setting('port of the dashboard, 0 for a free one', portOption),
   dataDir: setting(
     'where the nodes keep their data; without it they have no disks that could fail',
     optional(text('a directory')),
   ),
   seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
-  open: setting('open the page in a browser', flag(false)),
+  open: setting('open the dashboard in a browser', flag(false)),
   control: controlFlag,
 };
 
 export const dashboardCommand: CommandMaker = define({
   name: 'dashboard',
-  summary: 'see a cluster live in the browser, and hurt it there',
+  summary: 'watch a cluster in the browser, and inject faults',
   description:
     'Runs a cluster and serves a page that shows it: who leads, the logs, and in slow motion ' +
     'every message. On the page you can crash, pause and cut off nodes, and read and write. ' +
@@ -44,7 +44,7 @@ export const dashboardCommand: CommandMaker = define({
     'If another process runs the cluster in --data-dir, the page attaches to it, and only ' +
     'looks unless --control is given. ' +
     'Only programs on this machine reach the page, and only with the address that is printed. ' +
-    'Ctrl-C ends the page, and a cluster that this command runs.',
+    'Ctrl-C stops the dashboard, and a cluster that this command runs.',
   options,
   examples: `
 Examples:
@@ -63,7 +63,7 @@ Examples:
     const page = { port, open, hasClients, isReadOnly };
     await using _page = await showLivePage(cluster, page, terminal);
     if (cluster instanceof AttachedCluster) {
-      const may = control ? 'can change and hurt it' : 'only looks; --control allows more';
+      const may = control ? 'can change it and inject faults' : 'only looks; --control allows more';
       terminal.stdout.write(`Another process runs this cluster. The page ${may}.\n`);
     }
     await untilEnded(terminal);

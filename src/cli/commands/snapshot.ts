@@ -48,7 +48,7 @@ const exportCommand = define({
   options: {
     dataDir: setting('where the cluster has its data', text('a directory')),
     timeoutMs: setting(
-      'time limit of each answer of a running cluster',
+      'timeout for each answer of a running cluster',
       whole({ min: 1, max: 86_400_000, default: 30_000 }),
     ),
     allowStale: setting(

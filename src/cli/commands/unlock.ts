@@ -18,12 +18,12 @@ import { printable } from '../terminal/printable.js';
 
 export const unlockCommand: CommandMaker = define({
   name: 'unlock',
-  summary: 'free a directory whose process has ended on another machine',
+  summary: 'free a directory whose process has died on another machine',
   description:
     'Frees a directory if balsa cannot tell whether its process still runs, as after a crash of ' +
     'another machine that shares the disk. It also frees the folders in it, and those beside it ' +
     'that the same process had. It refuses if the process surely runs. If one runs unseen, its ' +
-    'nodes stop, and no acknowledged write is lost. To end a lock of the store, use breakLock.',
+    'nodes stop, and no acknowledged write is lost. To revoke a lock of the store, use breakLock.',
   words: { '<paths...>': 'a dataDir, or the directory of a node' },
   examples: `
 Examples:

@@ -33,7 +33,7 @@ export const shrinkCommand: CommandMaker = define({
     'shows the cluster in a browser.',
   words: { '<seed>': 'the seed' },
   options,
-  examples: '\nCtrl-C ends the search early, and writes the smallest scenario found so far.',
+  examples: '\nCtrl-C stops the search early, and writes the smallest scenario found so far.',
   run,
 });
 

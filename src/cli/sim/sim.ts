@@ -64,10 +64,10 @@ export interface SwarmLimits extends SwarmKind {
 
 export const simCommand: CommandMaker = define({
   name: 'sim',
-  summary: 'simulate clusters under faults and check that nothing breaks',
+  summary: 'test clusters under faults in a deterministic simulation',
   description:
     'Runs real nodes and clients on one thread under virtual time, many times faster than real ' +
-    'time. Each seed draws its own cluster, load and faults. Every turn of a node is checked ' +
+    'time. Each seed picks its own cluster, load and faults. Every turn of a node is checked ' +
     'against the invariants of Raft. At the end, the history of the clients is checked. The ' +
     'same seed always gives the same run.',
   options,

@@ -61,7 +61,7 @@ const options = {
   history: setting('write the history', optional(text('a file'))),
   html: setting('write a page that shows the history in a browser', optional(text('a file'))),
   record: setting('record all nodes, for balsa sim playback', optional(text('a directory'))),
-  timeout: setting('seconds for the check', checkSeconds),
+  timeout: setting('seconds for the linearizability checker', checkSeconds),
   seed: setting('makes faults and requests repeatable', optional(clusterSeed)),
 };
 
@@ -70,7 +70,7 @@ type Flags = ChaosOptions & { readonly nemesis: readonly NemesisName[] };
 
 export const chaosCommand: CommandMaker = define({
   name: 'chaos',
-  summary: 'hurt a live cluster under load, and check what its clients saw',
+  summary: 'inject faults into a live cluster, and check linearizability',
   description:
     'Runs clients on a cluster while faults come and go. Records every request and its answer ' +
     'as a history, and checks whether that history is linearizable.',

@@ -19,7 +19,7 @@ import { directoryOf, memberFlags } from './member-target.js';
 const changeFlags = {
   ...memberFlags,
   timeoutMs: setting(
-    'time limit of the change',
+    'timeout of the membership change',
     whole({ min: 1, max: 86_400_000, default: 60_000 }),
   ),
   upgrade: upgradeFlag,

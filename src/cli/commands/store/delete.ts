@@ -18,7 +18,7 @@ export const deleteCommand: CommandMaker = define({
     ...targetFlags,
     quoted: quotedFlag,
     upgrade: upgradeFlag,
-    prefix: setting('delete all keys that begin with this', optional(text('a text, not empty'))),
+    prefix: setting('delete all keys that begin with this', optional(text('a string, not empty'))),
     ifRevision: setting('only if the key has this revision', optional(whole({ min: 0 }))),
   },
   examples: `

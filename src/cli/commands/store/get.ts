@@ -25,7 +25,7 @@ export const getCommand: CommandMaker = define({
     codec: codecFlag,
     quoted: quotedFlag,
     entry: setting('print the key, its revisions and its lease, too', flag(false)),
-    raw: setting('print a text or bytes as they are; a terminal gets escapes', flag(false)),
+    raw: setting('print a string or bytes as they are; a terminal gets escapes', flag(false)),
     revision: setting('read the past', optional(whole({ min: 0 }))),
   },
   examples: `

@@ -10,7 +10,7 @@ export const quotedFlag: Setting<boolean> = setting(
 
 /** The empty prefix stands for all keys. */
 export const anyPrefix: Option<string | undefined> = {
-  expected: 'a text',
+  expected: 'a string',
   default: undefined,
   accept: (prefix) => (typeof prefix === 'string' ? prefix : undefined),
 };

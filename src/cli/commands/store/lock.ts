@@ -27,7 +27,7 @@ const options = {
     whole({ min: 0, max: dayMs, default: 2_000 }),
   ),
   waitChildren: setting(
-    'free the lock when the command ends, even if its children run',
+    'release the lock when the command exits, even if its children run',
     flag(true),
   ),
 };
@@ -40,7 +40,7 @@ export const lockCommand: CommandMaker = define({
   description:
     'Waits for the lock, runs the command without a shell, and exits as the command does. ' +
     'BALSA_LOCK_TOKEN has the fencing token. Signals are passed on. If the lock is lost, the ' +
-    'command and its children are ended. It is held until all of them have ended.',
+    'command and its children are killed. It is held until all of them have exited.',
   words: {
     '<name>': 'the name of the lock',
     '<command...>': 'after --: a program and its arguments',

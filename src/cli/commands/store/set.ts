@@ -24,11 +24,14 @@ const options = {
   quoted: quotedFlag,
   upgrade: upgradeFlag,
   json: setting('the value is JSON', flag(false)),
-  text: setting('the value is a text, exactly as it is given', flag(false)),
+  text: setting('the value is a string, exactly as it is given', flag(false)),
   bytes: setting('the value is bytes, exactly as they are given', flag(false)),
-  ttlMs: setting('delete the key after this time', optional(whole({ min: 1 }))),
+  ttlMs: setting('TTL: delete the key after this time', optional(whole({ min: 1 }))),
   ifAbsent: setting('only if the key does not exist', flag(false)),
-  ifRevision: setting('only if the key has this revision', optional(whole({ min: 0 }))),
+  ifRevision: setting(
+    'compare-and-swap: only if the key has this revision',
+    optional(whole({ min: 0 })),
+  ),
 };
 
 type Flags = ValuesOf<typeof options>;
@@ -37,7 +40,7 @@ export const setCommand: CommandMaker = define({
   name: 'set',
   summary: 'give a key a value',
   description:
-    'Stores the value as JSON if it is JSON, and otherwise as a text. Broken JSON and numbers ' +
+    'Stores the value as JSON if it is JSON, and otherwise as a string. Broken JSON and numbers ' +
     'such as 1.10 are refused. Prints the revision. Exits with 4 if a condition does not hold.',
   words: {
     '<key>': 'the key; put -- before a key or value that begins with a dash',

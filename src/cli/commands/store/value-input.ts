@@ -28,9 +28,9 @@ export function storedOfInput(
   checkValueSize({ byteLength: leastBytesOfInput(bytes, form), valueBytesMax });
   if (form === 'bytes') {
     if (codec === 'balsa') return encode(bytes);
-    throw invalidOption('--bytes', 'is given for the codec json', 'JSON or a text');
+    throw invalidOption('--bytes', 'is given for the codec json', 'JSON or a string');
   }
-  if (!isUtf8(bytes)) throw invalidOption('the value', 'is not UTF-8', 'a text, or --bytes');
+  if (!isUtf8(bytes)) throw invalidOption('the value', 'is not UTF-8', 'a string, or --bytes');
   const text = bytes.toString();
   if (form === 'text') return encode(text);
   // Some editors put this character first.
@@ -42,13 +42,13 @@ export function storedOfInput(
 function isMeantAsJson(word: string): boolean {
   if (/^\s*["[{]/.test(word)) return true;
   if (/^[“„‘‚][[{].*[\]}][”“’‘]$/s.test(word)) {
-    throw invalidValue('the value', word, 'straight quotes around JSON, or --text for a text');
+    throw invalidValue('the value', word, 'straight quotes around JSON, or --text for a string');
   }
   const value = orNothing(() => JSON.parse(word) as unknown);
   if (value === undefined) return false;
   if (JSON.stringify(value) === word || word === '-0') return true;
   // A version such as 1.10, or a hash such as 12e45.
-  throw invalidValue('the value', word, `--text for a text, or --json for ${value}`);
+  throw invalidValue('the value', word, `--text for a string, or --json for ${value}`);
 }
 
 function parse(json: string, codec: CodecName): unknown {

@@ -34,7 +34,7 @@ export const watchCommand: CommandMaker = define({
     prefix: setting('watch the keys that begin with this', anyPrefix),
     since: setting('begin after this revision', optional(whole({ min: 0 }))),
     limit: setting(
-      'end with the revision that has this many changes in all',
+      'exit after the revision that reaches this many changes',
       optional(whole({ min: 1 })),
     ),
   },
