@@ -427,6 +427,7 @@ class FileStorage implements Storage {
     const known = listSnapshots(this.#fs, directory);
     const hasFallback = this.#fallbackIndex < snapshotIndex;
     const older = hasFallback ? known.find(({ index }) => index < snapshotIndex) : undefined;
+    this.snapshots.forgetBefore(older?.index ?? snapshotIndex);
     for (const name of known) {
       if (name.index === snapshotIndex || name === older) continue;
       this.snapshots.release();

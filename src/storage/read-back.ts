@@ -3,7 +3,7 @@
  * ends, so it also finds damage that a start would take for a torn tail.
  */
 import { readIdentity } from './directory/identity.js';
-import type { FileSystem, OpenFile } from './file-system/file-system.js';
+import type { FileSystem } from './file-system/file-system.js';
 import {
   type SnapshotDirectory,
   SnapshotFileReader,
@@ -48,21 +48,47 @@ export function* readBack(
   let segmentEnd = end;
   for (const sequence of sequences.toReversed()) {
     const path = segmentPath(directory, sequence);
-    if (!fs.exists(path)) break;
-    using file = attempt(reading, path, () => fs.open(path, 'existing'));
-    segmentEnd = yield* readSegment(file, { sequence, directoryId }, segmentEnd);
+    const steps = readSegment(fs, path, { sequence, directoryId }, segmentEnd);
+    const previousEnd = yield* unlessRemoved(fs, path, steps);
+    if (previousEnd === undefined) break;
+    segmentEnd = previousEnd;
   }
-  if (snapshot.index === 0 || !fs.exists(snapshotPath(directory, snapshot))) return;
-  using reader = new SnapshotFileReader(fs, location, snapshot);
+  if (snapshot.index === 0) return;
+  yield* unlessRemoved(fs, snapshotPath(directory, snapshot), readSnapshot(fs, location, snapshot));
+}
+
+/** A removed file is shortened step by step (`GradualRemoval`), also while it is open here. */
+function* unlessRemoved<T>(
+  fs: FileSystem,
+  path: string,
+  steps: Generator<undefined, T, undefined>,
+): Generator<undefined, T | undefined, undefined> {
+  if (!fs.exists(path)) return undefined;
+  try {
+    return yield* steps;
+  } catch (error) {
+    if (fs.exists(path)) throw error;
+    return undefined;
+  }
+}
+
+function* readSnapshot(
+  fs: FileSystem,
+  location: SnapshotDirectory,
+  name: SnapshotName,
+): Generator<undefined, void, undefined> {
+  using reader = new SnapshotFileReader(fs, location, name);
   for (const _ of reader.parts()) yield;
 }
 
 /** Returns where the records of the segment before this one end. */
 function* readSegment(
-  file: OpenFile,
+  fs: FileSystem,
+  path: string,
   name: SegmentName,
   end: number,
 ): Generator<undefined, number, undefined> {
+  using file = attempt(reading, path, () => fs.open(path, 'existing'));
   const read = (at: number, byteLength: number): Buffer => {
     const bytes = Buffer.allocUnsafe(byteLength);
     return bytes.subarray(

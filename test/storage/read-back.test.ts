@@ -75,6 +75,41 @@ test('verify reads in small steps, while the log grows and is trimmed', (t) => {
   t.true(steps >= 12);
 });
 
+test('a file that is removed and emptied while verify reads it is no damage', (t) => {
+  const sizes = { segmentBytes: 2 ** 19, count: 12, byteLength: 100_000 };
+  const { disk, storage } = filled(sizes);
+  const steps = storage.verify();
+  for (let step = 0; step < 6; step += 1) steps.next();
+  const files = disk.list(directory).map((name) => disk.open(`${directory}/${name}`, 'existing'));
+
+  for (let round = 0; round < 3; round += 1) {
+    append(storage, 6, 100_000);
+    const index = storage.log.lastIndex;
+    saveSnapshot(storage, { index, term: 1, bytes: Buffer.alloc(100, 1) });
+    storage.trim(index);
+    storage.sync(() => {});
+  }
+  const removed = files.filter(({ path }) => !disk.exists(path) && !path.endsWith('next.wal'));
+  for (const file of removed) file.write(Buffer.alloc(file.size()), 0);
+
+  t.true(removed.length >= 3);
+  t.notThrows(() => [...steps]);
+});
+
+test('a snapshot is not opened again once its removal has been asked for', (t) => {
+  const { fileSystem, storage } = filled();
+  fileSystem.remove = () => {};
+
+  for (const index of [3, 4]) saveSnapshot(storage, { index, term: 1, bytes: Buffer.alloc(9) });
+  storage.sync(() => {});
+
+  const lengths = [2, 3, 4].map((index) => storage.snapshots.part({ index, term: 1 }, 0, 99));
+  t.deepEqual(
+    lengths.map((part) => part?.bytes.length),
+    [undefined, 9, 9],
+  );
+});
+
 test('verify fails if the disk takes no write', (t) => {
   const { fileSystem, storage } = filled();
   fileSystem.faults = { fullChance: 1 };

@@ -86,6 +86,7 @@ export class SnapshotFiles implements StoredSnapshots, Disposable {
   #last: SnapshotFileReader | undefined;
   /** A snapshot that stays open while others are read. */
   #kept: SnapshotFileReader | undefined;
+  #firstIndex = 0;
 
   constructor(fs: FileSystem, location: SnapshotDirectory, attempt: <T>(action: () => T) => T) {
     this.#fs = fs;
@@ -117,6 +118,11 @@ export class SnapshotFiles implements StoredSnapshots, Disposable {
     return isReaderOf(this.#kept, name);
   }
 
+  /** Opens no older snapshot again. Its file may be there a while longer, and is then shortened. */
+  forgetBefore(index: number): void {
+    this.#firstIndex = index;
+  }
+
   /** Closes the snapshot that was read last. A removed file takes its room while it is open. */
   release(): void {
     this.#last?.[Symbol.dispose]();
@@ -132,6 +138,7 @@ export class SnapshotFiles implements StoredSnapshots, Disposable {
     if (isReaderOf(this.#kept, name)) return this.#kept;
     if (isReaderOf(this.#last, name)) return this.#last;
     this.release();
+    if (name.index < this.#firstIndex) return undefined;
     if (!this.#fs.exists(snapshotPath(this.#location.directory, name))) return undefined;
     this.#last = new SnapshotFileReader(this.#fs, this.#location, name);
     return this.#last;
