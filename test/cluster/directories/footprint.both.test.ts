@@ -71,7 +71,7 @@ soak(
     const dataDir = directoryOf(t);
     {
       await using cluster = await createCluster({ dataDir, ...patient });
-      await cluster.stop('n3');
+      await cluster.crash('n3', { restart: false });
       await churn(cluster);
     }
 
