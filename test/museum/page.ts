@@ -21,7 +21,7 @@ export function pageOf(score: MuseumScore): string {
   const lines = [
     '# The museum of bugs',
     '',
-    'Each row is a bug that somebody has had. The museum (`test/museum/`) puts it into a copy of',
+    'Each row is a bug that somebody has had, or a danger of balsa’s own design. The museum (`test/museum/`) puts it into a copy of',
     'the compiled sources; the product itself has no switch for any of them. The simulator then',
     'runs seeds 1, 2, … on the copy until something breaks. A bug that random search takes long',
     'to reach also has a pinned scenario, which plays its exact sequence. Without the bug, the',
