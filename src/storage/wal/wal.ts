@@ -200,7 +200,8 @@ export class Wal implements Disposable {
    */
   leaveBefore(index: number, bytesWanted: number): void {
     this.spare.discard();
-    if (this.#segmentBytes <= bytesWanted || this.bytesAfter(index - 1) > 0) return;
+    const isUsedUp = index > 1 && this.bytesAfter(index - 1) === 0;
+    if (this.#segmentBytes <= bytesWanted || !isUsedUp) return;
     if (this.spare.complete({ ...this.#request(0), bytesWanted })) this.#roll(0);
   }
 

@@ -2,6 +2,7 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createCluster } from '../../../src/index.js';
+import { openFileStorage } from '../../../src/storage/index.js';
 import { directoryOf } from '../../directory.js';
 import { soak, test } from '../../soak.js';
 
@@ -36,7 +37,7 @@ test.serial(
 
     await using cluster = await createCluster({ dataDir, threads: 1, ...patient });
     t.is(await cluster.get('status'), '99'.padEnd(100_000));
-    const longest = new Uint8Array(1_000_000);
+    const longest = new Uint8Array(2 ** 19 - 1);
     await cluster.set('longer than the segment', longest);
     t.deepEqual(await cluster.get('longer than the segment'), longest);
   },
@@ -79,3 +80,13 @@ soak(
     t.deepEqual(filesOf(join(dataDir, 'n1'), '01.wal'), ['0000000001.wal']);
   },
 );
+
+test('a node that closes before its first entry keeps its first segment', (t) => {
+  const directory = directoryOf(t);
+  const storage = openFileStorage({ directory, directoryId: 7 });
+
+  storage.shrink?.({ keepsFallback: false });
+  storage.close();
+
+  t.deepEqual(filesOf(directory, '.wal'), ['0000000001.wal']);
+});
