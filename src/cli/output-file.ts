@@ -5,6 +5,7 @@
 import { closeSync, existsSync, fstatSync, openSync } from 'node:fs';
 import { access, constants, mkdir, open, rm, stat, writeFile } from 'node:fs/promises';
 import { RaftError } from '../errors.js';
+import { whenFree } from '../system/held-files.js';
 
 /**
  * How a file begins that a command writes, by the option or argument that names it. A file that
@@ -55,7 +56,7 @@ export async function tryFile(option: Output, file: string): Promise<void> {
     // If a FIFO is closed, its reader believes that the output has ended.
     if (fstatSync(fd).isFIFO()) return;
     closeSync(fd);
-    if (!wasThere) await rm(file);
+    if (!wasThere) await whenFree(() => rm(file));
   });
 }
 

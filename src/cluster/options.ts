@@ -22,6 +22,7 @@ import {
 import type { SyncPolicy } from '../storage/index.js';
 import { storeBytesDefault } from '../store/capacity.js';
 import { defaultHistoryLimits as history } from '../store/keys/history.js';
+import { checkCase } from './directories/case-check.js';
 import type { Layout } from './directories/layout.js';
 import { votersMax } from './membership/plan.js';
 import { withinAddressSpace } from './reservation.js';
@@ -458,6 +459,7 @@ function directories(nodes: readonly string[]): Option<Readonly<Record<string, s
       if (!paths.every((path) => typeof path === 'string' && path !== '')) return undefined;
       const entries = nodes.map((node, at) => [node, resolve(paths[at] as string)] as const);
       const isApart = new Set(entries.map(([, path]) => path)).size === nodes.length;
+      if (isApart) checkCase(entries);
       return isApart ? Object.fromEntries(entries) : undefined;
     },
   };

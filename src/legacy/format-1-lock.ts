@@ -6,7 +6,7 @@
  */
 import { join } from 'node:path';
 import { orNothing } from '../errors.js';
-import { codeOf, type Files } from '../system/system.js';
+import { codeOf, type Files, isOutOfSpace } from '../system/system.js';
 
 /** A process as that release describes it. What the system does not tell is absent. */
 export interface Format1Holder {
@@ -54,10 +54,9 @@ export function takeFormat1Lock(
   try {
     files.create(file, JSON.stringify(holder));
   } catch (error) {
-    const code = codeOf(error);
-    if (code === 'EEXIST') return undefined;
+    if (codeOf(error) === 'EEXIST') return undefined;
     // On a full disk that release cannot take the directory either.
-    if (code !== 'ENOSPC' && code !== 'EDQUOT') throw error;
+    if (!isOutOfSpace(error)) throw error;
   }
   return file;
 }

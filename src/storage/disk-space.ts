@@ -6,6 +6,7 @@
  * ballast can be given up for the snapshot after them, and that snapshot frees the rest.
  */
 import { join } from 'node:path';
+import { isOutOfSpace } from '../system/system.js';
 import { readIdentity } from './directory/identity.js';
 import type { FileStorageOptions } from './file-storage-options.js';
 import type { FileSystem } from './file-system/file-system.js';
@@ -16,7 +17,7 @@ import type { DiskUsage } from './storage.js';
 import { attempt } from './storage-error.js';
 import { type SegmentRequest, type SpareOptions, segmentBytesMin } from './wal/spare-segment.js';
 import { voteSpaceBytes, type Wal } from './wal/wal.js';
-import { isOutOfSpace, preparedName } from './wal/wal-segment.js';
+import { preparedName } from './wal/wal-segment.js';
 
 export const ballastName = 'ballast';
 /** The files that no start reads. */

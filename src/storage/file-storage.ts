@@ -13,6 +13,7 @@
 
 import { RaftError } from '../errors.js';
 import type { Entry, HardState } from '../raft/index.js';
+import { isOutOfSpace } from '../system/system.js';
 import { identityPath } from './directory/identity.js';
 import { DiskSpace } from './disk-space.js';
 import type { FileStorageOptions } from './file-storage-options.js';
@@ -35,7 +36,7 @@ import type {
 import { lost, storageFailure, withRepair } from './storage-error.js';
 import { DiskLog } from './wal/disk-log.js';
 import { Wal } from './wal/wal.js';
-import { corrupt, isOutOfSpace, segmentPath } from './wal/wal-segment.js';
+import { corrupt, segmentPath } from './wal/wal-segment.js';
 
 const mebi = 2 ** 20;
 /**
@@ -432,7 +433,7 @@ class FileStorage implements Storage {
       if (name.index === snapshotIndex || name === older) continue;
       this.snapshots.release();
       if (!this.snapshots.isKept(name)) hold(snapshotPath(directory, name));
-      this.#fs.remove(snapshotPath(directory, name));
+      this.#fs.remove(snapshotPath(directory, name), { stays: true });
     }
     if (isScarce || this.disk.hasLeftovers) this.disk.noteRemoval();
   }

@@ -3,6 +3,7 @@
 import { dirname } from 'node:path';
 import { isRaftError, RaftError } from '../errors.js';
 import { messageWithFlag } from '../runtime/permission.js';
+import { codeOf } from '../system/system.js';
 
 /** The log of a node is gone. The message names the command that repairs it. */
 export function lost(directory: string): RaftError {
@@ -77,7 +78,7 @@ export function attempt<T>(what: string, directory: string, action: () => T): T 
 /** `RAFT_STORAGE_FAILED` for an error of the operating system; any other error unchanged. */
 export function storageFailure(error: unknown, what: string, directory: string): RaftError {
   if (error instanceof RaftError) return error;
-  const { code = 'unknown' } = error as NodeJS.ErrnoException;
+  const code = codeOf(error) ?? 'unknown';
   return new RaftError(
     'RAFT_STORAGE_FAILED',
     `the storage in ${directory} failed while ${what}: ${messageWithFlag(error)}`,

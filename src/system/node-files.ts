@@ -2,10 +2,13 @@
 import * as fs from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { orNothing } from '../errors.js';
+import { platform } from '../runtime/platform.js';
+import { syncFolder } from './folder-sync.js';
+import { createWhenFree, isHeldExclusively, whenFreeSync } from './held-files.js';
 import { codeOf, type Files } from './system.js';
 
 /** systemd-tmpfiles leaves a file with this bit alone, however old it is. */
-export const stickyBit: number = process.platform === 'linux' ? 0o1000 : 0;
+export const stickyBit: number = platform.sparesStickyFiles ? 0o1000 : 0;
 
 export const nodeFiles: Files = {
   list: (folder) =>
@@ -16,12 +19,15 @@ export const nodeFiles: Files = {
   exists: (path) => fs.existsSync(path),
   idOf: (path) => {
     const { dev, ino } = fs.statSync(path, { bigint: true });
-    return `${dev}:${ino}`;
+    // Without a device, two disks may have the same number.
+    return `${platform.statTellsDevice ? dev : fs.realpathSync.native(path)}:${ino}`;
   },
-  read: (path) => fs.readFileSync(path, 'utf8'),
+  read: (path) => whenFreeSync(() => fs.readFileSync(path, 'utf8'), isHeldExclusively),
   create: (path, text = '') =>
-    fs.writeFileSync(path, text, { flag: 'wx', mode: stickyBit | 0o600 }),
-  rename: (from, to) => fs.renameSync(from, to),
+    createWhenFree(path, () =>
+      fs.writeFileSync(path, text, { flag: 'wx', mode: stickyBit | 0o600 }),
+    ),
+  rename: (from, to) => whenFreeSync(() => fs.renameSync(from, to)),
   remove,
   makeFolders: (path) => makeFolders(resolve(path)),
   makePrivateFolder,
@@ -35,7 +41,7 @@ export const nodeFiles: Files = {
  */
 function remove(path: string): void {
   try {
-    fs.unlinkSync(path);
+    whenFreeSync(() => fs.unlinkSync(path));
   } catch (error) {
     if (codeOf(error) !== 'ENOENT') throw error;
   }
@@ -52,13 +58,7 @@ function makeFolders(path: string): void {
   } catch (error) {
     if (codeOf(error) !== 'EEXIST' || !fs.existsSync(`${path}/.`)) throw error;
   }
-  if (process.platform === 'win32') return;
-  const folder = fs.openSync(parent, 'r');
-  try {
-    fs.fsyncSync(folder);
-  } finally {
-    fs.closeSync(folder);
-  }
+  syncFolder(parent);
 }
 
 function makePrivateFolder(path: string): void {

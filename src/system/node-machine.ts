@@ -2,6 +2,7 @@
 import * as fs from 'node:fs';
 import { hostname } from 'node:os';
 import { orNothing } from '../errors.js';
+import { platform } from '../runtime/platform.js';
 import { codeOf, type Disk, type ProcessMark } from './system.js';
 
 export function markOf(pid: number = process.pid): ProcessMark {
@@ -40,22 +41,22 @@ const otherLocalTypes: readonly number[] = [
 ];
 
 export function diskOf(directory: string): Disk {
-  const { platform } = process;
+  const { name, tellsDisksBy } = platform;
   const path = fs.realpathSync.native(directory);
-  if (platform === 'win32') {
+  if (tellsDisksBy === 'path') {
     // The real path of a network drive is `\\server\share`. A container has pipes of its own.
     const isLocal = !path.startsWith('\\\\');
-    return { path, isLocal, isUsual: false, scope: isLocal ? `win32 ${hostname()}` : undefined };
+    return { path, isLocal, isUsual: false, scope: isLocal ? `${name} ${hostname()}` : undefined };
   }
   const { type } = fs.statfsSync(path);
-  if (platform !== 'linux') {
+  if (tellsDisksBy === 'type-of-root') {
     // The numbers of the types are not fixed there.
     const isLocal = type === fs.statfsSync('/').type;
-    return { path, isLocal, isUsual: false, scope: isLocal ? platform : undefined };
+    return { path, isLocal, isUsual: false, scope: isLocal ? name : undefined };
   }
   const isUsual = usualTypes.includes(type);
   if (isUsual || otherLocalTypes.includes(type))
-    return { path, isLocal: true, isUsual, scope: platform };
+    return { path, isLocal: true, isUsual, scope: name };
   // Through a second mount of a network file system, a live socket refuses connections.
   const boot = bootId();
   return { path, isLocal: false, isUsual, scope: boot && `${boot} ${fs.statSync(path).dev}` };
@@ -66,7 +67,7 @@ const lockFlags = { shared: 0x10, exclusive: 0x20 } as const;
 
 export function lockFile(path: string, mode: 'shared' | 'exclusive'): Disposable | undefined {
   const none = { [Symbol.dispose]: () => {} };
-  if (!/^darwin$|bsd$/.test(process.platform)) return none;
+  if (!platform.locksAtOpen) return none;
   try {
     const file = fs.openSync(path, fs.constants.O_NONBLOCK | lockFlags[mode]);
     return { [Symbol.dispose]: () => fs.closeSync(file) };

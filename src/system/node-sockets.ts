@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 import { orNothing } from '../errors.js';
+import { platform } from '../runtime/platform.js';
 import { afterInput, systemClock } from '../time/clock.js';
 import { giveToOwnerOfFolder, stickyBit } from './node-files.js';
 import {
@@ -15,8 +16,6 @@ import {
   type Reading,
   systemError,
 } from './system.js';
-
-export const hasPipes: boolean = process.platform === 'win32';
 
 /** The shortest limit for the address of a socket is that of macOS and the BSDs. */
 const addressBytesMax = 103;
@@ -36,14 +35,14 @@ export async function listen(
   onConnection: (connection: Connection) => void,
   { isPublic = false, keepsAlive = true, group }: ListenOptions = {},
 ): Promise<Disposable> {
-  const draft = hasPipes ? path : draftOf(path);
+  const draft = platform.hasSocketFiles ? draftOf(path) : path;
   const server = createServer(onConnection);
   const failure = new Promise<Error>((resolve) => server.on('error', resolve));
   if (!keepsAlive) server.unref();
   at(draft, (address) => server.listen({ path: address, backlog, exclusive: true }));
   if (!server.listening) throw await failure;
   try {
-    if (!hasPipes) {
+    if (platform.hasSocketFiles) {
       fs.chmodSync(draft, stickyBit | (isPublic ? 0o666 : 0o600));
       if (!isPublic) giveToOwnerOfFolder(draft);
       fs.renameSync(draft, path);
@@ -65,7 +64,7 @@ export async function listen(
  * sockets, and removes whatever file has their name by then.
  */
 export function removeWithThread(path: string): Disposable | undefined {
-  if (isMainThread || process.platform !== 'linux') return undefined;
+  if (isMainThread || !platform.hasDescriptorPaths) return undefined;
   const name = basename(path);
   const shortcut = shortcutTo(dirname(path), addressBytesMax - 1 - name.length);
   const address = `${shortcut.path}/${name}`;
@@ -86,6 +85,7 @@ function draftOf(path: string): string {
 }
 
 export async function connect(path: string, onread?: Reading): Promise<Connection> {
+  const hasPipes = !platform.hasSocketFiles;
   const socket = at(path, (address) => connectTo({ path: address, ...(onread && { onread }) }));
   socket.on('error', () => {});
   // The event of an error needs `nextTick`, which may be a fake.
@@ -117,7 +117,7 @@ export async function connect(path: string, onread?: Reading): Promise<Connectio
 /** Calls `use` with an address for a path. The address is valid only during the call. */
 function at<T>(path: string, use: (address: string) => T): T {
   const [folder, name] = [dirname(path), basename(path)];
-  if (hasPipes) {
+  if (!platform.hasSocketFiles) {
     const hash = createHash('sha256').update(fs.realpathSync.native(dirname(folder)));
     return use(`\\\\.\\pipe\\balsa-${hash.digest('hex')}${basename(folder)}-${name}`);
   }
@@ -128,7 +128,7 @@ function at<T>(path: string, use: (address: string) => T): T {
 
 /** Another path of a folder, with at most so many bytes: a link, or on Linux an open file. */
 function shortcutTo(folder: string, bytesMax: number): Disposable & { readonly path: string } {
-  if (process.platform === 'linux' && fs.existsSync('/proc/self/fd')) {
+  if (platform.hasDescriptorPaths && fs.existsSync('/proc/self/fd')) {
     const file = fs.openSync(folder, 'r');
     return { path: `/proc/self/fd/${file}`, [Symbol.dispose]: () => fs.closeSync(file) };
   }

@@ -2,6 +2,7 @@
 import * as fs from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { orNothing } from '../errors.js';
+import { platform } from '../runtime/platform.js';
 import { systemClock, type Timer } from '../time/clock.js';
 
 /**
@@ -38,10 +39,8 @@ export function watch(path: string, onChange: () => void): Disposable {
 
 function begin(path: string, notice: () => void): fs.FSWatcher | undefined {
   const options = { persistent: false };
-  // Windows watches only folders. It would report each write to a log, and forbid their renaming.
-  if (process.platform === 'win32') return undefined;
-  if (process.platform === 'linux') return fs.watch(path, options, notice);
-  // The others cannot open a socket.
+  if (platform.watches === 'nothing') return undefined;
+  if (platform.watches === 'file') return fs.watch(path, options, notice);
   return fs.watch(dirname(path), options, (_event, name) => {
     if (name === null || name === basename(path)) notice();
   });

@@ -4,6 +4,7 @@
  * `nodeSystem` is the real one, and `lab/sim/system/` has one for seeds. A call that fails throws,
  * or rejects with, the error of the system: an `Error` with a `code` such as `ENOENT`.
  */
+import { constants } from 'node:os';
 import type { KeepAlive } from '../runtime/keep-alive.js';
 import type { Clock } from '../time/clock.js';
 
@@ -94,7 +95,7 @@ export type FileKind = 'socket' | 'folder' | 'file';
 export interface Files {
   list(folder: string): { readonly name: string; readonly kind: FileKind }[];
   exists(path: string): boolean;
-  /** Its device and inode. */
+  /** A text that is the same for all its paths, such as its device and inode. */
   idOf(path: string): string;
   read(path: string): string;
   /** Makes a file that only its owner can read. Throws `EEXIST` if the path is taken. */
@@ -146,7 +147,14 @@ export interface Connection {
 
 /** The `code` of an error of the system. */
 export function codeOf(error: unknown): string | undefined {
-  return (error as NodeJS.ErrnoException | undefined)?.code;
+  const { code, errno } = (error ?? {}) as NodeJS.ErrnoException;
+  // libuv has no name for this number.
+  return errno === -constants.errno.EDQUOT ? 'EDQUOT' : code;
+}
+
+/** Whether the system has refused for lack of room, on the disk or in the quota of the user. */
+export function isOutOfSpace(error: unknown): boolean {
+  return codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT';
 }
 
 /** An error as the system makes them. */

@@ -12,6 +12,7 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { RaftError } from '../../errors.js';
 import { markOf, mayLive } from '../../storage/directory/process-mark.js';
+import { whenFreeSync } from '../../system/held-files.js';
 import type { NodeArguments } from './node-arguments.js';
 
 /** Makes the directory of a node, and removes those of brokers that are gone. */
@@ -44,6 +45,6 @@ function removeOthers(root: string, own: string): void {
   for (const entry of readdirSync(root)) {
     const mark = entry.slice(entry.indexOf('~') + 1);
     if (entry === own || mayLive(mark)) continue;
-    rmSync(join(root, entry), { recursive: true, force: true });
+    whenFreeSync(() => rmSync(join(root, entry), { recursive: true, force: true }));
   }
 }

@@ -5,6 +5,7 @@ import { rename, writeFile } from 'node:fs/promises';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { ScratchDirectory } from '../../lab/measure/scratch-directory.js';
+import { whenFree } from '../../system/held-files.js';
 import { exitCode } from '../command.js';
 import { writeFor } from '../output-file.js';
 import type { Terminal } from '../terminal/terminal.js';
@@ -51,7 +52,7 @@ export async function writePdf(
     ) as [string, string];
     await writeFile(source, page);
     await print(browser, { source, printed, folder: dirname(source), signal });
-    await rename(printed, pdf);
+    await whenFree(() => rename(printed, pdf));
   });
   stdout.write(`${pdf} is written\n`);
   return exitCode.ok;

@@ -15,6 +15,8 @@ import { setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
 import { builtFile } from '../../built-file.js';
+import { platform } from '../../runtime/platform.js';
+import { whenFreeSync } from '../../system/held-files.js';
 import type * as node from './node.js';
 
 const scriptName = 'replica-script.js';
@@ -67,7 +69,7 @@ export function writeBytecode(filename: string = scriptPath()): string {
   const partPath = `${path}.${process.pid}`;
   try {
     writeFileSync(partPath, Buffer.concat([checksum, bytecode]));
-    renameSync(partPath, path);
+    whenFreeSync(() => renameSync(partPath, path));
   } finally {
     rmSync(partPath, { force: true });
   }
@@ -92,5 +94,5 @@ export function scriptPath(): string {
 }
 
 function bytecodePath(filename: string): string {
-  return `${filename}.${process.version}-${process.platform}-${process.arch}.bytecode`;
+  return `${filename}.${process.version}-${platform.name}-${process.arch}.bytecode`;
 }

@@ -5,6 +5,7 @@ import { copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RaftError } from '../../errors.js';
+import { isHeldExclusively, whenFree } from '../../system/held-files.js';
 import { storageFailure } from '../storage-error.js';
 import { isLocked, lockDirectories } from './directory-lock.js';
 
@@ -81,7 +82,7 @@ async function copyUnder(
   let root: string | undefined;
   const dispose = async (): Promise<void> => {
     locks?.[Symbol.dispose]();
-    if (root !== undefined) await rm(root, { recursive: true, force: true });
+    if (root !== undefined) await removeFolder(root);
   };
   const nodes: { nodeId: string; from: string; to: string }[] = [];
   try {
@@ -109,6 +110,11 @@ async function copyUnder(
 async function copyFiles(from: string, to: string): Promise<void> {
   await mkdir(to);
   for (const name of await readdir(from)) {
-    if (nodeFile.test(name)) await copyFile(join(from, name), join(to, name));
+    const copy = (): Promise<void> => copyFile(join(from, name), join(to, name));
+    if (nodeFile.test(name)) await whenFree(copy, isHeldExclusively);
   }
+}
+
+function removeFolder(path: string): Promise<void> {
+  return whenFree(() => rm(path, { recursive: true, force: true }));
 }

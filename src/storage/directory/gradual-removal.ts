@@ -7,6 +7,7 @@
 import { close, closeSync, constants, fstatSync, ftruncate, openSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNothing } from '../../errors.js';
+import { platform } from '../../runtime/platform.js';
 import { sleep, systemClock } from '../../time/clock.js';
 
 /** The most that one step frees. It holds up a sync for a few ms. */
@@ -103,8 +104,7 @@ export class GradualRemoval {
 }
 
 function openIfLarge(path: string): HeldFile[] {
-  // Windows keeps the name of an open file.
-  if (process.platform === 'win32') return [];
+  if (platform.openFilesHoldNames) return [];
   // A link would lead to a file of somebody else, and a FIFO would block.
   const flags = constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   const descriptor = orNothing(() => openSync(path, flags));

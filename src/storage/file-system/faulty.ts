@@ -1,7 +1,7 @@
 /** A file system that wraps another one and fails by seed, as a disk does while it has power. */
 
 import { Prng } from '../../prng.js';
-import type { FileSystem, OpenFile } from './file-system.js';
+import type { FileSystem, IfHeld, OpenFile } from './file-system.js';
 
 /** How a disk fails: chances from 0 to 1 for each call, all 0 by default. Structured-cloneable. */
 export interface DiskFaults {
@@ -91,10 +91,10 @@ export class FaultyFileSystem implements FileSystem {
     this.#noteGone(from);
   }
 
-  remove(path: string): void {
+  remove(path: string, ifHeld?: IfHeld): void {
     this.#mayFail('unlink', path);
     this.#freeBytes += this.#bytesOf(path);
-    this.#inner.remove(path);
+    this.#inner.remove(path, ifHeld);
     this.#noteGone(path);
   }
 

@@ -9,6 +9,16 @@
 import * as fs from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { orNothing } from '../../errors.js';
+import { platform } from '../../runtime/platform.js';
+import { syncFolder } from '../../system/folder-sync.js';
+import {
+  createWhenFree,
+  isHeld,
+  isHeldExclusively,
+  isListed,
+  whenFreeSync,
+} from '../../system/held-files.js';
+import { codeOf } from '../../system/system.js';
 import { removed } from '../storage-error.js';
 
 /** A file that is open for reading and writing, until it is disposed. */
@@ -41,13 +51,23 @@ export function holding<T extends Disposable, R>(open: T, use: (open: T) => R): 
   }
 }
 
+/** What a call does if another program holds its file (`system/held-files.ts`). Default: it waits. */
+export interface IfHeld {
+  /** The caller repeats it. */
+  readonly throws?: boolean;
+  /** For a removal: nobody needs the file, so it stays for now. */
+  readonly stays?: boolean;
+  /** With `stays`: it also stays as long as the file of this path does. */
+  readonly behind?: string;
+}
+
 export interface FileSystem {
   /** `create` makes a new file and replaces an older one of that name. */
   open(path: string, mode: 'existing' | 'create'): OpenFile;
   exists(path: string): boolean;
   /** Replaces `to` by `from`, completely or not at all. */
-  rename(from: string, to: string): void;
-  remove(path: string): void;
+  rename(from: string, to: string, ifHeld?: IfHeld): void;
+  remove(path: string, ifHeld?: IfHeld): void;
   /** The names in a directory, in no particular order. */
   list(directory: string): string[];
   /** Makes a directory, and its missing parents; durable on return. */
@@ -64,38 +84,59 @@ export const nodeFileSystem: FileSystem = {
   open: (path, mode) => {
     if (mode === 'existing') return new NodeFile(path, O_RDWR);
     // Exclusive, so that it does not follow a link that somebody put there.
-    if (fs.existsSync(path)) removeFile(path);
+    if (fs.existsSync(path)) whenFreeSync(() => removeFile(path));
     return new NodeFile(path, O_RDWR | O_CREAT | O_EXCL);
   },
   exists: (path) => fs.existsSync(path),
-  rename: (from, to) => fs.renameSync(from, to),
-  remove: (path) => removeFile(path),
+  rename: (from, to, ifHeld) => change(() => fs.renameSync(from, to), ifHeld),
+  remove: (path, ifHeld) => {
+    if (ifHeld?.stays && platform.openFilesHoldNames) removeIfFree(path, ifHeld);
+    else change(() => removeFile(path), ifHeld);
+  },
   list: (directory) => fs.readdirSync(directory),
   makeDirectory: (path) => makeDirectory(nodeFileSystem, path),
-  syncDirectory: (path) => {
-    // Windows cannot open directories, and keeps names by other means.
-    if (process.platform === 'win32') return;
-    const directory = fs.openSync(path, 'r');
-    try {
-      fs.fsyncSync(directory);
-    } finally {
-      fs.closeSync(directory);
-    }
-  },
+  syncDirectory: syncFolder,
   freeBytes: freeBytesOf,
 };
 
+function change(call: () => void, { throws = false }: IfHeld = {}): void {
+  if (throws) call();
+  else whenFreeSync(call);
+}
+
+function removeIfFree(path: string, { behind }: IfHeld): void {
+  if (behind !== undefined && isListed(behind)) return;
+  try {
+    fs.unlinkSync(path);
+  } catch (error) {
+    if (!isHeld(error) && codeOf(error) !== 'ENOENT') throw error;
+  }
+}
+
 export function freeBytesOf(directory: string): number {
   try {
-    const { blocks, bavail, bfree, bsize } = fs.statfsSync(directory);
+    const stats = fs.statfsSync(directory);
+    const { blocks, bavail, bfree } = stats;
     // A file system without a size, such as ramfs, reports no blocks at all.
     if (blocks === 0) return Number.POSITIVE_INFINITY;
     // Some blocks are kept for root.
-    return (process.geteuid?.() === 0 ? bfree : bavail) * bsize;
+    return (process.geteuid?.() === 0 ? bfree : bavail) * blockBytesOf(stats);
   } catch {
     // A disk that is really broken fails the next write.
     return Number.POSITIVE_INFINITY;
   }
+}
+
+const fuseType = 0x65735546;
+
+/**
+ * Blocks count in `frsize`, which only new versions of Node.js tell. `bsize` is the same, except on
+ * FUSE: a folder that Docker Desktop shares says 1 MiB or more there, and counts in 4 KiB. So such
+ * a size is not believed if it would make a disk of 4 TiB or more.
+ */
+function blockBytesOf({ type, blocks, bsize, frsize }: fs.StatsFs & { frsize?: number }): number {
+  if (frsize) return frsize;
+  return type === fuseType && bsize >= 2 ** 20 && blocks >= 2 ** 22 ? 4_096 : bsize;
 }
 
 /** On a disk with less room than this, the next write may need the blocks of a removed file. */
@@ -106,8 +147,7 @@ const scarceBytes = 2 ** 28;
  * to close a file has to do it. So a thread of the pool closes it.
  */
 function removeFile(path: string): void {
-  // Windows keeps the name of an open file.
-  if (process.platform === 'win32' || freeBytesOf(dirname(path)) < scarceBytes) {
+  if (platform.openFilesHoldNames || freeBytesOf(dirname(path)) < scarceBytes) {
     fs.unlinkSync(path);
     return;
   }
@@ -179,7 +219,9 @@ class NodeFile implements OpenFile {
   /** Never blocks: opening a FIFO or a device could hang, and so could reading from it. */
   constructor(path: string, flags: number) {
     this.path = path;
-    this.#descriptor = fs.openSync(path, flags | O_NONBLOCK, 0o600);
+    const open = (): number => fs.openSync(path, flags | O_NONBLOCK, 0o600);
+    this.#descriptor =
+      flags & O_EXCL ? createWhenFree(path, open) : whenFreeSync(open, isHeldExclusively);
     this.#stats = fs.fstatSync(this.#descriptor, { bigint: true });
     const owner = flags & O_EXCL && ownerToInherit(path);
     if (owner && isOfStore(path))
@@ -228,7 +270,8 @@ class NodeFile implements OpenFile {
   assertInPlace(others: readonly string[]): void {
     // While this file is open, no other one gets its number.
     const named = fs.statSync(this.path, { bigint: true, throwIfNoEntry: false });
-    if (named?.ino !== this.#stats.ino || named.dev !== this.#stats.dev) throw removed(this.path);
+    const isOnOtherDisk = platform.statTellsDevice && named?.dev !== this.#stats.dev;
+    if (named?.ino !== this.#stats.ino || isOnOtherDisk) throw removed(this.path);
     for (const path of others) if (!fs.existsSync(path)) throw removed(path);
   }
 

@@ -9,11 +9,14 @@
  * then fails the draft, and not the queue. While a call in the queue concerns the name of a new
  * draft, it has that name with `~` and a number.
  */
-import { closeSync, fsync, openSync, promises, read } from 'node:fs';
+import { closeSync, openSync, promises, read } from 'node:fs';
 import { basename, join } from 'node:path';
+import { syncFolderLater } from '../../system/folder-sync.js';
+import { isHeld, whenFree } from '../../system/held-files.js';
 import {
   type FileSystem,
   freeBytesOf,
+  type IfHeld,
   makeDirectory,
   nodeFileSystem,
   type OpenFile,
@@ -89,15 +92,16 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   rename(from: string, to: string): void {
-    this.#runOn(from, () => this.inner.rename(from, to));
+    this.#runOn(from, () => this.inner.rename(from, to, { throws: true }));
   }
 
-  remove(path: string): void {
+  remove(path: string, ifHeld?: IfHeld): void {
     // A caller that lists the directory before this is done may remove the file twice.
-    const remove = (): unknown => this.inner.exists(path) && this.inner.remove(path);
+    const remove = (how?: IfHeld): unknown =>
+      this.inner.exists(path) && this.inner.remove(path, how);
     const isFree = this.#isDraft(path) && !this.#pending.has(path) && this.#failure === undefined;
-    if (isFree) remove();
-    else this.#runOn(path, remove);
+    if (isFree) remove(ifHeld);
+    else this.#runOn(path, () => remove({ ...ifHeld, throws: true }));
   }
 
   /** The directory exists at once. Only its syncs wait in the queue. */
@@ -106,14 +110,7 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   syncDirectory(path: string): void {
-    if (process.platform === 'win32') return;
-    this.runInPool((done) => {
-      const directory = openSync(path, 'r');
-      fsync(directory, (error) => {
-        closeSync(directory);
-        done(error ?? undefined);
-      });
-    });
+    this.runInPool((done) => syncFolderLater(path, done));
   }
 
   /** Does nothing for this time, like a disk that stalls. */
@@ -193,19 +190,40 @@ export class QueuedFileSystem implements FileSystem {
     this.#earlyDrafts += 1;
     const early = `${path}~${this.#earlyDrafts}`;
     const file = this.inner.open(early, 'create');
-    this.#runOn(path, () => this.inner.rename(early, path));
+    this.#runOn(path, () => this.inner.rename(early, path, { throws: true }));
     return file;
   }
 
-  /** As `run`, for a call that changes what a path names. */
+  /** As `run`, for a call that changes what a path names. The queue waits while that is held. */
   #runOn(path: string, action: () => void): void {
     if (this.#isDraft(path)) this.#pending.set(path, (this.#pending.get(path) ?? 0) + 1);
-    this.run(() => {
+    const count = (): void => {
       const left = (this.#pending.get(path) ?? 0) - 1;
       if (left > 0) this.#pending.set(path, left);
       else this.#pending.delete(path);
-      action();
+    };
+    this.run(() => {
+      try {
+        action();
+      } catch (error) {
+        if (isHeld(error)) return this.#repeat(action, count);
+        count();
+        throw error;
+      }
+      count();
     });
+  }
+
+  #repeat(action: () => void, onEnd: () => void): void {
+    this.#isBusy = true;
+    // After `drop`, the directory may be that of a successor.
+    void whenFree(() => this.#failure ?? action())
+      .catch((error: unknown) => this.#end(error))
+      .then(() => {
+        onEnd();
+        this.#isBusy = false;
+        this.#goOn();
+      });
   }
 
   #add(step: Step): void {

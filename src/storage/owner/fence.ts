@@ -1,5 +1,12 @@
 /** Keeps a node whose process has lost its claim from acknowledging, and from changing files. */
-import { type FileSystem, nodeFileSystem, type OpenFile } from '../file-system/file-system.js';
+
+import { whenFreeSync } from '../../system/held-files.js';
+import {
+  type FileSystem,
+  type IfHeld,
+  nodeFileSystem,
+  type OpenFile,
+} from '../file-system/file-system.js';
 import { removed } from '../storage-error.js';
 
 export class Fence {
@@ -18,14 +25,8 @@ export class Fence {
         if (mode === 'create') this.#assertOwned();
         return this.#wrap(inner.open(path, mode));
       },
-      rename: (from, to) => {
-        this.#assertOwned();
-        inner.rename(from, to);
-      },
-      remove: (path) => {
-        this.#assertOwned();
-        inner.remove(path);
-      },
+      rename: (from, to, ifHeld) => this.#change((how) => inner.rename(from, to, how), ifHeld),
+      remove: (path, ifHeld) => this.#change((how) => inner.remove(path, how), ifHeld),
     };
   }
 
@@ -40,6 +41,16 @@ export class Fence {
   #assertOwned(): void {
     const { loss } = this;
     if (loss !== undefined) throw loss;
+  }
+
+  /** The claim may be lost during the wait for a held file. */
+  #change(call: (ifHeld: IfHeld) => void, ifHeld?: IfHeld): void {
+    const attempt = (): void => {
+      this.#assertOwned();
+      call({ ...ifHeld, throws: true });
+    };
+    if (ifHeld?.throws) attempt();
+    else whenFreeSync(attempt);
   }
 
   #wrap(file: OpenFile): OpenFile {

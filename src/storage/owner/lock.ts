@@ -9,6 +9,7 @@
 import { join } from 'node:path';
 import { RaftError } from '../../errors.js';
 import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
+import { platform } from '../../runtime/platform.js';
 import { nodeSystem } from '../../system/node-system.js';
 import type { System } from '../../system/system.js';
 import { type Claim, claimsIn, type Place, placeOf, removeClaim, straysIn } from './claim.js';
@@ -159,6 +160,6 @@ export function lockedBy({ system, directory }: Place, { claim, verdict }: Rival
 
 /** A path as one word of a shell. */
 function quoted(path: string): string {
-  if (process.platform === 'win32') return /^[\w\\:.-]+$/.test(path) ? path : `"${path}"`;
+  if (platform.shell === 'cmd') return /^[\w\\:.-]+$/.test(path) ? path : `"${path}"`;
   return /^[\w/.@+-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`;
 }

@@ -99,14 +99,6 @@ export function corrupt(file: string, offset: number, found: string): RaftError 
   });
 }
 
-/**
- * Whether the operating system refused for lack of room, on the disk or in the quota of the user.
- */
-export function isOutOfSpace(error: unknown): boolean {
-  const { code } = error as NodeJS.ErrnoException;
-  return code === 'ENOSPC' || code === 'EDQUOT';
-}
-
 /** Where the segments of a log are, and how they are made. */
 export interface SegmentOptions {
   readonly fs: FileSystem;

@@ -7,6 +7,7 @@
  */
 
 import type { Entry, HardState } from '../../raft/index.js';
+import { platform } from '../../runtime/platform.js';
 import { holding, type OpenFile } from '../file-system/file-system.js';
 import { dataFormat } from '../format.js';
 import { type SegmentRequest, type SpareOptions, SpareSegment } from './spare-segment.js';
@@ -26,7 +27,13 @@ import {
   sealRecord,
 } from './wal-record.js';
 import type { KnownSegment, RecoveredWal } from './wal-recovery.js';
-import { SegmentMaker, segmentHeaderBytes, segmentPath, withVersion } from './wal-segment.js';
+import {
+  listSegments,
+  SegmentMaker,
+  segmentHeaderBytes,
+  segmentPath,
+  withVersion,
+} from './wal-segment.js';
 
 export interface WalOptions extends SpareOptions {
   /** Called before the log goes on in another file. It throws if the log must end. */
@@ -253,17 +260,25 @@ export class Wal implements Disposable {
     this.#file.assertInPlace?.([...paths, ...others]);
   }
 
-  /** Removes the oldest segments whose entries are all before `index`. Call `sync` first. */
+  /**
+   * Removes the oldest segments whose entries are all before `index`. Call `sync` first. One that
+   * another program holds stays until a later call, and so do those after it.
+   */
   removeBefore(index: number, onRemoval?: (path: string) => void): void {
     const { fs, directory } = this.#options;
-    while (this.#segments.length > 1 && (this.#segments[0]?.highestIndex ?? index) < index) {
-      const path = segmentPath(directory, this.#segments[0]?.sequence ?? 0);
+    const remove = (sequence: number): void => {
+      const path = segmentPath(directory, sequence);
       onRemoval?.(path);
-      fs.remove(path);
-      this.#segments.shift();
+      fs.remove(path, { stays: true, behind: segmentPath(directory, sequence - 1) });
       this.spare.endPause();
       // One after the other. Otherwise a loss of power could leave a gap between two segments.
       fs.syncDirectory(directory);
+    };
+    const listed = platform.openFilesHoldNames ? listSegments(fs, directory) : [];
+    for (const left of listed) if (left < (this.#segments[0]?.sequence ?? 0)) remove(left);
+    while (this.#segments.length > 1 && (this.#segments[0]?.highestIndex ?? index) < index) {
+      remove(this.#segments[0]?.sequence ?? 0);
+      this.#segments.shift();
     }
   }
 

@@ -6,6 +6,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { openStore } from '../../../src/open-store.js';
+import { platformOf } from '../../../src/runtime/platform.js';
+import { pretend } from '../../pretence.js';
 import { soak, test } from '../../soak.js';
 import { codeOf } from '../../store/suite/stage.js';
 import { machineOf } from './puppet.js';
@@ -84,13 +86,11 @@ soak('processes that start at once on a new directory have one host', async (t) 
   t.is(hosts.filter(Boolean).length, 1);
 });
 
-for (const platform of ['linux', 'darwin']) {
+for (const platform of ['linux', 'darwin'] as const) {
   soak(`a path far longer than the address of a socket works, as on ${platform}`, async (t) => {
     const machine = machineOf(t, { size: 1 });
     const dataDir = join(machine.dataDir, 'é'.repeat(100), 'long path '.repeat(20));
-    const real = process.platform;
-    Object.defineProperty(process, 'platform', { value: platform });
-    t.teardown(() => Object.defineProperty(process, 'platform', { value: real }));
+    pretend(t, platformOf(platform));
     const host = await machine.open({ dataDir });
     const guest = await machine.open({ dataDir });
     const { token } = await guest.lock('a');

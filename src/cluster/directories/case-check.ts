@@ -1,0 +1,13 @@
+/** Nodes such as `a` and `A` get one directory on the usual disks of Windows and macOS. */
+import { invalidOption } from '../../options/options.js';
+import { differOnlyInCase } from '../../storage/directory/real-directories.js';
+
+/** Throws `RAFT_INVALID_OPTION` if two of these absolute paths name one directory by their case. */
+export function checkCase(nodes: readonly (readonly [node: string, path: string])[]): void {
+  for (const [at, [node, path]] of nodes.entries()) {
+    const [twin] = nodes.slice(0, at).find(([, other]) => differOnlyInCase(path, other)) ?? [];
+    if (twin === undefined) continue;
+    const found = `gives ${twin} and ${node} the same directory, ${path}`;
+    throw invalidOption('dataDir', found, 'names and paths that differ in more than case');
+  }
+}
