@@ -37,6 +37,7 @@ import {
   protocolVersion,
   readNotice,
 } from '../socket/notices.js';
+import { PipeGuard } from '../socket/pipe-key.js';
 import { hostName, SocketFolder } from '../socket/socket-folder.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
 import { GatewayHolds } from './holds.js';
@@ -71,9 +72,11 @@ export async function startGateway(
   system: System,
 ): Promise<Behavior> {
   const folder = new SocketFolder(context.data.places, system);
-  const gateway = new Gateway(context, folder);
+  const guard = system.hasSocketFiles ? undefined : new PipeGuard(folder);
+  const gateway = new Gateway(context, folder, guard);
   try {
     await folder.listen(hostName, (socket) => gateway.accept(socket));
+    guard?.publish();
   } catch (error) {
     // A program that shares nothing also runs where there can be no socket.
     if (context.data.access !== 'private')
@@ -95,6 +98,7 @@ class Gateway implements Behavior, ConnectionOwner {
   readonly #memories: NodeMemories;
   readonly #memory: MemoryAnswers;
   readonly #reception: GatewayReception;
+  readonly #guard: PipeGuard | undefined;
   /** By their numbers. */
   readonly #connections = new Map<number, ClientConnection>();
   /** Those that were welcomed, by their owners. */
@@ -113,11 +117,12 @@ class Gateway implements Behavior, ConnectionOwner {
   /** Until when the nodes are told that somebody waits. 0: they are not. */
   #awaitedUntilMs = 0;
 
-  constructor(context: ActorContext<GatewayRecord>, folder: SocketFolder) {
+  constructor(context: ActorContext<GatewayRecord>, folder: SocketFolder, guard?: PipeGuard) {
     const { data, space, incarnation } = context;
     const clock = folder.system.clock.steady ?? folder.system.clock;
     this.#context = context;
     this.#clock = clock;
+    this.#guard = guard;
     this.#members = new MemberTable(data.members);
     this.#failures = new FailureBoard(data.failures, this.#members);
     this.#routing = new Routing(this.#members, space, () => true);
@@ -277,6 +282,8 @@ class Gateway implements Behavior, ConnectionOwner {
 
   #welcome(connection: ClientConnection, hello: ClientNotice): void {
     const reception: GatewayReception = this.#reception;
+    // Before any other refusal, which would tell a stranger of the store.
+    const secret = this.#guard?.admit(hello.kind === 'hello' ? hello.secret : undefined);
     reception.admit(hello, this.#clients.size);
     const { clusterId, settings, pid, machineVersions } = this.#context.data;
     const { owner } = hello;
@@ -297,6 +304,7 @@ class Gateway implements Behavior, ConnectionOwner {
       wasGivenUp,
       pid,
       machineVersions,
+      secret,
     });
     this.#relay.hint(connection);
   }

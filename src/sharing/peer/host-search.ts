@@ -17,7 +17,8 @@ import type { Connection } from '../../system/system.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
 import { type Clock, sleep } from '../../time/clock.js';
 import { type Hello, storeReplaced, type Welcome } from '../socket/notices.js';
-import { askToYield, type SocketFolder, yieldName } from '../socket/socket-folder.js';
+import { isSecret, type PipeKey, readPipeKey, strangeHost } from '../socket/pipe-key.js';
+import { askToYield, hearAsking, type SocketFolder, yieldName } from '../socket/socket-folder.js';
 import { showBusy, sleepWhileBusy } from './busy-signal.js';
 import { HostConnection } from './host-connection.js';
 import type { Hosted, SharedDirectory } from './hosted.js';
@@ -113,7 +114,7 @@ export class HostSearch {
   }
 
   #unlock(): void {
-    if (this.#yieldListener) this.#folder.remove(yieldName);
+    if (this.#yieldListener) this.#folder.removeWithDrafts(yieldName);
     this.#yieldListener?.[Symbol.dispose]();
     this.#yieldListener = undefined;
     this.#lock?.[Symbol.dispose]();
@@ -129,7 +130,8 @@ export class HostSearch {
       throw storageFailure(error, 'connecting to its host', dirname(folder.path));
     });
     if (typeof connection === 'string') return connection;
-    const greeting = connection.greet(hello);
+    const key = readPipeKey(folder);
+    const greeting = connection.greet({ ...hello, secret: key?.ofClient });
     const until = greeting.catch(() => undefined);
     if (!(await sleep(this.#clock, silenceMsMax, { signal, until }))) {
       if (!(await sleep(this.#clock, readingMs, { signal, until }))) {
@@ -140,12 +142,24 @@ export class HostSearch {
     }
     try {
       const welcome = await greeting;
-      return welcome === undefined ? 'later' : { connection, welcome };
+      if (welcome === undefined) return 'later';
+      if (folder.system.hasSocketFiles || (await this.#isHost(welcome, key))) {
+        return { connection, welcome };
+      }
+      throw strangeHost(folder);
     } catch (error) {
+      connection.close();
+      // The gateway had not written its key yet.
+      if (readPipeKey(folder)?.ofClient !== key?.ofClient) return 'later';
       if (!isRaftError(error) || error.details['isCommand'] !== true) throw error;
       await askToYield(folder);
       return 'later';
     }
+  }
+
+  /** Whether the process behind a named pipe has the directory. Release 0.2.0 has no key. */
+  async #isHost({ secret }: Welcome, key: PipeKey | undefined): Promise<boolean> {
+    return key ? isSecret(secret, key.ofHost) : await this.#plan.directory.isInUse();
   }
 
   /** True if the cluster runs now. Throws if nobody has the directory, and this peer only joins. */
@@ -198,8 +212,7 @@ export class HostSearch {
   }
 
   readonly #hearProgram = (socket: Connection): void => {
-    socket.destroy();
-    this.onAsked();
+    hearAsking(this.#folder, socket, () => this.onAsked());
   };
 
   /**

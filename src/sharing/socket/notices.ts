@@ -53,6 +53,8 @@ export interface Hello {
   readonly clusterId?: string;
   /** What it expects of the cluster. */
   readonly settings: Partial<Settings>;
+  /** Only on a named pipe (`pipe-key.ts`). */
+  readonly secret?: string | undefined;
 }
 
 export type ClientNotice =
@@ -91,6 +93,8 @@ export interface Welcome {
   readonly pid?: number;
   /** The version of each custom machine of a shared store that has one. */
   readonly machineVersions?: Readonly<Record<string, string>> | undefined;
+  /** Only on a named pipe (`pipe-key.ts`). */
+  readonly secret?: string | undefined;
 }
 
 export type GatewayNotice =

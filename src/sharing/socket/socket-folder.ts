@@ -10,7 +10,8 @@
  * If each node has a path of its own, the folder has a place in the directory of each founder. A
  * socket is in the first place that works, and moves on if that disk is lost. Readers look in all.
  *
- * Windows has no sockets in folders. There they are named pipes, whose names follow from the path.
+ * Windows has no sockets in folders. There they are named pipes, whose names follow from the path,
+ * and an empty file stands for each. `pipe-key.ts` says who may use that of the gateway.
  */
 import { dirname, join } from 'node:path';
 import { orNothing } from '../../errors.js';
@@ -29,6 +30,8 @@ export type SocketPlaces = readonly [string, ...string[]];
 
 export const hostName = 'host';
 export const yieldName = 'yield';
+/** Every user can connect to a named pipe. So a program that asks there also makes this file. */
+const askedName = `${yieldName}.asked`;
 
 /** Somebody who leaves may remove the folder between its making and its first socket. */
 const triesMax = 20;
@@ -121,7 +124,10 @@ export class SocketFolder {
     for (let tries = 1; ; tries += 1) {
       try {
         system.files.makePrivateFolder(dirname(path));
-        return await system.listen(path, onConnection, options);
+        const listener = await system.listen(path, onConnection, options);
+        // The next host finds the signs by their files.
+        if (!system.hasSocketFiles) orNothing(() => system.files.create(path));
+        return listener;
       } catch (error) {
         if (tries === triesMax || !system.files.exists(dirname(dirname(path)))) throw error;
       }
@@ -182,6 +188,26 @@ export class SocketFolder {
 /** Asks a command that has the directory to give it up. False if no command has it. */
 export async function askToYield(folder: SocketFolder): Promise<boolean> {
   const socket = await folder.connect(yieldName).catch(() => undefined);
-  socket?.destroy();
-  return socket !== undefined;
+  if (socket === undefined) return false;
+  const { files, hasSocketFiles } = folder.system;
+  for (const place of hasSocketFiles ? [] : folder.places) {
+    orNothing(() => files.create(join(place, askedName)));
+  }
+  socket.destroy();
+  return true;
+}
+
+/** The side of the command. It calls back if the connection is that of `askToYield`. */
+export function hearAsking(folder: SocketFolder, socket: Connection, onAsked: () => void): void {
+  const { files, hasSocketFiles } = folder.system;
+  if (hasSocketFiles) {
+    socket.destroy();
+    onAsked();
+    return;
+  }
+  socket.on('error', () => {}).resume();
+  socket.unref?.();
+  socket.once('close', () => {
+    if (folder.places.some((place) => files.exists(join(place, askedName)))) onAsked();
+  });
 }

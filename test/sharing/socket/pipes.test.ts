@@ -1,0 +1,43 @@
+/** The named pipes of Windows. On Linux, the name of a pipe is a socket in the working directory. */
+import { execFile } from 'node:child_process';
+import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import test from 'ava';
+import { directoryOf } from '../../directory.js';
+
+/** A copy of the package in which all threads take the system for Windows. */
+function copyForWindows(to: string): void {
+  cpSync('lib', join(to, 'lib'), { recursive: true, filter: (path) => !/\.(map|ts)$/.test(path) });
+  cpSync('package.json', join(to, 'package.json'));
+  symlinkSync(resolve('node_modules'), join(to, 'node_modules'), 'junction');
+  for (const name of readdirSync(join(to, 'lib'), { recursive: true, encoding: 'utf8' })) {
+    if (!/\.c?js$/.test(name)) continue;
+    const path = join(to, 'lib', name);
+    writeFileSync(path, readFileSync(path, 'utf8').replace(/process\.\s*platform\b/g, '"win32"'));
+  }
+}
+
+test('both ends of a named pipe must have read the directory', async (t) => {
+  const cwd = directoryOf(t);
+  copyForWindows(cwd);
+  const program = fileURLToPath(new URL('fixtures/on-pipes.js', import.meta.url));
+
+  const { stdout } = await promisify(execFile)(process.execPath, [program], {
+    cwd,
+    timeout: 90_000,
+  });
+
+  const denied = 'RAFT_ACCESS_DENIED';
+  t.deepEqual(JSON.parse(stdout), {
+    strangers: [denied, denied, denied, denied],
+    guest: 1,
+    signs: 2,
+    left: [],
+    impostor: denied,
+    'impostor after a crash': denied,
+    'asked by a stranger': 0,
+    'asked by a program': 1,
+  });
+});
