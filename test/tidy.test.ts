@@ -61,6 +61,11 @@ const held: readonly Held[] = [
     rule: rules.noOwnChance,
     where: (path) => isProduct(path) && !ownChance.includes(path),
   },
+  {
+    title: 'what differs between systems is a fact of runtime/platform.ts',
+    rule: rules.noOwnPlatform,
+    where: (path) => isProduct(path) && path !== 'src/runtime/platform.ts',
+  },
   { title: 'pure modules do their work in the call', rule: rules.noLater, where: isPure },
   {
     title: 'the core and the loop of a replica never wait',

@@ -62,6 +62,11 @@ const clocks =
 
 export const noOwnClock: Rule = forbids(clocks, 'take a Clock (src/time/clock.ts)');
 
+export const noOwnPlatform: Rule = forbids(
+  /\bprocess\.platform\b/,
+  'ask for a fact of src/runtime/platform.ts',
+);
+
 export const noOwnChance: Rule = forbids(
   /\bMath\.random\b|\brandomUUID\b|\brandomBytes\b|\bgetRandomValues\b/,
   'take a Prng (src/prng.ts), so that one seed fixes the run',

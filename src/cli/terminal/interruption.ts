@@ -6,6 +6,7 @@
  * `exit` is emitted last, which removes the temporary directories (`ScratchDirectory`).
  */
 import { constants } from 'node:os';
+import { platform } from '../../runtime/platform.js';
 import { type Clock, systemClock } from '../../time/clock.js';
 import { exitCode } from '../command.js';
 
@@ -14,7 +15,7 @@ const closeLimitMs = 5_000;
 
 /** They end a process that does not listen. SIGKILL cannot be heard; SIGPROF is for profilers. */
 const signals: readonly NodeJS.Signals[] = [
-  ...(['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const),
+  ...(['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGBREAK'] as const),
   ...(['SIGALRM', 'SIGUSR2', 'SIGVTALRM', 'SIGXCPU'] as const),
 ];
 
@@ -34,6 +35,12 @@ export function divertSignals(listener: (name: NodeJS.Signals) => void): Disposa
       isDiverted = false;
     },
   };
+}
+
+/** Does what Ctrl-C does. A terminal in raw mode passes it on as a key. */
+export function interruptSelf(): void {
+  if (platform.hasSignals) process.kill(process.pid, 'SIGINT');
+  else if (!process.emit('SIGINT', 'SIGINT')) process.exit(128 + constants.signals.SIGINT);
 }
 
 export class Interruption implements Disposable {

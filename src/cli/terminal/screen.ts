@@ -4,6 +4,7 @@
  */
 import { stripVTControlCharacters } from 'node:util';
 import type { TopSize } from '../commands/top/top-view.js';
+import { interruptSelf } from './interruption.js';
 
 /** What is needed of the standard streams. */
 export interface ScreenStreams {
@@ -79,8 +80,7 @@ export class Screen implements Disposable {
   readonly #hear = (bytes: Buffer | string): void => {
     // Keys such as F5 send a sequence with digits, which nobody has typed.
     for (const key of stripVTControlCharacters(bytes.toString())) {
-      // In raw mode the terminal leaves it to us to make a signal of the key.
-      if (key === ctrlC) process.kill(process.pid, 'SIGINT');
+      if (key === ctrlC) interruptSelf();
       else this.#events.onKey(key);
     }
   };

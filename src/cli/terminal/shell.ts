@@ -1,6 +1,7 @@
 /** Lines from a person: a prompt, editing, history and completion, and output that stays clear. */
 import { clearLine, createInterface, cursorTo, type Interface } from 'node:readline';
 import type { Complete } from '../../lab/chistributed/run-script.js';
+import { interruptSelf } from './interruption.js';
 
 const prompt = '> ';
 const historySize = 1_000;
@@ -38,8 +39,7 @@ export class Shell implements AsyncIterableIterator<string> {
     });
     this.#interface.on('line', (line) => this.#answer(line));
     this.#interface.on('close', () => this.#close());
-    // In raw mode the terminal leaves it to us to make a signal of the key.
-    this.#interface.on('SIGINT', () => process.kill(process.pid, 'SIGINT'));
+    this.#interface.on('SIGINT', interruptSelf);
   }
 
   [Symbol.asyncIterator](): this {

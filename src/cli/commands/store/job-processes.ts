@@ -8,8 +8,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { orNothing } from '../../../errors.js';
 
-export const hasGroups: boolean = process.platform !== 'win32';
-
 interface ProcessStatus {
   readonly pid: number;
   readonly parent: number;
@@ -112,8 +110,8 @@ function statusOf(pid: string): ProcessStatus | undefined {
 /** Whether the group exists. It may belong to another user, as after `sudo`. */
 function signalGroup(group: number, signal: NodeJS.Signals | 0): boolean {
   try {
-    return process.kill(hasGroups ? -group : group, signal);
+    return process.kill(-group, signal);
   } catch (error) {
-    return hasGroups && (error as NodeJS.ErrnoException).code === 'EPERM';
+    return (error as NodeJS.ErrnoException).code === 'EPERM';
   }
 }

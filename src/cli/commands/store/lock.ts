@@ -3,6 +3,7 @@ import type { Lock } from '../../../api/store.js';
 import { isRaftError } from '../../../errors.js';
 import { flag, invalidValue, optional, whole } from '../../../options/options.js';
 import { setting, type ValuesOf } from '../../../options/setting.js';
+import { platform } from '../../../runtime/platform.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
 import { printable } from '../../terminal/printable.js';
@@ -10,6 +11,7 @@ import type { Terminal } from '../../terminal/terminal.js';
 import { keyOfWord, quotedFlag, wordOfKey } from './key-word.js';
 import { runInGroup } from './process-group.js';
 import { type OpenedTarget, openTarget, targetFlags, upgradeFlag } from './target.js';
+import { runOnWindows } from './windows-job.js';
 
 const dayMs = 86_400_000;
 
@@ -78,7 +80,8 @@ async function run(
   try {
     signal.throwIfAborted();
     const env = { ...process.env, BALSA_LOCK_TOKEN: `${lock.token}` };
-    const ended = await runInGroup(program, args, {
+    const runJob: typeof runInGroup = platform.hasSignals ? runInGroup : runOnWindows;
+    const ended = await runJob(program, args, {
       ...flags,
       env,
       signal: lock.signal,

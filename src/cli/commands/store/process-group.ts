@@ -10,7 +10,7 @@ import type { Readable } from 'node:stream';
 import { calendarMs, sleep, systemClock } from '../../../time/clock.js';
 import { exitCode } from '../../command.js';
 import { divertSignals } from '../../terminal/interruption.js';
-import { hasGroups, JobProcesses } from './job-processes.js';
+import { JobProcesses } from './job-processes.js';
 
 export interface GroupOptions {
   readonly env: NodeJS.ProcessEnv;
@@ -25,7 +25,7 @@ export interface GroupOptions {
   readonly mayResume: () => Promise<boolean>;
 }
 
-interface Ended {
+export interface Ended {
   /** As a shell counts: 128 plus the number of a signal. */
   readonly exitCode: number;
   /** Why the program did not start. */
@@ -62,7 +62,7 @@ export async function runInGroup(
   let child: ChildProcess;
   try {
     const env = { ...options.env, [mark]: '1' };
-    child = spawn(program, args, { env, stdio: streams(), detached: hasGroups, ...realUser() });
+    child = spawn(program, args, { env, stdio: streams(), detached: true, ...realUser() });
   } catch (error) {
     return notStarted(error as NodeJS.ErrnoException);
   }
@@ -98,7 +98,6 @@ export async function runInGroup(
 }
 
 function streams(): StdioOptions {
-  if (!hasGroups) return 'inherit';
   const below = Array.from({ length: inheritedFd }, (_, fd) => (fd < 3 ? 'inherit' : 'ignore'));
   return [...below, 'pipe'];
 }
@@ -122,7 +121,7 @@ function realUser(): { readonly uid?: number | undefined; readonly gid?: number 
   return uid === process.geteuid?.() ? {} : { uid, gid: process.getgid?.() };
 }
 
-function endOf(child: ChildProcess): Promise<Ended> {
+export function endOf(child: ChildProcess): Promise<Ended> {
   return new Promise((resolve) => {
     child.on('error', (error) => resolve(notStarted(error)));
     child.on('exit', (code, name) => {
@@ -131,7 +130,7 @@ function endOf(child: ChildProcess): Promise<Ended> {
   });
 }
 
-function notStarted(error: NodeJS.ErrnoException): Ended {
+export function notStarted(error: NodeJS.ErrnoException): Ended {
   return { exitCode: error.code === 'ENOENT' ? exitCode.notFound : exitCode.cannotRun, error };
 }
 
@@ -177,10 +176,9 @@ const guardScript = `
  * of the group, and then waits for `done`. If its input ends before that, nobody is left.
  */
 class Guard implements Disposable {
-  readonly #shell: ChildProcess | undefined;
+  readonly #shell: ChildProcess;
 
   constructor(mark: string) {
-    if (!hasGroups) return;
     this.#shell = spawn('/bin/sh', ['-c', guardScript, mark], {
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,
@@ -192,10 +190,10 @@ class Guard implements Disposable {
   }
 
   watch(group: number | undefined): void {
-    this.#shell?.stdin?.write(`${group ?? ''}\n`);
+    this.#shell.stdin?.write(`${group ?? ''}\n`);
   }
 
   [Symbol.dispose](): void {
-    this.#shell?.stdin?.end('done\n');
+    this.#shell.stdin?.end('done\n');
   }
 }

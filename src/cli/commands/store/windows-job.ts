@@ -1,0 +1,145 @@
+/**
+ * Runs a program on Windows, which has neither signals nor process groups.
+ *
+ * The console gives Ctrl-C to the program itself, so nothing is passed on. Node.js ends its children
+ * when it dies, but not theirs. So a guard finds these in the table of processes.
+ */
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { exitCode } from '../../command.js';
+import { divertSignals } from '../../terminal/interruption.js';
+import { type Ended, endOf, type GroupOptions, notStarted } from './process-group.js';
+import { systemProgram, windowsCommand } from './windows-command.js';
+
+/** Resolves when the program has ended, and after an abort also its descendants. */
+export async function runOnWindows(
+  program: string,
+  words: readonly string[],
+  { env, signal }: Pick<GroupOptions, 'env' | 'signal'>,
+): Promise<Ended> {
+  if (signal.aborted) return { exitCode: exitCode.failed };
+  const { file, args, ...options } = windowsCommand(program, words);
+  using guard = new TreeGuard();
+  using _signals = divertSignals(() => {});
+  let child: ChildProcess;
+  try {
+    child = spawn(file, args, { ...options, env, stdio: 'inherit' });
+  } catch (error) {
+    return notStarted(error as NodeJS.ErrnoException);
+  }
+  const ended = endOf(child);
+  if (child.pid === undefined) return await ended;
+  guard.watch(child.pid);
+  let ending: Promise<void> | undefined;
+  const end = (): void => {
+    ending = guard.endTree().then((isEnded) => (isEnded ? undefined : killTree(child)));
+  };
+  signal.addEventListener('abort', end);
+  const result = await ended;
+  signal.removeEventListener('abort', end);
+  await ending;
+  return result;
+}
+
+/** For a system that shows no table. taskkill misses the children of a process that has ended. */
+function killTree(child: ChildProcess): void {
+  if (child.exitCode !== null || child.signalCode !== null) return;
+  spawnSync(systemProgram('taskkill.exe'), ['/pid', `${child.pid}`, '/t', '/f']);
+  child.kill('SIGKILL');
+}
+
+/** Each prints a line for each process: its start, its parent and its number. One is enough. */
+function listers(): string[][] {
+  const wmic = [systemProgram('wbem', 'wmic.exe'), 'process', 'get'];
+  const query =
+    'Get-WmiObject Win32_Process | ' +
+    "ForEach-Object { $_.CreationDate, $_.ParentProcessId, $_.ProcessId -join ' ' }";
+  return [
+    [...wmic, 'CreationDate,ParentProcessId,ProcessId'],
+    // Windows 11 may lack wmic.
+    [systemProgram('WindowsPowerShell', 'v1.0', 'powershell.exe'), '-NoProfile', '-Command', query],
+    // Wine does not tell the start.
+    [...wmic, 'ParentProcessId,ProcessId'],
+  ];
+}
+
+/**
+ * A process keeps the number of its parent when that has ended, and Windows soon gives the number
+ * away. So a child counts only if it is younger than its parent, and a parent only while no other
+ * process has its number. A process may start a child before it is killed, so the guard looks again.
+ */
+const guardScript = String.raw`
+  const [owner, listers] = JSON.parse(process.argv[1]);
+  const timeOf = (start = '') => {
+    const [, day, hour, minute, second, zone] = /(\d{8})(..)(..)(.{9})(.+)/.exec(start) ?? [];
+    const midnight = day && Date.UTC(day.slice(0, 4), day.slice(4, 6) - 1, day.slice(6));
+    return day ? midnight + ((hour * 60 + +minute - zone) * 60 + +second) * 1000 : 0;
+  };
+  const list = () => {
+    for (const [file, ...args] of listers) {
+      const stdio = ['ignore', 'pipe', 'ignore']; // wmic waits for an input that is a pipe.
+      const options = { stdio, windowsHide: true, encoding: 'latin1', timeout: 20000 };
+      const text = require('node:child_process').spawnSync(file, args, options).stdout ?? '';
+      const rows = text.replaceAll('\0', '').matchAll(/^(?:(\d{14}\S+) +)?(\d+) +(\d+)\s*$/gm);
+      const table = new Map();
+      for (const row of rows) table.set(+row[3], { parent: +row[2], start: timeOf(row[1]) });
+      if (table.has(process.pid)) return table;
+    }
+    process.exit(1);
+  };
+  let input = '';
+  process.stdin.on('data', (text) => (input += text)).on('error', () => {}).on('close', () => {
+    if (!/^\d+\n$/.test(input)) return;
+    let table = list();
+    const root = table.get(+input);
+    if (root && root.parent !== owner) return;
+    const job = new Map([[+input, (root ?? table.get(process.pid)).start]]);
+    for (let looks = 0; looks < 10; looks += 1, table = list()) {
+      for (const [member, since] of job) {
+        if ((table.get(member)?.start ?? since) !== since) job.delete(member);
+        else for (const [pid, { parent, start }] of table) {
+          if (parent === member && start >= since) job.set(pid, start);
+        }
+      }
+      const living = [...job.keys()].filter((pid) => table.has(pid));
+      if (living.length === 0) return;
+      for (const pid of living) try { process.kill(pid, 'SIGKILL'); } catch {}
+    }
+    process.exit(1);
+  });`;
+
+/**
+ * A process that reads the number of the program, and then waits for `done`. If its input ends
+ * before that, as it does when this process is killed, it kills the program and its descendants.
+ */
+class TreeGuard implements Disposable {
+  readonly #process: ChildProcess;
+  readonly #ended: Promise<Ended>;
+
+  constructor() {
+    const args = ['-e', guardScript, JSON.stringify([process.pid, listers()])];
+    this.#process = spawn(process.execPath, args, {
+      stdio: ['pipe', 'ignore', 'ignore'],
+      detached: true,
+      windowsHide: true,
+      // Windows cannot remove the working directory of a process.
+      cwd: systemProgram(),
+      env: { ...process.env, NODE_OPTIONS: '' },
+    });
+    this.#ended = endOf(this.#process);
+    this.#process.stdin?.on('error', () => {});
+  }
+
+  watch(pid: number): void {
+    this.#process.stdin?.write(`${pid}\n`);
+  }
+
+  /** Resolves to whether all of them have ended. */
+  async endTree(): Promise<boolean> {
+    this.#process.stdin?.end();
+    return (await this.#ended).exitCode === 0;
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#process.stdin?.writable) this.#process.stdin.end('done\n');
+  }
+}
