@@ -7,7 +7,7 @@
  * They talk through a `BroadcastChannel`, which keeps no thread alive and is silent while no
  * cluster opens. Each thread opens one client for a cluster, and gives every caller a handle to it.
  */
-import { BroadcastChannel, threadId } from 'node:worker_threads';
+import { type BroadcastChannel, threadId } from 'node:worker_threads';
 import { Space, supervisorId } from '../actor/space.js';
 import type { Value } from '../api/store.js';
 import { isRaftError } from '../errors.js';
@@ -20,6 +20,7 @@ import {
   optional,
   text,
 } from '../options/options.js';
+import { openBroadcastChannel } from '../runtime/engine.js';
 import { simulatedStore } from '../runtime/simulated.js';
 import { limitClock } from '../time/clock.js';
 import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../time/waiting.js';
@@ -141,8 +142,7 @@ class OpenClusters {
   /** Begins to hear of the clusters of other threads. */
   join(): BroadcastChannel {
     if (this.#channel === undefined) {
-      this.#channel = new BroadcastChannel(key);
-      this.#channel.unref();
+      this.#channel = openBroadcastChannel(key);
       this.#channel.onmessage = (event) => this.#hear((event as { data: OpenCluster[] }).data);
       // An empty list is a question.
       this.#channel.postMessage([]);

@@ -97,7 +97,9 @@ export interface Scheduler {
   yield(): Promise<void>;
 }
 
-const { wait, yield: pass } = Object.getPrototypeOf(scheduler) as Scheduler;
+// In Bun, `scheduler` has no class.
+const schedulerClass = Object.getPrototypeOf(scheduler) as Partial<Scheduler>;
+const { wait = scheduler.wait, yield: pass = scheduler.yield } = schedulerClass;
 export const realScheduler: Scheduler = { wait: wait.bind(scheduler), yield: pass.bind(scheduler) };
 
 function bySchedule(

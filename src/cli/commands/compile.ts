@@ -1,6 +1,7 @@
 /** `balsa compile`: makes the bytecode of a node for this version of Node.js. */
 import { RaftError } from '../../errors.js';
 import { writeBytecode } from '../../replica/node/node-script.js';
+import { assertNodeJs } from '../../runtime/engine.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 
@@ -11,6 +12,7 @@ export const compileCommand: CommandMaker = define({
     'Compiles the code of a node, and saves the bytecode in the folder of this package. Then ' +
     'no thread has to compile it. Run it again after an update of balsa or Node.js.',
   run: async (_options, { stdout }) => {
+    assertNodeJs('balsa compile', 'the code cache of Node.js');
     try {
       stdout.write(`wrote ${writeBytecode()}\n`);
     } catch (cause) {

@@ -3,6 +3,7 @@ import { isRaftError } from '../../errors.js';
 import { callback, checkOption, invalidOption } from '../../options/options.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { loadMachineMaker } from '../../replica/node/machine-module.js';
+import { assertNodeJs } from '../../runtime/engine.js';
 import { mainProcess } from '../../time/clock.js';
 import { installAmbient } from './ambient/ambient.js';
 import { current } from './ambient/context.js';
@@ -49,6 +50,7 @@ export async function simulate(
   first: SimulateOptions | SimulatedTest,
   second?: SimulatedTest,
 ): Promise<SimulationReport> {
+  assertNodeJs('simulate', 'the async hooks and timers of Node.js');
   if (current() !== undefined) {
     throw invalidOption('simulate', 'is called inside a simulation', 'it outside');
   }

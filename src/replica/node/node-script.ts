@@ -15,6 +15,7 @@ import { setFlagsFromString } from 'node:v8';
 import { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
 import { builtFile } from '../../built-file.js';
+import { isNodeJs } from '../../runtime/engine.js';
 import { platform } from '../../runtime/platform.js';
 import { whenFreeSync } from '../../system/held-files.js';
 import type * as node from './node.js';
@@ -78,7 +79,8 @@ export function writeBytecode(filename: string = scriptPath()): string {
 
 /** V8 compares only the length of the script, and damaged bytecode can crash the process. */
 function readBytecode(filename: string, source: Buffer): Buffer | undefined {
-  if (process.env['BALSA_NO_BYTECODE']) return undefined;
+  // Bun and Deno give themselves the version of a Node.js, whose bytecode does not fit them.
+  if (!isNodeJs || process.env['BALSA_NO_BYTECODE']) return undefined;
   try {
     const file = readFileSync(bytecodePath(filename));
     const bytecode = file.subarray(checksumBytes);

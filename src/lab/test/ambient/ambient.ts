@@ -4,6 +4,7 @@
  */
 import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
+import { isNodeJs } from '../../../runtime/engine.js';
 import { mainProcess } from '../../../time/clock.js';
 import { areTimersFake } from '../../../time/fake-time.js';
 import { type Simulations, simulations, simulationsKey } from '../../../time/real-timers.js';
@@ -163,7 +164,7 @@ function divertRejections(): Disposable {
  * That is least likely while modules are loaded.
  */
 function coverNamedImports(): void {
-  if (areTimersFake() || simulations()) return;
+  if (!isNodeJs || areTimersFake() || simulations()) return;
   const covers = new CoverSet(exportedReadings);
   covers.put();
   syncBuiltinESMExports();
