@@ -12,6 +12,7 @@ import { importTable } from './tidy/tables.js';
 const ownClocks = [
   'src/time/clock.ts',
   'src/time/real-timers.ts',
+  'src/time/thread-time.ts',
   'src/time/fake-time.ts',
   'src/replica/node/node.ts',
   'src/lab/test/ambient/self-check.ts',

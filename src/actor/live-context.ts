@@ -1,6 +1,7 @@
 import { callback, checkOption } from '../options/options.js';
 import { EventHub } from '../runtime/events.js';
 import { type Clock, systemClock } from '../time/clock.js';
+import { adoptTime } from '../time/thread-time.js';
 import type { ActorContext, Behavior } from './behavior.js';
 import { type ControlMethods, callMethod } from './control.js';
 import type { DownListener, DownNotice } from './down-notice.js';
@@ -23,6 +24,8 @@ export interface ActorRecord {
   readonly links: readonly LinkBuffers[];
   /** What the child spec gives to this incarnation. */
   readonly data?: unknown;
+  /** @internal From `timeToAdopt`, in the thread of the supervisor. */
+  readonly time?: number | undefined;
 }
 
 /** What one actor counts, in one incarnation. */
@@ -62,6 +65,7 @@ export class LiveContext implements ActorContext {
   #resumed = Promise.resolve();
 
   constructor(record: ActorRecord, { loop, exit, clock = systemClock }: LiveContextOptions) {
+    adoptTime(record.time);
     this.id = record.id;
     this.incarnation = record.incarnation;
     this.data = record.data;

@@ -5,7 +5,8 @@
  * it is one that moves only when told to, which is what makes a run repeatable.
  */
 import { Freezes } from './freezes.js';
-import { afterDelay, afterInput, type Cancel, hrtime } from './real-timers.js';
+import { afterDelay, afterInput, type Cancel } from './real-timers.js';
+import { monotonicMs } from './thread-time.js';
 
 export { afterInput, type Cancel, mainProcess, nextTick, throwLater } from './real-timers.js';
 
@@ -84,11 +85,7 @@ const timeoutMsMax = 2 ** 31 - 1;
 
 /** The clock of the machine. Fake timers do not change it. */
 export const systemClock: Clock = {
-  nowMs(): number {
-    // Not performance.now(): by its standard every worker has a zero of its own.
-    const time = hrtime();
-    return time[0] * 1_000 + time[1] / 1_000_000;
-  },
+  nowMs: monotonicMs,
 
   setTimer(delayMs: number, callback: () => void, options: TimerOptions = {}): Timer {
     if (!(delayMs >= 0)) throw new RangeError(`a timer of ${delayMs} ms; expected ms >= 0`);

@@ -8,6 +8,7 @@ import { anyList, checkOption, checkOptions, invalidValue } from '../../options/
 import { EventHub } from '../../runtime/events.js';
 import { KeepAlive } from '../../runtime/keep-alive.js';
 import { type Clock, systemClock } from '../../time/clock.js';
+import { timeToAdopt } from '../../time/thread-time.js';
 import { throwUncaught } from '../actor.js';
 import { ControlClient } from '../control.js';
 import type { DownNotice } from '../down-notice.js';
@@ -382,7 +383,7 @@ export class Supervisor implements AsyncDisposable {
     const incarnation = (this.#incarnations[id] ?? 0) + 1;
     this.#incarnations[id] = incarnation;
     const links = this.#links.of(id).map(({ buffers }) => buffers);
-    return { id, incarnation, space: this.space.buffers, links };
+    return { id, incarnation, space: this.space.buffers, links, time: timeToAdopt() };
   }
 
   /** A guest has come: it is told who it is, or why it cannot be let in. */
