@@ -4,6 +4,7 @@ import type { ActorContext } from '../../actor/behavior.js';
 import { packError, RaftError } from '../../errors.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import type { Clock } from '../../time/clock.js';
+import { timeOf } from '../../time/thread-time.js';
 import {
   type ClientNotice,
   checkAgreement,
@@ -62,7 +63,7 @@ export class GatewayReception {
     calls.set(id, ending);
     const result =
       method === 'revisionAt'
-        ? this.#finder.revisionAt(Number(args[0]))
+        ? this.#finder.revisionAt(timeOf(args))
         : this.#operators.call(method, args, { signal: ending.signal, closed: connection.closed });
     void result
       .then((value) => connection.tell({ kind: 'result', id, value }))

@@ -3,7 +3,8 @@
 import { stopped } from '../../api/refusal.js';
 import { RaftError, unpackError } from '../../errors.js';
 import { CallDeadline } from '../../time/call-deadline.js';
-import type { Clock } from '../../time/clock.js';
+import { type Clock, systemClock } from '../../time/clock.js';
+import { momentOf } from '../../time/thread-time.js';
 import type { WaitOptions } from '../../time/waiting.js';
 import { type ClientNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
 import type { HostConnection } from './host-connection.js';
@@ -33,7 +34,9 @@ export class GatewayCalls {
   readonly findRevision = (onFound: (revision: number) => void): void => {
     const resolve = (revision: unknown): void => onFound(Number(revision));
     const call = { isRepeated: true, resolve, reject: () => onFound(0) };
-    this.#begin('revisionAt', [(this.#clock.steady ?? this.#clock).nowMs()], call);
+    const clock = this.#clock.steady ?? this.#clock;
+    const atMs = clock.nowMs();
+    this.#begin('revisionAt', clock === systemClock ? momentOf(atMs) : [atMs], call);
   };
 
   /**
