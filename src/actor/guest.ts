@@ -200,7 +200,18 @@ const receptions = new Map<number, Reception>();
 
 function hear(message: unknown): void {
   const { supervisor, control, peers, guestName } = (message ?? {}) as Partial<Call>;
-  if (control && peers) receptions.get(supervisor ?? 0)?.admit(control, peers, guestName);
+  if (control && peers)
+    receptions.get(supervisor ?? 0)?.admit(asEmitter(control), peers, guestName);
+}
+
+/** In Deno, a port from `postMessageToThread` lacks `on`. It has it after a trip over a channel. */
+function asEmitter(port: MessagePort): MessagePort {
+  if (typeof port.on === 'function') return port;
+  const { port1, port2 } = new MessageChannel();
+  port1.postMessage({ port }, [port]);
+  const received = receiveMessageOnPort(port2)?.message.port;
+  port1.close();
+  return received;
 }
 
 /** Receives every guest that comes, until disposed. */

@@ -7,14 +7,13 @@
  *                ◀── its end ─────      ◀── nothing of it runs any more
  */
 import { constants, runInThisContext } from 'node:vm';
-import { Worker } from 'node:worker_threads';
 import { packError } from '../errors.js';
 import type { Refable } from '../runtime/keep-alive.js';
 import { type HostedRecord, type IncarnationEnd, startHosted } from './actor.js';
 import type { StartActor } from './behavior.js';
 import type { Loop } from './loop.js';
 import type { Inheritance } from './supervisor/preloads.js';
-import { entryFor } from './supervisor/thread-entry.js';
+import { type StartedThread, startThread } from './supervisor/thread-entry.js';
 
 type OnEnd = (end: IncarnationEnd) => void;
 
@@ -32,7 +31,7 @@ export interface Host {
 export class HostThread implements Host {
   readonly #worker: URL;
   readonly #listeners = new Set<OnEnd>();
-  #thread: Worker | undefined;
+  #started: StartedThread | undefined;
 
   constructor(worker: URL) {
     this.#worker = worker;
@@ -40,30 +39,31 @@ export class HostThread implements Host {
 
   /** @internal */
   get thread(): Refable | undefined {
-    return this.#thread;
+    return this.#started?.thread;
   }
 
   begin(record: HostedRecord, onEnd: OnEnd, inheritance: Inheritance = {}): Disposable {
-    this.#thread ??= this.#start(inheritance);
-    this.#thread.postMessage(record, [record.control, record.life]);
+    this.#started ??= this.#start(inheritance);
+    this.#started.thread.postMessage(record, [record.control, record.life]);
     this.#listeners.add(onEnd);
     return { [Symbol.dispose]: () => void this.#listeners.delete(onEnd) };
   }
 
   async close(): Promise<void> {
-    await this.#thread?.terminate();
+    await Promise.all([this.#started?.thread.terminate(), this.#started?.exited]);
   }
 
-  #start(inheritance: Inheritance): Worker {
-    const thread = new Worker(entryFor(this.#worker, inheritance), inheritance);
+  #start(inheritance: Inheritance): StartedThread {
+    const started = startThread(this.#worker, inheritance);
     let end: IncarnationEnd = {};
-    thread.on('error', (error) => {
+    started.thread.on('error', (error) => {
       end = { error: packError(error) };
     });
-    return thread.once('exit', () => {
-      this.#thread = undefined;
+    void started.exited.then(() => {
+      this.#started = undefined;
       for (const onEnd of this.#listeners) onEnd(end);
     });
+    return started;
   }
 }
 

@@ -1,5 +1,32 @@
-/** The first module of a worker thread. */
+/** The first module of a worker thread, and its end. */
+import { MessageChannel, Worker, type WorkerOptions } from 'node:worker_threads';
+import { isExitFinal } from '../../runtime/engine.js';
 import type { Inheritance } from './preloads.js';
+
+export interface StartedThread {
+  readonly thread: Worker;
+  /** Resolves to the exit code when nothing of the thread runs any more. */
+  readonly exited: Promise<number>;
+}
+
+/**
+ * Starts a thread. Its successor may use its files and its memory as soon as `exited` resolves.
+ * Where the `exit` event is too early for that, the thread gets a port, which closes at its end.
+ */
+export function startThread(worker: URL, options: WorkerOptions): StartedThread {
+  const life = isExitFinal ? undefined : new MessageChannel();
+  const closed = life && new Promise((resolve) => life.port1.once('close', resolve));
+  life?.port1.on('message', () => {}).unref();
+  const transferList = [...(options.transferList ?? []), ...(life ? [life.port2] : [])];
+  const thread = new Worker(entryFor(worker, options), { ...options, transferList });
+  const exited = new Promise<number>((resolve) => {
+    thread.once('exit', (exitCode) => {
+      life?.port1.ref();
+      resolve(closed?.then(() => exitCode) ?? exitCode);
+    });
+  });
+  return { thread, exited };
+}
 
 /** With one of these options, a thread loads its first file as a module, even CommonJS. */
 const moduleOptions = /--(import|loader|experimental.(loader|default.type))/;

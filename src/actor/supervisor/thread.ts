@@ -6,7 +6,7 @@
  *         └──────────────── kill, an error, an exit ────▶
  */
 
-import { MessageChannel, Worker } from 'node:worker_threads';
+import { MessageChannel } from 'node:worker_threads';
 import { isRaftError, packError, RaftError, unpackError } from '../../errors.js';
 import type { Refable } from '../../runtime/keep-alive.js';
 import { messageWithFlag } from '../../runtime/permission.js';
@@ -19,7 +19,7 @@ import type { Host } from '../host.js';
 import type { ActorRecord } from '../live-context.js';
 import type { Space } from '../space.js';
 import type { ValidChildSpec } from './child-spec.js';
-import { entryFor } from './thread-entry.js';
+import { startThread } from './thread-entry.js';
 
 export type ThreadState = 'starting' | 'ready' | 'stopping' | 'ended';
 
@@ -37,7 +37,7 @@ function startOwnThread(
   { id, worker, resourceLimits, inheritance }: ValidChildSpec,
   record: WorkerRecord,
 ): Execution {
-  const thread = new Worker(entryFor(worker, inheritance), {
+  const { thread, exited } = startThread(worker, {
     ...inheritance,
     name: id,
     workerData: record,
@@ -48,9 +48,7 @@ function startOwnThread(
   thread.on('error', (thrown) => {
     error ??= thrown;
   });
-  const ended = new Promise<{ error?: unknown; exitCode: number }>((resolve) => {
-    thread.once('exit', (exitCode) => resolve({ error, exitCode }));
-  });
+  const ended = exited.then((exitCode) => ({ error, exitCode }));
   return { end: () => void thread.terminate(), handles: [thread], ended };
 }
 
