@@ -5,6 +5,7 @@
  * code runs in a function with a name of its own, and the name is looked for in the stack. An
  * `AsyncLocalStorage` would make every promise of the thread slower on Node.js 20.
  */
+import { tracesComputedNames } from '../runtime/engine.js';
 import type { CallDeadline } from '../time/call-deadline.js';
 
 export class Nesting {
@@ -46,7 +47,11 @@ let count = 0;
 
 function namedRunner(): Runner {
   count += 1;
-  const name = `balsa code ${count}`;
+  const name = `balsa_code_${count}`;
+  if (!tracesComputedNames) {
+    const source = `return async function ${name}(code) { return await code(); }`;
+    return { name, run: new Function(source)() };
+  }
   const named: Record<string, Runner['run']> = { [name]: async (code) => await code() };
   return { name, run: named[name] as Runner['run'] };
 }

@@ -57,7 +57,8 @@ function isExotic(value: object): boolean {
   return (
     types.isArgumentsObject(value) ||
     types.isModuleNamespaceObject(value) ||
-    types.isExternal(value) ||
+    // Deno lacks it.
+    types.isExternal?.(value) ||
     isRawJSON?.(value) === true
   );
 }
