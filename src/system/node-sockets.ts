@@ -6,6 +6,8 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 import { orNothing } from '../errors.js';
+import { DenoServer } from '../runtime/deno-server.js';
+import { leaksListeners } from '../runtime/engine.js';
 import { platform } from '../runtime/platform.js';
 import { afterInput, systemClock } from '../time/clock.js';
 import { giveToOwnerOfFolder, stickyBit } from './node-files.js';
@@ -36,7 +38,10 @@ export async function listen(
   { isPublic = false, keepsAlive = true, group }: ListenOptions = {},
 ): Promise<Disposable> {
   const draft = platform.hasSocketFiles ? draftOf(path) : path;
-  const server = createServer(onConnection);
+  const server =
+    leaksListeners && platform.hasSocketFiles
+      ? new DenoServer(onConnection)
+      : createServer(onConnection);
   const failure = new Promise<Error>((resolve) => server.on('error', resolve));
   if (!keepsAlive) server.unref();
   at(draft, (address) => server.listen({ path: address, backlog, exclusive: true }));

@@ -1,0 +1,123 @@
+/**
+ * A server for a Unix socket in Deno, with as much of `net.Server` as balsa uses.
+ *
+ * Deno's `node:net` passes a listening socket on to every child process. The socket then accepts
+ * connections after its process has ended, so a directory would stay locked, and nobody would take
+ * over a shared store. A socket of `Deno.listen` stays with its process.
+ */
+import { EventEmitter } from 'node:events';
+import { Duplex } from 'node:stream';
+import { sleep, systemClock } from '../time/clock.js';
+import type { Refable } from './keep-alive.js';
+
+interface DenoConnection extends Refable {
+  /** Resolves to `null` at the end. */
+  read(into: Uint8Array): Promise<number | null>;
+  /** Resolves to the number of bytes that were taken. */
+  write(bytes: Uint8Array): Promise<number>;
+  close(): void;
+}
+
+interface DenoListener extends Refable {
+  accept(): Promise<DenoConnection>;
+  close(): void;
+}
+
+declare const Deno: { listen(options: { transport: 'unix'; path: string }): DenoListener };
+
+const chunkBytes = 2 ** 16;
+/** After a connection could not be accepted, perhaps for too many open files. */
+const againMs = 100;
+
+export class DenoServer extends EventEmitter implements Refable {
+  readonly #onConnection: (connection: Socket) => void;
+  #listener: DenoListener | undefined;
+  #isRef = true;
+
+  constructor(onConnection: (connection: Socket) => void) {
+    super();
+    this.#onConnection = onConnection;
+  }
+
+  get listening(): boolean {
+    return this.#listener !== undefined;
+  }
+
+  /** Listens at once, or emits `error`. */
+  listen<Options extends { readonly path: string }>({ path }: Options): void {
+    try {
+      this.#listener = Deno.listen({ transport: 'unix', path });
+    } catch (error) {
+      this.emit('error', error);
+      return;
+    }
+    if (!this.#isRef) this.#listener.unref();
+    void this.#accept();
+  }
+
+  ref(): void {
+    this.#isRef = true;
+    this.#listener?.ref();
+  }
+
+  unref(): void {
+    this.#isRef = false;
+    this.#listener?.unref();
+  }
+
+  close(): void {
+    this.#listener?.close();
+    this.#listener = undefined;
+  }
+
+  async #accept(): Promise<void> {
+    while (this.#listener !== undefined) {
+      const connection = await this.#listener.accept().catch(() => undefined);
+      if (this.#listener === undefined) connection?.close();
+      else if (connection === undefined) await sleep(systemClock, againMs);
+      else this.#onConnection(new Socket(connection));
+    }
+  }
+}
+
+class Socket extends Duplex {
+  readonly #connection: DenoConnection;
+  readonly #chunk = Buffer.allocUnsafeSlow(chunkBytes);
+
+  constructor(connection: DenoConnection) {
+    super();
+    this.#connection = connection;
+    // Not only the reading side ends: bytes for a peer that has gone would wait for ever.
+    this.once('end', () => this.destroy());
+  }
+
+  ref(): this {
+    this.#connection.ref();
+    return this;
+  }
+
+  unref(): this {
+    this.#connection.unref();
+    return this;
+  }
+
+  override _read(): void {
+    this.#connection.read(this.#chunk).then(
+      (count) => this.push(count === null ? null : Buffer.from(this.#chunk.subarray(0, count))),
+      (error: Error) => this.destroy(error),
+    );
+  }
+
+  override _write(bytes: Buffer, _: unknown, onWritten: (error?: Error) => void): void {
+    this.#writeAll(bytes).then(() => onWritten(), onWritten);
+  }
+
+  override _destroy(error: Error | null, onDestroyed: (error: Error | null) => void): void {
+    this.#connection.close();
+    onDestroyed(error);
+  }
+
+  async #writeAll(bytes: Buffer): Promise<void> {
+    for (let at = 0; at < bytes.length; ) at += await this.#connection.write(bytes.subarray(at));
+  }
+}
