@@ -1,0 +1,66 @@
+/**
+ * Runs the tour of `fixtures/` on one platform, in a project that has the packed package:
+ *
+ *     node dist/test/platforms/run.js node|bun|deno|wine|arm64 [STEP...]
+ *
+ * `node` is the one that runs this file. `wine` needs Debian's wine and wine64, and `arm64` its
+ * qemu-user and libstdc++6-arm64-cross. Also after a signal, no process and no file is left.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { directoryOf, type Lifetime } from '../directory.js';
+import { installed } from '../package/project.js';
+import { platforms } from './platforms.js';
+
+/** The release check has no time limit, but a tour that hangs must end. */
+const minutesMax = 30;
+
+const [name = '', ...steps] = process.argv.slice(2);
+if (!Object.hasOwn(platforms, name)) {
+  console.error(`there is no platform '${name}'; expected ${Object.keys(platforms).join(', ')}`);
+  process.exit(2);
+}
+
+const teardowns: (() => void)[] = [];
+const t: Lifetime = { teardown: (run) => void teardowns.unshift(run) };
+process.on('exit', () => {
+  for (const run of teardowns) run();
+});
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
+
+const folder = directoryOf(t);
+const { command, env, home = folder, ...plan } = await platforms[name](folder, t);
+const cwd = join(home, 'my app');
+renameSync(await installed(t), cwd);
+cpSync(fileURLToPath(new URL('fixtures', import.meta.url)), cwd, { recursive: true });
+writeFileSync(join(cwd, 'plan.json'), JSON.stringify(plan));
+
+// Under Wine, Node.js cannot write into a pipe of Unix.
+const log = join(folder, 'log');
+const output = openSync(log, 'a');
+const tour = spawn(command[0], [...command.slice(1), 'tour.js', ...steps], {
+  cwd,
+  env: { ...process.env, TMPDIR: folder, NODE_EXTRA_CA_CERTS: '', NO_COLOR: '1', ...env },
+  stdio: ['ignore', output, output],
+  detached: true,
+});
+t.teardown(() => {
+  try {
+    process.kill(-(tour.pid as number), 'SIGKILL');
+  } catch {
+    // The tour has ended, with all of its processes.
+  }
+  console.log(readFileSync(log, 'utf8').trimEnd());
+});
+const late = (): void => {
+  console.error(`the tour has not ended within ${minutesMax} minutes`);
+  process.exit(1);
+};
+setTimeout(late, minutesMax * 60_000).unref();
+const [exitCode] = await once(tour, 'exit');
+// A runtime may also exit with 0 because it has nothing left to wait for.
+const isComplete = readFileSync(log, 'utf8').includes('the tour is complete');
+process.exitCode = exitCode === 0 && isComplete ? 0 : 1;
