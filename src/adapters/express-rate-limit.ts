@@ -16,6 +16,7 @@ import {
   type Option,
 } from '../options/options.js';
 import { calendarMs } from '../time/clock.js';
+import { checkFramework } from './framework-version.js';
 import { KeyQueues } from './key-queues.js';
 import {
   expiryAfter,
@@ -87,6 +88,7 @@ export class RateLimitStore {
 
   /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
   constructor(store: Store | PromiseLike<Store>, options: AdapterOptions = {}) {
+    checkFramework('express-rate-limit');
     const { namespace } = checkOptions(adapterOptions, options);
     this.#namespacePrefix = prefixOf('express-rate-limit', namespace);
     this.#opening = whenOpen(store);

@@ -6,6 +6,7 @@ import type { Store, Transaction } from '../api/store.js';
 import { sizeLimitsOf } from '../api/write-limits.js';
 import { checkOptions, invalidValue } from '../options/options.js';
 import { calendarMs } from '../time/clock.js';
+import { checkFramework } from './framework-version.js';
 import { KeyQueues } from './key-queues.js';
 import {
   expiryAfter,
@@ -59,6 +60,7 @@ export class SessionStore extends BaseStore {
   /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
   constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions = {}) {
     super();
+    checkFramework('express-session');
     const { namespace, ttlMs } = checkOptions(sessionStoreOptions, options);
     this.#prefix = prefixOf('express-session', namespace);
     this.#ttlMs = ttlMs;

@@ -1,21 +1,30 @@
-/** `balsa/keyv`: keeps the entries of Keyv 5 in a store. */
+/** `balsa/keyv`: keeps the entries of Keyv in a store. */
 import { EventEmitter } from 'node:events';
-import type { KeyvStoreAdapter, StoredData } from 'keyv';
 import type { CodecName } from '../api/codec.js';
 import type { Store, Value } from '../api/store.js';
-import { anyList, checkOption, invalidValue, refuseExtra } from '../options/options.js';
+import type { RaftError } from '../errors.js';
+import {
+  anyList,
+  checkOption,
+  invalidOption,
+  invalidValue,
+  refuseExtra,
+} from '../options/options.js';
+import { checkFramework } from './framework-version.js';
+import { keyIn, type Place, type Places, placesOfKeyv5, placesOfKeyv6 } from './keyv-places.js';
 import {
   expiryAfter,
   isHashed,
   jsonToValue,
   namespaceOption,
   type OpenedStore,
-  prefixOf,
   readMany,
-  storableKey,
   valueToJson,
   whenOpen,
 } from './namespace.js';
+
+/** What Keyv has stored under a key. */
+export type KeyvData<T> = T | { value?: T; expires?: number | undefined } | undefined;
 
 /** One write of `setMany`. */
 export interface KeyvWrite {
@@ -40,124 +49,210 @@ const listOfKeys = anyList<string>('keys');
 const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl }');
 
 /**
- * A storage adapter for Keyv 5. Give each `Keyv` a `KeyvStore` of its own.
- *
- * It has no `has`, on purpose. Keyv then reads the deadline in the value, which is exact also on
- * etcd.
+ * A storage adapter for Keyv, up to version 6. Give each `Keyv` a `KeyvStore` of its own.
  *
  * @example
  * const cache = new Keyv(new KeyvStore(store), { namespace: 'pages' });
  */
-export class KeyvStore extends EventEmitter implements KeyvStoreAdapter {
-  /** Keyv offers `iterator()` only if this names a database that it knows. */
-  readonly opts: object = { dialect: 'etcd' };
+export class KeyvStore extends EventEmitter {
+  /** Keyv 4 and 5 offer `iterator()` only if this names a database that they know. */
+  readonly opts: object = { dialect: 'sqlite' };
+  /**
+   * @internal Keyv 6 passes on its namespace only to an adapter that has these two. Without them,
+   * earlier versions read the expiry in the value, which is exact even on etcd.
+   */
+  declare has?: (key: string) => Promise<boolean>;
+  /** @internal */
+  declare hasMany?: (keys: string[]) => Promise<boolean[]>;
   readonly #opening: Promise<OpenedStore>;
   #namespace: string | undefined;
-  #prefix = prefixOf('keyv', '');
+  #places = placesOfKeyv5('');
+  #isKeyv6 = false;
+  /** Each Keyv adds an `error` listener, and then sets its namespace. This counts up to the last. */
+  #listeners = 0;
 
   /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
   constructor(store: Store | PromiseLike<Store>) {
     super();
+    checkFramework('keyv');
     // biome-ignore lint/complexity/noArguments: the public signature has only the store.
     refuseExtra(arguments[1], 'only a store; give namespace and ttl to Keyv');
     this.#opening = whenOpen(store);
   }
 
-  /** Keyv sets it. One of more than 128 bytes throws `RAFT_INVALID_OPTION`. */
+  /**
+   * @internal Only Keyv 6 reads this, before all else. That tells it from other versions, of which
+   * a program may have several. Without capabilities, it passes a `ttl` as the others do.
+   */
+  get capabilities(): undefined {
+    const listeners = this.listenerCount('error');
+    // A second one without a namespace would silently get that of the first.
+    if (this.#isKeyv6 && listeners >= this.#listeners) throw secondKeyv();
+    this.#listeners = listeners + 1;
+    this.#isKeyv6 = true;
+    this.#places = placesOfKeyv6(this.#namespace || '');
+    this.has ??= async (key) => (await this.get(key)) !== undefined;
+    this.hasMany ??= async (keys) => (await this.getMany(keys)).map((one) => one !== undefined);
+    return undefined;
+  }
+
+  /**
+   * Keyv sets it. Throws `RAFT_INVALID_OPTION` for one of more than 128 bytes, and if a second
+   * Keyv sets another one.
+   */
   get namespace(): string | undefined {
     return this.#namespace;
   }
 
   set namespace(name: string | undefined) {
-    this.#prefix = prefixOf('keyv', name ? checkOption(namespaceOption, 'namespace', name) : '');
+    const checked = name ? checkOption(namespaceOption, 'namespace', name) : '';
+    const listeners = this.listenerCount('error');
+    const isSecond = this.#listeners > 0 && listeners > this.#listeners;
+    if (isSecond && name !== this.#namespace) throw secondKeyv();
+    this.#listeners = listeners;
+    this.#places = this.#isKeyv6 ? placesOfKeyv6(checked) : placesOfKeyv5(checked);
     this.#namespace = name;
   }
 
   /** Reads a key. Resolves to `undefined` if it does not exist. */
-  async get<T>(key: string): Promise<StoredData<T> | undefined> {
+  async get<T>(key: string): Promise<KeyvData<T> | undefined> {
     const [value] = await this.getMany<T>([key]);
-    return value as StoredData<T> | undefined;
+    return value as KeyvData<T> | undefined;
   }
 
   /** Reads any number of keys. Resolves to their values, in the order of the keys. */
-  async getMany<T>(keys: string[]): Promise<StoredData<T | undefined>[]> {
-    const prefix = this.#prefix;
-    const names = checkOption(listOfKeys, 'keys', keys).map(storableKey);
+  async getMany<T>(keys: string[]): Promise<KeyvData<T | undefined>[]> {
+    const places = [...this.#places.earlier, this.#places.own];
+    const lists = storeKeysOf(keys, places);
     const { store, codec } = await this.#opening;
-    const values = await readMany(
-      store,
-      names.map((name) => prefix + name),
-    );
-    return names.map((name, at) => unpack(name, values[at], codec)?.value as StoredData<T>);
+    const values = await readMany(store, lists.flat());
+    return lists.map((storeKeys, at) => {
+      for (const [index, place] of places.entries()) {
+        const entry = { key: storeKeys[index] ?? '', value: values[at * places.length + index] };
+        const found = unpack(place, entry, codec);
+        if (found) return found.value as KeyvData<T>;
+      }
+      return undefined;
+    });
   }
 
   /** Sets a key for `ttl` ms. Without a `ttl`, or with 0, it stays. One below 0 deletes it. */
   async set(key: string, value: unknown, ttl?: number): Promise<void> {
-    await this.#write(this.#prefix, checkWrite({ key, value, ttl }));
+    await this.#write(this.#places, checkWrite({ key, value, ttl }));
   }
 
   /** Sets keys, each by itself. Resolves to `true` for each, or rejects with the first error. */
   // biome-ignore lint/suspicious/noExplicitAny: Keyv declares `void`, and returns it as a list.
   async setMany(writes: KeyvWrite[]): Promise<any> {
-    const prefix = this.#prefix;
+    const places = this.#places;
     const list = checkOption(listOfWrites, 'entries', writes).map(checkWrite);
     const last = new Map(list.map((write) => [write.key, write]));
-    await inGroups([...last.values()], (write) => this.#write(prefix, write));
+    await inGroups([...last.values()], (write) => this.#write(places, write));
     return list.map(() => true);
   }
 
   /** Deletes a key. Resolves to whether it existed. */
   async delete(key: string): Promise<boolean> {
-    return await this.deleteMany([key]);
+    return (await this.#delete(this.#places, [key])).every(Boolean);
   }
 
-  /** Deletes keys, each by itself. Resolves to whether all of them existed. */
+  /** Deletes keys, each by itself. Resolves to whether all existed; for Keyv 6, to a list. */
   async deleteMany(keys: string[]): Promise<boolean> {
-    const list = checkOption(listOfKeys, 'keys', keys);
-    const unique = [...new Set(list)].map((key) => this.#prefix + storableKey(key));
-    const { store } = await this.#opening;
-    const results = await inGroups(unique, (key) => store.delete(key));
-    return results.every(({ existed }) => existed);
+    const existed = await this.#delete(this.#places, keys);
+    return this.#isKeyv6 ? (existed as never) : existed.every(Boolean);
   }
 
   /** Deletes all keys of this namespace. Keys without a namespace are a namespace, too. */
   async clear(): Promise<void> {
-    const prefix = this.#prefix;
-    await (await this.#opening).store.delete({ prefix });
+    const { own, earlier } = this.#places;
+    const { store, codec } = await this.#opening;
+    for (const place of [own, ...earlier]) {
+      await store.delete({ prefix: place.prefix + place.keyPrefix });
+      if (place.keyPrefix === '') continue;
+      for await (const entry of store.entries({ prefix: `${place.prefix}#` })) {
+        if (unpack(place, entry, codec)) await store.delete(entry.key);
+      }
+    }
   }
 
   /** Yields the keys of this namespace with their values, as they were at one moment. */
   async *iterator<T>(): AsyncGenerator<[string, Awaited<T>], void> {
-    const prefix = this.#prefix;
+    const { own, earlier } = this.#places;
+    const places = [...earlier, own];
     const { store, codec } = await this.#opening;
-    for await (const entry of store.entries({ prefix })) {
-      const found = unpack(entry.key.slice(prefix.length), entry.value, codec);
-      if (found) yield [found.key, found.value as Awaited<T>];
+    const earlierKeys = new Set<string>();
+    for (const prefix of new Set(places.map((place) => place.prefix))) {
+      const here = places.filter((place) => place.prefix === prefix);
+      for await (const entry of store.entries({ prefix })) {
+        const found = here.map((place) => unpack(place, entry, codec)).find(Boolean);
+        if (found === undefined || earlierKeys.has(found.key)) continue;
+        if (prefix !== own.prefix) earlierKeys.add(found.key);
+        yield [found.key, found.value as Awaited<T>];
+      }
     }
   }
 
-  async #write(prefix: string, { key, value, ttl }: KeyvWrite): Promise<void> {
+  async #write(places: Places, { key, value, ttl }: KeyvWrite): Promise<void> {
     const ttlMs = ttl ?? 0;
-    const name = storableKey(key);
+    if (ttlMs < 0) return void (await this.#delete(places, [key]));
+    const { own, earlier } = places;
+    const storeKey = keyIn(own, key);
     const { store, codec, valueBytesMax } = await this.#opening;
-    if (ttlMs < 0) return void (await store.delete(prefix + name));
-    const stored = jsonToValue(isHashed(name) ? { key, value } : value, codec, valueBytesMax);
-    await store.set(prefix + name, stored, ttlMs === 0 ? undefined : expiryAfter(ttlMs));
+    const json = isHashed(storeKey.slice(own.prefix.length)) ? { key, value } : value;
+    const stored = jsonToValue(json, codec, valueBytesMax);
+    const expiry = ttlMs === 0 ? undefined : expiryAfter(ttlMs);
+    if (earlier.length === 0) return void (await store.set(storeKey, stored, expiry));
+    const move = store.atomic().set(storeKey, stored, expiry);
+    for (const place of earlier) move.delete(keyIn(place, key));
+    await move.commit();
   }
+
+  /** Resolves to whether each key existed. */
+  async #delete({ own, earlier }: Places, keys: string[]): Promise<boolean[]> {
+    const lists = storeKeysOf(keys, [own, ...earlier]);
+    const { store } = await this.#opening;
+    const existed = new Set<string>();
+    await inGroups([...new Set(lists.flat())], async (key) => {
+      if ((await store.delete(key)).existed) existed.add(key);
+    });
+    return lists.map((storeKeys) => storeKeys.some((key) => existed.has(key)));
+  }
+}
+
+function secondKeyv(): RaftError {
+  return invalidOption('store', 'is the KeyvStore of another Keyv', 'a new KeyvStore for each');
+}
+
+function checkKey(key: string): string {
+  if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
+  return key;
 }
 
 function checkWrite(write: KeyvWrite): KeyvWrite {
   const { key, value, ttl } = Object(write) as KeyvWrite;
-  if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
+  checkKey(key);
   if (typeof (ttl ?? 0) !== 'number' || Number.isNaN(ttl)) throw invalidValue('ttl', ttl, 'ms');
   if (value === undefined) throw invalidValue('value', value, 'a serialized value');
   return { key, value, ttl };
 }
 
-function unpack(name: string, stored: Value | undefined, codec: CodecName): NamedValue | undefined {
-  const value = valueToJson(stored, codec);
-  if (value === undefined) return undefined;
-  return isHashed(name) ? (value as NamedValue) : { key: name, value };
+/** For each key of Keyv, its key of the store in each place. */
+function storeKeysOf(keys: string[], places: readonly Place[]): string[][] {
+  const list = checkOption(listOfKeys, 'keys', keys).map(checkKey);
+  return list.map((key) => places.map((place) => keyIn(place, key)));
+}
+
+/** `undefined` if the entry does not exist, or lacks the `keyPrefix` of the place. */
+function unpack(
+  { prefix, keyPrefix }: Place,
+  entry: { readonly key: string; readonly value: Value | undefined },
+  codec: CodecName,
+): NamedValue | undefined {
+  const json = valueToJson(entry.value, codec);
+  if (json === undefined) return undefined;
+  const name = entry.key.slice(prefix.length);
+  const { key, value } = isHashed(name) ? (json as NamedValue) : { key: name, value: json };
+  return key.startsWith(keyPrefix) ? { key: key.slice(keyPrefix.length), value } : undefined;
 }
 
 async function inGroups<T, R>(items: readonly T[], write: (item: T) => Promise<R>): Promise<R[]> {

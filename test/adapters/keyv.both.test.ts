@@ -114,3 +114,16 @@ onEachStore('a text is no list of keys, and a bad entry stops all of a list', as
 
   t.is(await adapter.get('a'), '1');
 });
+
+onEachStore('a second Keyv cannot change the namespace of an adapter', async (t, store) => {
+  const adapter = new KeyvStore(store).on('error', () => undefined);
+  const pages = new Keyv(adapter, { namespace: 'drafts' });
+  pages.namespace = 'pages';
+  await pages.set('home', 'page');
+
+  t.is(await new Keyv(adapter, { namespace: 'pages' }).get('home'), 'page');
+  for (const options of [{ namespace: 'tokens' }, {}]) {
+    t.throws(() => new Keyv(adapter, options), { code: 'RAFT_INVALID_OPTION' });
+  }
+  t.is(await pages.get('home'), 'page');
+});

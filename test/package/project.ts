@@ -120,7 +120,7 @@ async function mirror(from: string, to: string): Promise<void> {
 }
 
 /** A folder of test/projects/: packages of others, with a lock file. */
-export type LockedProject = 'engines' | 'runners' | 'suites' | 'tools';
+export type LockedProject = 'engines' | 'frameworks' | 'runners' | 'suites' | 'tools';
 
 /** Gives a project the packages of a locked one. Only its first use needs the registry. */
 export async function addPackages(cwd: string, project: LockedProject): Promise<void> {

@@ -110,6 +110,7 @@ export const importTable: ImportTable = {
     'protocol/encoding/json-writer',
     'protocol/encoding/refusal',
     'time/clock',
+    'built-file',
     'errors',
     'options',
   ],

@@ -2,13 +2,14 @@
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
 import type { KeyRange, Store, Value } from '../../api/store.js';
 import { checkOptions, copyOptions } from '../../options/options.js';
+import { checkFramework, otherVersion } from '../framework-version.js';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
 import { type LevelOptions, levelOptions } from '../options.js';
 import { storeWrites, writeInParts, writeWhole } from './batch.js';
 import { guardClear } from './clear-guard.js';
 import { LevelIterator, type LevelScan } from './iterator.js';
 import { LevelSpace, rangeBetween } from './level-space.js';
-import { HeldRevision, LevelSnapshot } from './snapshot.js';
+import { HeldRevision, hasSnapshots, LevelSnapshot } from './snapshot.js';
 
 export type { LevelOptions };
 
@@ -62,6 +63,8 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     store: Store | PromiseLike<Store>,
     options?: LevelOptions & AbstractDatabaseOptions<K, V>,
   ) {
+    checkFramework('abstract-level');
+    if (!hasSnapshots) throw otherVersion('abstract-level', '2 or earlier');
     const names = [...Object.keys(levelOptions), 'keyEncoding', 'valueEncoding'];
     const { namespace, splitBatches, ...others } = copyOptions(options ?? {}, names);
     const checked = checkOptions(levelOptions, { namespace, splitBatches });

@@ -1,5 +1,5 @@
 /** A snapshot of Level is a revision of the store. */
-import { AbstractSnapshot } from 'abstract-level';
+import * as level from 'abstract-level';
 import type { KeyRange, Store } from '../../api/store.js';
 
 /** A revision that the store remembers for a range, until it is closed. */
@@ -30,8 +30,12 @@ export class HeldRevision {
   }
 }
 
+/** Before version 3 the class is missing. This file must load, so that `BalsaLevel` can say so. */
+export const hasSnapshots: boolean = level.AbstractSnapshot !== undefined;
+
 /** abstract-level declares the class without its constructor. */
-const BaseSnapshot: new (options: object) => AbstractSnapshot = AbstractSnapshot;
+const BaseSnapshot: new (options: object) => level.AbstractSnapshot =
+  level.AbstractSnapshot ?? Object;
 
 /** What `db.snapshot()` returns. */
 export class LevelSnapshot extends BaseSnapshot {
