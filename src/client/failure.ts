@@ -154,7 +154,7 @@ export function storeFull(): RaftError {
   return new RaftError(
     'RAFT_OVERLOADED',
     'the store holds as much as it may (storeBytesMax, the number of keys, or its disk); ' +
-      'delete keys to make room',
+      "delete keys, or raise storeBytesMax, whose default follows a container's memory limit",
     { details: { outcome: 'rejected', resource: 'store' } },
   );
 }

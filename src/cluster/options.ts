@@ -25,7 +25,8 @@ import { defaultHistoryLimits as history } from '../store/keys/history.js';
 import { checkCase } from './directories/case-check.js';
 import type { Layout } from './directories/layout.js';
 import { votersMax } from './membership/plan.js';
-import { withinAddressSpace } from './reservation.js';
+import type { MemoryLimit } from './memory-limit.js';
+import { withinProcess } from './reservation.js';
 
 export type { SyncPolicy };
 
@@ -101,7 +102,7 @@ export interface ClusterOptions {
   readonly outstandingMax?: number;
   /**
    * Encoded bytes of the writes that one client may have in flight. Further ones reject with
-   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB.
+   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB, or an eighth of a container's memory limit.
    */
   readonly outstandingBytesMax?: number;
   /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */
@@ -116,7 +117,8 @@ export interface ClusterOptions {
    * Log bytes that one node may hold. Default: 256 MiB; with a `dataDir`, twice the size of its
    * snapshot if that is more. Memory is used only as the log grows, and with a `dataDir` only for
    * its newest entries. A quarter of it is kept for followers that lag; those that lag further get
-   * a snapshot. Writes wait while it is full, until a snapshot has made room.
+   * a snapshot. Writes wait while it is full, until a snapshot has made room. Without a
+   * `dataDir`, a container's memory limit lowers the default.
    */
   readonly logBytesMax?: number;
   /**
@@ -127,7 +129,8 @@ export interface ClusterOptions {
   /**
    * The most bytes of keys, values, leases, locks and custom machines. Each key counts 32 bytes
    * more. 4 KiB to 2 GiB, of which keys and values have at most 1.75 GiB. That is the default,
-   * unless the address space of the process is limited. Memory is used only as the store grows.
+   * unless the memory (as in a container) or the address space of the process is limited. Memory is
+   * used only as the store grows.
    *
    * A full store refuses writes that add data with `RAFT_OVERLOADED`. All else goes on. The limit
    * may differ at each start, and may be less than the store has.
@@ -143,6 +146,7 @@ export interface ClusterOptions {
   /**
    * Bytes of changes that each node remembers at most for a watch or a scan that lags. A reader
    * that lags further gets `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 256 MiB.
+   * A container's memory limit lowers the default.
    */
   readonly historyBytesMax?: number;
   /**
@@ -259,6 +263,8 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly isRaw: boolean;
   /** @internal In a shared store: the version of each custom machine that has one. */
   readonly machineVersions?: Readonly<Record<string, string>>;
+  /** @internal */
+  readonly memoryLimit?: MemoryLimit;
   /** @internal Absent: the data is in memory. */
   readonly layout: Layout | undefined;
   /** @deprecated Read `dataDir`, `syncPolicy` and `syncIntervalMs`. */
@@ -363,12 +369,17 @@ function urlSuchAs(example: string): Option<string> {
  * `RAFT_OVERLOADED` if the address space of the process is too small for them.
  */
 export function resolveOptions(options: ClusterOptions = {}): ResolvedOptions {
+  return withinProcess(withDefaults(options), options);
+}
+
+/** The same with the defaults of a process that has no limits. */
+export function withDefaults(options: ClusterOptions): ResolvedOptions {
   const { stateMachine, ...checked } = checkOptions(clusterOptions, options);
   const machines =
     stateMachine === undefined ? checked.machines : { ...checked.machines, '': stateMachine };
   const newClusterId = `${randomSeed().toString(16)}-${randomSeed().toString(16)}`;
   const { dataDir: directories, syncPolicy, syncIntervalMs } = checked;
-  const resolved = {
+  return {
     ...checked,
     snapshotBytesMax: checked.storeBytesMax,
     machines,
@@ -384,7 +395,6 @@ export function resolveOptions(options: ClusterOptions = {}): ResolvedOptions {
     durability: directories && { directories, syncPolicy, syncIntervalMs },
     stateMachine,
   };
-  return withinAddressSpace(resolved, options);
 }
 
 function machineUrls(): Option<Readonly<Record<string, string>>> {

@@ -7,6 +7,12 @@ import { collector } from '../memory/collection.js';
 import { addressSpaceLeft, noAddressSpace } from '../memory/lazy-memory.js';
 import { memoryBytesFor, snapshotBytesFor } from '../store/capacity.js';
 import { memoryBytesMax } from '../store/memory/memory.js';
+import {
+  type Limits,
+  type Sizes as MemorySizes,
+  unconstrainedStoreBytes,
+  withinMemory,
+} from './memory-limit.js';
 
 const mebi = 2 ** 20;
 /** V8 reserves 512 MiB for the code of each thread. A node has a few MiB. */
@@ -18,22 +24,9 @@ const shareOfCluster = 2 / 3;
 /** The default of `storeBytesMax` is never less. */
 const storeBytesMin = 4 * mebi;
 
-/** The limits that may be lowered. */
-interface Limits {
-  readonly storeBytesMax: number;
-  readonly snapshotBytesMax: number;
-  readonly logBytesMax: number;
-  readonly checkpointBytes: number;
-  readonly historyBytesMax: number;
-}
-
 /** The options of a cluster that decide how much it reserves. */
-interface Sizes extends Limits {
-  readonly nodes: readonly string[];
+interface Sizes extends MemorySizes {
   readonly threads: number;
-  readonly dataDir: object | undefined;
-  readonly entryBytesMax: number;
-  readonly historyBytes: number;
 }
 
 /** The longest that the shared memories of a node can get. */
@@ -55,14 +48,22 @@ export function threadLimits(): { readonly codeRangeSizeMb?: number } {
 }
 
 /**
- * Lowers the limits that are not among the `given` options, until the cluster fits.
- * Throws `RAFT_OVERLOADED` if it never does: V8 ends the process if a thread finds no room.
+ * Lowers the limits that are not among the `given` options, until the cluster fits into the address
+ * space and the memory of the process. Throws `RAFT_OVERLOADED` if the address space is too small:
+ * V8 ends the process if a thread finds no room.
  */
-export function withinAddressSpace<Options extends Sizes>(
+export function withinProcess<Options extends Sizes>(
   options: Options,
   given: Partial<Limits>,
-  bytesLeft: number = addressSpaceLeft(),
 ): Options {
+  return withinMemory(withinAddressSpace(options, given), given);
+}
+
+function withinAddressSpace<Options extends Sizes>(
+  options: Options,
+  given: Partial<Limits>,
+): Options {
+  const bytesLeft = addressSpaceLeft();
   let fitted = options;
   for (
     let bytes = options.storeBytesMax;
@@ -112,10 +113,10 @@ function isLimited(): boolean {
 }
 
 function leastFor(options: Sizes): Reservation {
-  const { storeBytesMax } = options;
+  const storeBytesMax = unconstrainedStoreBytes(options);
   const sessionBytes = Math.max(16 * mebi, Math.floor(storeBytesMax / 4));
   return {
-    memoryBytes: memoryBytesFor(options),
+    memoryBytes: memoryBytesFor({ ...options, storeBytesMax }),
     snapshotBytes: snapshotBytesFor(storeBytesMax, { sessionBytes }),
   };
 }

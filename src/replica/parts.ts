@@ -27,6 +27,8 @@ export interface ReplicaLimits {
   readonly partialBytesMin?: number;
   /** Bytes above which the store takes no new data. Default: 1.75 GiB. */
   readonly storeBytesMax?: number;
+  /** Replaces that limit, because the nodes share one memory: with one node, with two, and so on. */
+  readonly storeBytesBySize?: readonly number[] | undefined;
   /** The state lacks a custom machine, so it is never saved. Default: false. */
   readonly isIncomplete?: boolean;
   /** How often digests are compared, from which time of the nodes' clock on. Default: never. */

@@ -28,7 +28,6 @@ const reliefTicks = 20;
 const deleteBytes = 40;
 
 export class UsageMonitor {
-  readonly storeBytesMax: number;
   /** The bytes of the store, and the highest ratio of all resources, at the last look. */
   storeBytes = 0;
   usedRatio = 0;
@@ -42,13 +41,18 @@ export class UsageMonitor {
   #recoveredAtTick = 0;
 
   constructor(options: ReplicaOptions, checkpoint: Checkpoint) {
-    const { members, self, limits, usage: { shortages } = {} } = options;
+    const { members, self, usage: { shortages } = {} } = options;
     this.#options = options;
     this.#checkpoint = checkpoint;
-    this.storeBytesMax = limits.storeBytesMax ?? storeBytesDefault;
     this.#shortages = new Int32Array(shortages ?? new ArrayBuffer(4 * members.slotCount));
     this.#slot = members.slotOf(self.id);
     this.look();
+  }
+
+  get storeBytesMax(): number {
+    const { limits, members } = this.#options;
+    const ofSize = limits.storeBytesBySize?.[members.ids.length - 1];
+    return ofSize ?? limits.storeBytesMax ?? storeBytesDefault;
   }
 
   shortageOf(nodeId: NodeId): Shortage {

@@ -30,6 +30,7 @@ import { refound } from '../directories/refounding.js';
 import { findingIn, surveyOf } from '../directories/survey.js';
 import { finishReplacement, replaceNodes } from '../directories/upgrade.js';
 import type { Roster } from '../membership/roster.js';
+import { unconstrainedStoreBytes } from '../memory-limit.js';
 import type { ResolvedOptions } from '../options.js';
 
 /**
@@ -40,7 +41,8 @@ export async function restoreCluster(
   { restoreFrom = '', ...options }: ResolvedOptions,
   memories: readonly MemoryStorageBuffers[],
 ): Promise<void> {
-  const { dataDir, newClusterId, storeBytesMax, machines, statedCodec } = options;
+  const { dataDir, newClusterId, machines, statedCodec } = options;
+  const storeBytesMax = unconstrainedStoreBytes(options);
   using backup = await openBackup(restoreFrom);
   checkCodec(backup.description.codec, statedCodec, restoreFrom);
   // Only the nodes load the machines and know their own names.

@@ -5,6 +5,7 @@ import type { Identity, InitialLimits, StoredLimits } from '../../storage/descri
 import { leadingNodes } from '../../storage/directory/identity.js';
 import { dataFormat } from '../../storage/format.js';
 import { storeBytesDefault } from '../../store/capacity.js';
+import { unconstrainedStoreBytes } from '../memory-limit.js';
 import { clusterOptions, type ResolvedOptions } from '../options.js';
 
 const names: readonly (keyof ResolvedOptions & string)[] = [
@@ -20,8 +21,9 @@ const names: readonly (keyof ResolvedOptions & string)[] = [
 /** Those that differ from the defaults; `undefined` if none does. */
 export function limitsToRecord(options: ResolvedOptions): StoredLimits | undefined {
   const standard: Partial<Record<string, unknown>> = { ...checkOptions(clusterOptions, {}) };
-  // Keys and values never have more than the default.
-  const own = { ...options, storeBytesMax: Math.min(options.storeBytesMax, storeBytesDefault) };
+  // Keys and values never have more than the default. The next process may have more memory.
+  const storeBytesMax = Math.min(unconstrainedStoreBytes(options), storeBytesDefault);
+  const own = { ...options, storeBytesMax };
   const changed = names.filter((name) => own[name] !== standard[name]);
   if (changed.length === 0) return undefined;
   return Object.fromEntries(changed.map((name) => [name, own[name] as number]));

@@ -4,8 +4,13 @@ import { checkOption, whole } from '../../options/options.js';
 import { hasData } from '../../storage/directory/restore.js';
 import type { RosterRecord } from '../../storage/directory/roster-file.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { type ClusterOptions, type ResolvedOptions, resolveOptions } from '../options.js';
-import { withinAddressSpace } from '../reservation.js';
+import {
+  type ClusterOptions,
+  type ResolvedOptions,
+  resolveOptions,
+  withDefaults,
+} from '../options.js';
+import { withinProcess } from '../reservation.js';
 import { otherNodes } from './decision.js';
 import type { FoundCluster } from './found-clusters.js';
 import { type Directories, homeOf, listOf } from './layout.js';
@@ -47,7 +52,7 @@ function withPresentNodes(given: ClusterOptions, changed: ChangedCluster): Resol
   if (given.restoreFrom != null) throw hasData(homeOf(founders));
   const { nodes } = stored;
   const founding = { nodes: stored.founders, size: undefined, threads: undefined };
-  const options = resolveOptions(overlaid(given, { ...founding, dataDir: founders }));
+  const options = withDefaults(overlaid(given, { ...founding, dataDir: founders }));
   const threads = whole({ min: 0, max: threadsMax, default: nodes.length });
   const { syncPolicy, syncIntervalMs } = options;
   const present = {
@@ -58,7 +63,7 @@ function withPresentNodes(given: ClusterOptions, changed: ChangedCluster): Resol
     durability: { directories, syncPolicy, syncIntervalMs },
     layout: { founders, isPerNode: typeof given.dataDir !== 'string', stored, leaving },
   };
-  return withinAddressSpace({ ...options, ...present }, given);
+  return withinProcess({ ...options, ...present }, given);
 }
 
 /** The same options for a temporary copy of the directories. Nothing leads to the originals. */

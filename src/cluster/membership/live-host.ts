@@ -5,6 +5,7 @@ import type { NodeId } from '../../raft/index.js';
 import { type Clock, systemClock } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import { reachOf } from '../faults/leader-wait.js';
+import { assertMemoryForNodes } from '../memory-limit.js';
 import type { ClusterObserver } from '../observer.js';
 import { assertSpaceForNodes } from '../reservation.js';
 import type { ChangeHost, HostStatus, MemberDirectories } from './host.js';
@@ -49,7 +50,10 @@ export class LiveHost implements ChangeHost {
     if (options.recordTo !== undefined) {
       throw invalidOption('recordTo', 'is set', 'a cluster without input logs for a change');
     }
-    if (count > 0) assertSpaceForNodes(options, count);
+    if (count === 0) return;
+    assertSpaceForNodes(options, count);
+    const storeBytes = Math.max(...this.#observer.status().nodes.map((node) => node.storeBytes));
+    assertMemoryForNodes(options, { count, storeBytes });
   }
 
   readonly call: ChangeHost['call'] = async (id, [method, ...args], limit) =>

@@ -1,0 +1,139 @@
+/** The defaults under the memory limit of a container. The limit is mocked: nothing enforces it. */
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { storedClusterIn } from '../../../src/cluster/directories/stored-cluster.js';
+import { resolveOptions } from '../../../src/cluster/options.js';
+import { type Cluster, createCluster, openStore, type Store } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { soak, test } from '../../soak.js';
+
+const mebi = 2 ** 20;
+const quick = { threads: 0, requestTimeoutMs: 60_000, syncPolicy: 'none' } as const;
+const full = { code: 'RAFT_OVERLOADED', message: /memory limit/ };
+/** Eight of them, with their keys, are just below 1 MiB. */
+const value = new Uint8Array(131_000);
+const { constrainedMemory } = process;
+const { rss } = process.memoryUsage;
+
+function limitTo(t: ExecutionContext, mebibytes: number | undefined): void {
+  process.constrainedMemory = () => mebibytes && mebibytes * mebi;
+  t.teardown(() => {
+    process.constrainedMemory = constrainedMemory;
+    process.memoryUsage.rss = rss;
+  });
+}
+
+async function write(store: Store, prefix: string, mebibytes: number): Promise<void> {
+  for (let at = 0; at < 8 * mebibytes; at += 1) await store.set(`${prefix}/${at}`, value);
+}
+
+function limitsOf(options: object): number[] {
+  const { storeBytesMax, logBytesMax, historyBytesMax, outstandingBytesMax } =
+    resolveOptions(options);
+  return [storeBytesMax, logBytesMax, historyBytesMax, outstandingBytesMax].map((n) => n / mebi);
+}
+
+test.serial('without a memory limit, or with a huge one, the defaults stay', (t) => {
+  for (const mebibytes of [undefined, 0, 2 ** 43, 2 ** 44, 65_536]) {
+    limitTo(t, mebibytes);
+    t.deepEqual(limitsOf({}), [1_792, 256, 256, 512]);
+  }
+  process.constrainedMemory = undefined;
+  t.deepEqual(limitsOf({}), [1_792, 256, 256, 512]);
+});
+
+test.serial('the defaults follow the memory limit, the nodes and the disk', (t) => {
+  const cases = [
+    [64, {}, [4, 16, 4, 8]],
+    [512, {}, [11, 16, 8, 64]],
+    [512, { dataDir: 'd' }, [17, 256, 8, 64]],
+    [512, { dataDir: 'd', size: 1 }, [77, 256, 24, 64]],
+    [4_096, {}, [169, 64, 64, 512]],
+  ] as const;
+
+  for (const [mebibytes, options, limits] of cases) {
+    limitTo(t, mebibytes);
+    t.deepEqual(limitsOf(options), limits);
+  }
+});
+
+test.serial('stated options win over the memory limit', (t) => {
+  limitTo(t, 512);
+  const stated = 300 * mebi;
+  const others = { logBytesMax: stated, historyBytesMax: stated, outstandingBytesMax: stated };
+
+  t.deepEqual(limitsOf({ storeBytesMax: stated, ...others }), [300, 300, 300, 300]);
+  t.deepEqual(limitsOf({ snapshotBytesMax: stated }), [300, 16, 8, 64]);
+  t.deepEqual(limitsOf({ checkpointBytes: 20 * mebi, historyBytes: 9 * mebi }), [6, 40, 9, 64]);
+});
+
+test.serial('under a memory limit the store warns, and then refuses', async (t) => {
+  limitTo(t, 64);
+  await using cluster = await createCluster({ ...quick, size: 1 });
+  const warned = new Promise((resolve) => cluster.on('store-nearly-full', resolve));
+
+  await write(cluster, 'a', 4);
+
+  await t.throwsAsync(cluster.set('more', value), full);
+  t.like(await warned, { resource: 'bytes' });
+});
+
+soak('data above the default opens, and the default is not recorded', async (t) => {
+  const [dataDir, restoreFrom] = ['data', 'export'].map((name) => join(directoryOf(t), name));
+  const check = async (cluster: Cluster): Promise<void> => {
+    t.deepEqual([await cluster.count(), await cluster.get('a/0')], [128, value]);
+    await t.throwsAsync(cluster.set('more', value), full);
+    await cluster.delete({ prefix: 'a/' });
+    await cluster.set('more', value);
+    await cluster.close();
+  };
+  const large = await createCluster({ ...quick, dataDir });
+  await write(large, 'a', 16);
+  await large.exportSnapshot(restoreFrom);
+  await large.close();
+
+  limitTo(t, 64);
+
+  await check(await createCluster({ ...quick, dataDir }));
+  await check(await createCluster({ ...quick, restoreFrom }));
+  t.is(storedClusterIn(dataDir).options.storeBytesMax, undefined);
+});
+
+soak('a shared store has the limit of its host, whatever the others have', async (t) => {
+  const options = { ...quick, size: 1, dataDir: directoryOf(t), shared: true };
+  limitTo(t, 64);
+  const host = await openStore(options);
+  limitTo(t, 4_096);
+  await using guest = await openStore(options);
+
+  await write(guest, 'a', 4);
+  await t.throwsAsync(guest.set('more', value), full);
+  await host.close();
+
+  await t.notThrowsAsync(write(guest, 'b', 1));
+});
+
+soak('the limit of the store follows the number of nodes', async (t) => {
+  limitTo(t, 160);
+  const options = { ...quick, size: 1, dataDir: directoryOf(t) };
+  const cluster = await createCluster(options);
+  t.teardown(() => cluster.close());
+  await write(cluster, 'a', 5);
+
+  process.memoryUsage.rss = () => 120 * mebi;
+  await t.throwsAsync(cluster.addNode(), { ...full, message: /new nodes need 56 MiB/ });
+  t.is(cluster.nodes.length, 1);
+  process.memoryUsage.rss = () => 100 * mebi;
+  await cluster.addNode('n2');
+  await t.throwsAsync(cluster.set('more', value), full);
+  await cluster.removeNode('n2');
+  await cluster.set('more', value);
+  await cluster.addNode('n3');
+  await cluster.close();
+
+  await using reopened = await createCluster(options);
+  t.deepEqual(
+    [cluster.options.storeBytesMax, reopened.options.storeBytesMax],
+    [15 * mebi, 4 * mebi],
+  );
+});
