@@ -13,7 +13,7 @@ export const failedSeeds = {
     ],
     ...[800_913, 802_248, 605_677_477_268, 3_026_015_640_015, 3_079_452_597_200, 3_510_115_642_015],
   ],
-  'swarm with changes': [],
+  'swarm with changes': [1_442_500_001],
   'swarm with the coordinator': [2_314, 5_207, 7_569, 8_216],
   'shared stores': [224, 299, 930, 1_582, 1_690, 1_931, 5_777, 5_944, 9_907, 3_428_100_133],
   'changing turmoil': [],

@@ -83,7 +83,10 @@ export class Configurations {
     // A leader may have left the joint phase in the same turn. Others do not know what it counted.
     const counted =
       node.booted?.raft.role === 'leader'
-        ? [newest, ...this.#pending.filter((one) => one.configuration.outgoing && has(node, one))]
+        ? [
+            newest,
+            ...this.#pending.filter((one) => one.configuration.outgoing && this.#has(node, one)),
+          ]
         : [this.#committed, ...this.#pending];
     this.#checkStored(node, index, counted);
     for (const entry of this.#decide()) {
@@ -117,7 +120,7 @@ export class Configurations {
   /** A node has won an election. */
   elected(node: SimNode, term: number): void {
     const { ledger, report } = this.#options;
-    const entry = this.#entries.find((one) => one.term < term && has(node, one));
+    const entry = this.#entries.find((one) => one.term < term && this.#has(node, one));
     if (entry === undefined) return;
     const hasVoted = (id: string): boolean => id === node.id || ledger.voteOf(id, term) === node.id;
     if (isQuorum(entry.configuration, hasVoted)) return;
@@ -191,15 +194,16 @@ export class Configurations {
 
   /** The newest configuration up to an index, in the log or the snapshot of a node. */
   #newestAt(node: SimNode, through = Number.POSITIVE_INFINITY): Known {
-    const found = this.#entries.find((entry) => entry.index <= through && has(node, entry));
+    const found = this.#entries.find((entry) => entry.index <= through && this.#has(node, entry));
     return found ?? this.#founding;
   }
-}
 
-function has({ booted, storage }: SimNode, { index, term, fate }: Known): boolean {
-  const held = booted?.raft.termAt(index);
-  if (held !== undefined) return held === term;
-  return fate === 'committed' && index <= (storage?.log.snapshotIndex ?? 0);
+  #has({ booted, storage }: SimNode, { index, term }: Known): boolean {
+    const held = booted?.raft.termAt(index);
+    if (held !== undefined) return held === term;
+    const isSaved = index <= (storage?.log.snapshotIndex ?? 0);
+    return isSaved && this.#options.ledger.committedTerm(index) === term;
+  }
 }
 
 function isQuorum({ voters, outgoing }: Configuration, counts: (id: string) => boolean): boolean {

@@ -180,9 +180,14 @@ export class Invariants {
     if (booted === undefined) return;
     const { raft } = booted;
     const known = this.ledger.commitIndex;
-    for (let index = before + 1; index <= raft.commitIndex; index += 1) {
-      const term = raft.termAt(index);
-      if (term !== undefined) this.ledger.commit(node.id, { index, term }, raft.currentTerm);
+    let term: number | undefined;
+    for (let index = raft.commitIndex; index > before; index -= 1) {
+      // One turn may commit an entry, save the state, and trim the entry.
+      const trimmed: number | undefined =
+        term && index > known ? this.ledger.termBefore(index + 1, term) : undefined;
+      term = raft.termAt(index) ?? trimmed;
+      if (term === undefined) break;
+      this.ledger.commit(node.id, { index, term }, raft.currentTerm);
     }
     if (this.ledger.commitIndex > known) this.configurations.commit(node, raft.commitIndex);
   }

@@ -49,6 +49,11 @@ export class Ledger {
     return this.#committed[index]?.term;
   }
 
+  /** The term of the entry before this one, in every log that has it. */
+  termBefore(index: number, term: number): number | undefined {
+    return this.#written.get(keyOf(index, term))?.prevTerm;
+  }
+
   /** Terms in which somebody led. */
   get elections(): number {
     return this.#leaders.size;
