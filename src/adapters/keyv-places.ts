@@ -9,6 +9,8 @@
  * Keyv 6 reads all of them, and a write moves the entry to the last. It cannot write where Keyv 5
  * does, because there `a` and `NAMESPACE:a` are one key.
  */
+import type { RaftError } from '../errors.js';
+import { invalidOption, invalidValue } from '../options/options.js';
 import { prefixOf, storableKey } from './namespace.js';
 
 export interface Place {
@@ -23,6 +25,8 @@ export interface Places {
   readonly own: Place;
   /** A write deletes the key here. So an entry in one of these is newer than that in `own`. */
   readonly earlier: readonly Place[];
+  /** Present if several Keyv share the adapter: their namespaces. `own` is that of the last one. */
+  readonly shared?: readonly string[];
 }
 
 /** Keyv 5 and earlier put the namespace before the key themselves. */
@@ -40,6 +44,25 @@ export function placesOfKeyv6(namespace: string): Places {
       { prefix: prefixOf('keyv', ''), keyPrefix: namespace && `${namespace}::` },
     ],
   };
+}
+
+/**
+ * The places of one key. With a shared adapter, only its beginning tells whose it is. balsa 0.2.0
+ * has put all such keys into the namespace of the last Keyv.
+ */
+export function placesOfKey(places: Places, key: string): Places {
+  if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
+  if (places.shared === undefined) return places;
+  const owners = places.shared.filter((name) => name === '' || key.startsWith(`${name}:`));
+  const [owner] = owners.sort((a, b) => b.length - a.length);
+  if (owner === undefined) throw sharedAdapter();
+  const { own } = placesOfKeyv5(owner);
+  return { own, earlier: own.prefix === places.own.prefix ? [] : [places.own] };
+}
+
+/** The error for a call of which the adapter cannot tell the namespace. */
+export function sharedAdapter(): RaftError {
+  return invalidOption('store', 'is the KeyvStore of another Keyv', 'a new KeyvStore for each');
 }
 
 /** The key of the store for a key of Keyv. */

@@ -2,16 +2,17 @@
 import { EventEmitter } from 'node:events';
 import type { CodecName } from '../api/codec.js';
 import type { Store, Value } from '../api/store.js';
-import type { RaftError } from '../errors.js';
-import {
-  anyList,
-  checkOption,
-  invalidOption,
-  invalidValue,
-  refuseExtra,
-} from '../options/options.js';
+import { anyList, checkOption, invalidValue, refuseExtra } from '../options/options.js';
 import { checkFramework } from './framework-version.js';
-import { keyIn, type Place, type Places, placesOfKeyv5, placesOfKeyv6 } from './keyv-places.js';
+import {
+  keyIn,
+  type Place,
+  type Places,
+  placesOfKey,
+  placesOfKeyv5,
+  placesOfKeyv6,
+  sharedAdapter,
+} from './keyv-places.js';
 import {
   expiryAfter,
   isHashed,
@@ -86,8 +87,8 @@ export class KeyvStore extends EventEmitter {
    */
   get capabilities(): undefined {
     const listeners = this.listenerCount('error');
-    // A second one without a namespace would silently get that of the first.
-    if (this.#isKeyv6 && listeners >= this.#listeners) throw secondKeyv();
+    // Its keys do not tell their namespace, so two cannot share an adapter.
+    if (this.#isKeyv6 && listeners >= this.#listeners) throw sharedAdapter();
     this.#listeners = listeners + 1;
     this.#isKeyv6 = true;
     this.#places = placesOfKeyv6(this.#namespace || '');
@@ -96,10 +97,7 @@ export class KeyvStore extends EventEmitter {
     return undefined;
   }
 
-  /**
-   * Keyv sets it. Throws `RAFT_INVALID_OPTION` for one of more than 128 bytes, and if a second
-   * Keyv sets another one.
-   */
+  /** Keyv sets it. One of more than 128 bytes throws `RAFT_INVALID_OPTION`. */
   get namespace(): string | undefined {
     return this.#namespace;
   }
@@ -108,9 +106,12 @@ export class KeyvStore extends EventEmitter {
     const checked = name ? checkOption(namespaceOption, 'namespace', name) : '';
     const listeners = this.listenerCount('error');
     const isSecond = this.#listeners > 0 && listeners > this.#listeners;
-    if (isSecond && name !== this.#namespace) throw secondKeyv();
+    const last = this.#namespace || '';
+    const shared = this.#places.shared ?? (isSecond && checked !== last ? [last] : undefined);
     this.#listeners = listeners;
     this.#places = this.#isKeyv6 ? placesOfKeyv6(checked) : placesOfKeyv5(checked);
+    if (shared && !this.#isKeyv6)
+      this.#places = { ...this.#places, shared: [...new Set([...shared, checked])] };
     this.#namespace = name;
   }
 
@@ -122,17 +123,15 @@ export class KeyvStore extends EventEmitter {
 
   /** Reads any number of keys. Resolves to their values, in the order of the keys. */
   async getMany<T>(keys: string[]): Promise<KeyvData<T | undefined>[]> {
-    const places = [...this.#places.earlier, this.#places.own];
-    const lists = storeKeysOf(keys, places);
+    const lists = storeKeysOf(keys, this.#places);
     const { store, codec } = await this.#opening;
-    const values = await readMany(store, lists.flat());
-    return lists.map((storeKeys, at) => {
-      for (const [index, place] of places.entries()) {
-        const entry = { key: storeKeys[index] ?? '', value: values[at * places.length + index] };
-        const found = unpack(place, entry, codec);
-        if (found) return found.value as KeyvData<T>;
-      }
-      return undefined;
+    const storeKeys = lists.flat().map(({ key }) => key);
+    const values = (await readMany(store, storeKeys)).values();
+    return lists.map((list) => {
+      const found = list.map(({ place, key }) => {
+        return unpack(place, { key, value: values.next().value }, codec);
+      });
+      return found.find(Boolean)?.value as KeyvData<T>;
     });
   }
 
@@ -162,9 +161,13 @@ export class KeyvStore extends EventEmitter {
     return this.#isKeyv6 ? (existed as never) : existed.every(Boolean);
   }
 
-  /** Deletes all keys of this namespace. Keys without a namespace are a namespace, too. */
+  /**
+   * Deletes all keys of this namespace. Keys without a namespace are a namespace, too. Rejects with
+   * `RAFT_INVALID_OPTION` if several Keyv with different namespaces share the adapter.
+   */
   async clear(): Promise<void> {
-    const { own, earlier } = this.#places;
+    const { own, earlier, shared } = this.#places;
+    if (shared) throw sharedAdapter();
     const { store, codec } = await this.#opening;
     for (const place of [own, ...earlier]) {
       await store.delete({ prefix: place.prefix + place.keyPrefix });
@@ -195,7 +198,7 @@ export class KeyvStore extends EventEmitter {
   async #write(places: Places, { key, value, ttl }: KeyvWrite): Promise<void> {
     const ttlMs = ttl ?? 0;
     if (ttlMs < 0) return void (await this.#delete(places, [key]));
-    const { own, earlier } = places;
+    const { own, earlier } = placesOfKey(places, key);
     const storeKey = keyIn(own, key);
     const { store, codec, valueBytesMax } = await this.#opening;
     const json = isHashed(storeKey.slice(own.prefix.length)) ? { key, value } : value;
@@ -208,8 +211,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /** Resolves to whether each key existed. */
-  async #delete({ own, earlier }: Places, keys: string[]): Promise<boolean[]> {
-    const lists = storeKeysOf(keys, [own, ...earlier]);
+  async #delete(places: Places, keys: string[]): Promise<boolean[]> {
+    const lists = storeKeysOf(keys, places).map((list) => list.map(({ key }) => key));
     const { store } = await this.#opening;
     const existed = new Set<string>();
     await inGroups([...new Set(lists.flat())], async (key) => {
@@ -219,27 +222,20 @@ export class KeyvStore extends EventEmitter {
   }
 }
 
-function secondKeyv(): RaftError {
-  return invalidOption('store', 'is the KeyvStore of another Keyv', 'a new KeyvStore for each');
-}
-
-function checkKey(key: string): string {
-  if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
-  return key;
-}
-
 function checkWrite(write: KeyvWrite): KeyvWrite {
   const { key, value, ttl } = Object(write) as KeyvWrite;
-  checkKey(key);
+  if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
   if (typeof (ttl ?? 0) !== 'number' || Number.isNaN(ttl)) throw invalidValue('ttl', ttl, 'ms');
   if (value === undefined) throw invalidValue('value', value, 'a serialized value');
   return { key, value, ttl };
 }
 
-/** For each key of Keyv, its key of the store in each place. */
-function storeKeysOf(keys: string[], places: readonly Place[]): string[][] {
-  const list = checkOption(listOfKeys, 'keys', keys).map(checkKey);
-  return list.map((key) => places.map((place) => keyIn(place, key)));
+/** For each key of Keyv, its key of the store in each place. The first one that exists counts. */
+function storeKeysOf(keys: string[], places: Places): { place: Place; key: string }[][] {
+  return checkOption(listOfKeys, 'keys', keys).map((key) => {
+    const { own, earlier } = placesOfKey(places, key);
+    return [...earlier, own].map((place) => ({ place, key: keyIn(place, key) }));
+  });
 }
 
 /** `undefined` if the entry does not exist, or lacks the `keyPrefix` of the place. */

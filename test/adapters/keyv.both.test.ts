@@ -115,15 +115,30 @@ onEachStore('a text is no list of keys, and a bad entry stops all of a list', as
   t.is(await adapter.get('a'), '1');
 });
 
-onEachStore('a second Keyv cannot change the namespace of an adapter', async (t, store) => {
+onEachStore('two Keyv on one adapter keep their entries, and cannot clear', async (t, store) => {
+  const refused = { code: 'RAFT_INVALID_OPTION' };
   const adapter = new KeyvStore(store).on('error', () => undefined);
-  const pages = new Keyv(adapter, { namespace: 'drafts' });
+  const open = (options: object) => new Keyv(adapter, { throwOnErrors: true, ...options });
+  const pages = open({ namespace: 'drafts' });
   pages.namespace = 'pages';
+  await pages.clear();
   await pages.set('home', 'page');
+  // Where balsa 0.2.0 has put an entry of the first one.
+  await store.set('keyv/tokens/pages:old', await store.get('keyv/pages/pages:home'));
+  await keyvOn(store, { namespace: 'tokens' }).set('home', 'token');
 
-  t.is(await new Keyv(adapter, { namespace: 'pages' }).get('home'), 'page');
-  for (const options of [{ namespace: 'tokens' }, {}]) {
-    t.throws(() => new Keyv(adapter, options), { code: 'RAFT_INVALID_OPTION' });
-  }
-  t.is(await pages.get('home'), 'page');
+  const tokens = open({ namespace: 'tokens' });
+
+  await t.throwsAsync(pages.clear(), refused);
+  t.deepEqual(
+    [await pages.get(['home', 'old']), await tokens.get('home')],
+    [['page', 'page'], 'token'],
+  );
+  await pages.set('old', 'new');
+  t.deepEqual(
+    [await keyvOn(store, { namespace: 'pages' }).get('old'), await store.count()],
+    ['new', 3],
+  );
+  t.deepEqual(await listOf(tokens.iterator()), [['home', 'token']]);
+  await t.throwsAsync(open({ useKeyPrefix: false }).set('home', 'whose?'), refused);
 });
