@@ -26,6 +26,8 @@ export function watch(path: string, onChange: () => void): Disposable {
   const look = (): void => {
     lookIn(lookEveryMs);
     watcher ??= orNothing(() => begin(path, notice)?.on('error', notice));
+    // Deno ignores `persistent`.
+    watcher?.unref();
     onChange();
   };
   const stop = (): void => {
