@@ -1,4 +1,5 @@
 /** Files that the program opens by name: threads and pages. */
+import { isNodeJs } from './runtime/engine.js';
 
 // A bundler that makes CommonJS leaves no URL here. Then there are no such files either.
 const here: string = import.meta.url ?? 'file:///';
@@ -16,8 +17,8 @@ export function builtFile(path: string): URL {
  *
  * Piscina tries `require` first. Node.js 20 can abort the whole process if a thread is terminated
  * while it requires an ES module. With this flag, Piscina uses `import`. The threads do not inherit
- * the command-line options of the process.
+ * the command-line options of the process. Deno refuses the flag.
  */
 export function poolOptions(worker: URL): { filename: string; execArgv: string[] } {
-  return { filename: worker.href, execArgv: ['--no-experimental-require-module'] };
+  return { filename: worker.href, execArgv: isNodeJs ? ['--no-experimental-require-module'] : [] };
 }

@@ -5,7 +5,7 @@ const leaves = ['built-file', 'errors', 'memory', 'options', 'prng', 'runtime', 
 
 /** Who may import whom. `(types)`: types only. A new module gets a row, or nothing may be in it. */
 export const importTable: ImportTable = {
-  'built-file': [],
+  'built-file': ['runtime/engine'],
   errors: [],
   format: [],
   prng: [],
