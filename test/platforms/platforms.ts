@@ -1,6 +1,6 @@
 /** How to get each runtime of the tour, and how to start it. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Lifetime } from '../directory.js';
 import { addPackages, root, run } from '../package/project.js';
@@ -66,7 +66,13 @@ export const platforms: Readonly<Record<string, Prepare>> = {
   async arm64(folder) {
     const build = { conda: 'linux-aarch64', npm: 'linux-arm64', file: 'node' };
     const node = await foreignNode(folder, build);
-    const own = ['qemu-aarch64', '-cpu', 'cortex-a72', '-L', '/usr/aarch64-linux-gnu', node];
+    // The commands start `process.execPath`, which this kernel cannot run without the emulator.
+    const [script, preload] = [join(folder, 'emulated-node'), join(folder, 'exec-path.cjs')];
+    const emulator = 'qemu-aarch64 -cpu cortex-a72 -L /usr/aarch64-linux-gnu';
+    const text = `#!/bin/sh\nexec ${emulator} '${node}' --require '${preload}' "$@"\n`;
+    writeFileSync(script, text, { mode: 0o755 });
+    writeFileSync(preload, `process.execPath = ${JSON.stringify(script)};\n`);
+    const own = [script];
     const runtime = `Node.js ${foreignVersion} on linux arm64`;
     return { runtime, command: own, own, partner: thisNode };
   },
