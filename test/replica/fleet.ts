@@ -32,6 +32,7 @@ export interface FleetNode extends Member {
   replica: Replica;
   raft: Raft;
   machine: StateMachine;
+  storage: ReturnType<typeof openMemoryStorage>;
   mailbox: Mailbox;
   readonly links: Map<ActorId, LinkWriter>;
   readonly memory: ReturnType<typeof createMemory>;
@@ -313,10 +314,11 @@ export class Fleet {
         patienceTicks: this.#options.patienceTicks,
       },
     };
+    const storage = openMemoryStorage(node.memory);
     const booted = bootReplica(record, {
       members: this.members,
       incarnation: this.space.incarnation(node.actor),
-      storage: openMemoryStorage(node.memory),
+      storage,
       memory: node.storeMemory,
       exchange: {
         channel: (to) => node.links.get(to),
@@ -328,7 +330,7 @@ export class Fleet {
       onLeadership: (leadership) => node.leaderships.push(leadership),
       onDurable: () => {},
     });
-    Object.assign(node, booted);
+    Object.assign(node, booted, { storage });
   }
 
   #send(id: string, kind: number, body: Uint8Array, requestId: number): void {
