@@ -146,19 +146,21 @@ async function check(): Promise<boolean> {
 async function forEachExhibit<Result>(
   work: (pool: Piscina, exhibit: Exhibit) => Promise<Result>,
 ): Promise<Result[]> {
-  const pool = new Piscina({
-    minThreads: threads,
-    maxThreads: threads,
-    // A bug may fill the memory; then its thread dies, and not this process.
-    resourceLimits: { maxOldGenerationSizeMb: 1024 },
-  });
   const results: Result[] = [];
   const waiting = chosen.entries();
   const lane = async (): Promise<void> => {
-    for (const [at, exhibit] of waiting) results[at] = await work(pool, exhibit);
+    for (const [at, exhibit] of waiting) {
+      // A thread never unloads a copy of the source, so each exhibit gets a new one.
+      const pool = new Piscina({
+        minThreads: 1,
+        maxThreads: 1,
+        // A bug may fill the memory; then its thread dies, and not this process.
+        resourceLimits: { maxOldGenerationSizeMb: 1024 },
+      });
+      results[at] = await work(pool, exhibit).finally(() => pool.destroy());
+    }
   };
   await Promise.all(Array.from({ length: threads }, lane));
-  await pool.destroy();
   return results;
 }
 

@@ -150,6 +150,12 @@ export const clients: readonly Exhibit[] = [
           'if (!batch.options.isRead && batch.registers === undefined) ' +
           '{ batch.delivery.session = undefined; fresh.push(batch); }\n            else if',
       },
+      // Otherwise the list of open batches may become a ring, and the client would never return.
+      {
+        file: 'client/batches/batch.js',
+        find: 'previous = this.lastOpen();',
+        replace: 'previous = batch.delivery.attempts > 0 ? undefined : this.lastOpen();',
+      },
     ],
   },
   {
