@@ -105,6 +105,12 @@ export const store: readonly Exhibit[] = [
         find: 'version === 0 || revisionOf(leader, version) <= revision',
         replace: 'true',
       },
+      // Otherwise a transaction notices it, and reads again for ever.
+      {
+        file: 'api/transaction-run.js',
+        find: 'if (this.#agrees(observation))',
+        replace: 'if (this.#agrees(observation) || seen)',
+      },
     ],
   },
   {
