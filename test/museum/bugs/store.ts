@@ -1,4 +1,5 @@
 /** What the store promises beyond single keys: watches, leases, transactions, reads of memory. */
+import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 import type { Exhibit } from '../exhibit.js';
 
 export const store: readonly Exhibit[] = [
@@ -118,6 +119,7 @@ export const store: readonly Exhibit[] = [
     pitfall: 49,
     title: 'a range without heartbeats is believed, although its node is behind the present',
     seen: 'etcd-io/etcd #741; deventlab/d-engine #381',
+    scenario: drawScenario(63),
     edits: [
       {
         file: 'client/reads/message-reads.js',
