@@ -11,7 +11,7 @@ const other = bun ? `Bun ${bun}` : deno && `Deno ${deno}`;
 export const isNodeJs: boolean = other === undefined;
 
 /** Whether `hrtime` is one clock for the machine. In Bun and Deno it begins anew in each thread. */
-export const hasMachineClock: boolean = isNodeJs;
+export const hasMachineClock: boolean = other === undefined;
 
 /**
  * Whether a thread has stopped when its `exit` event comes. Deno sends the event at `terminate`,
