@@ -245,9 +245,9 @@ export class Replica {
     }
   }
 
-  /** Whether the state is being saved, a piece in each turn. */
-  get isSaving(): boolean {
-    return this.#checkpoint.isSaving;
+  /** Whether the state is being saved, a piece in each turn, and how often that has begun. */
+  get saves(): Readonly<Pick<Checkpoint, 'isSaving' | 'begun'>> {
+    return this.#checkpoint;
   }
 
   get gauges(): Gauges {

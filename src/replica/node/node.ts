@@ -216,12 +216,12 @@ class Node implements Behavior {
   }
 
   #workMetered(meter: TurnMeter): boolean {
-    const { replica } = this.#booted;
-    const wasSaving = replica.isSaving;
+    const { saves } = this.#booted.replica;
+    const { isSaving: wasSaving, begun } = saves;
     meter.begin();
     const beganMs = systemClock.nowMs();
     const hasMore = this.#work();
-    meter.note(systemClock.nowMs() - beganMs, wasSaving || replica.isSaving);
+    meter.note(systemClock.nowMs() - beganMs, wasSaving || saves.begun > begun);
     return hasMore;
   }
 

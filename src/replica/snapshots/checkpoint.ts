@@ -43,6 +43,8 @@ export class Checkpoint {
   isSealed = false;
   /** Whether `step` may have something to do. */
   hasWork = true;
+  /** How many saves have begun. A short one ends in the same turn. */
+  begun = 0;
   readonly #parts: CheckpointParts;
   readonly #partials: PartialCheckpoints;
   /** What was applied since the last snapshot. */
@@ -248,6 +250,7 @@ export class Checkpoint {
     const snapshot = partial ?? machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax, pieces);
     const target = sink && { sink, ...this.#attempt(name, partial) };
     this.#writer = new SnapshotWriter({ name, snapshot, target, jobs });
+    this.begun += 1;
     // The first piece does not wait for the budget. It may be the only one.
     this.#doneBytes = pace.earnedBytes - pieces.pieceBytes;
   }
