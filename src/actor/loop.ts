@@ -134,7 +134,7 @@ export class Loop {
       const { mailbox } = runnable;
       mailbox.isDrained = false;
       const hasMore = runnable.turn();
-      // What has come after a complete drain has rung the bell.
+      // A frame that arrives after a complete drain rings the doorbell.
       if (hasMore || (!mailbox.isDrained && !mailbox.isEmpty)) registration.isReady = true;
     } catch (error) {
       this.#leave(registration);

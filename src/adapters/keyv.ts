@@ -82,8 +82,8 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * @internal Only Keyv 6 reads this, before all else. That tells it from other versions, of which
-   * a program may have several. Without capabilities, it passes a `ttl` as the others do.
+   * @internal Only Keyv 6 reads this, and it does so first. So the adapter recognizes Keyv 6, even
+   * beside other versions. Without capabilities, Keyv 6 passes a `ttl` as the others do.
    */
   get capabilities(): undefined {
     const listeners = this.listenerCount('error');

@@ -3,8 +3,8 @@
  *
  *     node dist/test/platforms/run.js node|bun|deno|wine|arm64 [STEP...]
  *
- * `node` is the one that runs this file. `wine` needs Debian's wine and wine64, and `arm64` its
- * qemu-user and libstdc++6-arm64-cross. Also after a signal, no process and no file is left.
+ * `node` uses the Node.js that runs this file. `wine` needs the Debian packages wine and wine64.
+ * `arm64` needs qemu-user and libstdc++6-arm64-cross. It cleans up even after a signal.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

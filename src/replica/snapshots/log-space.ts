@@ -75,8 +75,8 @@ export class LogSpace {
 
   /**
    * Trims entries that are in a snapshot and that all followers hold. A log that fills more than a
-   * quarter of the room is trimmed further: a follower that lags behind that gets a snapshot. If it
-   * `isUrgent`, so does one that lags at all.
+   * quarter of the room is trimmed further: a follower that lags behind that gets a snapshot. With
+   * `isUrgent`, every follower that lags gets a snapshot.
    */
   trim(isUrgent: boolean): void {
     const { raft, storage } = this.#parts;

@@ -261,8 +261,8 @@ export class Wal implements Disposable {
   }
 
   /**
-   * Removes the oldest segments whose entries are all before `index`. Call `sync` first. One that
-   * another program holds stays until a later call, and so do those after it.
+   * Removes the oldest segments whose entries are all before `index`. Call `sync` first. If another
+   * program holds a segment, that segment and the later ones stay until the next call.
    */
   removeBefore(index: number, onRemoval?: (path: string) => void): void {
     const { fs, directory } = this.#options;
