@@ -19,7 +19,7 @@ const hasFiles = process.argv.slice(2).some((word) => /\btest[/\\]/.test(word));
 
 /** Long groups run first, so that no core waits for one of them at the end. */
 const long = isSoak
-  ? /[/\\](?:cli[/\\]bench|cluster[/\\]faults|lab[/\\](?:faults|sim)|museum|package|sharing|store)\b/
+  ? /[/\\](?:cli[/\\]bench|cluster[/\\](?:directories|faults)|lab[/\\](?:faults|sim|test)|museum|package|sharing|store)\b/
   : /[/\\](?:cli|cluster|lab|store|sharing|actor)\.cjs$/;
 
 export default {

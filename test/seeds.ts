@@ -2,7 +2,7 @@
  * The seeds of the tests. One commit always gets the same ones.
  *
  *     npm test               a few fixed seeds
- *     npm run soak           a fifth of the full count, chosen by the checksum of the source
+ *     npm run soak           a twentieth of the full count, chosen by the checksum of the source
  *     npm run release-check  the full count of fixed seeds
  *
  * The last two also run each seed that has ever failed.
@@ -22,6 +22,11 @@ export interface SeedCounts {
 const soak = process.env['BALSA_SOAK'] ?? 'short';
 const depth: Depth = soak === 'short' ? 'quick' : soak === 'full' ? 'full' : 'rotating';
 
+/** The share of a full count that the soak runs. More does not fit into the time of CI. */
+function shareOf(full: number): number {
+  return Math.ceil(full / 20);
+}
+
 function seedsFrom(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, at) => first + at);
 }
@@ -35,7 +40,7 @@ export function chooseSeeds(
   const chosen =
     run.depth === 'full'
       ? seedsFrom(first, full)
-      : seedsFrom(100_000 * (1 + (run.turn() % 40_000)), Math.ceil(full / 5));
+      : seedsFrom(100_000 * (1 + (run.turn() % 40_000)), shareOf(full));
   // The quick seeds reach what a test wants to have seen.
   return [...new Set([...run.failed, ...seedsFrom(first, quick), ...chosen])];
 }
@@ -47,7 +52,7 @@ export function seedsOf(program: Program, counts: SeedCounts): number[] {
 
 /** How many random trials to make, such as runs of a property or kills. Each commit has others. */
 export function trials(quick: number, full: number): number {
-  if (depth === 'rotating') return Math.max(quick, Math.ceil(full / 5));
+  if (depth === 'rotating') return Math.max(quick, shareOf(full));
   return depth === 'quick' ? quick : full;
 }
 

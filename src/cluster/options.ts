@@ -128,9 +128,9 @@ export interface ClusterOptions {
   readonly checkpointBytes?: number;
   /**
    * The most bytes of keys, values, leases, locks and custom machines. Each key counts 32 bytes
-   * more. 4 KiB to 2 GiB, of which keys and values have at most 1.75 GiB. That is the default,
-   * unless the memory (as in a container) or the address space of the process is limited. Memory is
-   * used only as the store grows.
+   * more. 4 KiB to 2 GiB, of which keys and values have at most 1.75 GiB. The default is the
+   * largest size. It is lower if the process has a limit on its memory, as in a container, or on its
+   * address space. Memory is used only as the store grows.
    *
    * A full store refuses writes that add data with `RAFT_OVERLOADED`. All else goes on. The limit
    * may differ at each start, and may be less than the store has.

@@ -4,8 +4,8 @@ import type { ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
 import { readScore } from '../../src/cli/report/museum-score.js';
 import { runScenario } from '../../src/lab/sim/simulation.js';
-import { inTurn } from '../seeds.js';
-import { soak, test, times } from '../soak.js';
+import { inTurn, trials } from '../seeds.js';
+import { soak, test } from '../soak.js';
 import { coordinator } from './bugs/coordinator.js';
 import { directories } from './bugs/directories.js';
 import { members } from './bugs/members.js';
@@ -109,5 +109,5 @@ for (const exhibit of pinned) {
 soak('without a bug the same seeds break nothing', async (t) => {
   const none = { id: 'no-bug', title: '', seen: '', edits: [] };
 
-  t.is((await hunt(poolOf(t), none, times(2, 32))).seed, undefined);
+  t.is((await hunt(poolOf(t), none, trials(2, 32))).seed, undefined);
 });

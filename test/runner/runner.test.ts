@@ -51,14 +51,14 @@ test('a file that says it needs a process of its own gets one', (t) => {
   for (const path of asking) t.is(`${groupOf(path, '1')}.test.ts`, path);
 });
 
-test('a rotation has a fifth of the seeds, new ones, and those that have failed', (t) => {
+test('a rotation has a twentieth of the seeds, new ones, and those that have failed', (t) => {
   const seeds = (depth, turn) =>
-    chooseSeeds({ quick: 2, full: 10 }, { depth, turn: () => turn, failed: [77] });
+    chooseSeeds({ quick: 2, full: 40 }, { depth, turn: () => turn, failed: [77] });
 
   t.deepEqual(seeds('quick', 0), [1, 2]);
   t.deepEqual(seeds('rotating', 0), [77, 1, 2, 100_000, 100_001]);
   t.deepEqual(seeds('rotating', 1), [77, 1, 2, 200_000, 200_001]);
-  t.deepEqual(seeds('full', 1), [77, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+  t.deepEqual(seeds('full', 1), [77, ...Array.from({ length: 40 }, (_, at) => at + 1)]);
 });
 
 test('the rotating parts of a list are all of it together', (t) => {

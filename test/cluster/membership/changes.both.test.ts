@@ -1,5 +1,6 @@
 /** Nodes come and go while the cluster serves. */
 import { type Cluster, type ClusterEvent, createCluster } from '../../../src/index.js';
+import { trials } from '../../seeds.js';
 import { soak, test } from '../../soak.js';
 
 /** A stalled machine must not turn into a failed write. */
@@ -172,16 +173,18 @@ test.serial('a node that is isolated stays cut off from a new node', async (t) =
   await cluster.waitForConverged({ timeoutMs: 60_000 });
 });
 
-soak('200 replacements of the leader leave three nodes, and every write', async (t) => {
+const rounds = trials(40, 200);
+
+soak(`${rounds} replacements of the leader leave three nodes, and every write`, async (t) => {
   await using cluster = await createCluster({ ...patient, threads: 0 });
   const stop = count(cluster);
 
-  for (let round = 0; round < 200; round += 1) await cluster.replaceNode('leader');
+  for (let round = 0; round < rounds; round += 1) await cluster.replaceNode('leader');
 
   const done = await stop();
   t.is(await cluster.get('count'), done);
   t.is(cluster.nodes.length, 3);
-  t.true(cluster.nodes.includes('n203'));
+  t.true(cluster.nodes.includes(`n${rounds + 3}`));
 });
 
 soak('a full store is changed, and its new node has all of it', async (t) => {

@@ -30,7 +30,7 @@ function traced(traces: Map<number, string>) {
 sized(
   'a correct program finishes under all faults, of which no crash of a client is one',
   async (t) => {
-    const seeds = seedsOf('simulated programs', { quick: 20, full: 600 });
+    const seeds = seedsOf('simulated programs', { quick: times(20, 120), full: 600 });
 
     const report = await simulateEach({ seeds }, twoCount(countOnce));
 

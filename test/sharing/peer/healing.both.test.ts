@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { openStore } from '../../../src/open-store.js';
 import { directoryOf } from '../../directory.js';
+import { trials } from '../../seeds.js';
 import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { machineOf } from './puppet.js';
@@ -98,12 +99,14 @@ soak('a process whose working directory was removed takes over', async (t) => {
   t.throws(() => readdirSync(cwd), { code: 'ENOENT' });
 });
 
-soak('200 short processes, 16 at a time, count exactly 200', async (t) => {
+const processes = trials(48, 200);
+
+soak(`${processes} short processes, 16 at a time, count exactly ${processes}`, async (t) => {
   t.timeout(600_000);
   const { dataDir } = machineOf(t);
   const file = fileURLToPath(new URL('./fixtures/short-process.js', import.meta.url));
   const counts: number[] = [];
-  let left = 200;
+  let left = processes;
   const lane = async (): Promise<void> => {
     for (; left-- > 0; ) {
       counts.push(Number((await promisify(execFile)(process.execPath, [file, dataDir])).stdout));
@@ -114,7 +117,7 @@ soak('200 short processes, 16 at a time, count exactly 200', async (t) => {
 
   t.deepEqual(
     counts.sort((a, b) => a - b),
-    Array.from({ length: 200 }, (_, at) => at + 1),
+    Array.from({ length: processes }, (_, at) => at + 1),
   );
 });
 
