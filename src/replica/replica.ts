@@ -82,7 +82,7 @@ export class Replica {
   readonly #peers: PeerOwners | undefined;
   readonly #proposer: Proposer;
   readonly #lockNotifier: LockNotifier;
-  readonly #pace: Pace;
+  readonly pace: Pace;
   readonly #sender: PeerSender;
   /** Ticks that `receive` has given to the core. The next `tick` must not count them again. */
   #lateTicks = 0;
@@ -119,7 +119,7 @@ export class Replica {
     const [space, pace] = [new LogSpace(options), new Pace(options.clock.tickMs)];
     const checkpoint = new Checkpoint({ ...options, space, pace });
     this.#space = space;
-    this.#pace = pace;
+    this.pace = pace;
     this.#checkpoint = checkpoint;
     this.changes = new LeaderChanges(options, space);
     this.#usage = new UsageMonitor(options, checkpoint);
@@ -135,7 +135,7 @@ export class Replica {
     machine.onLockUpdate = (ticket, state) => {
       if (this.#isLeader) this.#lockNotifier.add(ticket, state);
     };
-    this.#sender = new PeerSender(options, this.#wakes, this.#pace);
+    this.#sender = new PeerSender(options, this.#wakes, pace);
   }
 
   /**
@@ -348,7 +348,7 @@ export class Replica {
     this.#forwards.giveUpOlderThan(oldest);
     this.#reads.giveUpOlderThan(oldest);
     this.watches.askAgain(this.#raft.ticks);
-    const pace = this.#pace;
+    const pace = this.pace;
     pace.tick(this.#raft, this.#waitsForBudget);
     pace.spend(this.#storage.disk?.free(pace.leftBytes / costOf.freeing) ?? 0, costOf.freeing);
     this.#sender.sendParts();

@@ -30,8 +30,8 @@ export interface StoredFiles {
   readonly snapshot: SnapshotName;
 }
 
-/** The bytes of the log that one step checks, or one record if that is longer. */
-const stepBytes = 2 ** 16;
+/** The bytes of the log that one step checks, as of a snapshot. A longer record is one step. */
+const stepBytes = 2 ** 18;
 const reading = 'reading it';
 
 /**

@@ -33,6 +33,7 @@ import {
 } from '../input-log/logged-boot.js';
 import { tailOf } from '../log-tail.js';
 import type { ChangeCondition } from '../membership/leader-changes.js';
+import { costOf } from '../snapshots/pace.js';
 import type { UsageNotice } from '../usage-warning.js';
 import { isAbsentMachine } from './absent-machine.js';
 import { type ClosingOrder, saveAtClose } from './closing-save.js';
@@ -353,8 +354,10 @@ class Node implements Behavior {
 
   async #checkStorage(): Promise<void> {
     const work = this.#opened.storage.verify?.();
+    if (work === undefined) return;
+    const paced = this.#booted.replica.pace.run(work, costOf.reading);
     // If the write has failed, the next turn ends the node.
-    if (work !== undefined) await this.#inPieces(work).finally(() => this.#context.wake());
+    await this.#inPieces(paced).finally(() => this.#context.wake());
   }
 
   async #save(order: ClosingOrder): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * The budget of a node for its background work: saving and exporting the state, sending it to a
- * follower, catching up as a learner, the corruption check, and freeing old files.
+ * follower, catching up as a learner, the corruption check, and reading or freeing files.
  *
  * Each of these could take a whole core, or the disk. So while clients write, they share a number
  * of bytes for each ms. Every write adds what is needed to keep up with it, so the log cannot outrun
@@ -8,6 +8,8 @@
  *
  * It counts bytes and ticks, and reads no clock. So the simulator can repeat it.
  */
+import { pieceBytes } from '../../protocol/snapshot-format.js';
+import type { Work } from '../../store/work.js';
 
 export interface LogAmount {
   readonly entries: number;
@@ -15,7 +17,13 @@ export interface LogAmount {
 }
 
 /** What a byte of each kind of work costs, in bytes of a snapshot. */
-export const costOf = { snapshot: 1, digest: 2, coldApply: 8, freeing: 0.25 } as const;
+export const costOf = {
+  snapshot: 1,
+  digest: 2,
+  coldApply: 8,
+  reading: 0.25,
+  freeing: 0.25,
+} as const;
 export type Cost = (typeof costOf)[keyof typeof costOf];
 
 /** The most that one turn does. It takes several ms. */
@@ -42,6 +50,7 @@ export class Pace {
   #counted = { ticks: 0, commitIndex: 0 };
   #perByte = bytesPerAppliedByte;
   #perEntry = 0;
+  #workCount = 0;
 
   constructor(tickMs: number) {
     this.#tickMs = tickMs;
@@ -68,7 +77,8 @@ export class Pace {
     const { ticks, commitIndex } = now;
     const gained = (ticks - this.#ticks) * this.#tickMs * bytesPerMs;
     this.#ticks = ticks;
-    this.#leftBytes = waits ? Math.min(this.#leftBytes + gained, turnBytesMax) : 0;
+    const savesUp = waits || this.#workCount > 0;
+    this.#leftBytes = savesUp ? Math.min(this.#leftBytes + gained, turnBytesMax) : 0;
     const countedMs = (ticks - this.#counted.ticks) * this.#tickMs;
     if (countedMs < busyFrom.ms) return;
     const entries = commitIndex - this.#counted.commitIndex;
@@ -92,5 +102,28 @@ export class Pace {
   spend(byteLength: number, cost: Cost): void {
     const spent = Math.ceil(byteLength * cost);
     this.#leftBytes = Math.max(this.#leftBytes - spent, -turnBytesMax);
+  }
+
+  /**
+   * Does as many pieces of the work in each turn as the budget allows, and at least one. So the
+   * time that it takes does not depend on how long the turns are.
+   */
+  *run<Result>(work: Work<Result>, cost: Cost): Work<Result> {
+    this.#workCount += 1;
+    try {
+      for (; ; yield) {
+        let bytesLeft = this.turnBytes;
+        do {
+          const step = work.next();
+          if (step.done) return step.value;
+          this.spend(pieceBytes, cost);
+          bytesLeft -= pieceBytes * cost;
+        } while (bytesLeft > 0);
+      }
+    } finally {
+      this.#workCount -= 1;
+      // Lets it close its files.
+      work.return(undefined as Result);
+    }
   }
 }

@@ -47,6 +47,39 @@ test('all kinds of work spend the same budget', (t) => {
   t.is(pace.leftBytes, 300 * kib);
 });
 
+/** Reads so many pieces, and tells how far it is. */
+function* pieces(count: number, state = { read: 0, isClosed: false }) {
+  try {
+    for (; state.read < count; state.read += 1) yield;
+    return 'sound';
+  } finally {
+    state.isClosed = true;
+  }
+}
+
+test('reading files back takes its time from the budget, however few the turns are', (t) => {
+  const { pace, pass } = busyNode();
+  const work = pace.run(pieces(400), costOf.reading);
+
+  let turns = 0;
+  for (; !work.next().done; turns += 1) pass(1, { waits: false });
+
+  // 100 MiB are worth 80 ticks of the budget. One piece in each turn would take 400.
+  t.true(turns >= 80 && turns <= 110, `${turns} turns`);
+  pass(1, { waits: false });
+  t.is(pace.leftBytes, 0, 'nothing is saved up after its end');
+});
+
+test('paced work that is given up closes its files', (t) => {
+  const state = { read: 0, isClosed: false };
+  const work = busyNode().pace.run(pieces(400, state), costOf.reading);
+  work.next();
+
+  t.throws(() => work.throw(new Error('the node is down')), { message: 'the node is down' });
+
+  t.deepEqual(state, { read: 0, isClosed: true });
+});
+
 test('a node without writes works at full speed', (t) => {
   const { pace, pass } = busyNode();
   pass(10, { entries: 0 });
