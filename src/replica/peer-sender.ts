@@ -5,14 +5,19 @@ import { costOf, type Pace } from './snapshots/pace.js';
 import type { Wakes } from './wakes.js';
 import { encodeMessage, type MessageSource } from './wire.js';
 
+type Part = Extract<OutboundMessage, { readonly kind: 'install-snapshot' }>;
+
 /** A shorter part would not be worth its answer. */
 const partBytesMin = 2 ** 14;
 
 export class PeerSender {
   /** Messages that found no room, or whose bytes were gone. The core takes them for lost. */
   refused = 0;
-  /** Parts of snapshots that wait for the budget. To the core they are on their way. */
-  readonly waitingParts: Map<NodeId, OutboundMessage> = new Map();
+  /**
+   * Parts of snapshots that wait for the budget, for room on the link, or until the snapshot is
+   * whole. To the core they are on their way.
+   */
+  readonly waitingParts: Map<NodeId, Part> = new Map();
   readonly #options: ReplicaOptions;
   readonly #wakes: Wakes;
   readonly #pace: Pace;
@@ -41,7 +46,7 @@ export class PeerSender {
   send(messages: readonly OutboundMessage[]): void {
     for (const message of messages) {
       if (message.kind === 'install-snapshot') this.waitingParts.set(message.to, message);
-      else this.#send(message);
+      else if (!this.#send(message)) this.#reportLoss(message);
     }
     if (this.waitingParts.size > 0) this.sendParts();
   }
@@ -50,9 +55,23 @@ export class PeerSender {
   sendParts(): void {
     for (const [to, message] of this.waitingParts) {
       if (this.#pace.leftBytes <= 0) return;
+      this.#partBytes = 0;
+      const isSent = this.#send(message);
+      if (!isSent && this.#mayWait(message)) continue;
       this.waitingParts.delete(to);
-      if (this.#send(message)) this.#pace.spend(this.#partBytes, costOf.snapshot);
+      if (isSent) this.#pace.spend(this.#partBytes, costOf.snapshot);
+      else this.#reportLoss(message);
     }
+  }
+
+  /**
+   * The core sends a lost part again only after an election timeout, and meanwhile the log outruns
+   * the snapshot. So the part waits, as long as its follower is heard and its bytes are not gone.
+   */
+  #mayWait({ snapshotIndex }: Part): boolean {
+    const { raft, storage } = this.#options;
+    if (raft.transfer?.index !== snapshotIndex) return false;
+    return this.#partBytes > 0 || storage.snapshots.partial !== undefined;
   }
 
   #send(message: OutboundMessage): boolean {
@@ -63,7 +82,6 @@ export class PeerSender {
     const isSent = channel !== undefined && encodeMessage(channel, message, this.#source);
     // The answer to a forwarded write uses the same channel, and must wake the follower.
     if (channel) channel.isQuiet = false;
-    if (!isSent) this.#reportLoss(message);
     return isSent;
   }
 

@@ -104,8 +104,8 @@ test('writes add so much that a snapshot is done before an eighth of the log has
 });
 
 /** A fleet in which a follower needs a snapshot of 3 MiB or more. It is still cut off. */
-function fleetWithLaggard() {
-  const fleet = new Fleet({ entryBytesMax: 2 ** 18, logBytesMax: 2 ** 22 });
+function fleetWithLaggard(options = {}) {
+  const fleet = new Fleet({ entryBytesMax: 2 ** 18, logBytesMax: 2 ** 22, ...options });
   const leader = fleet.elect();
   const away = fleet.nodes.find((node) => node !== leader) as typeof leader;
   fleet.isolate(away.id);
@@ -120,7 +120,7 @@ function fleetWithLaggard() {
   };
   const write = (): void => void fleet.set(leader.id, 'small', 1);
   const hasSnapshot = (): boolean => away.replica.lastApplied > 100;
-  return { fleet, parts, write, hasSnapshot };
+  return { fleet, leader, away, parts, write, hasSnapshot };
 }
 
 test('a busy leader sends a snapshot over many ticks, and an idle one at once', (t) => {
@@ -158,4 +158,41 @@ test('a paced transfer ends, although the writes cease in the middle of it', (t)
   fleet.until(() => new Set(fleet.nodes.map(({ replica }) => replica.lastApplied)).size === 1);
 
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
+});
+
+test('a part that found no room on its link is sent in the next tick', (t) => {
+  const { fleet, leader, away, parts } = fleetWithLaggard();
+  const link = leader.links.get(away.actor);
+  const begin = link.begin.bind(link);
+  let refusals = 0;
+  link.begin = (lane, kind, byteLength, ...rest) => {
+    const isRefused = refusals === 0 && parts.length > 0 && byteLength > 8 * kib;
+    refusals += Number(isRefused);
+    return !isRefused && begin(lane, kind, byteLength, ...rest);
+  };
+  fleet.heal();
+  fleet.until(() => refusals > 0);
+  const before = parts.length;
+
+  fleet.round();
+  fleet.round();
+
+  t.true(parts.length > before);
+});
+
+test('a transfer begins as soon as a partial snapshot has been made whole', (t) => {
+  const { fleet, leader, parts, write } = fleetWithLaggard({ partialBytesMin: 2 ** 16 });
+  // A busy leader needs many ticks for it.
+  const tick = (): void => {
+    write();
+    fleet.round();
+  };
+  for (let round = 0; round < 200; round += 1) tick();
+  t.truthy(leader.storage.snapshots.partial);
+  fleet.heal();
+  while (leader.storage.snapshots.partial !== undefined) tick();
+
+  for (let round = 0; round < 3; round += 1) tick();
+
+  t.true(parts.length > 0);
 });
