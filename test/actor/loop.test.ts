@@ -169,16 +169,17 @@ test('the event loop runs although actors ring each other for ever', async (t) =
 });
 
 test('an actor gets a turn when it is due, and a timer that is early is set again', async (t) => {
-  const start = systemClock.nowMs();
-  let dueMs = start + 2;
+  // Until it is set, the turn is always 2 ms away, however slow the machine is.
+  let dueMs: number | undefined;
   const turnsMs: number[] = [];
   const turn = (): boolean => {
     turnsMs.push(systemClock.nowMs());
     if (turnsMs.length === 2) dueMs = Number.POSITIVE_INFINITY;
     return false;
   };
-  using _lodging = enter(pair(), { turn, dueMs: () => dueMs });
+  using _lodging = enter(pair(), { turn, dueMs: () => dueMs ?? systemClock.nowMs() + 2 });
   await until(() => turnsMs.length === 1);
+  const start = systemClock.nowMs();
   dueMs = start + 20;
 
   await until(() => turnsMs.length === 2);

@@ -154,7 +154,7 @@ export const clients: readonly Exhibit[] = [
       {
         file: 'client/batches/batch.js',
         find: 'previous = this.lastOpen();',
-        replace: 'previous = batch.delivery.attempts > 0 ? undefined : this.lastOpen();',
+        replace: 'previous = batch.seen ? undefined : this.lastOpen(); batch.seen = true;',
       },
     ],
   },
