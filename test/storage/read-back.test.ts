@@ -62,11 +62,11 @@ test('verify finds each flipped bit that would keep the next start from reading'
 });
 
 test('verify reads in small steps, while the log grows and is trimmed', (t) => {
-  const { storage } = filled({ segmentBytes: 2 ** 19, count: 12, byteLength: 100_000 });
+  const { storage } = filled({ segmentBytes: 2 ** 20, count: 12, byteLength: 200_000 });
   const steps = [...storage.verify()].length;
 
   for (const _ of storage.verify()) {
-    append(storage, 3, 100_000);
+    append(storage, 3, 200_000);
     const index = storage.log.lastIndex;
     saveSnapshot(storage, { index, term: 1, bytes: Buffer.alloc(100, 1) });
     storage.trim(index);
@@ -76,14 +76,14 @@ test('verify reads in small steps, while the log grows and is trimmed', (t) => {
 });
 
 test('a file that is removed and emptied while verify reads it is no damage', (t) => {
-  const sizes = { segmentBytes: 2 ** 19, count: 12, byteLength: 100_000 };
+  const sizes = { segmentBytes: 2 ** 20, count: 12, byteLength: 200_000 };
   const { disk, storage } = filled(sizes);
   const steps = storage.verify();
   for (let step = 0; step < 6; step += 1) steps.next();
   const files = disk.list(directory).map((name) => disk.open(`${directory}/${name}`, 'existing'));
 
   for (let round = 0; round < 3; round += 1) {
-    append(storage, 6, 100_000);
+    append(storage, 6, 200_000);
     const index = storage.log.lastIndex;
     saveSnapshot(storage, { index, term: 1, bytes: Buffer.alloc(100, 1) });
     storage.trim(index);
