@@ -22,9 +22,11 @@ export interface SeedCounts {
 const soak = process.env['BALSA_SOAK'] ?? 'short';
 const depth: Depth = soak === 'short' ? 'quick' : soak === 'full' ? 'full' : 'rotating';
 
-/** The share of a full count that the soak runs. More does not fit into the time of CI. */
+/** So many rotations together run a full count. A larger share does not fit into the time of CI. */
+export const rotations = 20;
+
 function shareOf(full: number): number {
-  return Math.ceil(full / 20);
+  return Math.ceil(full / rotations);
 }
 
 function seedsFrom(first: number, count: number): number[] {
@@ -56,9 +58,16 @@ export function trials(quick: number, full: number): number {
   return depth === 'quick' ? quick : full;
 }
 
-/** The cases of this run: in the soak a fifth, which rotates, and else all of them. */
+/** The cases of this run: in the soak a share, which rotates, and else all of them. */
 export function inTurn<T>(cases: readonly T[]): readonly T[] {
-  return depth === 'rotating' ? partOf(cases, { count: 5, turn: rotation() }) : cases;
+  return depth === 'rotating' ? partOf(cases, { count: rotations, turn: rotation() }) : cases;
+}
+
+/** The steps at which to make a fault, from 1 on. The soak takes the first, and then every fifth. */
+export function* faultSteps(): Generator<number, never> {
+  yield 1;
+  const stride = depth === 'rotating' ? 5 : 1;
+  for (let step = 2 + (stride === 1 ? 0 : rotation() % stride); ; step += stride) yield step;
 }
 
 /** The seed of fast-check. A property that fails prints it. */

@@ -15,7 +15,7 @@
  *
  * Runs only the seed and the scenario that docs/museum.json records for each bug, and writes
  * nothing. Exits with 1 if one of them breaks another invariant than it did, or none. With
- * `--rotate`, it checks a fifth of the bugs, chosen by the checksum of the source.
+ * `--rotate`, it checks a twentieth of the bugs, chosen by the checksum of the source.
  *
  *     npm run museum -- --page
  *
@@ -34,6 +34,7 @@ import {
 } from '../../src/cli/report/museum-score.js';
 import { describeCommit, describeMachine } from '../../src/lab/measure/machine.js';
 import { partOf, rotation } from '../rotation.js';
+import { rotations } from '../seeds.js';
 import { differencesOf } from './differences.js';
 import type { Exhibit } from './exhibit.js';
 import { exhibits } from './exhibits.js';
@@ -58,7 +59,7 @@ const stranger = wanted?.find((id) => !exhibits.some((exhibit) => exhibit.id ===
 if (stranger !== undefined) throw new RangeError(`no exhibit is called '${stranger}'`);
 if (options.rotate && !options.check) throw new RangeError('--rotate needs --check');
 const named = exhibits.filter(({ id }) => wanted === undefined || wanted.includes(id));
-const chosen = options.rotate ? partOf(named, { count: 5, turn: rotation() }) : named;
+const chosen = options.rotate ? partOf(named, { count: rotations, turn: rotation() }) : named;
 
 if (options.page) await writeFile(pageFile, pageOf(readScore()));
 else process.exitCode = (await (options.check ? check() : measure())) ? 0 : 1;

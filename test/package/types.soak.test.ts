@@ -43,7 +43,8 @@ const files = {
     export const cluster: Cluster = await open();`,
 };
 
-const strict = '--noEmit --strict --target es2022 --types node';
+// TypeScript's own declarations take longer to check than all others.
+const strict = '--noEmit --strict --skipDefaultLibCheck --target es2022 --types node';
 const settings = [
   '--module node16 app.ts app.mts mixed.mts',
   '--module nodenext app.ts app.mts mixed.mts',

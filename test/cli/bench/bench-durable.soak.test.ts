@@ -76,7 +76,9 @@ test.serial('a disk without room for a long log is said before it is written', a
 test.serial('bench recovery measures its default size, which is the largest', async (t) => {
   t.timeout(600_000);
 
-  const args = ['bench', 'recovery', '--recoveries', '1', '--data-dir', directoryOf(t)];
+  // Long values fill the log much sooner.
+  const values = ['--keys', '1000', '--value-bytes', '10000'];
+  const args = ['bench', 'recovery', '--recoveries', '1', ...values, '--data-dir', directoryOf(t)];
 
   t.like(await balsaHere(args), { exitCode: 0, stderr: '' });
 });

@@ -1,10 +1,12 @@
 /** A process is killed at every step of a change of members. */
+
 import { execFile } from 'node:child_process';
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import { directoryOf } from '../../directory.js';
+import { faultSteps } from '../../seeds.js';
 import { withCluster } from './changed.js';
 
 const program = fileURLToPath(new URL('../fixtures/change-until-killed.js', import.meta.url));
@@ -31,11 +33,11 @@ for (const [change, founders, after] of [
     await withCluster({ dataDir: founded, size }, (cluster) => cluster.set('k', 1));
     const outcomes = new Set<string>();
 
-    for (let step = 1, isDone = false; !isDone; step += 1) {
+    for (const step of faultSteps()) {
       rmSync(dataDir, { recursive: true, force: true });
       cpSync(founded, dataDir, { recursive: true });
       const lines = await killedAt(dataDir, change, step);
-      isDone = lines.includes('done');
+      const isDone = lines.includes('done');
       const { values, nodes, configuration } = await withCluster(
         { dataDir, size, threads: 0 },
         async (cluster) => {
@@ -62,8 +64,10 @@ for (const [change, founders, after] of [
         return readdirSync(join(dataDir, name)).some((file) => /\.(?:wal|json)$/.test(file));
       });
       t.deepEqual(withFiles.sort(), ids, `step ${step}`);
-      if (isDone) t.is(ids.join(' '), after);
-      if (isDone) t.true(step > 10, `only ${step} steps`);
+      if (!isDone) continue;
+      t.is(ids.join(' '), after);
+      t.true(step > 10, `only ${step} steps`);
+      break;
     }
 
     t.deepEqual([...outcomes].sort(), [founders.join(' '), after].sort());

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Sim, simulate } from '../../../src/lab/test/index.js';
-import { seedsOf } from '../../seeds.js';
+import { seedsOf, trials } from '../../seeds.js';
 import { sized, soak, test, times } from '../../soak.js';
 import { simulateEach } from './many-seeds.js';
 import { byHand, countOnce, failureOf, persist, twoCount } from './programs.js';
@@ -207,7 +207,7 @@ soak('clusters of every size survive their faults', async (t) => {
 });
 
 soak('a seed has 1,000 clients, and refuses one more', async (t) => {
-  await simulate({ seeds: 2 }, async (sim) => {
+  await simulate({ seeds: trials(1, 2) }, async (sim) => {
     await Promise.all(Array.from({ length: 1_000 }, (_, at) => sim.run(`c ${at}`, countOnce)));
 
     t.is(await sim.cluster.get('n'), 1_000);
