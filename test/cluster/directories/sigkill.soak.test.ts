@@ -2,6 +2,7 @@
  * A process with a whole cluster that is killed at any instruction, again and again: while it
  * starts, while it writes, takes snapshots and trims.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -11,8 +12,9 @@ import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { Prng } from '../../../src/prng.js';
 import { directoryOf } from '../../directory.js';
+import { trials } from '../../seeds.js';
 
-const kills = 40;
+const kills = trials(10, 40);
 const keys = 8;
 const writer = fileURLToPath(new URL('../fixtures/write-cluster-until-killed.js', import.meta.url));
 

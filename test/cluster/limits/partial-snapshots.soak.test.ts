@@ -1,6 +1,8 @@
 /** Real threads, because only these are killed in the middle of a write. */
+
 import { createCluster } from '../../../src/index.js';
-import { soak, times } from '../../soak.js';
+import { trials } from '../../seeds.js';
+import { soak } from '../../soak.js';
 
 soak(
   'a store in memory keeps its log short, and its keys when all threads are killed',
@@ -18,7 +20,7 @@ soak(
         return cluster.set(key, expected.get(key));
       });
 
-    for (let round = 0; round < times(2, 30); round += 1) {
+    for (let round = 0; round < trials(6, 30); round += 1) {
       await Promise.all(write(2 * round));
       const writes = write(2 * round + 1);
       await writes[0];
