@@ -3,9 +3,7 @@ import type { NodeId, OutboundMessage } from '../raft/index.js';
 import type { ReplicaOptions } from './parts.js';
 import { costOf, type Pace } from './snapshots/pace.js';
 import type { Wakes } from './wakes.js';
-import { encodeMessage, type MessageSource } from './wire.js';
-
-type Part = Extract<OutboundMessage, { readonly kind: 'install-snapshot' }>;
+import { encodeMessage, type MessageSource, type Outbound } from './wire.js';
 
 /** A shorter part would not be worth its answer. */
 const partBytesMin = 2 ** 14;
@@ -17,7 +15,7 @@ export class PeerSender {
    * Parts of snapshots that wait for the budget, for room on the link, or until the snapshot is
    * whole. To the core they are on their way.
    */
-  readonly waitingParts: Map<NodeId, Part> = new Map();
+  readonly waitingParts: Map<NodeId, Outbound<'install-snapshot'>> = new Map();
   readonly #options: ReplicaOptions;
   readonly #wakes: Wakes;
   readonly #pace: Pace;
@@ -68,7 +66,7 @@ export class PeerSender {
    * The core sends a lost part again only after an election timeout, and meanwhile the log outruns
    * the snapshot. So the part waits, as long as its follower is heard and its bytes are not gone.
    */
-  #mayWait({ snapshotIndex }: Part): boolean {
+  #mayWait({ snapshotIndex }: Outbound<'install-snapshot'>): boolean {
     const { raft, storage } = this.#options;
     if (raft.transfer?.index !== snapshotIndex) return false;
     return this.#partBytes > 0 || storage.snapshots.partial !== undefined;

@@ -75,7 +75,7 @@ const entryHeaderBytes = 2 * f64;
 /** Stands for a field that is not there. */
 const absent = -1;
 
-type Outbound<K extends MessageKind> = Extract<OutboundMessage, { readonly kind: K }>;
+export type Outbound<K extends MessageKind> = Extract<OutboundMessage, { readonly kind: K }>;
 
 /** Where the bytes come from that messages name. */
 export interface MessageSource extends Pick<StoredLog, 'payload' | 'termAt'> {
