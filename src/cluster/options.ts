@@ -127,10 +127,10 @@ export interface ClusterOptions {
    */
   readonly checkpointBytes?: number;
   /**
-   * The most bytes of keys, values, leases, locks and custom machines. Each key counts 32 bytes
-   * more. 4 KiB to 2 GiB, of which keys and values have at most 1.75 GiB. The default is the
-   * largest size. It is lower if the process has a limit on its memory, as in a container, or on its
-   * address space. Memory is used only as the store grows.
+   * This option limits the size of the store. Keys, values, leases, locks and custom state machines
+   * count, and each key adds 32 bytes. You can set 4 KiB to 2 GiB. Keys and values can use at most
+   * 1.75 GiB, which is also the default. A container or `ulimit -v` can lower that default. The store
+   * takes memory only as it grows.
    *
    * A full store refuses writes that add data with `RAFT_OVERLOADED`. All else goes on. The limit
    * may differ at each start, and may be less than the store has.
