@@ -6,6 +6,7 @@ import { directoryOf } from '../../directory.js';
 import { soak, test } from '../../soak.js';
 import { balsa, type Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
+import { checkFigures, missing } from './figures.js';
 
 const bench = (...words: readonly string[]): Promise<Ended> => balsaHere(['bench', ...words]);
 
@@ -39,10 +40,6 @@ const promised: readonly (readonly [string, (report: Shape) => object])[] = [
   ['roundTripMicros ringMessagesPerSecond', ({ machine }) => machine],
   ['acknowledged lost digestsEqual', ({ verified }) => verified],
 ];
-
-function missing(names: string, part: object): string[] {
-  return names.split(' ').filter((name) => !(name in part));
-}
 
 test.serial('balsa bench --json prints one object with the names that others read', async (t) => {
   const args = ['--nodes', '3', '--seconds', '1', '--outstanding', '64', '--seed', '5'];
@@ -111,7 +108,10 @@ test.serial('more clients than calls is an option out of range', async (t) => {
   t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: --outstanding is '2'; expected at least/);
 });
 
-for (const benchmark of benchmarks) {
+/** Even their smallest runs are long, so the files with their names make these checks on the way. */
+const withOwnFile = ['processes', 'ratios'];
+
+for (const benchmark of benchmarks.filter(({ name }) => !withOwnFile.includes(name))) {
   const [, , ...words] = `${commandOf(benchmark)} ${benchmark.tiny}`.split(' ');
   const register = benchmark.name === 'mailbox' ? test.serial : soak;
   register(`balsa bench ${words.join(' ')} gives every figure, and leaves nothing`, async (t) => {
@@ -124,18 +124,7 @@ for (const benchmark of benchmarks) {
 
     const ended = await bench(...words, '--json');
 
-    t.like(ended, { exitCode: 0, stderr: '' });
-    const report = JSON.parse(ended.stdout);
-    if (report.skipped === undefined) {
-      const settings = Object.entries(benchmark.options);
-      const names = settings.flatMap(([name, one]) => (one.default === undefined ? [] : name));
-      t.deepEqual(missing(['seed', ...names].join(' '), report.config), []);
-      const { rows } = benchmark.table([report]);
-      t.true(rows.length > 0);
-      // The head of docs/benchmarks.md relies on `readsBack`.
-      t.is(ended.stdout.includes('"verified":'), benchmark.readsBack === true);
-      t.notRegex(rows.flat().join(' '), /NaN|undefined|Infinity|∞/);
-    }
+    checkFigures(t, benchmark, ended);
     t.deepEqual(readdirSync(directory), []);
   });
 }

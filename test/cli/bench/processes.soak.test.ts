@@ -8,6 +8,7 @@ import { processes } from '../../../benchmarks/processes.js';
 import { directoryOf } from '../../directory.js';
 import { until } from '../../until.js';
 import { balsa, start } from '../balsa.js';
+import { checkFigures } from './figures.js';
 
 const tiny = ['bench', 'processes', ...processes.tiny.split(' ')];
 
@@ -16,7 +17,7 @@ test.serial('without redis its cells say so, and all other rows have a ratio', a
 
   const ended = await balsa([...tiny, '--json'], { env });
 
-  t.like(ended, { exitCode: 0, stderr: '' });
+  checkFigures(t, processes, ended);
   const { rows } = processes.table([JSON.parse(ended.stdout)]);
   t.deepEqual(
     rows.map(

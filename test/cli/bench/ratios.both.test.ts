@@ -9,6 +9,7 @@ import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { balsa, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
+import { checkFigures } from './figures.js';
 
 const tiny = ['bench', 'ratios', ...ratios.tiny.split(' ')];
 const manifest = { name: 'balsa', version: '9.9.9', exports: { '.': { default: './index.mjs' } } };
@@ -54,8 +55,12 @@ soak('another build is measured in fresh processes, and is the reference', async
 });
 
 soak('without another build, speed and opening have figures, and the rest ratios', async (t) => {
-  const ended = await balsa([...tiny, '--json']);
+  const env = { TMPDIR: directoryOf(t) };
 
+  const ended = await balsa([...tiny, '--json'], { env });
+
+  checkFigures(t, ratios, ended);
+  t.deepEqual(readdirSync(env.TMPDIR), []);
   const rows: Row[] = JSON.parse(ended.stdout).ratios;
   t.true(rows.every(({ figure }) => figure > 0));
   t.deepEqual(
