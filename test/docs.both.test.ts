@@ -13,6 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { transform } from 'esbuild';
+import { hangMs } from './hang.js';
 import { examplesOf, type Page, pages } from './markdown.js';
 import { emptyProject, link, root } from './package/project.js';
 import { soak, test } from './soak.js';
@@ -37,7 +38,7 @@ process.stdout.write(JSON.stringify(printed), () => process.exit());
 /** What the examples of the adapters import. */
 const frameworks = ['express', 'express-rate-limit', 'express-session', 'keyv'];
 
-const timeout = 100_000;
+const timeout = hangMs;
 /** Without `STORE_URL`, no example finds an etcd. */
 const env = { TMPDIR: process.env['TMPDIR'] };
 

@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { createCluster } from '../src/index.js';
 import { directoryOf } from './directory.js';
+import { hangMs } from './hang.js';
 import { functionOf } from './lab/test/recipes/recipe-code.js';
 import { exampleFiles } from './markdown.js';
 import { soak, test } from './soak.js';
@@ -32,7 +33,7 @@ function projectOf(t: ExecutionContext): string {
 }
 
 async function node(cwd: string, ...words: string[]): Promise<string> {
-  const run = promisify(execFile)(process.execPath, words, { cwd, env, timeout: 100_000 });
+  const run = promisify(execFile)(process.execPath, words, { cwd, env, timeout: hangMs });
   return (await run).stdout;
 }
 

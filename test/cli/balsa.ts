@@ -3,9 +3,7 @@ import { type ChildProcess, execFile } from 'node:child_process';
 import { on } from 'node:events';
 import { createInterface, type Interface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-
-/** A process that hangs is ended, and its test fails for the exit code. */
-const timeoutMs = 110_000;
+import { hangMs } from '../hang.js';
 
 export interface Ended {
   readonly exitCode: number | null;
@@ -52,7 +50,8 @@ export function start(
   const fixture = new URL(`fixtures/${preload}.js`, import.meta.url);
   const file =
     preload === undefined ? [pathOf(program)] : ['--import', fixture.href, modulesOf(program)];
-  const limits = { timeout: timeoutMs, killSignal: 'SIGKILL', maxBuffer: 2 ** 26 } as const;
+  // A process that hangs is ended, and its test fails for the exit code.
+  const limits = { timeout: hangMs, killSignal: 'SIGKILL', maxBuffer: 2 ** 26 } as const;
   const around = { ...(cwd === undefined ? {} : { cwd }), env: { ...process.env, ...env } };
   const options = { ...limits, ...around };
   const words = [...file, ...args];

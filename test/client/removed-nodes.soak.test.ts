@@ -4,6 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { connect, createCluster } from '../../src/index.js';
+import { hangMs } from '../hang.js';
 import { until } from '../until.js';
 
 setFlagsFromString('--expose-gc');
@@ -18,7 +19,7 @@ function reservedGibibytes(): number {
 }
 
 onLinux('no client keeps the memory of 40 removed nodes, whether it works or not', async (t) => {
-  t.timeout(180_000);
+  t.timeout(hangMs);
   const empty = reservedGibibytes();
   await using cluster = await createCluster({ threads: 0, requestTimeoutMs: patient.timeoutMs });
   await using idle = await connect(await cluster.port());

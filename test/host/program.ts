@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { hangMs } from '../hang.js';
 
 export interface Launch {
   /** Options of Node.js. */
@@ -23,7 +24,7 @@ export async function runProgram(
   { flags = [], env = {}, cwd, mebibytesMax }: Launch = {},
 ): Promise<string> {
   const words = ['--no-warnings', ...flags, fixture(name), ...args];
-  const options = { cwd, env: { ...process.env, ...env }, timeout: 90_000 };
+  const options = { cwd, env: { ...process.env, ...env }, timeout: hangMs };
   const limit = mebibytesMax && ['sh', '-c', `ulimit -v ${1024 * mebibytesMax} && exec "$@"`, '-'];
   const [command = '', ...rest] = [...(limit || []), process.execPath, ...words];
   return (await promisify(execFile)(command, rest, options)).stdout.trim();

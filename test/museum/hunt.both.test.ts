@@ -4,6 +4,7 @@ import type { ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
 import { readScore } from '../../src/cli/report/museum-score.js';
 import { runScenario } from '../../src/lab/sim/simulation.js';
+import { hangMs } from '../hang.js';
 import { inTurn, trials } from '../seeds.js';
 import { soak, test } from '../soak.js';
 import { coordinator } from './bugs/coordinator.js';
@@ -76,7 +77,7 @@ for (const id of inTurn(early)) {
 
 for (const exhibit of inTurn([...members, ...coordinator, ...ownership, ...directories])) {
   soak(`the swarm with changes finds ${exhibit.id} within ${changingSeedsMax} seeds`, async (t) => {
-    t.timeout(180_000);
+    t.timeout(hangMs);
     const { seed, invariant } = await find(t, exhibit, changingSeedsMax);
 
     t.log(`seed ${seed}: ${invariant}`);
@@ -86,7 +87,7 @@ for (const exhibit of inTurn([...members, ...coordinator, ...ownership, ...direc
 
 for (const exhibit of inTurn(sharing)) {
   soak(`the seeds of a shared store find ${exhibit.id}`, async (t) => {
-    t.timeout(180_000);
+    t.timeout(hangMs);
 
     t.not((await find(t, exhibit, changingSeedsMax)).seed, undefined);
   });

@@ -11,6 +11,7 @@ import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { loadSnapshot } from '../../src/storage/storage.js';
 import { directoryOf } from '../directory.js';
+import { hangMs } from '../hang.js';
 import { trials } from '../seeds.js';
 import { makeEntry } from './model.js';
 
@@ -62,7 +63,7 @@ function assertKept(storage: Storage, word: Word): void {
 }
 
 test(`a process that is killed ${kills} times in the middle of writes loses nothing`, async (t) => {
-  t.timeout(60_000 + kills * 10_000);
+  t.timeout(hangMs + kills * 10_000);
   const directory = directoryOf(t);
   const prng = new Prng(kills);
   const options = { directory, directoryId: 5, entryBytesMax: 4_096, logBytesMax: 2 ** 20 };

@@ -1,6 +1,7 @@
 /** The shell needs a terminal: `script` makes one. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { stripVTControlCharacters } from 'node:util';
+import { hangMs } from '../../hang.js';
 import { temporaryFolder } from '../../lab/chistributed/transcript.js';
 import { soak, test } from '../../soak.js';
 import { pathOf } from '../balsa.js';
@@ -14,7 +15,7 @@ class Person {
 
   constructor(args: string) {
     const command = `exec ${process.execPath} ${pathOf('main')} chi ${args}`;
-    this.#process = spawn('script', ['-qfec', command, '/dev/null'], { timeout: 50_000 });
+    this.#process = spawn('script', ['-qfec', command, '/dev/null'], { timeout: hangMs });
     this.ended = new Promise((resolve, reject) => {
       this.#process.once('error', reject);
       this.#process.once('exit', (exitCode) => {

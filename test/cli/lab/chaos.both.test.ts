@@ -7,6 +7,7 @@ import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { readHistory } from '../../../src/lab/check/history.js';
 import type { ChangeFault } from '../../../src/lab/faults/change.js';
 import { directoryOf } from '../../directory.js';
+import { hangMs } from '../../hang.js';
 import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { balsa, start } from '../balsa.js';
@@ -72,7 +73,7 @@ soak('each change of a nemesis is done through the methods of the cluster', asyn
   await using cluster = await createCluster({ size: 1, startTimeoutMs: 60_000 });
   const changes = new LiveChanges(cluster);
   const after = async (fault: Omit<ChangeFault, 'kind'>, ids: string[], calls = 1) => {
-    t.timeout(180_000);
+    t.timeout(hangMs);
     const { done } = changes;
     const giveUp = changes.begin({ kind: 'change', ...fault }, ids);
     await until(() => changes.done === done + calls);

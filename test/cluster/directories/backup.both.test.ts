@@ -11,6 +11,7 @@ import {
 } from '../../../src/index.js';
 import { markedName } from '../../../src/storage/directory/process-mark.js';
 import { directoryOf } from '../../directory.js';
+import { hangMs } from '../../hang.js';
 import { soak, test } from '../../soak.js';
 
 const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 128 * 1024 };
@@ -198,7 +199,7 @@ soak('an export that is aborted while it is written leaves no file', async (t) =
 });
 
 soak('an export ends although the leader stands still, and leaves nothing', async (t) => {
-  t.timeout(120_000);
+  t.timeout(hangMs);
   const directory = directoryOf(t);
   const goOn = join(directoryOf(t), 'go-on');
   const source = `

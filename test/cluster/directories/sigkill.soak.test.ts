@@ -12,6 +12,7 @@ import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { Prng } from '../../../src/prng.js';
 import { directoryOf } from '../../directory.js';
+import { hangMs } from '../../hang.js';
 import { trials } from '../../seeds.js';
 
 const kills = trials(10, 40);
@@ -59,7 +60,7 @@ async function runUntilKilled(dataDir: string, ledger: Ledger, prng: Prng): Prom
 }
 
 test(`a cluster that is killed ${kills} times keeps every write that was acknowledged`, async (t) => {
-  t.timeout(90_000 + kills * 10_000);
+  t.timeout(hangMs + kills * 10_000);
   const dataDir = directoryOf(t);
   const prng = new Prng(kills);
   const ledger = new Ledger();

@@ -1,5 +1,6 @@
 import test from 'ava';
 import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
+import { hangMs } from '../../hang.js';
 import { trials } from '../../seeds.js';
 import { sized, soak } from '../../soak.js';
 
@@ -88,7 +89,7 @@ sized(
 
     for (let kill = 0; kill < kills; kill += 1) {
       // A limit for each kill: a busy machine is slow, and only what does not go on at all fails.
-      t.timeout(120_000);
+      t.timeout(hangMs);
       const node = cluster.nodes[kill % cluster.nodes.length] as string;
       const back = cluster.once('node-started', { when: ({ nodeId }) => nodeId === node });
       await cluster.crash(node);

@@ -3,6 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';
+import { hangMs } from '../../hang.js';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
@@ -17,7 +18,7 @@ async function comeAndGo(clusters: number): Promise<number> {
 }
 
 test('clusters that come and go leave no memory behind', async (t) => {
-  t.timeout(180_000);
+  t.timeout(hangMs);
   const before = await comeAndGo(2);
 
   const grownMebibytes = (await comeAndGo(5)) - before;

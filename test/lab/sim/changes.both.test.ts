@@ -6,6 +6,7 @@ import { shrinkScenario } from '../../../src/lab/sim/shrink.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
 import { Prng } from '../../../src/prng.js';
+import { hangMs } from '../../hang.js';
 import { base, writes } from '../../museum/plan.js';
 import { seedsOf } from '../../seeds.js';
 import { sized, soak, test } from '../../soak.js';
@@ -61,7 +62,7 @@ soak(
     ]);
 
     for (const seed of seedsOf('swarm with changes', { quick: 20, full: 60 })) {
-      t.timeout(120_000);
+      t.timeout(hangMs);
       const { violation, verdict, counts } = await runScenario(changing(seed));
 
       t.is(violation, undefined, `seed ${seed}`);
@@ -94,7 +95,7 @@ function downAndUp(seed: number): Scenario {
 
 sized('five nodes go down to one and up again, with kills at every step', async (t) => {
   for (const seed of seedsOf('swarm with changes', { quick: 1, full: 8 })) {
-    t.timeout(120_000);
+    t.timeout(hangMs);
     const { violation, verdict, counts } = await runScenario(downAndUp(seed));
 
     t.is(violation, undefined, `seed ${seed}`);

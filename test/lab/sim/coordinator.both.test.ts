@@ -2,6 +2,7 @@
 import test from 'ava';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
+import { hangMs } from '../../hang.js';
 import { seedsOf } from '../../seeds.js';
 
 const run = (seed: number) => runScenario(drawScenario(seed, { coordinator: true }));
@@ -10,7 +11,7 @@ test.serial('nothing breaks while the coordinator is killed, frozen and let down
   const reached = new Set<string>();
 
   for (const seed of seedsOf('swarm with the coordinator', { quick: 6, full: 1_000 })) {
-    t.timeout(120_000);
+    t.timeout(hangMs);
     const { violation, verdict, counts } = await run(seed);
 
     t.is(violation, undefined, `seed ${seed}`);

@@ -4,6 +4,7 @@ import test from 'ava';
 import { Piscina } from 'piscina';
 import type { RunResult } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
+import { hangMs } from '../../hang.js';
 import { seedsOf } from '../../seeds.js';
 
 const filename = new URL('../../../src/lab/sim/simulation.js', import.meta.url).href;
@@ -21,7 +22,7 @@ test.serial('nothing breaks in the seeds of this run, nor in one that has failed
 
   const lane = async (): Promise<void> => {
     for (const seed of seeds) {
-      t.timeout(120_000);
+      t.timeout(hangMs);
       const { violation, verdict, counts }: RunResult = await pool.run(drawScenario(seed));
 
       t.is(violation, undefined, `seed ${seed}`);

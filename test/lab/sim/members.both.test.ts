@@ -5,6 +5,7 @@ import { disagreement, leaderOf } from '../../../src/lab/sim/checks/agreement.js
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import type { Goal } from '../../../src/lab/sim/members/goal.js';
 import type { ScenarioOptions } from '../../../src/lab/sim/scenario.js';
+import { hangMs } from '../../hang.js';
 import { small, stubborn } from '../../museum/plan.js';
 import { soak, test } from '../../soak.js';
 
@@ -223,7 +224,7 @@ soak('fifteen nodes keep their key while twenty leaders are replaced in turn', a
   await change({ voters: make(6), learners: make(6) });
 
   for (let round = 0; round < 20; round += 1) {
-    t.timeout(120_000);
+    t.timeout(hangMs);
     await change({ voters: make(1), gone: [world.status().leaderId] });
     await until(() => world.nodes.length === 15 && leaderOf(world.nodes));
   }

@@ -1,6 +1,7 @@
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawPlainScenario, drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
+import { hangMs } from '../../hang.js';
 import { soak, test } from '../../soak.js';
 
 const scenarios = Array.from({ length: 400 }, (_, seed) => drawScenario(seed));
@@ -26,7 +27,7 @@ soak('nothing breaks in the first seeds, and they come to every kind of trouble'
 
   // Seed 12 reaches most of them. More seeds run here only until nothing is missing.
   for (let seed = 12; missing.size > 0 && seed < 400; seed += 1) {
-    t.timeout(120_000);
+    t.timeout(hangMs);
     const { violation, verdict, counts } = await runScenario(drawScenario(seed));
 
     t.is(violation, undefined, `seed ${seed}`);

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { directoryOf } from '../../directory.js';
+import { hangMs } from '../../hang.js';
 
 /** A copy of the package in which all threads take the system for Windows. */
 function copyForWindows(to: string): void {
@@ -26,7 +27,7 @@ test('both ends of a named pipe must have read the directory', async (t) => {
 
   const { stdout } = await promisify(execFile)(process.execPath, [program], {
     cwd,
-    timeout: 90_000,
+    timeout: hangMs,
   });
 
   const denied = 'RAFT_ACCESS_DENIED';

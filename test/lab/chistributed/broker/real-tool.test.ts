@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify, stripVTControlCharacters } from 'node:util';
 import test from 'ava';
+import { hangMs } from '../../../hang.js';
 
 const source = process.env['CHISTRIBUTED_SRC'];
 const python = process.env['CHISTRIBUTED_PYTHON'] ?? 'python3';
@@ -15,7 +16,6 @@ const driver = fileURLToPath(
 const executable = fileURLToPath(
   new URL('../../../../../lib/src/cli/balsa-node.js', import.meta.url),
 );
-const timeoutMs = 120_000;
 
 const title = 'the real chistributed starts, drives, fails and restarts our nodes';
 
@@ -23,7 +23,7 @@ if (source === undefined) {
   test.skip(`${title} (skipped: CHISTRIBUTED_SRC does not name its source)`, () => {});
 } else {
   test.serial(title, async (t) => {
-    t.timeout(timeoutMs);
+    t.timeout(hangMs);
     const env = { ...process.env, PYTHONPATH: join(source, 'src') };
     const run = promisify(execFile);
     const needed = 'import zmq, tornado, colorama';
@@ -33,7 +33,7 @@ if (source === undefined) {
     );
 
     const words = ['-W', 'ignore', driver, process.execPath, executable];
-    const { stdout } = await run(python, words, { env, timeout: timeoutMs });
+    const { stdout } = await run(python, words, { env, timeout: hangMs });
 
     const noQuorum = 'request timed out: no quorum or no leader';
     const expected = [
