@@ -12,7 +12,7 @@ import { slotsMax } from '../store/memory/published.js';
 const mebi = 2 ** 20;
 /** The rest stays with Node.js and the program. */
 const shareOfCluster = 3 / 4;
-/** What the calls in flight may have of the limit. */
+/** What the calls in flight may have of the limit, at most. */
 const shareOfCalls = 1 / 8;
 /** What the log, and the history, may have of the memory of a node. */
 const shareOfLog = 1 / 16;
@@ -24,7 +24,7 @@ const logCacheBytes = 4 * mebi;
  * How often a node may hold the store. A follower loads a snapshot beside its old state, and both
  * have gaps and a table of keys. Without a disk, its snapshots are in memory, too.
  */
-const copies = { onDisk: 4, inMemory: 5 } as const;
+const copies = { onDisk: 4, inMemory: 6 } as const;
 /** However small the limit is, a cluster starts, and its store takes this much. */
 const storeBytesMin = 4 * mebi;
 
@@ -79,7 +79,16 @@ export function withinMemory<Options extends Sizes>(
   if ((given.storeBytesMax ?? given.snapshotBytesMax ?? undefined) !== undefined) return fitted;
   const memoryLimit = { bytes, storeBytesMax: options.storeBytesMax };
   const storeBytesMax = storeBytesFor(options.nodes.length, fitted, memoryLimit);
-  return { ...fitted, storeBytesMax, snapshotBytesMax: storeBytesMax, memoryLimit };
+  return {
+    ...fitted,
+    storeBytesMax,
+    snapshotBytesMax: storeBytesMax,
+    // The buffers of a burst outlive it as garbage, so it takes about twice its size. Where the
+    // nodes leave room for only a small store, that would pass the limit.
+    outstandingBytesMax:
+      given.outstandingBytesMax ?? Math.min(fitted.outstandingBytesMax, storeBytesMax),
+    memoryLimit,
+  };
 }
 
 /** `storeBytesMax`, as it would be without a memory limit. */

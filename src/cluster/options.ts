@@ -102,7 +102,8 @@ export interface ClusterOptions {
   readonly outstandingMax?: number;
   /**
    * Encoded bytes of the writes that one client may have in flight. Further ones reject with
-   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB, or an eighth of a container's memory limit.
+   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. Under a container's memory limit it is an eighth
+   * of that, and at most the default of `storeBytesMax`.
    */
   readonly outstandingBytesMax?: number;
   /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */

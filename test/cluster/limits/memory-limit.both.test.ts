@@ -44,11 +44,11 @@ test.serial('without a memory limit, or with a huge one, the defaults stay', (t)
 
 test.serial('the defaults follow the memory limit, the nodes and the disk', (t) => {
   const cases = [
-    [64, {}, [4, 16, 4, 8]],
-    [512, {}, [11, 16, 8, 64]],
-    [512, { dataDir: 'd' }, [17, 256, 8, 64]],
+    [64, {}, [4, 16, 4, 4]],
+    [512, {}, [9, 16, 8, 9]],
+    [512, { dataDir: 'd' }, [17, 256, 8, 17]],
     [512, { dataDir: 'd', size: 1 }, [77, 256, 24, 64]],
-    [4_096, {}, [169, 64, 64, 512]],
+    [4_096, {}, [141, 64, 64, 141]],
   ] as const;
 
   for (const [mebibytes, options, limits] of cases) {
@@ -64,7 +64,8 @@ test.serial('stated options win over the memory limit', (t) => {
 
   t.deepEqual(limitsOf({ storeBytesMax: stated, ...others }), [300, 300, 300, 300]);
   t.deepEqual(limitsOf({ snapshotBytesMax: stated }), [300, 16, 8, 64]);
-  t.deepEqual(limitsOf({ checkpointBytes: 20 * mebi, historyBytes: 9 * mebi }), [6, 40, 9, 64]);
+  t.deepEqual(limitsOf({ outstandingBytesMax: stated }), [9, 16, 8, 300]);
+  t.deepEqual(limitsOf({ checkpointBytes: 20 * mebi, historyBytes: 9 * mebi }), [5, 40, 9, 5]);
 });
 
 test.serial('under a memory limit the store warns, and then refuses', async (t) => {
@@ -76,6 +77,22 @@ test.serial('under a memory limit the store warns, and then refuses', async (t) 
 
   await t.throwsAsync(cluster.set('more', value), full);
   t.like(await warned, { resource: 'bytes' });
+});
+
+test.serial('under a memory limit a burst waits with no more than the store holds', async (t) => {
+  limitTo(t, 512);
+  await using cluster = await createCluster(quick);
+
+  const burst = await Promise.allSettled(
+    Array.from({ length: 160 }, () => cluster.set('k', value)),
+  );
+
+  const refusals = burst.flatMap((call) => (call.status === 'rejected' ? [call.reason] : []));
+  // The batch that reaches the limit is still filled.
+  const mebibytes = (burst.length - refusals.length) / 8;
+  t.true(mebibytes >= 9 && mebibytes < 11, `${mebibytes} MiB were accepted`);
+  t.like(refusals[0], { code: 'RAFT_OVERLOADED', details: { outstandingBytesMax: 9 * mebi } });
+  await t.notThrowsAsync(cluster.set('k', value));
 });
 
 soak('data above the default opens, and the default is not recorded', async (t) => {
