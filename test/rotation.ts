@@ -1,4 +1,4 @@
-/** A number that follows from the source. It chooses the seeds, and the part of the museum. */
+/** A number that follows from the source. It chooses the fresh seeds, and nothing else. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 
@@ -24,9 +24,4 @@ export function rotation(): number {
   }
   if (/^\d+$/.test(given) && Number(given) < 2 ** 32) return Number(given);
   throw new RangeError(`BALSA_ROTATION is '${given}'; expected a whole number below 2^32`);
-}
-
-/** One of so many parts of a list. The parts of consecutive turns together are the list. */
-export function partOf<T>(list: readonly T[], parts: { count: number; turn: number }): T[] {
-  return list.filter((_, at) => at % parts.count === parts.turn % parts.count);
 }

@@ -8,7 +8,7 @@
  * The last two also run each seed that has ever failed.
  */
 import { failedSeeds, type Program } from './failed-seeds.js';
-import { partOf, rotation } from './rotation.js';
+import { rotation } from './rotation.js';
 
 export type Depth = 'quick' | 'rotating' | 'full';
 
@@ -23,7 +23,7 @@ const soak = process.env['BALSA_SOAK'] ?? 'short';
 const depth: Depth = soak === 'short' ? 'quick' : soak === 'full' ? 'full' : 'rotating';
 
 /** So many rotations together run a full count. A larger share does not fit into the time of CI. */
-export const rotations = 20;
+const rotations = 20;
 
 function shareOf(full: number): number {
   return Math.ceil(full / rotations);
@@ -56,11 +56,6 @@ export function seedsOf(program: Program, counts: SeedCounts): number[] {
 export function trials(quick: number, full: number): number {
   if (depth === 'rotating') return Math.max(quick, shareOf(full));
   return depth === 'quick' ? quick : full;
-}
-
-/** The cases of this run: in the soak a share, which rotates, and else all of them. */
-export function inTurn<T>(cases: readonly T[]): readonly T[] {
-  return depth === 'rotating' ? partOf(cases, { count: rotations, turn: rotation() }) : cases;
 }
 
 /** The steps at which to make a fault, from 1 on. The soak takes the first, and then every fifth. */

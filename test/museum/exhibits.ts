@@ -34,3 +34,12 @@ export const exhibits: readonly Exhibit[] = [
   ...settings,
   ...sharing,
 ];
+
+/** One share of a list. `'2/4'` is the second of four. Throws if the text names none. */
+export function shardOf<T>(list: readonly T[], shard: string): T[] {
+  const [number = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(shard)?.slice(1).map(Number) ?? [];
+  if (number < 1 || number > count) {
+    throw new RangeError(`--shard is '${shard}'; expected NUMBER/COUNT, such as 1/4 to 4/4`);
+  }
+  return list.filter((_, at) => at % count === number - 1);
+}

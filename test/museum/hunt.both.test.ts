@@ -5,17 +5,18 @@ import { Piscina } from 'piscina';
 import { readScore } from '../../src/cli/report/museum-score.js';
 import { runScenario } from '../../src/lab/sim/simulation.js';
 import { hangMs } from '../hang.js';
-import { inTurn, trials } from '../seeds.js';
+import { trials } from '../seeds.js';
 import { soak, test } from '../soak.js';
 import { coordinator } from './bugs/coordinator.js';
 import { directories } from './bugs/directories.js';
 import { members } from './bugs/members.js';
 import { ownership } from './bugs/ownership.js';
 import { sharing } from './bugs/sharing.js';
-import { differencesOf } from './differences.js';
 import type { Exhibit } from './exhibit.js';
 import { exhibits } from './exhibits.js';
-import { hunt, runPinned, runSeed, seedsFor } from './hunt.js';
+import { hunt } from './hunt.js';
+import { base, crash } from './plan.js';
+import { checkBug, findByScenario, findBySeed, searchSeedsMax, withoutBug } from './search.js';
 
 /** Found by one of the first seeds. `npm run museum` looks for all bugs. */
 const early = [
@@ -29,7 +30,6 @@ const early = [
 ];
 const pinned = exhibits.filter(({ scenario }) => scenario !== undefined);
 const seedsMax = 32;
-const changingSeedsMax = 120;
 
 // A thread keeps every copy of the sources that it has loaded, so each test gets a new one.
 function poolOf(t: ExecutionContext): Piscina {
@@ -39,71 +39,120 @@ function poolOf(t: ExecutionContext): Piscina {
   return pool;
 }
 
-/** The recorded seed is the first one that finds the bug. The others run only if it does not. */
+const recordOf = (id: string) => readScore().bugs.find((bug) => bug.id === id);
+const exhibitOf = (id: string) => exhibits.find((exhibit) => exhibit.id === id);
+
 async function find(t: ExecutionContext, exhibit: Exhibit, seedsMax: number) {
-  const pool = poolOf(t);
-  const seed = readScore().bugs.find(({ id }) => id === exhibit.id)?.swarm?.seed ?? Infinity;
-  const isInReach = seed <= seedsFor(exhibit, seedsMax);
-  const invariant = isInReach ? await runSeed(pool, exhibit, seed) : undefined;
-  return invariant === undefined ? await hunt(pool, exhibit, seedsMax) : { seed, invariant };
+  const recorded = recordOf(exhibit.id)?.swarm?.seed;
+  return (await findBySeed(poolOf(t), exhibit, { recorded, seedsMax })) ?? {};
 }
 
 soak('the check of the score notices a seed that no longer catches its bug', async (t) => {
-  const exhibit = exhibits.find(({ id }) => id === 'one-node-too-few');
-  const recorded = readScore().bugs.find(({ id }) => id === exhibit?.id);
-  if (exhibit === undefined) return t.fail('there is no such exhibit');
-  // A thread keeps the modules that it has loaded, so the copy needs a name of its own.
-  const without = { ...exhibit, id: `${exhibit.id}-without`, edits: [] };
+  const [exhibit, recorded] = [exhibitOf('one-node-too-few'), recordOf('one-node-too-few')];
   const pool = poolOf(t);
 
-  t.deepEqual(await differencesOf(pool, exhibit, recorded), []);
-  t.deepEqual(await differencesOf(pool, without, recorded), [
-    `seed ${recorded?.swarm?.seed} breaks nothing; expected '${recorded?.swarm?.invariant}'`,
-  ]);
+  t.not((await checkBug(pool, exhibit, { recorded, seedsMax })).kind, 'failed');
+  t.deepEqual(await checkBug(pool, withoutBug(exhibit), { recorded, seedsMax: 2 }), {
+    kind: 'failed',
+    text: 'none of 2 seeds finds it',
+  });
 });
 
-for (const id of inTurn(early)) {
+/** A bug that only these seeds show. The simulator is replaced, so that they never move. */
+function shownBy(id: string, seeds: number[], text = 'a text'): Exhibit {
+  const find = 'export async function runScenario(scenario, options = {}) {';
+  const violation = `${JSON.stringify(seeds)}.includes(scenario.seed) ? { invariant: 'it holds', text: '${text}' } : undefined`;
+  const replace = `${find} return { seed: scenario.seed, counts: { simulatedMs: 0 }, violation: ${violation} };`;
+  return { id, title: '', seen: '', edits: [{ file: 'lab/sim/simulation.js', find, replace }] };
+}
+
+const swarm = { seed: 1, invariant: 'it holds' };
+
+test.serial('the check searches on when a seed has moved, up to its bound', async (t) => {
+  const check = (seedsMax) =>
+    checkBug(pool, shownBy('moved', [3]), { recorded: { swarm, pinned: null }, seedsMax });
+  const pool = poolOf(t);
+
+  t.deepEqual(await check(3), { kind: 'moved', text: "seed 3 breaks 'it holds'" });
+  t.deepEqual(await check(2), { kind: 'failed', text: 'none of 2 seeds finds it' });
+});
+
+soak('a recorded seed that breaks another invariant has moved, too', async (t) => {
+  const recorded = { swarm: { seed: 1, invariant: 'another one' }, pinned: null };
+
+  t.deepEqual(await checkBug(poolOf(t), shownBy('other', [1]), { recorded, seedsMax }), {
+    kind: 'moved',
+    text: "seed 1 breaks 'it holds'",
+  });
+});
+
+soak('a scenario that misses its bug is tried with other seeds', async (t) => {
+  const exhibit = { ...shownBy('scenario', [3]), scenario: pinned[0].scenario };
+  const recorded = { swarm: null, pinned: { invariant: 'it holds' } };
+
+  t.deepEqual(await checkBug(poolOf(t), exhibit, { recorded, seedsMax }), {
+    kind: 'moved',
+    text: "its scenario with seed 3 breaks 'it holds'",
+  });
+});
+
+soak('a run that also breaks the code without the bug has not found the bug', async (t) => {
+  // No cluster has a leader 10 ms after all of its nodes were down.
+  const faults = [crash(0, base.safetyMs, 'n1', 'n2', 'n3')];
+  const scenario = { ...base, faults, operations: [], livenessMs: 10 };
+  const exhibit = { ...shownBy('control', [3]), scenario };
+  const recorded = { swarm: null, pinned: { invariant: 'it holds' } };
+
+  const { kind, text } = await checkBug(poolOf(t), exhibit, { recorded, seedsMax });
+
+  t.is(kind, 'failed');
+  t.regex(text, /seed 3 breaks 'it holds', and '.+' without the bug$/);
+});
+
+soak('an edit that uses a lost name does not count as a bug that was found', async (t) => {
+  const exhibit = shownBy('outdated', [1], 'n1: oldName is not defined');
+  const recorded = { swarm, pinned: null };
+
+  await t.throwsAsync(checkBug(poolOf(t), exhibit, { recorded, seedsMax }), {
+    message: /^outdated: its edits do not fit the source/,
+  });
+});
+
+for (const id of early) {
   soak(`the swarm finds ${id} within ${seedsMax} seeds`, async (t) => {
-    const exhibit = exhibits.find((one) => one.id === id);
-    t.truthy(exhibit);
-    if (exhibit === undefined) return;
-
-    const { seed, invariant } = await find(t, exhibit, seedsMax);
+    const { seed, invariant } = await find(t, exhibitOf(id), seedsMax);
 
     t.log(`seed ${seed}: ${invariant}`);
     t.true(seed !== undefined);
   });
 }
 
-for (const exhibit of inTurn([...members, ...coordinator, ...ownership, ...directories])) {
-  soak(`the swarm with changes finds ${exhibit.id} within ${changingSeedsMax} seeds`, async (t) => {
+for (const exhibit of [...members, ...coordinator, ...ownership, ...directories]) {
+  soak(`the swarm with changes finds ${exhibit.id} within ${searchSeedsMax} seeds`, async (t) => {
     t.timeout(hangMs);
-    const { seed, invariant } = await find(t, exhibit, changingSeedsMax);
+    const { seed, invariant } = await find(t, exhibit, searchSeedsMax);
 
     t.log(`seed ${seed}: ${invariant}`);
     t.true(seed !== undefined);
   });
 }
 
-for (const exhibit of inTurn(sharing)) {
+for (const exhibit of sharing) {
   soak(`the seeds of a shared store find ${exhibit.id}`, async (t) => {
     t.timeout(hangMs);
 
-    t.not((await find(t, exhibit, changingSeedsMax)).seed, undefined);
+    t.not((await find(t, exhibit, searchSeedsMax)).seed, undefined);
   });
 }
 
 for (const exhibit of pinned) {
   const register = exhibit === pinned[0] ? test.serial : soak;
   register(`the scenario of ${exhibit.id} breaks something, and nothing without it`, async (t) => {
-    // Each scenario has failed once, so today's code always runs it.
-    t.is((await runScenario(exhibit.scenario)).violation, undefined);
-    if (!inTurn(pinned).includes(exhibit)) return;
+    const { seed, invariant } = (await findByScenario(poolOf(t), exhibit)) ?? {};
 
-    const broken = await runPinned(poolOf(t), exhibit);
-
-    t.log(broken?.invariant);
-    t.not(broken?.invariant, undefined);
+    t.log(`seed ${seed}: ${invariant}`);
+    t.not(invariant, undefined);
+    t.is((await runScenario({ ...exhibit.scenario, seed })).violation, undefined);
   });
 }
 

@@ -30,6 +30,14 @@ export function seedsFor(exhibit: Exhibit, seeds: number): number {
   return exhibit.directories ? 10 * seeds : seeds;
 }
 
+/** Throws if an edit uses a name that the source has lost: every seed would seem to find the bug. */
+function invariantOf({ id }: Exhibit, violation: RunResult['violation']): string | undefined {
+  // Each simulator has its own fields for what has happened.
+  const lost = /\w+ is not defined/.exec(Object.values(violation ?? {}).join('\n'));
+  if (lost !== null) throw new Error(`${id}: its edits do not fit the source: ${lost[0]}`);
+  return violation?.invariant;
+}
+
 /** Runs seeds 1, 2, … until one breaks something. */
 export async function hunt(pool: Piscina, exhibit: Exhibit, wanted: number): Promise<Hunt> {
   const seedsMax = seedsFor(exhibit, wanted);
@@ -47,7 +55,7 @@ export async function hunt(pool: Piscina, exhibit: Exhibit, wanted: number): Pro
     for (const { counts } of reports) simulatedMs += counts.simulatedMs;
     const last = reports.at(-1);
     if (last?.violation === undefined) continue;
-    const { invariant } = last.violation;
+    const invariant = invariantOf(exhibit, last.violation);
     return { seed: last.seed, invariant, seeds, simulatedHours: simulatedMs / 3_600_000 };
   }
   return { seed: undefined, invariant: undefined, seeds, simulatedHours: simulatedMs / 3_600_000 };
@@ -63,7 +71,7 @@ export async function runSeed(
   const filename = seedsFileOf(exhibit, copy.root);
   const task: SeedsTask = { firstSeed: seed, count: 1, ...kindOf(exhibit) };
   const [report]: SeedReport[] = await pool.run(task, { filename, name: 'runSeeds' });
-  return report?.violation?.invariant;
+  return invariantOf(exhibit, report?.violation);
 }
 
 /** What came of the scenario that is kept for a bug. */
@@ -73,13 +81,20 @@ interface Pinned {
 }
 
 /** Runs the scenario that is kept for a bug; `undefined` if none is. */
-export async function runPinned(pool: Piscina, exhibit: Exhibit): Promise<Pinned | undefined> {
+export async function runPinned(
+  pool: Piscina,
+  exhibit: Exhibit,
+  seed: number | undefined = exhibit.scenario?.seed,
+): Promise<Pinned | undefined> {
   if (exhibit.scenario === undefined) return undefined;
   await using copy = await copyWith(exhibit);
   const filename = new URL('lab/sim/simulation.js', copy.root).href;
-  const { violation }: RunResult = await pool.run(exhibit.scenario, {
-    filename,
-    name: 'runScenario',
-  });
-  return { invariant: violation?.invariant };
+  const { violation }: RunResult = await pool.run(
+    { ...exhibit.scenario, seed },
+    {
+      filename,
+      name: 'runScenario',
+    },
+  );
+  return { invariant: invariantOf(exhibit, violation) };
 }

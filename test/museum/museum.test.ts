@@ -2,13 +2,22 @@ import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { readScore } from '../../src/cli/report/museum-score.js';
 import { editedFiles } from './copy.js';
-import { exhibits } from './exhibits.js';
+import { exhibits, shardOf } from './exhibits.js';
 import { pageFile, pageOf } from './page.js';
 import { pitfalls } from './pitfalls.js';
 
 test('there are at least thirty bugs, each with a name of its own', (t) => {
   t.true(exhibits.length >= 30);
   t.is(new Set(exhibits.map(({ id }) => id)).size, exhibits.length);
+});
+
+test('the shards of the bugs are all of them together, and a wrong shard is refused', (t) => {
+  const ids = exhibits.map(({ id }) => id);
+
+  t.deepEqual(['1/3', '2/3', '3/3'].flatMap((shard) => shardOf(ids, shard)).sort(), ids.toSorted());
+  for (const shard of ['0/3', '4/3', '1/0', '1', '']) {
+    t.throws(() => shardOf(ids, shard), { message: /expected NUMBER\/COUNT/ });
+  }
 });
 
 test('a pitfall has an exhibit, or a reason why there is none', (t) => {

@@ -7,11 +7,17 @@ import {
   scoreFile,
 } from '../../src/cli/report/museum-score.js';
 import { pitfalls } from './pitfalls.js';
+import { searchSeedsMax } from './search.js';
 
 export const pageFile: URL = new URL('museum.md', scoreFile);
 
 export function pageOf(score: MuseumScore): string {
-  const { bugs, seedsMax, simulatedHours } = score;
+  const { bugs, simulatedHours } = score;
+  // `--renew` searches further than a measurement of all bugs.
+  const seedsMax = Math.max(
+    score.seedsMax,
+    ...bugs.map(({ swarm, directories }) => Math.ceil((swarm?.seed ?? 0) / (directories ? 10 : 1))),
+  );
   const found = bugs.filter(({ swarm }) => swarm !== null).length;
   const shown = bugs.filter(isCaught).length - found;
   const missed = bugs.length - found - shown;
@@ -32,9 +38,9 @@ export function pageOf(score: MuseumScore): string {
     '[harmed disks](internals/directories.md#how-it-is-opened).',
     '',
     '`npm run museum` writes this page and its figures, [museum.json](museum.json); do not edit',
-    'them. `npm run museum -- --check` runs only the recorded seed and scenario of each bug, and',
-    'fails if one of them no longer breaks the same invariant. `--renew --only ID,…` measures some',
-    'bugs again.',
+    'them. `npm run museum -- --check` runs the recorded seed and scenario of each bug. If a change',
+    `of timing has moved them, it searches on, and fails only if none of ${searchSeedsMax} seeds finds the bug.`,
+    '`--renew --only ID,…` measures some bugs again, which saves that search.',
     '',
     `Of ${bugs.length} bugs the swarm found ${found} within ${seedsMax} seeds each ` +
       `(${10 * seedsMax} of the short seeds of harmed disks), in ` +

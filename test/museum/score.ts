@@ -7,15 +7,15 @@
  * if a bug was found by neither the swarm nor a pinned scenario, and has no safeguard that would
  * explain it.
  *
- *     npm run museum -- --renew --only ID,…
+ *     npm run museum -- --renew [--seeds 300] --only ID,…
  *
  * Measures these exhibits, and puts them into the record beside the others.
  *
- *     npm run museum -- --check [--rotate] [--threads 2] [--only ID,…]
+ *     npm run museum -- --check [--seeds 300] [--threads 2] [--only ID,…] [--shard 1/4]
  *
- * Runs only the seed and the scenario that docs/museum.json records for each bug, and writes
- * nothing. Exits with 1 if one of them breaks another invariant than it did, or none. With
- * `--rotate`, it checks a twentieth of the bugs, chosen by the checksum of the source.
+ * Runs the seed and the scenario that docs/museum.json records for each bug, and searches on if
+ * they miss it. Writes nothing. Exits with 1 if no seed finds a bug. `--shard 1/4` takes the first
+ * of four equal shares of the bugs.
  *
  *     npm run museum -- --page
  *
@@ -33,33 +33,34 @@ import {
   scoreFile,
 } from '../../src/cli/report/museum-score.js';
 import { describeCommit, describeMachine } from '../../src/lab/measure/machine.js';
-import { partOf, rotation } from '../rotation.js';
-import { rotations } from '../seeds.js';
-import { differencesOf } from './differences.js';
 import type { Exhibit } from './exhibit.js';
-import { exhibits } from './exhibits.js';
+import { exhibits, shardOf } from './exhibits.js';
 import { hunt, runPinned } from './hunt.js';
 import { pageFile, pageOf } from './page.js';
+import { checkBug, searchSeedsMax, type Verdict } from './search.js';
 
 const { values: options } = parseArgs({
   options: {
-    seeds: { type: 'string', default: '60' },
+    seeds: { type: 'string' },
     threads: { type: 'string', default: String(availableParallelism()) },
     only: { type: 'string' },
     renew: { type: 'boolean' },
     check: { type: 'boolean' },
-    rotate: { type: 'boolean' },
+    shard: { type: 'string' },
     page: { type: 'boolean' },
   },
 });
-const seedsMax = Number(options.seeds);
+const seedsMax = Number(options.seeds ?? (options.check || options.renew ? searchSeedsMax : 60));
 const threads = Number(options.threads);
+if (![seedsMax, threads].every((count) => Number.isInteger(count) && count > 0)) {
+  throw new RangeError('--seeds and --threads must be whole numbers above 0');
+}
 const wanted = options.only?.split(',');
 const stranger = wanted?.find((id) => !exhibits.some((exhibit) => exhibit.id === id));
 if (stranger !== undefined) throw new RangeError(`no exhibit is called '${stranger}'`);
-if (options.rotate && !options.check) throw new RangeError('--rotate needs --check');
+if (options.shard !== undefined && !options.check) throw new RangeError('--shard needs --check');
 const named = exhibits.filter(({ id }) => wanted === undefined || wanted.includes(id));
-const chosen = options.rotate ? partOf(named, { count: rotations, turn: rotation() }) : named;
+const chosen = shardOf(named, options.shard ?? '1/1');
 
 if (options.page) await writeFile(pageFile, pageOf(readScore()));
 else process.exitCode = (await (options.check ? check() : measure())) ? 0 : 1;
@@ -125,22 +126,30 @@ async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
   };
 }
 
-/** Resolves to whether every bug is caught as recorded. */
+/** Resolves to whether every bug is still found. */
 async function check(): Promise<boolean> {
   const { bugs } = readScore();
   const gone = bugs.filter((bug) => !exhibits.some(({ id }) => id === bug.id));
-  for (const { id } of gone) console.log(`${id}: DIFFERS: it has no exhibit`);
-  const sameness = await forEachExhibit(async (pool, exhibit) => {
+  for (const { id } of gone) console.log(`${id}: FAILED: it has no exhibit`);
+  const verdicts = await forEachExhibit(async (pool, exhibit) => {
     const recorded = bugs.find(({ id }) => id === exhibit.id);
-    const differences = await differencesOf(pool, exhibit, recorded);
-    const same = recorded && isCaught(recorded) ? 'as recorded' : 'not caught in the record';
-    const text = differences.length === 0 ? same : `DIFFERS: ${differences.join('; ')}`;
-    console.log(`${exhibit.id}: ${text}`);
-    return differences.length === 0;
+    const { kind, text } = await checkBug(pool, exhibit, { recorded, seedsMax });
+    console.log(`${exhibit.id}: ${kind === 'failed' ? 'FAILED' : kind}: ${text}`);
+    return { id: exhibit.id, kind };
   });
-  const differing = gone.length + sameness.filter((isSame) => !isSame).length;
-  console.log(`${differing} of ${gone.length + sameness.length} bugs differ from the record.`);
-  return differing === 0;
+  const idsOf = (wanted: Verdict['kind']): string[] =>
+    verdicts.filter(({ kind }) => kind === wanted).map(({ id }) => id);
+  const moved = idsOf('moved');
+  const failed = [...gone.map(({ id }) => id), ...idsOf('failed')];
+  if (moved.length > 0) {
+    console.log(
+      `To save the search next time: npm run museum -- --renew --only ${moved.join(',')}`,
+    );
+  }
+  if (failed.length > 0) console.log(`These have failed: ${failed.join(',')}`);
+  const count = gone.length + verdicts.length;
+  console.log(`Of ${count} bugs ${moved.length} have moved, and ${failed.length} have failed.`);
+  return failed.length === 0;
 }
 
 /** Works on as many of the chosen exhibits at a time as there are threads. Keeps their order. */

@@ -7,7 +7,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import { directoryOf } from '../directory.js';
 import { root } from '../package/project.js';
-import { checksumOf, partOf } from '../rotation.js';
+import { checksumOf } from '../rotation.js';
 import { chooseSeeds } from '../seeds.js';
 import { fileOf } from './cost-meter.js';
 
@@ -59,12 +59,6 @@ test('a rotation has a twentieth of the seeds, new ones, and those that have fai
   t.deepEqual(seeds('rotating', 0), [77, 1, 2, 100_000, 100_001]);
   t.deepEqual(seeds('rotating', 1), [77, 1, 2, 200_000, 200_001]);
   t.deepEqual(seeds('full', 1), [77, ...Array.from({ length: 40 }, (_, at) => at + 1)]);
-});
-
-test('the rotating parts of a list are all of it together', (t) => {
-  const list = [1, 2, 3, 4, 5, 6, 7];
-
-  t.deepEqual([7, 8, 9].flatMap((turn) => partOf(list, { count: 3, turn })).sort(), list);
 });
 
 test('the checksum follows the code, and not its line ends or stray files', (t) => {
