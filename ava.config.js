@@ -9,8 +9,12 @@
  * only the files whose path below test/ begins like that.
  */
 import { checkMode, writeGroups } from './test/runner/groups.js';
+import { readTable } from './test/runner/parts.js';
 
-/** `BALSA_SOAK` is `1` for the soak, `full` for all seeds, and `short` for all tests at quick sizes. */
+/**
+ * `BALSA_SOAK` is `1` for the soak, `full` for all seeds, `failed` for no fresh seeds, and `short`
+ * for all tests at quick sizes.
+ */
 const mode = checkMode(process.env.BALSA_SOAK);
 const isSoak = mode !== undefined;
 
@@ -18,9 +22,12 @@ const isSoak = mode !== undefined;
 const hasFiles = process.argv.slice(2).some((word) => /\btest[/\\]/.test(word));
 
 /** Long groups run first, so that no core waits for one of them at the end. */
-const long = isSoak
-  ? /[/\\](?:cli[/\\]bench|cluster[/\\](?:directories|faults)|lab[/\\](?:faults|sim|test)|museum|package|sharing|store)\b/
-  : /[/\\](?:cli|cluster|lab|store|sharing|actor)\.cjs$/;
+const costs = Object.assign({}, ...readTable().parts);
+function lengthOf(file) {
+  const group = /\/groups\/\w+\/(.*)\.cjs$/.exec(file.replaceAll('\\', '/'))?.[1];
+  if (isSoak) return costs[`soak:${group}`] ?? 0;
+  return Number(['cli', 'cluster', 'lab', 'store', 'sharing', 'actor'].includes(group));
+}
 
 export default {
   files: hasFiles ? ['test/**/*.test.ts'] : writeGroups({ mode, only: process.env.BALSA_ONLY }),
@@ -37,5 +44,5 @@ export default {
   },
   // For tests that hang: no test of any process has ended for so long.
   timeout: mode === 'full' ? '15m' : '5m',
-  sortTestFiles: (a, b) => Number(long.test(b)) - Number(long.test(a)),
+  sortTestFiles: (a, b) => lengthOf(b) - lengthOf(a),
 };

@@ -1,9 +1,9 @@
 /**
- * Every seed that has ever failed, by its program. The soak runs them all, whatever the rotation.
+ * Every seed that has ever failed, by its program. Every run of CI runs them all.
  * When a seed fails, add it here in the commit that fixes the bug.
  *
  * Seeds of the swarm that stand for one known bug have a test of their own, too
- * (lab/sim/swarm.both.test.ts).
+ * (lab/sim/failed-seeds.soak.test.ts).
  */
 export const failedSeeds = {
   swarm: [

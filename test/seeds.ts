@@ -5,12 +5,14 @@
  *     npm run soak           a twentieth of the full count, chosen by the checksum of the source
  *     npm run release-check  the full count of fixed seeds
  *
- * The last two also run each seed that has ever failed.
+ * The last two also run each seed that has ever failed. So does every run of CI, with
+ * `BALSA_SOAK=failed`.
  */
+import { createRequire } from 'node:module';
 import { failedSeeds, type Program } from './failed-seeds.js';
 import { rotation } from './rotation.js';
 
-export type Depth = 'quick' | 'rotating' | 'full';
+export type Depth = 'quick' | 'failed' | 'rotating' | 'full';
 
 export interface SeedCounts {
   readonly quick: number;
@@ -19,10 +21,10 @@ export interface SeedCounts {
   readonly first?: number;
 }
 
-const soak = process.env['BALSA_SOAK'] ?? 'short';
-const depth: Depth = soak === 'short' ? 'quick' : soak === 'full' ? 'full' : 'rotating';
+const depths: Record<string, Depth> = { short: 'quick', failed: 'failed', full: 'full' };
+const depth: Depth = depths[process.env['BALSA_SOAK'] ?? 'short'] ?? 'rotating';
 
-/** So many rotations together run a full count. A larger share does not fit into the time of CI. */
+/** So many rotations together run a full count. */
 const rotations = 20;
 
 function shareOf(full: number): number {
@@ -39,12 +41,13 @@ export function chooseSeeds(
   run: { readonly depth: Depth; readonly turn: () => number; readonly failed: readonly number[] },
 ): number[] {
   if (run.depth === 'quick') return seedsFrom(first, quick);
-  const chosen =
-    run.depth === 'full'
-      ? seedsFrom(first, full)
-      : seedsFrom(100_000 * (1 + (run.turn() % 40_000)), shareOf(full));
   // The quick seeds reach what a test wants to have seen.
-  return [...new Set([...run.failed, ...seedsFrom(first, quick), ...chosen])];
+  const seeds = [...run.failed, ...seedsFrom(first, quick)];
+  if (run.depth === 'full') seeds.push(...seedsFrom(first, full));
+  if (run.depth === 'rotating') {
+    seeds.push(...seedsFrom(100_000 * (1 + (run.turn() % 40_000)), shareOf(full)));
+  }
+  return [...new Set(seeds)];
 }
 
 /** The seeds that a program runs with. */
@@ -55,14 +58,18 @@ export function seedsOf(program: Program, counts: SeedCounts): number[] {
 /** How many random trials to make, such as runs of a property or kills. Each commit has others. */
 export function trials(quick: number, full: number): number {
   if (depth === 'rotating') return Math.max(quick, shareOf(full));
-  return depth === 'quick' ? quick : full;
+  return depth === 'full' ? full : quick;
 }
 
-/** The steps at which to make a fault, from 1 on. The soak takes the first, and then every fifth. */
+/**
+ * The steps at which to make a fault, from 1 on. The soak takes the first, and then every fifth.
+ * Five rounds of the parts of CI take them all.
+ */
 export function* faultSteps(): Generator<number, never> {
   yield 1;
   const stride = depth === 'rotating' ? 5 : 1;
-  for (let step = 2 + (stride === 1 ? 0 : rotation() % stride); ; step += stride) yield step;
+  const { round } = createRequire(import.meta.url)('../../test/runner/parts.js').readTurn();
+  for (let step = 2 + (round % stride); ; step += stride) yield step;
 }
 
 /** The seed of fast-check. A property that fails prints it. */

@@ -1,5 +1,14 @@
-/** Adds the CPU time of each test file of a process to the file that `BALSA_COSTS` names. */
+/**
+ * Adds the CPU time of each test file of a process to the file that `BALSA_COSTS` names, and the
+ * time that the whole group has taken to the file of that name with `.groups`.
+ */
 import { appendFileSync, readFileSync } from 'node:fs';
+
+export interface Group {
+  readonly name: string;
+  /** Below test/. */
+  readonly files: readonly string[];
+}
 
 const tests = new URL('../../../test/', import.meta.url);
 
@@ -32,9 +41,13 @@ export class CostMeter {
   readonly #secondsByTitle = new Map<string, number>();
   #beganAt = 0;
 
-  constructor(files: readonly string[]) {
+  constructor({ name, files }: Group) {
     const output = this.#output;
-    if (output !== undefined) process.on('exit', () => appendFileSync(output, this.#lines(files)));
+    if (output === undefined) return;
+    process.on('exit', () => {
+      appendFileSync(output, this.#lines(files));
+      appendFileSync(`${output}.groups`, `${process.uptime().toFixed(1)} ${name}\n`);
+    });
   }
 
   begin(): void {

@@ -47,8 +47,10 @@ const alone = [
  * @returns {string | undefined}
  */
 export function checkMode(mode) {
-  if (mode === undefined || ['1', 'full', 'short'].includes(mode)) return mode;
-  throw new RangeError(`BALSA_SOAK is '${mode}'; expected 1, full or short. Else unset it.`);
+  if (mode === undefined || ['1', 'full', 'failed', 'short'].includes(mode)) return mode;
+  throw new RangeError(
+    `BALSA_SOAK is '${mode}'; expected 1, full, failed or short. Else unset it.`,
+  );
 }
 
 /**
@@ -83,24 +85,42 @@ export function filesOf(paths, { mode, only = '' }) {
 }
 
 /**
+ * All paths below test/.
+ * @returns {string[]}
+ */
+export function testPaths() {
+  const paths = readdirSync(`${root}test`, { recursive: true, encoding: 'utf8' });
+  return paths.map((path) => path.replaceAll('\\', '/'));
+}
+
+/**
+ * The files of a command, by their groups.
+ * @param {readonly string[]} paths Below test/.
+ * @param {{ mode?: string, only?: string }} command
+ * @returns {Map<string, string[]>}
+ */
+export function groupsOf(paths, command) {
+  const groups = new Map();
+  for (const path of filesOf(paths, command)) {
+    const group = groupOf(path, command.mode);
+    groups.set(group, [...(groups.get(group) ?? []), path]);
+  }
+  return groups;
+}
+
+/**
  * Writes the file of each group. Returns their paths.
  * @param {{ mode?: string, only?: string }} command
  * @returns {string[]}
  */
 export function writeGroups(command) {
-  const paths = readdirSync(`${root}test`, { recursive: true, encoding: 'utf8' });
-  const slashed = paths.map((path) => path.replaceAll('\\', '/'));
-  const groups = new Map();
-  for (const path of filesOf(slashed, command)) {
-    const group = groupOf(path, command.mode);
-    groups.set(group, [...(groups.get(group) ?? []), path]);
-  }
+  const groups = groupsOf(testPaths(), command);
   const folder = `dist/groups/${command.mode === undefined ? 'quick' : 'soak'}`;
   rmSync(root + folder, { recursive: true, force: true });
   return Array.from(groups, ([name, files]) => {
     const path = `${folder}/${name}.cjs`;
     const runner = JSON.stringify(`${root}dist/test/runner/shared-process.js`);
-    const text = `module.exports = require(${runner}).load(${JSON.stringify(files)});\n`;
+    const text = `module.exports = require(${runner}).load(${JSON.stringify({ name, files })});\n`;
     mkdirSync(dirname(root + path), { recursive: true });
     writeFileSync(root + path, text);
     return path;

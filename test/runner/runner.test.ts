@@ -28,7 +28,7 @@ test('BALSA_ONLY chooses files, and refuses a name that fits none', (t) => {
 });
 
 test('BALSA_SOAK refuses what is no mode', (t) => {
-  for (const mode of [undefined, '1', 'full', 'short']) t.is(checkMode(mode), mode);
+  for (const mode of [undefined, '1', 'full', 'failed', 'short']) t.is(checkMode(mode), mode);
   for (const mode of ['', '0', 'Full']) t.throws(() => checkMode(mode), { message: /expected 1,/ });
 });
 
@@ -56,6 +56,7 @@ test('a rotation has a twentieth of the seeds, new ones, and those that have fai
     chooseSeeds({ quick: 2, full: 40 }, { depth, turn: () => turn, failed: [77] });
 
   t.deepEqual(seeds('quick', 0), [1, 2]);
+  t.deepEqual(seeds('failed', 0), [77, 1, 2]);
   t.deepEqual(seeds('rotating', 0), [77, 1, 2, 100_000, 100_001]);
   t.deepEqual(seeds('rotating', 1), [77, 1, 2, 200_000, 200_001]);
   t.deepEqual(seeds('full', 1), [77, ...Array.from({ length: 40 }, (_, at) => at + 1)]);

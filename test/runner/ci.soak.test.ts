@@ -1,0 +1,181 @@
+/** The script of CI, in a repository whose tests are empty and whose tools only note their calls. */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import test from 'ava';
+import { directoryOf } from '../directory.js';
+import { root } from '../package/project.js';
+import { until } from '../until.js';
+
+const require = createRequire(join(root, 'test/runner/'));
+const { filesOf, testPaths } = require('./groups.js');
+const { readTable } = require('./parts.js');
+
+const soakFiles = filesOf(testPaths(), { mode: '1' });
+
+/** `FAIL` and `HANG` are words in the calls that do so. */
+const tool = `#!/bin/bash
+case "\${0##*/} $1" in
+  'node --version') echo "\${VERSION:-v20.20.0}"; exit ;;
+  'node --input-type=module') echo 1; exit ;;
+  'node -e') cat >/dev/null; exit ;;
+  'node test/runner/plan.js') exec "$NODE" "$@" ;;
+  'npm install') mkdir -p "$5/node_modules/node/bin"
+    printf '#!/bin/bash\\nVERSION=v%s exec "%s/node" "$@"' "\${6#node@}" "\${0%/*}" >"$5/node_modules/node/bin/node"
+    chmod +x "$5/node_modules/node/bin/node" ;;
+esac
+call="\${0##*/} $* [\${BALSA_SOAK-} \${BALSA_ONLY-}]"
+echo "$call" >>"$CALLS"
+if [[ -n "$HANG" && "$call" == *"$HANG"* ]]; then echo $$ >"$CALLS.pid"; exec sleep 300; fi
+if [[ -n "$FAIL" && "$call" == *"$FAIL"* ]]; then echo '  1 test failed'; exit 1; fi
+echo '  1 test passed'
+`;
+
+function repositoryOf(t) {
+  const folder = directoryOf(t);
+  const [cwd, bin, calls] = ['my clone', 'bin', 'calls'].map((name) => join(folder, name));
+  const write = (path, text = '') => {
+    mkdirSync(dirname(join(cwd, path)), { recursive: true });
+    writeFileSync(join(cwd, path), text);
+  };
+  const git = (...words) =>
+    execFileSync('git', ['-c', 'user.name=t', '-c', 'user.email=t@example.com', ...words], { cwd });
+  for (const file of soakFiles) write(`test/${file}`);
+  for (const path of ['.ci/run', '.ci/parts.json', '.gitignore', 'test/runner']) {
+    cpSync(join(root, path), join(cwd, path), { recursive: true });
+  }
+  write('.ci/turn', '1\n');
+  write('package.json', '{ "type": "module" }');
+  write('dist/test/failed-seeds.js', 'export const failedSeeds = {};');
+  write('src/etcd/größe.ts', 'export {};\n');
+  git('init', '--quiet');
+  git('add', '.');
+  git('commit', '--quiet', '--no-gpg-sign', '--message', 'first');
+  mkdirSync(bin);
+  for (const name of ['node', 'npm', 'npx', 'apt-get', 'sudo']) {
+    writeFileSync(join(bin, name), tool, { mode: 0o755 });
+  }
+
+  const start = (words, more = {}) => {
+    writeFileSync(calls, '');
+    const PATH = `${bin}:${process.env.PATH}`;
+    const env = { ...process.env, PATH, NODE: process.execPath, CALLS: calls, ...more };
+    const child = spawn('bash', ['.ci/run', ...words], { cwd, env, detached: true });
+    let output = '';
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (text) => (output += text));
+    const ended = once(child, 'close').then(([status]) => {
+      const called = readFileSync(calls, 'utf8');
+      const soaked = [...called.matchAll(/\[(?:1|full) (.*)\]/g)].flatMap(([, all]) =>
+        all.split(','),
+      );
+      return { status, output, called, soaked };
+    });
+    return { child, ended };
+  };
+  const run = (words, more) => start(words, more).ended;
+  return { cwd, calls, write, git, start, run };
+}
+
+test.serial('the turns together run each job once, and each runs the fixed ones', async (t) => {
+  const { write, run } = repositoryOf(t);
+  const runs = [];
+
+  for (const [at] of readTable().parts.entries()) {
+    write('.ci/turn', `${at + 1}\n`);
+    runs.push(await run([], { BALSA_ONLY: 'raft' }));
+  }
+
+  for (const { status, output, called } of runs) {
+    t.is(status, 0, output);
+    t.regex(output, /times npm cit.*\n(?:==.*\n)?\d+ passed, 0 failed\n$/);
+    for (const call of ['npm cit [ ]', 'biome check', 'npm start', 'ava [failed lab/sim/']) {
+      t.true(called.includes(call), call);
+    }
+  }
+  t.deepEqual(runs.flatMap(({ soaked }) => soaked).sort(), soakFiles);
+  const others = runs.flatMap(
+    ({ called }) => called.match(/--shard \S+|run\.js \w+|\[short/g) ?? [],
+  );
+  t.deepEqual(others.sort(), [
+    ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short'],
+    ...['run.js bun', 'run.js deno', 'run.js node', 'run.js node'],
+  ]);
+});
+
+test.serial('a wrong name, commit or turn, or a job in no part, is refused at once', async (t) => {
+  const { write, run } = repositoryOf(t);
+  const refuses = async (words, message) => {
+    const { status, output, called } = await run(words);
+    t.not(status, 0);
+    t.regex(output, message);
+    t.is(called, '');
+  };
+
+  await refuses(['99'], /there is no job "99"/);
+  await refuses(['--since', 'nowhere'], /git finds no commit "nowhere"/);
+  await refuses(['--resume'], /is for the release check/);
+  write('.ci/turn', 'next');
+  await refuses([], /\.ci\/turn has "next"/);
+  write('test/new/a.soak.test.ts');
+  await refuses([], /soak:new is in no part/);
+});
+
+test.serial('--since sees both places of a moved file, and one that git lacks', async (t) => {
+  const { cwd, write, git, run } = repositoryOf(t);
+  const foldersSince = async (commit) => {
+    const { status, output, soaked } = await run(['--since', commit]);
+    t.is(status, 0, output);
+    return [...new Set(soaked.map((file) => file.split('/')[0]))].sort();
+  };
+
+  t.deepEqual(await foldersSince('HEAD'), []);
+  mkdirSync(join(cwd, 'src/adapters'));
+  git('mv', 'src/etcd/größe.ts', 'src/adapters/größe.ts');
+  git('commit', '--quiet', '--no-gpg-sign', '--message', 'second');
+  t.deepEqual(await foldersSince('HEAD~1'), ['adapters', 'etcd']);
+  write('test/host/fixtures/a new one.ts');
+  rmSync(join(cwd, 'src/adapters'), { recursive: true });
+  t.deepEqual(await foldersSince('HEAD'), ['adapters', 'host']);
+});
+
+test.serial('a resumed release check runs what has not passed on these files', async (t) => {
+  const { write, run } = repositoryOf(t);
+  const resumed = () => run(['--full', '--resume']);
+
+  const first = await run(['--full', 'quick', '1']);
+  const second = await run(['--full', '--resume'], { FAIL: 'run.js wine' });
+  const third = await resumed();
+  await run(['--full', 'checks'], { FAIL: 'knip' });
+  const fourth = await resumed();
+  write('src/etcd/größe.ts', 'export const changed = 1;\n');
+  const fifth = await resumed();
+
+  t.regex(first.output, /\d+ jobs have not passed yet/);
+  t.deepEqual([...first.soaked, ...second.soaked].sort(), soakFiles);
+  t.like(second, { status: 1 });
+  t.notRegex(second.called, /npm cit/);
+  t.deepEqual(third.called.match(/run\.js \w+|ava|knip/g), ['run.js wine']);
+  t.regex(third.output, /every job of the release check has passed/);
+  t.deepEqual(fourth.called.match(/run\.js \w+|ava|knip/g), ['knip']);
+  t.deepEqual(fifth.soaked.sort(), soakFiles);
+});
+
+test.serial('Ctrl-C ends the job that runs, and it has not passed', async (t) => {
+  const { calls, start, run } = repositoryOf(t);
+  const { child, ended } = start(['--full', 'quick', 'checks', 'programs'], { HANG: 'knip' });
+  const pidOf = () => (existsSync(`${calls}.pid`) ? Number(readFileSync(`${calls}.pid`)) : 0);
+  await until(() => pidOf() > 0);
+
+  process.kill(-child.pid, 'SIGINT');
+  const { status, output, called } = await ended;
+  const resumed = await run(['--full', '--resume', 'quick', 'checks']);
+
+  t.is(status, 1);
+  t.regex(output, / passed, 1 failed\n$/);
+  t.notRegex(called, /npm start/);
+  t.throws(() => process.kill(pidOf(), 0), { code: 'ESRCH' });
+  t.deepEqual(resumed.called.match(/npm cit|knip/g), ['knip']);
+});

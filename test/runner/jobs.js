@@ -1,0 +1,54 @@
+/**
+ * The jobs of CI. .ci/run has the command of each.
+ *
+ * The scripts that plan a run are JavaScript, because they run before anything is installed.
+ */
+import { groupsOf } from './groups.js';
+
+export const everyRun = ['quick', 'checks', 'programs', 'failed-seeds'];
+
+/** They take minutes under an emulator. */
+export const releaseOnly = ['platforms:wine', 'platforms:arm64'];
+
+/** Stored bytes must not depend on the version of V8, and virtual time uses private fields of timers. */
+export const newestFolders = [
+  ...['protocol', 'storage', 'legacy', 'client/codec', 'releases/stored-', 'package/source-maps'],
+  ...['host', 'lab/test', 'clock'],
+];
+
+/** A search for moved seeds takes time, and each shard has a time limit of its own. */
+const museumShards = 4;
+
+/**
+ * The jobs that rotate. Each has its files, or the beginnings of their paths.
+ * @param {readonly string[]} paths Below test/.
+ * @returns {Map<string, readonly string[]>}
+ */
+export function rotatingJobs(paths) {
+  const shards = Array.from({ length: museumShards }, (_, at) => `${at + 1}/${museumShards}`);
+  return new Map([
+    ['newest', newestFolders],
+    ...['oldest', 'newest', 'bun', 'deno'].map((name) => [`platforms:${name}`, ['platforms/']]),
+    ...shards.map((shard) => [`museum:${shard}`, ['museum/']]),
+    ...Array.from(groupsOf(paths, { mode: '1' }), ([group, files]) => [`soak:${group}`, files]),
+  ]);
+}
+
+/**
+ * The files of the job `failed-seeds`: those that run a program which has such a seed, and those
+ * that are named after the job.
+ * @param {ReadonlyMap<string, string>} texts Of the files of the soak.
+ * @param {Readonly<Record<string, readonly number[]>>} failedSeeds
+ * @returns {string[]}
+ */
+export function filesWithFailedSeeds(texts, failedSeeds) {
+  const files = [...texts.keys()];
+  const programs = Object.keys(failedSeeds).filter((program) => failedSeeds[program].length > 0);
+  const running = programs.flatMap((program) => {
+    const call = new RegExp(`(?:seedsOf\\(|failedSeeds\\[)\\s*'${program}'`);
+    const found = files.filter((file) => call.test(texts.get(file)));
+    if (found.length > 0) return found;
+    throw new RangeError(`no file of the soak calls seedsOf('${program}', …)`);
+  });
+  return files.filter((file) => running.includes(file) || /(?:^|\/)failed-seeds\./.test(file));
+}

@@ -1,0 +1,133 @@
+/** Which tests a change has touched. */
+import { execFileSync } from 'node:child_process';
+import { posix } from 'node:path';
+
+/**
+ * A change in `src/NAME` touches `test/NAME`. This table has the other folders of test/ that a path
+ * touches; the first row that fits counts. A path without a row or a folder touches all.
+ */
+export const testedBy = [
+  ['src/actor/', ['host/']],
+  ['src/api/', ['store/', 'client/', 'cluster/calls/', 'etcd/', 'adapters/', 'lab/test/']],
+  ['src/cli/', ['etcd/commands', 'etcd/migrate', 'releases/', 'package', 'docs.']],
+  ['src/client/', ['store/', 'cluster/calls/', 'sharing/', 'lab/sim/', 'lab/test/', 'museum/']],
+  ['src/cluster/', ['host/', 'sharing/', 'releases/', 'lab/sim/', 'museum/']],
+  ['src/format/', ['cli/bench/']],
+  ['src/lab/live/', ['web/', 'cli/lab/']],
+  ['src/lab/load/', ['cli/bench/']],
+  ['src/lab/measure/', ['cli/bench/']],
+  ['src/lab/recording/', ['web/', 'lab/sim/']],
+  ['src/lab/check/', ['lab/sim/', 'web/', 'cli/lab/']],
+  ['src/lab/faults/', ['lab/sim/', 'lab/test/', 'museum/', 'cli/lab/']],
+  ['src/lab/sim/', ['lab/test/', 'storage/owner/', 'museum/', 'cli/lab/']],
+  ['src/lab/chistributed/', ['cli/chi/']],
+  ['src/legacy/', ['releases/']],
+  ['src/memory/', ['actor/', 'store/', 'cluster/limits/']],
+  ['src/network/', ['cluster/faults/', 'lab/sim/']],
+  ['src/protocol/', ['store/', 'releases/']],
+  ['src/raft/', ['replica/', 'lab/sim/', 'museum/']],
+  ['src/replica/', ['cluster/faults/', 'cluster/limits/', 'lab/sim/', 'museum/']],
+  ['src/runtime/', ['host/', 'package', 'platforms/']],
+  ['src/sharing/', ['cli/running/', 'lab/sim/', 'museum/']],
+  ['src/status/', ['cli/running/', 'lab/live/']],
+  ['src/storage/', ['cluster/directories/', 'releases/', 'lab/sim/', 'museum/']],
+  ['src/store/', ['cluster/calls/', 'releases/', 'lab/sim/', 'museum/']],
+  ['src/system/', ['storage/', 'sharing/', 'platforms/']],
+  ['src/time/', ['host/', 'lab/test/', 'clock']],
+  ['benchmarks/', ['cli/bench/']],
+  ['build', ['package', 'platforms/']],
+  ['examples/', ['docs.', 'package', 'cli/chi/', 'lab/chistributed/', 'lab/test/', 'sharing/']],
+  ['web/', ['web/', 'lab/live/']],
+  ['docs/museum.json', ['museum/']],
+  ['docs/', ['docs.', 'recipes.', 'lab/test/', 'storage/owner/']],
+  ['README.md', ['docs.', 'package']],
+  ['test/projects/', ['adapters/', 'host/', 'package', 'platforms/', 'releases/']],
+  ['.ci/', ['runner/']],
+  // The runner loads every test, though none imports it.
+  ...['compiled', 'groups', 'property', 'shared'].map((name) => [`test/runner/${name}`, ['']]),
+  ...['ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md'].map((path) => [path, ['docs.']]),
+  // The checks of every run read these.
+  ...['biome.json', 'knip.json', '.git'].map((path) => [path, []]),
+];
+
+/**
+ * The files that differ from a commit, whether they are committed or not. A file that has moved
+ * counts at both of its places.
+ * @param {string} commit
+ * @param {string} cwd
+ * @returns {string[]}
+ */
+export function changedSince(commit, cwd) {
+  const git = (...words) =>
+    execFileSync('git', words, { cwd, encoding: 'utf8', stdio: 'pipe', maxBuffer: 2 ** 28 });
+  let id;
+  try {
+    id = git('rev-parse', '--verify', '--end-of-options', `${commit}^{commit}`).trim();
+  } catch (cause) {
+    const advice =
+      'expected one that `git log` shows; a shallow clone needs `git fetch --unshallow`';
+    throw new RangeError(`git finds no commit ${JSON.stringify(commit)}; ${advice}`, { cause });
+  }
+  const changed = git('diff', '--name-only', '--no-renames', '-z', id, '--');
+  const added = git('ls-files', '--others', '--exclude-standard', '-z');
+  return (changed + added).split('\0').slice(0, -1);
+}
+
+/**
+ * The folders of test/ that a file touches by its place. `''` is all of them.
+ * @param {string} path
+ * @param {readonly string[]} entries Paths below test/.
+ * @returns {string[]}
+ */
+function foldersOf(path, entries) {
+  const row = testedBy.find(([start]) => path.startsWith(start))?.[1];
+  const own = placesOf(path).find((folder) => entries.some((test) => test.startsWith(folder)));
+  if (own !== undefined) return [own, ...(row ?? [])];
+  // Other code of the tests touches only the files that use it.
+  return row ?? (/^test\/.*\.ts$/.test(path) ? [] : ['']);
+}
+
+/**
+ * Where the tests of a file may be: in the folder of its module, or in the nearest one around it.
+ * @param {string} path
+ * @returns {string[]}
+ */
+function placesOf(path) {
+  const module = /^src\/((?:lab\/)?[^/]+\/)/.exec(path)?.[1];
+  if (module !== undefined) return [module];
+  const names = path.startsWith('test/') ? path.split('/').slice(1, -1) : [];
+  return names.map((_, at) => `${names.slice(0, at + 1).join('/')}/`).reverse();
+}
+
+/** @param {string} path Below test/. */
+function isEntry(path) {
+  return path.endsWith('.test.ts') || path === 'platforms/run.ts';
+}
+
+/**
+ * The tests in the folders of the changed files, and those that use a changed file, directly or
+ * through other files of test/.
+ * @param {readonly string[]} changed From the root of the project.
+ * @param {ReadonlyMap<string, string>} texts Of the TypeScript files, by their paths below test/.
+ * @returns {string[]}
+ */
+export function touchedTests(changed, texts) {
+  const uses = [...texts].flatMap(([test, text]) =>
+    Array.from(text.matchAll(/['`]((?:\.\.?|fixtures)\/[^'`?$\n]*)/g), ([, relative]) => ({
+      user: `test/${test}`,
+      used: posix.join('test', test, '..', relative).replace(/\.js$/, '.ts'),
+    })),
+  );
+  const reached = new Set(changed);
+  for (const path of reached) {
+    for (const { user, used } of uses) {
+      // The name of a fixture may be a variable.
+      if (used.endsWith('/fixtures/') ? path.startsWith(used) : path === used) reached.add(user);
+    }
+  }
+  const entries = [...texts.keys()].filter(isEntry);
+  const folders = [...new Set(changed.flatMap((path) => foldersOf(path, entries)))];
+  return entries.filter(
+    (test) => reached.has(`test/${test}`) || folders.some((folder) => test.startsWith(folder)),
+  );
+}

@@ -1,0 +1,59 @@
+/** `--since` must not pass over a test that a change has touched. */
+import { readdirSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import test from 'ava';
+import { root } from '../package/project.js';
+
+const require = createRequire(join(root, 'test/runner/'));
+const { testPaths } = require('./groups.js');
+const { testedBy, touchedTests } = require('./touched.js');
+
+const texts = new Map([
+  ['cli/bench/a.soak.test.ts', ''],
+  ['cli/chi/a.soak.test.ts', "new URL('../../etcd/fixtures/program.js', import.meta.url)"],
+  ['etcd/a.soak.test.ts', "import { suite } from '../store/suite.js';"],
+  ['etcd/fixtures/program.ts', ''],
+  ['lab/text/a.both.test.ts', "import { a } from '../../../src/etcd/limits.js';"],
+  ['store/suite.ts', "import { until } from '../until.js';"],
+  ['until.ts', "new URL('./fixtures/' + name, import.meta.url)"],
+]);
+const touched = (...changed) =>
+  touchedTests(changed, texts).map((path) => path.replace(/\/a\..*/, ''));
+
+test('a change touches the tests of its folder, and those that import it', (t) => {
+  t.deepEqual(touched('src/etcd/locks/line.ts'), ['etcd']);
+  t.deepEqual(touched('src/etcd/limits.ts'), ['etcd', 'lab/text']);
+  t.deepEqual(touched('src/cli/main.ts'), ['cli/bench', 'cli/chi']);
+  t.deepEqual(touched('src/lab/text/scan.ts', 'benchmarks/idle.ts'), ['cli/bench', 'lab/text']);
+  t.deepEqual(touched('test/cli/chi/removed.soak.test.ts'), ['cli/chi']);
+});
+
+test('a file of the tests touches all that use it, also through others', (t) => {
+  t.deepEqual(touched('test/until.ts'), ['etcd']);
+  t.deepEqual(touched('test/fixtures/any.ts'), ['etcd']);
+  t.deepEqual(touched('test/etcd/fixtures/program.ts'), ['cli/chi', 'etcd']);
+});
+
+test('a file without a known place touches all tests, and a setting of the linter none', (t) => {
+  const unknown = ['src/new/a.ts', 'src/errors.ts', 'package-lock.json', 'test/runner/groups.js'];
+
+  for (const path of unknown) t.is(touched(path).length, 4, path);
+  t.deepEqual(touched('biome.json'), []);
+});
+
+test('the table of what a change touches names only folders that exist', (t) => {
+  const tests = testPaths().map((path) => `${path}/`);
+  const exists = (start) => {
+    const [, folder, name] = /^(.*\/)?(.*)$/.exec(start);
+    return readdirSync(join(root, folder ?? '')).some((found) => found.startsWith(name));
+  };
+
+  for (const [start, folders] of testedBy) {
+    t.true(exists(start), start);
+    t.deepEqual(
+      folders.filter((folder) => !tests.some((path) => path.startsWith(folder))),
+      [],
+    );
+  }
+});
