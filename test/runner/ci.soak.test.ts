@@ -121,6 +121,8 @@ test.serial('a wrong name, commit or turn, or a job in no part, is refused at on
   await refuses([], /\.ci\/turn has "next"/);
   write('test/new/a.soak.test.ts');
   await refuses([], /soak:new is in no part/);
+  write('.ci/parts.json', '{ "everyRun": { "quick": "100" }, "parts": [] }');
+  await refuses([], /parts\.json cannot be read: a cost is not a number/);
 });
 
 test.serial('--since sees both places of a moved file, and one that git lacks', async (t) => {

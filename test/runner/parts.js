@@ -18,7 +18,10 @@ export const tableFile = new URL('../../.ci/parts.json', import.meta.url);
 /** @returns {Table} */
 export function readTable() {
   try {
-    return JSON.parse(readFileSync(tableFile, 'utf8').trim());
+    const table = JSON.parse(readFileSync(tableFile, 'utf8').trim());
+    const costs = [table.everyRun, ...table.parts].flatMap(Object.values);
+    if (costs.every(Number.isFinite)) return table;
+    throw new TypeError('a cost is not a number');
   } catch (cause) {
     const advice = 'take it from git, and run `npm run parts`';
     throw new RangeError(`.ci/parts.json cannot be read: ${cause.message}; ${advice}`, { cause });
