@@ -4,6 +4,7 @@ import type { ExecutionContext } from 'ava';
 import { Piscina } from 'piscina';
 import { readScore } from '../../src/cli/report/museum-score.js';
 import { runScenario } from '../../src/lab/sim/simulation.js';
+import { drawScenario } from '../../src/lab/sim/swarm/swarm.js';
 import { hangMs } from '../hang.js';
 import { trials } from '../seeds.js';
 import { soak, test } from '../soak.js';
@@ -14,7 +15,7 @@ import { ownership } from './bugs/ownership.js';
 import { sharing } from './bugs/sharing.js';
 import type { Exhibit } from './exhibit.js';
 import { exhibits } from './exhibits.js';
-import { hunt } from './hunt.js';
+import { hunt, reseeded } from './hunt.js';
 import { base, crash } from './plan.js';
 import { checkBug, findByScenario, findBySeed, searchSeedsMax, withoutBug } from './search.js';
 
@@ -96,6 +97,13 @@ soak('a scenario that misses its bug is tried with other seeds', async (t) => {
   });
 });
 
+test('a scenario that the swarm has drawn is drawn again for another seed', (t) => {
+  const written = { ...base, faults: [], operations: [] };
+
+  t.deepEqual(reseeded(drawScenario(67), 68), drawScenario(68));
+  t.deepEqual(reseeded(written, 68), { ...written, seed: 68 });
+});
+
 soak('a run that also breaks the code without the bug has not found the bug', async (t) => {
   // No cluster has a leader 10 ms after all of its nodes were down.
   const faults = [crash(0, base.safetyMs, 'n1', 'n2', 'n3')];
@@ -148,11 +156,11 @@ for (const exhibit of sharing) {
 for (const exhibit of pinned) {
   const register = exhibit === pinned[0] ? test.serial : soak;
   register(`the scenario of ${exhibit.id} breaks something, and nothing without it`, async (t) => {
-    const { seed, invariant } = (await findByScenario(poolOf(t), exhibit)) ?? {};
+    const { seed, invariant } = (await findByScenario(poolOf(t), exhibit, searchSeedsMax)) ?? {};
 
     t.log(`seed ${seed}: ${invariant}`);
     t.not(invariant, undefined);
-    t.is((await runScenario({ ...exhibit.scenario, seed })).violation, undefined);
+    t.is((await runScenario(reseeded(exhibit.scenario, seed))).violation, undefined);
   });
 }
 

@@ -1,7 +1,9 @@
 /** Lets the swarm look for a bug that is surely there. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Piscina } from 'piscina';
+import type { Scenario } from '../../src/lab/sim/scenario.js';
 import type { RunResult, SeedReport, SeedsTask } from '../../src/lab/sim/simulation.js';
-import type { SwarmKind } from '../../src/lab/sim/swarm/swarm.js';
+import { drawScenario, type SwarmKind } from '../../src/lab/sim/swarm/swarm.js';
 import { copyWith } from './copy.js';
 import type { Exhibit } from './exhibit.js';
 
@@ -74,6 +76,12 @@ export async function runSeed(
   return invariantOf(exhibit, report?.violation);
 }
 
+/** A scenario with another seed. That changes its delays, or all of it if the swarm has drawn it. */
+export function reseeded(scenario: Scenario, seed: number): Scenario {
+  const isDrawn = isDeepStrictEqual(scenario, drawScenario(scenario.seed));
+  return isDrawn ? drawScenario(seed) : { ...scenario, seed };
+}
+
 /** What came of the scenario that is kept for a bug. */
 interface Pinned {
   /** `undefined` if it broke nothing. */
@@ -84,17 +92,14 @@ interface Pinned {
 export async function runPinned(
   pool: Piscina,
   exhibit: Exhibit,
-  seed: number | undefined = exhibit.scenario?.seed,
+  seed: number,
 ): Promise<Pinned | undefined> {
   if (exhibit.scenario === undefined) return undefined;
   await using copy = await copyWith(exhibit);
   const filename = new URL('lab/sim/simulation.js', copy.root).href;
-  const { violation }: RunResult = await pool.run(
-    { ...exhibit.scenario, seed },
-    {
-      filename,
-      name: 'runScenario',
-    },
-  );
+  const { violation }: RunResult = await pool.run(reseeded(exhibit.scenario, seed), {
+    filename,
+    name: 'runScenario',
+  });
   return { invariant: invariantOf(exhibit, violation) };
 }

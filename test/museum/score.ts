@@ -35,9 +35,9 @@ import {
 import { describeCommit, describeMachine } from '../../src/lab/measure/machine.js';
 import type { Exhibit } from './exhibit.js';
 import { exhibits, shardOf } from './exhibits.js';
-import { hunt, runPinned } from './hunt.js';
+import { hunt } from './hunt.js';
 import { pageFile, pageOf } from './page.js';
-import { checkBug, searchSeedsMax, type Verdict } from './search.js';
+import { checkBug, findByScenario, searchSeedsMax, type Verdict } from './search.js';
 
 const { values: options } = parseArgs({
   options: {
@@ -109,7 +109,7 @@ async function write(score: MuseumScore): Promise<void> {
 async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
   const { id, pitfall = null, title, seen, safeguard = null } = exhibit;
   const { seed, invariant, simulatedHours } = await hunt(pool, exhibit, seedsMax);
-  const pinned = await runPinned(pool, exhibit);
+  const pinned = await findByScenario(pool, exhibit, seedsMax);
   const finder = seed === undefined ? 'no seed' : `seed ${seed}`;
   console.log(`${id}: ${finder}, ${invariant ?? pinned?.invariant ?? 'not found'}`);
   return {
@@ -121,7 +121,7 @@ async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
     ...(exhibit.directories && { directories: true }),
     ...(exhibit.ownership && { ownership: true }),
     simulatedMinutes: rounded(60 * simulatedHours),
-    pinned: pinned === undefined ? null : { invariant: pinned.invariant ?? null },
+    pinned: exhibit.scenario === undefined ? null : { invariant: pinned?.invariant ?? null },
     safeguard,
   };
 }
@@ -143,8 +143,9 @@ async function check(): Promise<boolean> {
   const failed = [...gone.map(({ id }) => id), ...idsOf('failed')];
   if (moved.length > 0) {
     console.log(
-      `To save the search next time: npm run museum -- --renew --only ${moved.join(',')}`,
+      'To save the search, put the seed of each moved scenario into its exhibit, and run',
     );
+    console.log(`npm run museum -- --renew --only ${moved.join(',')}`);
   }
   if (failed.length > 0) console.log(`These have failed: ${failed.join(',')}`);
   const count = gone.length + verdicts.length;

@@ -9,8 +9,6 @@ import { hunt, runPinned, runSeed, seedsFor } from './hunt.js';
 
 /** A bug that one seed in fifty shows is missed by one such search in four hundred. */
 export const searchSeedsMax = 300;
-/** A scenario plays an exact sequence. Its seed only draws the delays. */
-const scenarioSeedsMax = 20;
 
 interface Finding {
   readonly seed: number;
@@ -46,10 +44,11 @@ export async function findBySeed(
 export async function findByScenario(
   pool: Piscina,
   exhibit: Exhibit,
+  seedsMax: number,
 ): Promise<Finding | undefined> {
   if (exhibit.scenario === undefined) return undefined;
   const first = exhibit.scenario.seed;
-  for (let seed = first; seed < first + scenarioSeedsMax; seed += 1) {
+  for (let seed = first; seed < first + seedsMax; seed += 1) {
     const invariant = (await runPinned(pool, exhibit, seed))?.invariant;
     if (invariant !== undefined) return { seed, invariant };
   }
@@ -66,7 +65,7 @@ export async function checkBug(
   if (!isCaught(recorded)) return { kind: 'as recorded', text: 'nothing shows it' };
   const { swarm, pinned } = recorded;
   const bySeed = swarm === null ? undefined : await runSeed(pool, exhibit, swarm.seed);
-  const byScenario = await findByScenario(pool, exhibit);
+  const byScenario = await findByScenario(pool, exhibit, seedsMax);
   const isSameSeed = swarm === null || bySeed === swarm.invariant;
   const isSameScenario =
     byScenario?.invariant === (pinned?.invariant ?? undefined) &&
