@@ -11,6 +11,7 @@ import { type ErrorCode, isRaftError } from '../errors.js';
 import { anyList, checkOption, copyOptions } from '../options/options.js';
 import { storeClasses } from '../runtime/simulated.js';
 import { onAbort } from '../time/call-deadline.js';
+import { cleanUp } from '../time/clean-up.js';
 import type { Clock } from '../time/clock.js';
 import { AtomicWrite } from './atomic.js';
 import type { BalsaStore, LockedCode, Watch } from './balsa-store.js';
@@ -76,6 +77,8 @@ interface Common extends EngineOptions {
 
 /** Keys that `getMany` asks for at the same time. */
 const readsMax = 256;
+/** The end of a scope cannot know whether it holds back an error. So even `retry` has a limit. */
+const disposalMsMax = 5_000;
 
 export abstract class StoreMethods implements BalsaStore {
   /** The options of the engine, and what its handles share. */
@@ -101,7 +104,7 @@ export abstract class StoreMethods implements BalsaStore {
             order: new CallQueue({ ...origin, clock: origin.limitClock ?? origin.clock }),
           };
     storeClasses().add(new.target.prototype);
-    const limits = new TimeLimits(this.common.limitClock ?? this.common.clock);
+    const limits = new TimeLimits(this.#limitClock);
     const engine = {
       ...this.common,
       closing: this.closing.signal,
@@ -284,20 +287,19 @@ export abstract class StoreMethods implements BalsaStore {
 
   async lease(options?: api.LeaseOptions): Promise<api.Lease> {
     const call = checkOption(this.common.options.lease, '', options);
-    return await this.#despite('RAFT_LEASE_ENDED', call, (left) => this.openLease(left));
+    return await this.#take(call, options?.timeoutMs, (left) => this.openLease(left));
   }
 
   async lock(name: string, options?: api.LeaseOptions): Promise<api.Lock> {
     const call = checkOption(this.common.options.lease, '', options);
     const hasLimit = options?.timeoutMs !== undefined;
-    // A waiter that was cut off for its `ttlMs` has lost its place, and joins the line again.
-    return await this.#despite('RAFT_LEASE_ENDED', call, (left) =>
+    return await this.#take(call, options?.timeoutMs, (left) =>
       this.takeLock(name, left, hasLimit),
     );
   }
 
   withLock<T>(name: string, code: LockedCode<T>, options?: api.LeaseOptions): Promise<T> {
-    return withLock(this, { name, code, options });
+    return withLock({ store: this, clock: this.#limitClock, locks: [] }, { name, code, options });
   }
 
   ref(): this {
@@ -310,6 +312,35 @@ export abstract class StoreMethods implements BalsaStore {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  get #limitClock(): Clock {
+    return this.common.limitClock ?? this.common.clock;
+  }
+
+  /** Takes a lease or a lock. The end of its scope keeps to the limits that the caller gave. */
+  async #take<T extends AsyncDisposable>(
+    call: CheckedLease,
+    givenMs: number | undefined,
+    attempt: (call: CheckedLease) => Promise<T>,
+  ): Promise<T> {
+    const clock = this.#limitClock;
+    const endMs = clock.nowMs() + (givenMs ?? Infinity);
+    // A waiter that was cut off for its `ttlMs` has lost its place, and joins the line again.
+    const held = await this.#despite('RAFT_LEASE_ENDED', call, attempt);
+    const dispose = held[Symbol.asyncDispose];
+    const value = async (): Promise<void> => {
+      const timeoutMs = Math.min(
+        endMs - clock.nowMs(),
+        this.common.retry ? disposalMsMax : Infinity,
+      );
+      await cleanUp(Promise.resolve(dispose.call(held)), { clock, signal: call.signal, timeoutMs });
+    };
+    return Object.defineProperty(held, Symbol.asyncDispose, {
+      value,
+      writable: true,
+      configurable: true,
+    });
   }
 
   /** With `retry`, a call that fails with this code has done nothing, and begins again. */

@@ -1,7 +1,8 @@
 /** `withLock`: waits for a lock, runs code whose writes require it, and releases it. */
 import { callback, checkOption, copyOptions, invalidOption } from '../options/options.js';
 import { CallDeadline } from '../time/call-deadline.js';
-import { systemClock } from '../time/clock.js';
+import { cleanUp } from '../time/clean-up.js';
+import type { Clock } from '../time/clock.js';
 import type { BalsaStore, LockedCode, LockedStore } from './balsa-store.js';
 import { writeOptionNames } from './call-options.js';
 import type { LeaseOptions, Lock, WriteOptions } from './store.js';
@@ -34,11 +35,18 @@ const writes = {
   transaction: 1,
 } as const satisfies Partial<Record<keyof LockedStore, number>>;
 
-/** `outer`: the locks of the calls of `withLock` that this one is inside of. */
+/** Where a call of `withLock` is made. */
+interface Scope {
+  readonly store: BalsaStore;
+  /** The clock of its time limits. */
+  readonly clock: Clock;
+  /** The locks of the calls of `withLock` that it is inside of. */
+  readonly locks: readonly Lock[];
+}
+
 export async function withLock<T>(
-  store: BalsaStore,
+  { store, clock, locks: outer }: Scope,
   { name, code, options }: { name: string; code: LockedCode<T>; options: LeaseOptions | undefined },
-  outer: readonly Lock[] = [],
 ): Promise<T> {
   checkOption(callback, 'code', code);
   if (outer.some((lock) => lock.name === name)) {
@@ -48,30 +56,31 @@ export async function withLock<T>(
       'another lock',
     );
   }
+  const beganMs = clock.nowMs();
   const lock = await store.lock(name, options);
+  let endMs = beganMs + (options?.timeoutMs ?? Infinity);
   const underWay = new Set<Promise<unknown>>();
   const signals = [lock, ...outer, options].map((one) => one?.signal);
-  const end = new CallDeadline({
-    clock: systemClock,
-    signals,
-    timeoutMs: undefined,
-    late: () => {},
-  });
-  try {
-    return await code(lockedStoreOf(store, [...outer, lock], underWay), end.signal);
-  } finally {
+  const end = new CallDeadline({ clock, signals, timeoutMs: undefined, late: () => {} });
+  const release = async (): Promise<void> => {
     if (underWay.size > 0) await Promise.allSettled(underWay);
     // If it fails, the lock ends as soon as the store can be reached. The work is done either way.
     await lock.release().catch(() => undefined);
     end[Symbol.dispose]();
+  };
+  try {
+    const locked = lockedStoreOf({ store, clock, locks: [...outer, lock] }, underWay);
+    return await code(locked, end.signal);
+  } catch (error) {
+    endMs = beganMs;
+    throw error;
+  } finally {
+    await cleanUp(release(), { clock, signal: options?.signal, timeoutMs: endMs - clock.nowMs() });
   }
 }
 
-function lockedStoreOf(
-  store: BalsaStore,
-  locks: readonly Lock[],
-  underWay: Set<Promise<unknown>>,
-): LockedStore {
+function lockedStoreOf(scope: Scope, underWay: Set<Promise<unknown>>): LockedStore {
+  const { store, locks } = scope;
   /** Calls `write` with the locks among its options. */
   const fenced = async (
     write: (options: WriteOptions) => unknown,
@@ -88,7 +97,7 @@ function lockedStoreOf(
   const locked: Record<string, unknown> = {
     token: locks.at(-1)?.token,
     withLock: (name: string, code: LockedCode<unknown>, options?: LeaseOptions) =>
-      withLock(store, { name, code, options }, locks),
+      withLock(scope, { name, code, options }),
     atomic: () => {
       const write = store.atomic();
       const commit = write.commit.bind(write);

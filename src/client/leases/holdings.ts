@@ -51,6 +51,8 @@ export class Holdings {
   readonly #owner: EncodedValue;
   /** Those that the nodes have confirmed, and that have not ended. */
   readonly #open = new Set<Holding>();
+  /** Those that have ended here, but not yet on the nodes. Their callers may have left. */
+  readonly #releasing = new Set<Holding>();
   readonly #waits = new Set<Wait<never>>();
 
   constructor(parts: HoldingsParts) {
@@ -143,7 +145,7 @@ export class Holdings {
   /** Ends them all, so that their keys go now and not when the thread ends. */
   async close(reason = (): unknown => stopped('rejected')): Promise<void> {
     const { core, clock } = this.#parts;
-    const closings = Array.from(this.#open, (holding) => holding.close());
+    const closings = [...this.#open, ...this.#releasing].map((holding) => holding.close());
     for (const { fail } of this.#waits) fail(reason());
     const until = Promise.allSettled(closings);
     // A silent client would only wait for its time limit. Its releases are repeated, or it ends.
@@ -161,7 +163,8 @@ export class Holdings {
   #holdingOf(ticket: number): Holding {
     const { core, tickets } = this.#parts;
     const holding: Holding = new Holding({
-      release: () => tickets.release(ticket),
+      release: () => tickets.release(ticket).finally(() => this.#releasing.delete(holding)),
+      onClose: () => this.#releasing.add(holding),
       onEnd: () => {
         this.#open.delete(holding);
         tickets.forget(ticket);

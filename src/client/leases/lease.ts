@@ -4,6 +4,8 @@ import type { Lease, LeaseId, Lock } from '../../api/store.js';
 interface HoldingParts {
   /** Asks the nodes to end it. */
   readonly release: () => Promise<unknown>;
+  /** Called if `close` ends it, before `release`. */
+  readonly onClose: () => void;
   /** Called once, when the thread stops relying on it. */
   readonly onEnd: () => void;
 }
@@ -11,13 +13,15 @@ interface HoldingParts {
 /** What a lease and a lock have in common: something that a thread holds until it ends. */
 export class Holding {
   readonly release: HoldingParts['release'];
+  readonly #onClose: HoldingParts['onClose'];
   readonly #onEnd: HoldingParts['onEnd'];
   /** Made on demand: most holders never look at it. */
   #controller: AbortController | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor({ release, onEnd }: HoldingParts) {
+  constructor({ release, onClose, onEnd }: HoldingParts) {
     this.release = release;
+    this.#onClose = onClose;
     this.#onEnd = onEnd;
   }
 
@@ -33,6 +37,7 @@ export class Holding {
 
   /** Ends it here, and then on the nodes. */
   close(): Promise<void> {
+    if (!this.hasEnded) this.#onClose();
     // The holder hears of the end before the next holder begins.
     return this.#end(async () => void (await this.release()));
   }

@@ -6,7 +6,9 @@ import { nodeFileSystem } from '../../storage/file-system/file-system.js';
 import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.js';
 import { BackupWriter, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
 import { attempt, storageFailure } from '../../storage/storage-error.js';
-import { onAbort } from '../../time/call-deadline.js';
+import { onAbort, untilAborted } from '../../time/call-deadline.js';
+import { cleanUp } from '../../time/clean-up.js';
+import { limitClock } from '../../time/clock.js';
 
 /** The file that was written. */
 export interface ExportedSnapshot {
@@ -28,9 +30,21 @@ const exporting = 'exporting a snapshot';
 
 /**
  * Rejects with `RAFT_STORAGE_FAILED`, as `read` does, and with the reason of the signal unless the
- * file has its name already. No partial file remains.
+ * file has its name already. No partial file remains, once the disk answers.
  */
 export async function writeExport(path: string, source: ExportSource): Promise<ExportedSnapshot> {
+  const { signal } = source;
+  const writing = writeParts(path, source);
+  try {
+    return await untilAborted(writing, signal);
+  } catch (error) {
+    const written = await cleanUp(writing, { clock: limitClock, signal });
+    if (written === undefined) throw error;
+    return written;
+  }
+}
+
+async function writeParts(path: string, source: ExportSource): Promise<ExportedSnapshot> {
   const { description, signal } = source;
   const paths = pathsOfBackup(path);
   const disk = new QueuedFileSystem();

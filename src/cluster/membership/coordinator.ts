@@ -10,6 +10,7 @@ import { failureOf } from '../../api/write-outcome.js';
 import { RaftError, type Settled } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
 import { CallDeadline, untilAborted } from '../../time/call-deadline.js';
+import { cleanUp } from '../../time/clean-up.js';
 import { timedOut, type WaitLimit } from '../../time/waiting.js';
 import { RunningChange, settle } from './change.js';
 import { CopyCheck } from './copies.js';
@@ -109,8 +110,9 @@ export class Coordinator {
         throw failureOf(error, 'unknown', this.#outcomeOf(plan, error), 'change');
       }
       // What a full disk or the close keeps from being taken back is settled later.
-      await change?.takeBack().catch(() => undefined);
-      if (change !== undefined && !host.list.isSettled) void this.#settleLater();
+      const takenBack = change?.takeBack().catch(() => undefined);
+      if (takenBack && !host.list.isSettled) void this.#settleLater(takenBack);
+      if (takenBack) await cleanUp(takenBack, { clock: host.clock, signal });
       throw failureOf(error, 'rejected', undefined, 'change');
     }
   }
@@ -151,14 +153,15 @@ export class Coordinator {
     };
   }
 
-  #settleLater(): Promise<void> {
-    this.#settling ??= this.#settleForGood().finally(() => {
+  #settleLater(after?: Promise<void>): Promise<void> {
+    this.#settling ??= this.#settleForGood(after).finally(() => {
       this.#settling = undefined;
     });
     return this.#settling;
   }
 
-  async #settleForGood(): Promise<void> {
+  async #settleForGood(after: Promise<void> | undefined): Promise<void> {
+    if (after) await after;
     const { closing } = this.#host;
     while (!closing.aborted) {
       try {
