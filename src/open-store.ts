@@ -22,7 +22,7 @@ export interface OpenOptions extends ClusterOptions {
 }
 
 /**
- * Opens a store: a cluster in this process, or with a URL a real etcd, version 3.4 or newer.
+ * Opens a store: a cluster in this process, or with a URL a real etcd, version 3.4 to 3.7.
  *
  * Without a URL, the options are those of `createCluster`, and it rejects as that does. An etcd
  * needs the package `@grpc/grpc-js`. The call resolves when the etcd has answered a linearizable

@@ -55,6 +55,8 @@ export interface PageQuery extends KeySpan {
   readonly revision: number;
   /** `keys`: all values are `undefined`. `count`: there are no entries. */
   readonly what: 'entries' | 'keys' | 'count';
+  /** Without it, `keys` may also leave out each `leaseId`. */
+  readonly needsLease?: boolean;
   /** Each entry is a `RawEntry`. Default false. */
   readonly isRaw?: boolean;
 }

@@ -178,7 +178,8 @@ export abstract class StoreMethods implements BalsaStore {
 
   async has(key: Key, options?: api.ReadOptions): Promise<boolean> {
     const call = checkOption(this.common.options.read, '', options);
-    return (await this.#head(keyBytes(key, this.common), call, call.revision)) !== undefined;
+    const query = oneEntry(spanOfKey(keyBytes(key, this.common)), call.revision);
+    return (await this.readPage({ ...query, what: 'keys' }, call)).entries.length > 0;
   }
 
   async ttl(key: Key, options?: Omit<api.ReadOptions, 'revision'>): Promise<number | undefined> {
@@ -359,9 +360,9 @@ export abstract class StoreMethods implements BalsaStore {
     return attempt(call).catch(again);
   }
 
-  /** The entry of a key without its value. */
-  async #head(key: Uint8Array, call: ReadCall, revision = 0): Promise<api.StoreEntry | undefined> {
-    const query = { ...oneEntry(spanOfKey(key), revision), what: 'keys' } as const;
+  /** The entry of a key with its lease, and without its value. */
+  async #head(key: Uint8Array, call: ReadCall): Promise<api.StoreEntry | undefined> {
+    const query = { ...oneEntry(spanOfKey(key), 0), what: 'keys', needsLease: true } as const;
     return (await this.readPage(query, call)).entries[0];
   }
 

@@ -32,6 +32,11 @@ export function isOneKey({ key, rangeEnd }: Given<'DeleteRangeRequest'>): boolea
   return Buffer.compare(key, rangeEnd.subarray(0, -1)) === 0;
 }
 
+/** A key as a text for a `Map`. In this encoding, texts have the order of their bytes. */
+export function nameOf(key: Uint8Array): string {
+  return bufferOf(key).toString('latin1');
+}
+
 function isOfOnce(key: Uint8Array): boolean {
   return isOnceKey({ bytes: bufferOf(key), start: 0, end: key.length });
 }

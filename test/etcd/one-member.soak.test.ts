@@ -1,15 +1,19 @@
-/** One member of a real etcd is a store. `store.soak.test.ts` runs the suite on three. */
+/**
+ * One member of a real etcd is a store, behind a proxy that answers as version 3.7 does.
+ * `store.soak.test.ts` runs the suite on three members, without a proxy.
+ */
 
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { systemClock } from '../../src/time/clock.js';
 import { testStore } from '../store/suite.js';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
+import { etcdOfFile, quickEtcd, withEtcd } from './members.js';
+import { newestOfFile } from './newest-version.js';
 
-const etcd = etcdOfFile(quickEtcd);
+const newest = newestOfFile(etcdOfFile(quickEtcd));
 
 testStore('one etcd', {
   // The last of 200 transactions waits for all others.
-  open: async () => await openEtcdStore(urlOf(await etcd()), { requestTimeoutMs: 60_000 }),
+  open: async () => await openEtcdStore((await newest()).url, { requestTimeoutMs: 60_000 }),
   supports: {
     peek: false,
     namedWrites: false,

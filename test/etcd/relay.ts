@@ -10,11 +10,14 @@ import {
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import type { ExecutionContext } from 'ava';
 
+/** A test, or what stands in for the tests of a file. */
+type Owner = { teardown(end: () => void): void } | ExecutionContext;
+
 const ignore = (): void => {};
 const grpcHeaders = { ':status': 200, 'content-type': 'application/grpc' };
 
 /** The address of a server that ends with the test. */
-export async function listen(t: ExecutionContext, server: Server): Promise<string> {
+export async function listen(t: Owner, server: Server): Promise<string> {
   const sockets = new Set<Socket>();
   // A client that gives up may reset its connection.
   server.on('connection', (socket) => sockets.add(socket.on('error', ignore)));
@@ -80,6 +83,30 @@ export class Exchange {
     this.pass(request);
   }
 
+  /** Takes the request. The result passes it on, and its answer too. */
+  async delay(): Promise<() => void> {
+    const request = await this.#read();
+    return () => void this.pass(request);
+  }
+
+  /** Changes the answer to a call with one message each way. `change` gets both messages. */
+  async rewrite(change: (answer: Buffer, request: Buffer) => Buffer): Promise<void> {
+    const request = await this.#read();
+    const upstream = this.#etcd.request(this.headers).on('error', ignore).end(request);
+    const parts: Buffer[] = [];
+    let status: IncomingHttpHeaders = {};
+    for (const event of ['response', 'trailers'])
+      upstream.on(event, (headers) => {
+        status = { ...status, ...headers };
+      });
+    upstream.on('data', (part: Buffer) => parts.push(part));
+    await new Promise((resolve) => upstream.on('close', resolve));
+    if (status['grpc-status'] !== '0') return this.respond({ 'grpc-status': 14, ...status });
+    const answer = change(Buffer.concat(parts).subarray(5), request.subarray(5));
+    this.answerBytes += answer.length;
+    if (!this.#stream.closed) this.answer(answer);
+  }
+
   /** etcd does the request, and the client hears nothing of it. */
   async apply(): Promise<void> {
     await (await this.hold())();
@@ -127,7 +154,7 @@ export class Relay {
   readonly #planned: { readonly method: RegExp; readonly handler: Handler }[] = [];
 
   /** As most proxies, it allows 128 streams on a connection. */
-  static async before(t: ExecutionContext, [target]: readonly string[]): Promise<Relay> {
+  static async before(t: Owner, [target]: readonly string[]): Promise<Relay> {
     const relay = new Relay();
     const etcd = connectHttp2(`http://${target}`).on('error', ignore);
     t.teardown(() => etcd.destroy());

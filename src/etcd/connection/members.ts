@@ -23,6 +23,11 @@ const pauseMs = 50;
 /** How long calls wait for a new leader before they go to any member that names one. */
 const patienceMs = 3_000;
 
+/** The tests have run on etcd 3.4 to 3.7. An older one is refused, and a newer one warned of. */
+const oldestMinor = 4;
+const newestMinor = 7;
+let hasWarned = false;
+
 /** What one member has said. */
 interface Word {
   readonly member: EtcdMember;
@@ -165,10 +170,11 @@ export class Members {
 function wordIn(status: ResponseOf<'status'>, member: EtcdMember): Word {
   const { version, leader, header, isLearner } = status;
   member.id = header?.memberId;
-  if (!isNewEnough(version)) {
+  if (compareTo(version, oldestMinor) < 0) {
     const why = `this is etcd ${version || 'of an unknown version'}; 3.4 or newer is needed`;
     return { member, problem: problemOf(member, 'RAFT_WRONG_SERVER', why), isRefused: true };
   }
+  if (compareTo(version, newestMinor) > 0) warnOf(version);
   if (isLearner) {
     const why = 'it is a learner, which serves no client; name a member that votes';
     return { member, problem: problemOf(member, 'RAFT_NOT_LEADER', why) };
@@ -178,9 +184,19 @@ function wordIn(status: ResponseOf<'status'>, member: EtcdMember): Word {
   return { member, problem: problemOf(member, 'RAFT_NO_LEADER', why) };
 }
 
-function isNewEnough(version: string): boolean {
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  return major > 3 || (major === 3 && minor >= 4);
+/** Negative if a version is before 3.`minor`, or has no numbers, and positive if it is after it. */
+function compareTo(version: string, minor: number): number {
+  const [, major = 0, given = 0] = /^(\d+)\.(\d+)/.exec(version) ?? [];
+  return Number(major) - 3 || Number(given) - minor;
+}
+
+function warnOf(version: string): void {
+  if (hasWarned) return;
+  hasWarned = true;
+  const message =
+    `etcd ${/^[\d.]+/.exec(version)} is newer than 3.${newestMinor}, the newest that this release ` +
+    'of balsa was tested with; test your program on it, or upgrade balsa';
+  process.emitWarning(message, { code: 'BALSA_ETCD_UNTESTED' });
 }
 
 function problemOf({ address }: EtcdMember, code: ErrorCode, why: string): RaftError {

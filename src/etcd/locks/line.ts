@@ -10,19 +10,21 @@
  */
 
 import type { CheckedCall } from '../../api/call-options.js';
-import { isRaftError } from '../../errors.js';
+import type { Change } from '../../api/store.js';
+import { isRaftError, RaftError } from '../../errors.js';
 import { onAbort } from '../../time/call-deadline.js';
 import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan } from '../key-space.js';
 import type { EtcdTimeline } from '../newest.js';
+import type { Received } from '../protobuf/messages.js';
 import { Watch } from '../watches/watch.js';
 import {
   despiteCompaction,
-  hasNameOfLease,
   isLockKey,
   type KeyValue,
   lockKeysIn,
   locksAmong,
+  mayBeLockKey,
   partsOf,
   type RangeReader,
 } from './lock-keys.js';
@@ -65,7 +67,12 @@ export class LockLine {
     return this.#tokens.length === 0;
   }
 
-  /** Resolves to true if `mine` has the lock, and to false if it is gone. Call `leave` later. */
+  /**
+   * Resolves to true if `mine` has the lock, and to false if it is gone. Call `leave` later.
+   *
+   * The own key has to pass the same test as those of others. A test that no key passes would
+   * otherwise give the lock to everybody.
+   */
   async wait(mine: LockKey, call: WaitingCall): Promise<boolean> {
     const token = mine.createRevision;
     await this.#beFirst(token, call.signal);
@@ -74,9 +81,13 @@ export class LockLine {
       const knownTo = this.#knownTo;
       const before = await despiteCompaction(() => this.#before(token, read));
       if (before === undefined) {
-        const wasJustSeen = this.#knownTo > knownTo && this.#known[0]?.createRevision === token;
+        const isInLine = this.#known[0]?.createRevision === token;
+        if (isInLine && this.#knownTo > knownTo) return true;
+        const isMissing = !isInLine && token <= this.#knownTo;
         // If our key is gone, the next waiter takes the lock. We must not take it, too.
-        return wasJustSeen || (await seenAt(read, mine)) !== undefined;
+        if ((await seenAt(read, mine)) === undefined) return false;
+        if (isMissing) throw notInLine();
+        return true;
       }
       await untilGone(this.#connection, before, call);
       this.forget(before.createRevision);
@@ -125,7 +136,7 @@ export class LockLine {
     }
     const older = { ...this.#span, maxCreateRevision: token - 1, keysOnly: true };
     const { kvs, more } = await read({ ...older, ...newestFirst, limit: keysForWaiter });
-    for (const kv of kvs.filter((one) => this.#belongs(one) && hasNameOfLease(one))) {
+    for (const kv of kvs.filter((one) => this.#belongs(one) && mayBeLockKey(one))) {
       if ((await seenAt(read, kv)) !== undefined) return kv;
     }
     // Data is in the way. etcd would load all of it for each further page in this order.
@@ -147,13 +158,15 @@ export class LockLine {
       return;
     }
     const revision = header?.revision ?? 0;
-    const locks = [...(await locksAmong(read, kvs, revision, this.#isOwn))];
+    // Where all keys are of this store, there is nobody to overlook.
+    const areOwn = kvs.every(({ modRevision }) => this.#wakers.has(modRevision));
+    const locks = [...(areOwn ? kvs : await locksAmong(read, kvs, revision))];
     locks.sort((a, b) => a.createRevision - b.createRevision);
     this.#learn(locks, revision);
   }
 
   async #readAll(read: RangeReader): Promise<void> {
-    const { locks, revision } = await lockKeysIn(read, this.#span, 0, this.#isOwn);
+    const { locks, revision } = await lockKeysIn(read, this.#span, 0);
     this.#learn(locks, revision);
   }
 
@@ -170,8 +183,13 @@ export class LockLine {
   #belongs({ key }: KeyValue): boolean {
     return partsOf(key).stem.equals(this.#stem);
   }
+}
 
-  readonly #isOwn = ({ modRevision }: KeyValue): boolean => this.#wakers.has(modRevision);
+function notInLine(): RaftError {
+  const message =
+    'the key of this caller is in etcd, but a read of the keys of its lock does not show it, so ' +
+    'nobody can tell who holds the lock; connect without a proxy, to a version in docs/etcd/README.md';
+  return new RaftError('RAFT_WRONG_SERVER', message, { details: { outcome: 'rejected' } });
 }
 
 /** Waits until the key is deleted, or is no lock key any more. */
@@ -186,14 +204,20 @@ export async function untilGone(
     const since = await seenAt(read, lockKey);
     if (since === undefined) return;
     try {
-      const changeOf = (): undefined => undefined;
-      for await (const _ of new Watch(connection, span, { ...call, since }, { changeOf })) break;
+      const watch = new Watch(connection, span, { ...call, since }, { changeOf: deletionOf });
+      const { value } = await watch.next().finally(() => watch.return());
+      if (value?.changes.length > 0) return;
     } catch (error) {
       call.signal.throwIfAborted();
       // The history was shortened before the watch has seen it.
       if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
     }
   }
+}
+
+function deletionOf({ type, kv }: Received<'Event'>): Change | undefined {
+  if (type === 0) return undefined;
+  return { type: 'delete', key: '', value: undefined, revision: kv?.modRevision ?? 0 };
 }
 
 /** The revision of etcd, or `undefined` if the lock key is not there. */

@@ -4,20 +4,20 @@
  *     report/694d5a1f3c8e0a07   it ends with a slash and the id of the lease that it hangs on,
  *                               and its value is empty
  *
- * etcd cannot select such keys. So ranges are read without values, and only the few keys that have
- * the name of their lease are read again.
+ * etcd cannot select such keys. So ranges are read without values. From version 3.7 on such a read
+ * has no leases either, so it only gives suspects. Their range is read again, sorted by value, up to
+ * the first value that is not empty.
  */
 import { bufferOf } from '../../protocol/bytes.js';
-import { Semaphore } from '../connection/semaphore.js';
 import { answerIn } from '../failure.js';
-import { type EtcdSpan, spanFrom } from '../key-space.js';
+import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
 import type { Given, Received } from '../protobuf/messages.js';
 
 export type KeyValue = Received<'KeyValue'>;
 export type RangeReader = (request: Given<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;
 
-/** Reads that one call makes at the same time. */
-export const readsMax = 32;
+const anyLeaseId = /^[1-9a-f][\da-f]{0,15}$/;
+const emptyFirst = { sortOrder: 1, sortTarget: 4 } as const;
 const pageKeysMin = 1_000;
 /** etcd walks through the rest of a range for each page. So a long range gets longer pages. */
 const pagesMax = 16;
@@ -37,31 +37,33 @@ export function partsOf(key: Uint8Array): { readonly stem: Buffer; readonly last
   return { stem: bytes.subarray(0, Math.max(0, at)), last };
 }
 
-export function hasNameOfLease({ key, lease }: KeyValue): boolean {
+/** `kv` was read without its value, and perhaps without its lease. */
+export function mayBeLockKey(kv: KeyValue): boolean {
+  return kv.lease === '0' ? anyLeaseId.test(partsOf(kv.key).last) : hasNameOfLease(kv);
+}
+
+function hasNameOfLease({ key, lease }: KeyValue): boolean {
   return lease !== '0' && partsOf(key).last === lease;
 }
 
-/**
- * The lock keys among `kvs`, which are neighbours at `revision`, and were read without values.
- * `isOwn` names lock keys that need no further look.
- */
+/** The lock keys among `kvs`, which are neighbours at `revision`, and were read without values. */
 export async function locksAmong(
   read: RangeReader,
   kvs: readonly KeyValue[],
   revision: number,
-  isOwn?: (kv: KeyValue) => boolean,
 ): Promise<ReadonlySet<KeyValue>> {
-  const locks = new Set(isOwn ? kvs.filter(isOwn) : []);
-  const semaphore = new Semaphore(readsMax);
-  const runs = runsOf(kvs, (kv) => !locks.has(kv) && hasNameOfLease(kv));
-  const reads = runs.map(async (run) => {
-    run.sort((a, b) => Buffer.compare(a.key, b.key));
-    const span = spanFrom((run[0] as KeyValue).key, (run.at(-1) as KeyValue).key);
-    const { kvs: found } = await semaphore.run(() => read({ ...span, revision }));
-    for (const [at, kv] of run.entries()) if (found[at]?.value.length === 0) locks.add(kv);
-  });
-  await Promise.all(reads);
-  return locks;
+  const hasLeases = kvs.some(({ lease }) => lease !== '0');
+  const suspects = kvs.filter(hasLeases ? hasNameOfLease : mayBeLockKey);
+  if (suspects.length === 0) return new Set();
+  // A page may be in reverse order.
+  const ends = [suspects[0], suspects.at(-1)].map((kv) => (kv as KeyValue).key);
+  const span = spanFrom(...(ends.sort(Buffer.compare) as [Uint8Array, Uint8Array]));
+  for (let limit = hasLeases ? suspects.length + 1 : 1; ; limit *= 2) {
+    const { kvs: found, more } = await read({ ...span, ...emptyFirst, revision, limit });
+    if (more && found.at(-1)?.value.length === 0) continue;
+    const names = new Set(found.filter(isLockKey).map(({ key }) => nameOf(key)));
+    return new Set(suspects.filter(({ key }) => names.has(nameOf(key))));
+  }
 }
 
 /** A page of keys without their values. */
@@ -76,7 +78,6 @@ export async function* keyPages(
   read: RangeReader,
   span: EtcdSpan,
   atRevision: number,
-  isOwn?: (kv: KeyValue) => boolean,
 ): AsyncGenerator<KeyPage> {
   let revision = atRevision;
   let limit = pageKeysMin;
@@ -84,7 +85,7 @@ export async function* keyPages(
     const request = { ...span, key, revision, limit, keysOnly: true };
     const { header, kvs, more, count } = await read(request);
     revision ||= header?.revision ?? 0;
-    yield { revision, kvs, locks: await locksAmong(read, kvs, revision, isOwn) };
+    yield { revision, kvs, locks: await locksAmong(read, kvs, revision) };
     const last = kvs.at(-1);
     if (!more || last === undefined) return;
     key = spanFrom(last.key, last.key).rangeEnd;
@@ -97,11 +98,10 @@ export async function lockKeysIn(
   read: RangeReader,
   span: EtcdSpan,
   atRevision: number,
-  isOwn?: (kv: KeyValue) => boolean,
 ): Promise<{ readonly revision: number; readonly locks: KeyValue[] }> {
   const locks: KeyValue[] = [];
   let revision = atRevision;
-  for await (const page of keyPages(read, span, atRevision, isOwn)) {
+  for await (const page of keyPages(read, span, atRevision)) {
     revision = page.revision;
     for (const kv of page.locks) locks.push(kv);
   }
@@ -117,19 +117,4 @@ export async function despiteCompaction<T>(scan: () => Promise<T>): Promise<T> {
       if (answerIn(error) !== 'compacted' || restarts === restartsMax) throw error;
     }
   }
-}
-
-/** The stretches of neighbours that pass the test. */
-function runsOf(kvs: readonly KeyValue[], passes: (kv: KeyValue) => boolean): KeyValue[][] {
-  const runs: KeyValue[][] = [];
-  let run: KeyValue[] | undefined;
-  for (const kv of kvs) {
-    if (!passes(kv)) run = undefined;
-    else if (run) run.push(kv);
-    else {
-      run = [kv];
-      runs.push(run);
-    }
-  }
-  return runs;
 }

@@ -5,12 +5,11 @@
  * the lock keys that it has seen, and reads what other keys with such a name were before their
  * delete. etcd could send the old value with each event, but that would double the traffic.
  */
-import { bufferOf } from '../../protocol/bytes.js';
 import { Semaphore } from '../connection/semaphore.js';
 import { answerIn } from '../failure.js';
-import { spanFrom } from '../key-space.js';
+import { nameOf, spanFrom } from '../key-space.js';
 import type { Received } from '../protobuf/messages.js';
-import { isLockKey, lockKeysIn, partsOf, type RangeReader, readsMax } from './lock-keys.js';
+import { isLockKey, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js';
 
 type Event = Received<'Event'>;
 
@@ -18,6 +17,8 @@ type Event = Received<'Event'>;
 const likeLeaseId = /^[1-9a-f][\da-f]{10,15}$/;
 /** More deletes in one revision come from a range or a lease, and are read as one range. */
 const singleReadsMax = 128;
+/** Reads that one watch makes at the same time. */
+const readsMax = 32;
 
 export class WatchFilter {
   /** The lock keys whose put has come, and whose delete has not. */
@@ -73,9 +74,4 @@ async function locksBefore(
     if (answerIn(error) === 'compacted') return [];
     throw error;
   }
-}
-
-/** In this encoding, texts have the order of their bytes. */
-function nameOf(key: Uint8Array): string {
-  return bufferOf(key).toString('latin1');
 }

@@ -35,7 +35,7 @@ export class PageReader {
       limit: Math.min(query.limit, fitting),
       revision,
       serializable: call.consistency === 'stale',
-      keysOnly: what === 'keys',
+      keysOnly: what === 'keys' && !query.needsLease,
       countOnly: what === 'count',
     };
     const hidesLocks = space.hidesLocksIn(request);

@@ -1,0 +1,45 @@
+/** A proxy that makes any etcd answer as version 3.7 does, which few machines have. */
+import test from 'ava';
+import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
+import { decode, encode } from '../../src/etcd/protobuf/wire.js';
+import { type Exchange, Relay } from './relay.js';
+
+/**
+ * A read with `keys_only` has no leases. 3.7 still has them if it sorts by value, but does not
+ * promise that, and so this proxy is stricter.
+ */
+export function answerAsNewest(exchange: Exchange): unknown {
+  if (exchange.method === 'Status') return exchange.rewrite(withVersion('3.7.1'));
+  if (exchange.method === 'Range') return exchange.rewrite(withoutLeases);
+  return exchange.pass();
+}
+
+export function withVersion(version: string): (answer: Buffer) => Buffer {
+  return (answer) => encode('StatusResponse', { ...decode('StatusResponse', answer), version });
+}
+
+function withoutLeases(answer: Buffer, request: Buffer): Buffer {
+  if (!decode('RangeRequest', request).keysOnly) return answer;
+  const range = decode('RangeResponse', answer);
+  return encode('RangeResponse', { ...range, kvs: range.kvs.map(({ lease: _, ...kv }) => kv) });
+}
+
+/** One such proxy for the tests of a file. The first call starts it. */
+export function newestOfFile(etcd: () => Promise<EtcdMembers>): () => Promise<Relay> {
+  const ends: (() => void)[] = [];
+  test.after.always(() => {
+    for (const end of ends) end();
+  });
+  const start = async (): Promise<Relay> => {
+    const relay = await Relay.before(
+      { teardown: (end) => ends.push(end) },
+      (await etcd()).addresses,
+    );
+    return Object.assign(relay, { handler: answerAsNewest });
+  };
+  let starting: Promise<Relay> | undefined;
+  return () => {
+    starting ??= start();
+    return starting;
+  };
+}
