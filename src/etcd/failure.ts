@@ -41,8 +41,8 @@ const wrongPort =
 
 export type EtcdAnswer =
   | ('badToken' | 'noUser' | 'badUser' | 'denied' | 'authOff')
-  | ('tooLarge' | 'invalid' | 'compacted' | 'future' | 'leaseNotFound' | 'leaseExists')
-  | ('busy' | 'noLeader' | 'learner' | 'full');
+  | ('tooLarge' | 'tooMany' | 'invalid' | 'compacted' | 'future' | 'leaseNotFound')
+  | ('busy' | 'noLeader' | 'learner' | 'full' | 'corrupt');
 
 /** The answers of etcd, without the word before the first colon. All but `full` prove no effect. */
 const answers: Readonly<Record<EtcdAnswer, Row>> = {
@@ -64,14 +64,21 @@ const answers: Readonly<Record<EtcdAnswer, Row>> = {
   denied: { text: /^permission denied$/, code: 'RAFT_ACCESS_DENIED', advice: checkUser },
   authOff: { text: /^authentication is not enabled$/, code: 'RAFT_WRONG_SERVER' },
   tooLarge: { text: /^request is too large$/, code: 'RAFT_VALUE_TOO_LARGE', advice: sizeLimit },
+  tooMany: {
+    text: /^too many operations in txn request$/,
+    code: 'RAFT_INVALID_OPTION',
+    advice:
+      'divide the write: etcd accepts 128 checked keys and 128 written ones, unless --max-txn-ops ' +
+      'says otherwise; a key that is read, incremented or set with keepTtl is a checked one, once ' +
+      'and exactlyOnce each take one of both kinds, and each lock takes a check',
+  },
   invalid: {
-    text: /^(?:(?:too many operations|duplicate key given) in txn request|too large lease TTL)$/,
+    text: /^(?:duplicate key given in txn request|too large lease TTL)$/,
     code: 'RAFT_INVALID_OPTION',
   },
   compacted: { text: /^mvcc: required revision has been compacted$/, code: 'RAFT_COMPACTED' },
   future: { text: /^mvcc: required revision is a future revision$/, code: 'RAFT_INVALID_OPTION' },
   leaseNotFound: { text: /^requested lease not found$/, code: 'RAFT_LEASE_ENDED' },
-  leaseExists: { text: /^lease already exists$/, code: 'RAFT_INVALID_OPTION' },
   busy: { text: /^too many requests$/, code: 'RAFT_OVERLOADED', mayPass: true },
   noLeader: { text: /^no leader$/, code: 'RAFT_NO_LEADER', mayPass: true, advice: needsMajority },
   learner: { text: /^rpc not supported for learner$/i, code: 'RAFT_NOT_LEADER', mayPass: true },
@@ -82,6 +89,13 @@ const answers: Readonly<Record<EtcdAnswer, Row>> = {
     advice:
       'reads, compact() and delete() without a condition still work: delete what can go, compact ' +
       'to the newest revision, run "etcdctl defrag --cluster", and then "etcdctl alarm disarm"',
+  },
+  corrupt: {
+    text: /^corrupt cluster$/,
+    code: 'RAFT_STORAGE_CORRUPT',
+    advice:
+      'the members of etcd have different data, and refuse all writes: replace the member that ' +
+      '"etcdctl alarm list" names, and then run "etcdctl alarm disarm"',
   },
 };
 
@@ -125,6 +139,7 @@ const finalStatuses: Readonly<Record<number, ErrorCode>> = {
   9: 'RAFT_WRONG_SERVER', // FAILED_PRECONDITION
   11: 'RAFT_WRONG_SERVER', // OUT_OF_RANGE
   12: 'RAFT_WRONG_SERVER', // UNIMPLEMENTED
+  15: 'RAFT_STORAGE_CORRUPT', // DATA_LOSS
   16: 'RAFT_ACCESS_DENIED', // UNAUTHENTICATED
 };
 

@@ -10,7 +10,6 @@ import { invalidOption } from '../options/options.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { isOnceKey, onceEnd } from '../protocol/once-keys.js';
 import type { ResolvedEtcdOptions } from './options.js';
-import type { Given } from './protobuf/messages.js';
 
 const own = Uint8Array.of(0xff, 0xff, 0xff);
 
@@ -26,8 +25,8 @@ export function spanFrom(first: Uint8Array, last: Uint8Array): EtcdSpan {
 }
 
 /** Whether no other key than the first one can be in a span. */
-export function isOneKey({ key, rangeEnd }: Given<'DeleteRangeRequest'>): boolean {
-  if (key === undefined || rangeEnd === undefined || rangeEnd.length === 0) return true;
+function isOneKey({ key, rangeEnd }: EtcdSpan): boolean {
+  if (rangeEnd.length === 0) return true;
   if (rangeEnd.length !== key.length + 1 || rangeEnd.at(-1) !== 0) return false;
   return Buffer.compare(key, rangeEnd.subarray(0, -1)) === 0;
 }

@@ -221,9 +221,12 @@ export class EtcdStore extends StoreMethods {
     return await this.#locks.break(name, checkOption(this.common.options.breakLock, '', options));
   }
 
-  /** The ms until a lease ends, whoever has opened it; 0 if it has ended. */
+  /** At least the ms until a lease ends, whoever has opened it; 0 if it has ended. */
   async timeLeftOf(leaseId: api.LeaseId, options?: api.CallOptions): Promise<number> {
-    return await this.timeLeft(leaseId, checkOption(this.common.options.call, '', options));
+    const call = checkOption(this.common.options.call, '', options);
+    const { ttl } = await this.#connection.call('leaseTimeToLive', { id: leaseId }, call);
+    // etcd rounds down.
+    return Math.max(0, ttl + 1) * 1_000;
   }
 
   protected override async timeLeft(leaseId: api.LeaseId, call: CheckedCall): Promise<number> {
@@ -300,15 +303,20 @@ export class EtcdStore extends StoreMethods {
 
   /** Says which revisions there are, if etcd refuses the one that a call names. */
   async #past<T>(revision: number, call: CheckedCall, run: () => Promise<T>): Promise<T> {
+    const endMs = this.common.clock.nowMs() + call.timeoutMs;
     try {
       return await run();
     } catch (error) {
       call.signal?.throwIfAborted();
+      const left = {
+        ...call,
+        timeoutMs: Math.max(1, Math.ceil(endMs - this.common.clock.nowMs())),
+      };
       if (answerIn(error) === 'compacted') {
-        throw compacted(revision, await oldestRevision(this.#connection, this.#space, call));
+        throw compacted(revision, await oldestRevision(this.#connection, this.#space, left));
       }
       if (answerIn(error) !== 'future') throw error;
-      throw notYet(revision, (await this.commit([], call)).revision);
+      throw notYet(revision, (await this.commit([], left)).revision);
     }
   }
 
@@ -320,7 +328,7 @@ export class EtcdStore extends StoreMethods {
     const until = Promise.allSettled([
       ...closing,
       this.#idempotencyKeys?.close(),
-      this.#ttlLeases.settled(),
+      this.#ttlLeases.close(),
     ]);
     await sleep(this.common.clock, closingTimeoutMs, { until });
     this.#connection.close();

@@ -46,7 +46,7 @@ let zeroMs = hasMachineClock ? 0 : presentOriginMs();
 export const monotonicMs: () => number = hasMachineClock ? hrtimeMs : () => zeroMs + hrtimeMs();
 
 /** The wall clock minus `monotonicMs()`. */
-function wallOffsetMs(): number {
+export function wallOffsetMs(): number {
   return presentOriginMs() - zeroMs;
 }
 

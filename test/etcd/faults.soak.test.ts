@@ -2,6 +2,7 @@
  * A member of a real etcd is killed in the middle of writes, watches and locks. Nothing waits for a
  * time: the next step comes when enough has happened.
  */
+import { once } from 'node:events';
 import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
 import type { Store } from '../../src/api/store.js';
 import { isRaftError } from '../../src/errors.js';
@@ -12,7 +13,7 @@ import { operationsOf } from '../../src/lab/check/operation.js';
 import { HistoryRecorder } from '../../src/lab/faults/recorder.js';
 import { systemClock } from '../../src/time/clock.js';
 import { until } from '../store/suite/stage.js';
-import { etcdOfFile, urlOf, withEtcd } from './members.js';
+import { ask, etcdOfFile, leaseNamed, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile();
 
@@ -208,4 +209,22 @@ withEtcd('a watch and a waiter go on when their member hangs', async (t) => {
 
   t.like((await until(watch, 'gate open')).at(-1), { changes: [{ value: true }] });
   t.true((await waiting).token > held.token);
+});
+
+withEtcd('a lease that has outlived a leader notices its revocation soon', async (t) => {
+  const members = await etcd();
+  await using store = await openEtcdStore(urlOf(members), { retry: true });
+  // Its first renewal would be due in 20 minutes.
+  const lease = await store.lease({ ttlMs: 3_600_000 });
+  const lost = once(lease.signal, 'abort');
+  const { port } = await members.leader();
+  await members.kill(port);
+  await store.set('term', 'new');
+  await members.restart(port);
+
+  // A leader that wakes from a hang does the same.
+  await ask(members, 'lease/revoke', leaseNamed(lease.id));
+
+  await lost;
+  t.is(lease.signal.reason.code, 'RAFT_LEASE_ENDED');
 });

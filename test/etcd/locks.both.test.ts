@@ -169,3 +169,15 @@ soakWithEtcd('leases are renewed in groups, and one that has ended is lost alone
   t.false(others.some(({ signal }) => signal.aborted));
   t.true(relay.methods.filter((method) => method === 'LeaseKeepAlive').length < 25);
 });
+
+withEtcd('a holder whose fenced write is refused hears of the loss by its signal', async (t) => {
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  // Its watch would tell it too, but later.
+  relay.handler = (one) => one.method === 'Watch' || one.pass();
+  const [holder, other] = [await open(t, {}, relay.url), await open(t)];
+  const lock = await holder.lock('l', long);
+  await other.breakLock('l');
+
+  t.is(await codeOf(() => holder.set('a', 1, { lock })), 'RAFT_LEASE_ENDED');
+  t.true(lock.signal.aborted);
+});

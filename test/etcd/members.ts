@@ -55,6 +55,8 @@ interface GatewayAnswer {
   readonly header: { readonly revision: string; readonly member_id: string };
   readonly token: string;
   readonly key: string;
+  readonly TTL?: string;
+  readonly grantedTTL?: string;
   readonly leases?: readonly { readonly ID: string }[];
 }
 
@@ -83,6 +85,19 @@ export function base64(text: string): string {
 export async function leasesOf(members: EtcdMembers): Promise<string[]> {
   const { leases = [] } = await ask(members, 'lease/leases', {});
   return leases.map(({ ID }) => BigInt(ID).toString(16));
+}
+
+/** The id of a lease as the JSON gateway takes it. */
+export function leaseNamed(id: string): { readonly ID: string } {
+  return { ID: BigInt(`0x${id}`).toString() };
+}
+
+/** Resolves when the leases of up to 10 s that exist now have ended. */
+export async function shortLeasesEnd(members: EtcdMembers): Promise<void> {
+  for (const id of await leasesOf(members)) {
+    const { grantedTTL = 0 } = await ask(members, 'lease/timetolive', leaseNamed(id));
+    if (Number(grantedTTL) <= 10) await until(async () => !(await leasesOf(members)).includes(id));
+  }
 }
 
 /** Resolves when so many wait for a lock that somebody holds. */

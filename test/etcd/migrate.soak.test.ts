@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { createCluster, openStore } from '../../src/index.js';
 import { balsaHere } from '../cli/in-process.js';
 import { directoryOf } from '../directory.js';
-import { etcdOfFile, urlOf, withEtcd } from './members.js';
+import { etcdOfFile, shortLeasesEnd, urlOf, withEtcd } from './members.js';
+import { Relay } from './relay.js';
 
 const etcd = etcdOfFile();
 
@@ -49,6 +50,37 @@ withEtcd('a store moves to etcd and back, and its leases keep their time', async
     return leases.get((await cluster.entry(key))?.leaseId ?? '') ?? 0;
   };
   const [long, short] = [await timeOf('leased'), await timeOf('short')];
-  t.true(long > 100_000 && long <= 500_000, `${long}`);
-  t.true(short > 0 && short <= 100_000, `${short}`);
+  // etcd counts in whole seconds, and each way rounds up.
+  t.true(long > 102_000 && long <= 502_000, `${long}`);
+  t.true(short > 0 && short <= 102_000, `${short}`);
+});
+
+withEtcd('a key that is about to expire does not fail a copy that stalls', async (t) => {
+  const members = await etcd();
+  const from = join(directoryOf(t), 'options.json');
+  const to = join(directoryOf(t), 'options.json');
+  writeFileSync(from, JSON.stringify({ prefix: 'stalled/from/' }));
+  writeFileSync(to, JSON.stringify({ prefix: 'stalled/to/', requestTimeoutMs: 60_000 }));
+  const relay = await Relay.before(t, members.addresses);
+  await using source = await openStore(urlOf(members), { prefix: 'stalled/from/' });
+  await source.set('lasting', 1);
+  await source.set('code', 2, { ttlMs: 2_000 });
+  // The write gets through only when the lease of its first attempt has ended.
+  let ending: Promise<void> | undefined;
+  relay.handler = async (one) => {
+    if (one.method !== 'Txn') return one.pass();
+    ending ??= shortLeasesEnd(members);
+    const pass = await one.delay();
+    await ending;
+    return pass();
+  };
+
+  const { exitCode, stderr } = await balsaHere([
+    ...['migrate', '--from', urlOf(members), '--from-options', from],
+    ...['--to', relay.url, '--to-options', to],
+  ]);
+
+  t.is(exitCode, 0, stderr);
+  await using target = await openStore(urlOf(members), { prefix: 'stalled/to/' });
+  t.is(await target.get('lasting'), 1);
 });

@@ -203,8 +203,11 @@ export class Connection {
     if (version) this.restores.remember(timeline, version);
     if (timeline !== this.restores.timeline) this.#raftTerm = 0;
     if (header.raftTerm <= this.#raftTerm) return;
-    // Another member leads now, and calls are quicker there.
-    if (this.#raftTerm > 0) void this.#members.look();
+    if (this.#raftTerm > 0) {
+      // Another member leads now, and calls are quicker there.
+      void this.#members.look();
+      this.renewals.doubt();
+    }
     this.#raftTerm = header.raftTerm;
   }
 

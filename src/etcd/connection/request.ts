@@ -2,7 +2,7 @@
 import type { StoreOperation } from '../../api/operation.js';
 import type { LeaseId } from '../../api/store.js';
 import { numberAt, numberLike } from '../../protocol/number.js';
-import type { EtcdSpan, KeySpace } from '../key-space.js';
+import { type EtcdSpan, type KeySpace, nameOf } from '../key-space.js';
 import { keyOfLock } from '../locks/held-lock.js';
 import type { Given } from '../protobuf/messages.js';
 
@@ -61,7 +61,7 @@ export interface RequestParts {
   /** For each increment, in order. */
   readonly sums: readonly Sum[];
   /** The leases of keys that end after a time, by that time in ms. */
-  readonly leases: ReadonlyMap<number, LeaseId>;
+  readonly leases: ReadonlyMap<number, { readonly id: LeaseId }>;
 }
 
 export interface EtcdTransaction {
@@ -72,21 +72,25 @@ export interface EtcdTransaction {
 
 /**
  * All operations or nothing. If a check fails, a number that is to be incremented has changed, or
- * a lock is lost, the answer has these keys as they are, in this order.
+ * a lock is lost, the answer has these keys as they are. Each key is compared and read once, since
+ * etcd limits both.
  */
 export function transactionOf(
   operations: readonly EtcdOperation[],
   { space, sums, leases }: RequestParts,
 ): EtcdTransaction {
   const checks = operations.filter((one) => one.kind === 'check');
-  const checked = [...checks, ...sums].map(({ key, revision }) => {
-    return { key: space.inside(key), revision };
-  });
+  const checked = new Map<string, Given<'Compare'>>();
+  for (const { key, revision } of [...checks, ...sums]) {
+    const condition = revisionIs(space.inside(key), revision);
+    const isAgreed = (checked.get(nameOf(key))?.modRevision ?? revision) === revision;
+    checked.set(nameOf(key), isAgreed ? condition : never(space.inside(key)));
+  }
   const locks = operations.flatMap((one) => (one.kind === 'lock' ? keyOfLock(one.lock) : []));
   const left = [...sums];
   return {
     compare: [
-      ...checked.map(({ key, revision }) => revisionIs(key, revision)),
+      ...checked.values(),
       ...locks.map(({ key, createRevision }) => createdAt(key, createRevision)),
       ...operations.flatMap((one) => (one.kind === 'pieces' ? one.condition : [])),
     ],
@@ -96,19 +100,19 @@ export function transactionOf(
       if (one.kind === 'delete') return { deleteRange: space.span(one.span) };
       const key = space.inside(one.key);
       if (one.kind === 'set') {
-        const lease = one.leaseId ?? leases.get(one.ttlMs ?? 0);
+        const lease = one.leaseId ?? leases.get(one.ttlMs ?? 0)?.id;
         return { put: { key, value: one.value, lease } };
       }
       const { value, revision } = left.shift() as Sum;
       if (revision > 0) return { put: { key, value, ignoreLease: true } };
-      return { put: { key, value, lease: leases.get(one.ttlMs ?? 0) } };
+      return { put: { key, value, lease: leases.get(one.ttlMs ?? 0)?.id } };
     }),
-    failure: [...checked, ...locks].map(({ key }) => ({ range: { key } })),
+    failure: [...checked.values(), ...locks].map(({ key }) => ({ range: { key } })),
   };
 }
 
 /** What a comparison looks at. */
-const target = { createRevision: 1, modRevision: 2, value: 3 } as const;
+const target = { createRevision: 1, modRevision: 2, value: 3, lease: 4 } as const;
 const result = { less: 2, notEqual: 3 } as const;
 
 /** Revision 0 stands for a key that does not exist. */
@@ -119,6 +123,16 @@ export function revisionIs(key: Uint8Array, revision: number): Given<'Compare'> 
 /** Revision 0 stands for a key that does not exist. */
 export function createdAt(key: Uint8Array, revision: number): Given<'Compare'> {
   return { target: target.createRevision, key, createRevision: revision };
+}
+
+/** For a key that would have to be at two revisions. No key is at this one. */
+function never(key: Uint8Array): Given<'Compare'> {
+  return revisionIs(key, Number.MAX_SAFE_INTEGER);
+}
+
+/** Fails if the key does not exist. */
+export function leaseIs(key: Uint8Array, lease: LeaseId): Given<'Compare'> {
+  return { target: target.lease, key, lease };
 }
 
 /** Holds if no key of the span was created after the revision. */

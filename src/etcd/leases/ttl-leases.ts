@@ -1,88 +1,140 @@
 /**
- * The leases of keys with `ttlMs`. Nobody renews them.
+ * Gives keys with `ttlMs` their leases. etcd ends only 1,000 leases a second, so keys that end
+ * together share one.
  *
- * etcd keeps a lease until its time is over, even if its key was replaced long before. So a write
- * ends the lease of the key that it replaces, if that lease was made for `ttlMs` and has no key
- * left. Any client can tell such a lease by its id:
+ *     lease   |------------------------------|
+ *     key a    |--------------------------|
+ *     key b      |--------------------------|
+ *     key c      |~~~~~~|--------------------------|     its write was slow, so the lease is renewed
  *
- *     1 │ 34 random bits │ 28 bits that follow from them
+ * The time of a lease runs from its grant, and that of a key should run from its write. So a lease
+ * gets some more time than its keys need, and a write that has taken longer makes up for that.
  */
-
 import type { CheckedCall } from '../../api/call-options.js';
 import type { LeaseId } from '../../api/store.js';
-import { Prng } from '../../prng.js';
-import { calendarMs } from '../../time/clock.js';
+import { CallDeadline } from '../../time/call-deadline.js';
 import type { Connection } from '../connection/connection.js';
-import { Semaphore } from '../connection/semaphore.js';
-import { answerIn } from '../failure.js';
-import { revokeLease } from './lease.js';
+import { leaseIs } from '../connection/request.js';
+import { grantLease } from './lease.js';
+import { backgroundCall, marginMs, TtlLease, TtlPool } from './ttl-pool.js';
 
-const checkDigits = 7;
-const revokeCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
-/** Leases that are ended at the same time, and that wait for it. Any more end by themselves. */
-const revokingMax = 128;
-const waitingMax = 10_000;
+/** Keys of one request that moves them. Each is a transaction within it. */
+const movesMax = 100;
 
 export class TtlLeases {
-  /** Whether this store has written a key with `ttlMs`. */
-  isInUse = false;
   readonly #connection: Connection;
-  readonly #prng: Prng;
-  readonly #semaphore = new Semaphore(revokingMax);
-  readonly #revoking = new Map<LeaseId, Promise<void>>();
+  readonly #pool: TtlPool;
+  /** The least time that etcd grants, once it has given more than was asked for. */
+  #grantedMsMin = 0;
 
   constructor(connection: Connection) {
     this.#connection = connection;
-    // etcd refuses an id that is taken, so a seed only has to differ most of the time.
-    this.#prng = new Prng(`${calendarMs()} ${connection.clock.nowMs()} ${process.pid}`);
+    this.#pool = new TtlPool(connection);
   }
 
-  /** etcd counts in whole seconds, and gives at least 2. */
-  async grant(ttlMs: number, call: CheckedCall): Promise<LeaseId> {
-    this.isInUse = true;
-    const ttl = Math.ceil(ttlMs / 1_000);
-    for (;;) {
-      const id = idOf(this.#prng.int(2 ** 34, 2 ** 35 - 1).toString(16));
-      try {
-        await this.#connection.call('leaseGrant', { ttl, id }, call);
-        return id;
-      } catch (error) {
-        // An attempt without an answer may have been done.
-        if (answerIn(error) !== 'full') this.endIfUnused(id);
-        if (answerIn(error) !== 'leaseExists') throw error;
+  /** A lease for so many keys of a write that begins now. Count the end of the write in `ended`. */
+  async take(ttlMs: number, keys: number, remaining: () => CheckedCall): Promise<TtlLease> {
+    const nowMs = this.#connection.clock.nowMs();
+    const wantedMs = Math.ceil((ttlMs + 2 * marginMs) / 1_000) * 1_000;
+    const grantedMs = Math.max(wantedMs, this.#grantedMsMin);
+    const shared = this.#pool.find(nowMs + ttlMs + marginMs, nowMs + grantedMs);
+    if (shared) {
+      shared.taken += 1;
+      shared.keys += keys;
+      if (shared.id === '') await this.#waitFor(shared, remaining());
+      if (shared.id !== '') return shared;
+      shared.ended += 1;
+    }
+    const lease = new TtlLease(this.#connection.clock.nowMs(), grantedMs);
+    lease.taken = 1;
+    lease.keys = keys;
+    this.#pool.add(lease);
+    const granting = this.#grant(lease, grantedMs, remaining());
+    lease.granting = granting.catch(() => this.#pool.forget(lease));
+    await granting;
+    return lease;
+  }
+
+  /** Whether the keys of a write that was done by now would end early. */
+  isShort(lease: TtlLease, ttlMs: number): boolean {
+    return lease.endMs < this.#connection.clock.nowMs() + ttlMs;
+  }
+
+  /** Gives the keys of a slow write their full time from now. Never rejects. */
+  async prolong(lease: TtlLease, ttlMs: number, keys: readonly Uint8Array[]): Promise<void> {
+    const nowMs = this.#connection.clock.nowMs();
+    try {
+      // A lease whose time is over takes keys until etcd revokes it, but cannot be renewed.
+      const secondsLeft = lease.endMs > nowMs + marginMs ? 1 : await this.#secondsLeftOf(lease.id);
+      if (secondsLeft <= 0) await this.#move(keys, lease, ttlMs);
+      while (secondsLeft > 0 && lease.endMs < nowMs + ttlMs) {
+        lease.renewing ??= this.#renew(lease);
+        if (!(await lease.renewing)) return;
       }
+    } catch {
+      // The write is done. If etcd has lost its leader, the next one renews all leases.
     }
   }
 
-  /** Returns at once. Leaves other kinds of leases alone. If it fails, the lease ends by itself. */
-  endIfUnused(id: LeaseId): void {
-    if (id.length !== 16 || id !== idOf(id.slice(0, -checkDigits))) return;
-    if (this.#semaphore.waiting >= waitingMax) return;
-    // A look that is under way may have seen the key that has just gone.
-    const before = this.#revoking.get(id);
-    const revoking = this.#semaphore
-      .run(() => this.#end(id, before))
-      .catch(() => undefined)
-      .then(() => {
-        if (this.#revoking.get(id) === revoking) this.#revoking.delete(id);
-      });
-    this.#revoking.set(id, revoking);
+  /** No write gets the lease any more. */
+  forget(lease: TtlLease): void {
+    this.#pool.forget(lease);
   }
 
-  /** Resolves when all leases that are being ended are gone. */
-  async settled(): Promise<void> {
-    await Promise.all(this.#revoking.values());
+  /** Resolves when the new leases without keys are gone. */
+  close(): Promise<void> {
+    return this.#pool.close();
   }
 
-  async #end(id: LeaseId, before: Promise<void> | undefined): Promise<void> {
-    await before;
-    const request = { id, withKeys: true };
-    const { ttl, key } = await this.#connection.call('leaseTimeToLive', request, revokeCall);
-    if (ttl >= 0 && key.length === 0) await revokeLease(this.#connection, id);
+  /** The grant has the signal and the time limit of another write, so it may fail or hang. */
+  async #waitFor({ granting }: TtlLease, call: CheckedCall): Promise<void> {
+    using deadline = new CallDeadline({
+      clock: this.#connection.clock,
+      signals: [call.signal],
+      timeoutMs: Math.min(call.timeoutMs / 2, backgroundCall.timeoutMs),
+      late: () => undefined,
+    });
+    await deadline.race(Promise.resolve(granting)).catch(() => undefined);
   }
-}
 
-function idOf(digits: string): LeaseId {
-  const check = new Prng(digits).uint32() >>> (32 - 4 * checkDigits);
-  return digits + check.toString(16).padStart(checkDigits, '0');
+  async #grant(lease: TtlLease, ttlMs: number, call: CheckedCall): Promise<void> {
+    const granted = await grantLease(this.#connection, { ...call, ttlMs });
+    if (granted.ttlMs > ttlMs) this.#grantedMsMin = granted.ttlMs;
+    lease.id = granted.id;
+    lease.endMs = granted.endMs;
+  }
+
+  /** Resolves to false if the lease has ended. */
+  async #renew(lease: TtlLease): Promise<boolean> {
+    const beganMs = this.#connection.clock.nowMs();
+    try {
+      const request = { leases: [{ id: lease.id }] };
+      const { leases } = await this.#connection.call('leaseKeepAlive', request, backgroundCall);
+      lease.endMs = beganMs + (leases[0]?.ttl ?? 0) * 1_000;
+      return lease.endMs > beganMs;
+    } finally {
+      lease.renewing = undefined;
+    }
+  }
+
+  async #secondsLeftOf(id: LeaseId): Promise<number> {
+    return (await this.#connection.call('leaseTimeToLive', { id }, backgroundCall)).ttl;
+  }
+
+  /** Sets the keys again with another lease, if they are still on this one. */
+  async #move(keys: readonly Uint8Array[], from: TtlLease, ttlMs: number): Promise<void> {
+    const to = await this.take(ttlMs, keys.length, () => backgroundCall);
+    const moves = keys.map((key) => {
+      const success = [{ put: { key, ignoreValue: true, lease: to.id } }];
+      return { txn: { compare: [leaseIs(key, from.id)], success } };
+    });
+    let isMoved = false;
+    while (moves.length > 0) {
+      const success = moves.splice(0, movesMax);
+      const { responses } = await this.#connection.call('txn', { success }, backgroundCall);
+      isMoved ||= responses.some(({ txn }) => txn?.succeeded);
+    }
+    // Its end is not counted: a repeat of these requests may still be under way.
+    if (isMoved && this.isShort(to, ttlMs)) await this.prolong(to, ttlMs, keys);
+  }
 }

@@ -34,9 +34,10 @@ export const messages = {
     revision: [4, 'number'],
     /** 0 none, 1 upwards, 2 downwards. */
     sortOrder: [5, 'number'],
-    /** 0 by key, 2 by `createRevision`. */
+    /** 0 by key, 2 by `createRevision`, 4 by value. */
     sortTarget: [6, 'number'],
     serializable: [7, 'flag'],
+    /** Leaves out the values, and from etcd 3.7 on the leases. */
     keysOnly: [8, 'flag'],
     countOnly: [9, 'flag'],
     maxCreateRevision: [13, 'number'],
@@ -51,16 +52,16 @@ export const messages = {
     key: [1, 'bytes'],
     value: [2, 'bytes'],
     lease: [3, 'id'],
-    prevKv: [4, 'flag'],
+    /** Keeps the value that the key has. */
+    ignoreValue: [5, 'flag'],
     /** Keeps the lease that the key has. */
     ignoreLease: [6, 'flag'],
   },
-  PutResponse: { header: [1, 'Header'], prevKv: [2, 'KeyValue'] },
-  DeleteRangeRequest: { key: [1, 'bytes'], rangeEnd: [2, 'bytes'], prevKv: [3, 'flag'] },
+  PutResponse: { header: [1, 'Header'] },
+  DeleteRangeRequest: { key: [1, 'bytes'], rangeEnd: [2, 'bytes'] },
   DeleteRangeResponse: {
     header: [1, 'Header'],
     deleted: [2, 'number'],
-    prevKvs: [3, 'KeyValue', 'many'],
   },
 
   /** One of its fields. */
@@ -80,12 +81,13 @@ export const messages = {
   Compare: {
     /** 0 equal, 2 less, 3 not equal. */
     result: [1, 'number'],
-    /** 1 for `createRevision`, 2 for `modRevision`, 3 for `value`. */
+    /** 1 for `createRevision`, 2 for `modRevision`, 3 for `value`, 4 for `lease`. */
     target: [2, 'number'],
     key: [3, 'bytes'],
     createRevision: [5, 'number'],
     modRevision: [6, 'number'],
     value: [7, 'bytes'],
+    lease: [8, 'id'],
     rangeEnd: [64, 'bytes'],
   },
   TxnRequest: {
@@ -120,8 +122,7 @@ export const messages = {
   /** `type` is 0 for a put, 1 for a delete. */
   Event: { type: [1, 'number'], kv: [2, 'KeyValue'] },
 
-  /** Without an id, etcd chooses one. */
-  LeaseGrantRequest: { ttl: [1, 'number'], id: [2, 'id'] },
+  LeaseGrantRequest: { ttl: [1, 'number'] },
   LeaseGrantResponse: { header: [1, 'Header'], id: [2, 'id'], ttl: [3, 'number'] },
   /** For revoking and renewing. */
   LeaseRequest: { id: [1, 'id'] },

@@ -11,6 +11,8 @@ import type { AttemptEffect } from '../failure.js';
 export class WriteAttempts {
   /** Whether a second attempt does no harm while the first one is in doubt. */
   isRepeatable = false;
+  /** Whether it goes on after a lease of it has ended, and so has to know what was done before. */
+  outlastsLeases = false;
   /** Absent if nobody can find out what has happened. */
   settle: Settle | undefined;
   #attempts = new Attempts();

@@ -130,7 +130,8 @@ export class IdempotencyKeys {
       answer = await this.#connection.call('txn', request, remaining(), attempts);
     } catch (error) {
       if (attempts.isInDoubt) {
-        if (!this.#connection.retry || answerIn(error) !== 'leaseNotFound') throw error;
+        const goesOn = this.#connection.retry || attempts.outlastsLeases;
+        if (!goesOn || answerIn(error) !== 'leaseNotFound') throw error;
         // The lease of one of its keys has ended while the write was repeated.
         const { revision } = await use.settle(remaining());
         if (revision) return { succeeded: true, revision, responses: undefined };

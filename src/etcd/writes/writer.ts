@@ -3,9 +3,8 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { keyText } from '../../api/key-range.js';
-import { leaseEnded, lockNotHeld, notANumber } from '../../api/refusal.js';
-import type { LeaseId, StoreEntry } from '../../api/store.js';
-import type { Connection } from '../connection/connection.js';
+import { lockNotHeld, notANumber } from '../../api/refusal.js';
+import type { Lock, StoreEntry } from '../../api/store.js';
 import {
   type Counter,
   type EtcdOperation,
@@ -17,18 +16,17 @@ import {
 } from '../connection/request.js';
 import { foundEntryOf } from '../entry.js';
 import { answerIn } from '../failure.js';
-import { isOneKey, type KeySpace } from '../key-space.js';
-import type { TtlLeases } from '../leases/ttl-leases.js';
-import type { Given, Received } from '../protobuf/messages.js';
+import { nameOf } from '../key-space.js';
+import { keyOfLock } from '../locks/held-lock.js';
+import { partsOf } from '../locks/lock-keys.js';
+import type { Received } from '../protobuf/messages.js';
 import { type WriteAttempts, withAttempts } from './attempts.js';
 import type { IdempotencyKeys, WriteAnswer } from './idempotency-keys.js';
+import { type LeaseParts, WriteLeases } from './write-leases.js';
 
 /** What the writer needs of its store. */
-export interface WriterParts {
-  readonly connection: Connection;
-  readonly space: KeySpace;
+export interface WriterParts extends LeaseParts {
   readonly codec: Codec;
-  readonly ttlLeases: TtlLeases;
   /** Only for a store that does every write exactly once. */
   readonly idempotencyKeys: IdempotencyKeys | undefined;
 }
@@ -57,16 +55,10 @@ export class Writer {
     call: CheckedCall,
     known?: readonly Counter[],
   ): Promise<Written> {
-    const { connection, space, idempotencyKeys, ttlLeases } = this.#parts;
+    const { connection, space, idempotencyKeys } = this.#parts;
     const [only] = operations.length === 1 ? operations : [];
     return withAttempts(async (attempts) => {
-      if (
-        only?.kind === 'set' &&
-        !idempotencyKeys &&
-        !only.ttlMs &&
-        !only.leaseId &&
-        !ttlLeases.isInUse
-      ) {
+      if (only?.kind === 'set' && !idempotencyKeys && !only.ttlMs && !only.leaseId) {
         // Most writes are like this. The way below costs the client a third more.
         const put = { key: space.inside(only.key), value: only.value };
         const { header } = await connection.call('put', put, call, attempts);
@@ -74,22 +66,25 @@ export class Writer {
         return { succeeded: true, revision, entries: [], deleted: 0, sums: [] };
       }
       const remaining = connection.remainderOf(call);
-      for (;;) {
-        const leases: Leases = new Map();
-        try {
-          const written = await this.#write(operations, { leases, remaining, known, attempts });
-          const used = written.succeeded ? timesOf(operations, written.sums) : [];
-          for (const [ttlMs, id] of leases) if (!used.includes(ttlMs)) ttlLeases.endIfUnused(id);
-          return written;
-        } catch (error) {
-          // If the write may still happen, its keys need them.
-          if (!attempts.mayLand) for (const id of leases.values()) ttlLeases.endIfUnused(id);
-          if (answerIn(error) !== 'leaseNotFound') throw error;
-          const missing = missingLease(operations);
-          // Otherwise a fault has outlasted its `ttlMs`, which should count from the write.
-          if (missing || !connection.retry || attempts.isInDoubt || leases.size === 0)
-            throw missing ?? error;
-        }
+      const leases = new WriteLeases(this.#parts, operations, remaining);
+      attempts.outlastsLeases = operations.some((one) => 'ttlMs' in one && one.ttlMs !== undefined);
+      const context = { leases, remaining, known, attempts };
+      const write = (): Promise<Written> =>
+        this.#write(operations, context).catch(async (error) => {
+          const mayRepeat = answerIn(error) === 'leaseNotFound' && !attempts.isInDoubt;
+          if (mayRepeat && (await leases.replaceEnded())) return await write();
+          throw error;
+        });
+      try {
+        const written = await write();
+        if (written.succeeded) await leases.done(written.revision);
+        leases.giveBack();
+        return written;
+      } catch (error) {
+        // If the write may have happened, or still may, its keys need the leases.
+        if (attempts.isInDoubt) void leases.done(0);
+        else leases.giveBack();
+        throw error;
       }
     });
   }
@@ -100,18 +95,11 @@ export class Writer {
     remaining: () => CheckedCall,
     attempts: WriteAttempts,
   ): Promise<WriteAnswer> {
-    const { ttlLeases } = this.#parts;
-    const success = transaction.success.map((one) => askingForOld(one, ttlLeases));
-    const asking = { ...transaction, success };
     const answer =
-      (await this.#sendOnce(asking, remaining, attempts)) ??
-      (await this.#sendUnmarked(asking, remaining(), attempts));
+      (await this.#sendOnce(transaction, remaining, attempts)) ??
+      (await this.#sendUnmarked(transaction, remaining(), attempts));
     if (answer.succeeded) attempts.done(answer.revision);
     else attempts.notDone();
-    const old = answer.responses?.flatMap(
-      (one) => one.put?.prevKv ?? one.deleteRange?.prevKvs ?? [],
-    );
-    for (const id of new Set(old?.map(({ lease }) => lease))) ttlLeases.endIfUnused(id);
     return answer;
   }
 
@@ -175,8 +163,11 @@ export class Writer {
       known ?? (await Promise.all(keys.map((key) => this.#counterAt(key, remaining()))));
     for (;;) {
       const sums = increments.map((one, at) => this.#sum(one, counters[at]));
-      await this.#grant(timesOf(operations, sums), leases, remaining);
-      const transaction = transactionOf(operations, { space, sums, leases });
+      const transaction = transactionOf(operations, {
+        space,
+        sums,
+        leases: await leases.take(sums),
+      });
       const { succeeded, revision, responses } = await this.send(transaction, remaining, attempts);
       if (succeeded) {
         const deleted = responses
@@ -184,19 +175,25 @@ export class Writer {
           : await this.#countBefore(revision, transaction, remaining());
         return { succeeded, revision, entries: [], deleted, sums };
       }
-      const found = responses?.map(({ range }) => range?.kvs[0]) ?? [];
-      const holders = found.slice(checks.length + sums.length);
-      const lost = locks.find(({ lock }, at) => holders[at]?.createRevision !== lock.token);
-      if (lost) throw lockNotHeld(lost.lock.name);
+      const kvs = responses?.flatMap(({ range }) => range?.kvs ?? []);
+      const byName = new Map(kvs?.map((kv) => [nameOf(kv.key), kv]));
+      for (const { lock } of locks) this.#checkHeld(lock, byName);
+      const found = checks.map(({ key }) => byName.get(nameOf(space.inside(key))));
       const hold = checks.every((check, at) => check.revision === (found[at]?.modRevision ?? 0));
       if (!hold || operations.some(({ kind }) => kind === 'pieces')) {
-        const entries = found
-          .slice(0, hold ? 0 : checks.length)
-          .map((kv) => kv && foundEntryOf(kv, this.#parts));
+        const entries = hold ? [] : found.map((kv) => kv && foundEntryOf(kv, this.#parts));
         return { succeeded, revision, entries, deleted: 0, sums };
       }
-      counters = found.slice(checks.length).map(counterOf);
+      counters = keys.map((key) => counterOf(byName.get(nameOf(key))));
     }
+  }
+
+  /** The holder of a lost lock hears of it by its signal, too. */
+  #checkHeld(lock: Lock, found: ReadonlyMap<string, Received<'KeyValue'>>): void {
+    const { key } = keyOfLock(lock);
+    if (found.get(nameOf(key))?.createRevision === lock.token) return;
+    this.#parts.connection.renewals.lose(partsOf(key).last);
+    throw lockNotHeld(lock.name);
   }
 
   #sum(increment: OperationOf<'increment'>, counter = counterOf(undefined)): Sum {
@@ -230,49 +227,10 @@ export class Writer {
     );
     return answers.reduce((sum, { count }) => sum + count, 0);
   }
-
-  /** Opens a lease for each time that has none yet. */
-  async #grant(
-    times: readonly number[],
-    leases: Leases,
-    remaining: () => CheckedCall,
-  ): Promise<void> {
-    const grants = [...new Set(times)]
-      .filter((ttlMs) => !leases.has(ttlMs))
-      .map(async (ttlMs) => {
-        leases.set(ttlMs, await this.#parts.ttlLeases.grant(ttlMs, remaining()));
-      });
-    // If one fails, the others have to be known, so that they can be ended.
-    await Promise.allSettled(grants);
-    await Promise.all(grants);
-  }
-}
-
-/** By the time in ms after which their keys end. */
-type Leases = Map<number, LeaseId>;
-
-/** The times after which the keys of a write end. An increment has one only for a new key. */
-function timesOf(operations: readonly EtcdOperation[], sums: readonly Sum[]): number[] {
-  const sets = operations.filter((one) => one.kind === 'set');
-  const increments = operations.filter((one) => one.kind === 'increment');
-  const creating = increments.filter((_, at) => sums[at]?.revision === 0);
-  return [...sets, ...creating].flatMap(({ ttlMs }) => ttlMs ?? []);
-}
-
-/**
- * Asks for the key that a write replaces, because its lease may be left without keys. The old value
- * comes with it, so ranges go without, and so do the puts of a store that never uses `ttlMs`.
- */
-function askingForOld(operation: Given<'RequestOp'>, { isInUse }: TtlLeases): Given<'RequestOp'> {
-  const { put, deleteRange } = operation;
-  if (put && isInUse && !put.ignoreLease) return { put: { ...put, prevKv: true } };
-  if (deleteRange && isOneKey(deleteRange))
-    return { deleteRange: { ...deleteRange, prevKv: true } };
-  return operation;
 }
 
 interface WriteContext {
-  readonly leases: Leases;
+  readonly leases: WriteLeases;
   /** The call with the time that is left for it. */
   readonly remaining: () => CheckedCall;
   readonly known: readonly Counter[] | undefined;
@@ -281,9 +239,4 @@ interface WriteContext {
 
 function counterOf(kv: Received<'KeyValue'> | undefined): Counter {
   return { value: kv?.value, revision: kv?.modRevision ?? 0 };
-}
-
-function missingLease(operations: readonly EtcdOperation[]): Error | undefined {
-  const ids = operations.flatMap((one) => (one.kind === 'set' && one.leaseId) || []);
-  return ids.length > 0 ? leaseEnded(ids.join(', ')) : undefined;
 }

@@ -11,6 +11,7 @@ import { anyKey, keyBytes } from '../../../api/key-range.js';
 import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
 import { onceStart } from '../../../protocol/once-keys.js';
 import { Digest } from '../../../store/digest/digest.js';
+import { systemClock } from '../../../time/clock.js';
 
 /** A store whose codec is `bytes`, so that values are copied as they are. */
 export interface CopySource {
@@ -50,6 +51,8 @@ export const copyCall: { readonly timeoutMs: number } = { timeoutMs: 60_000 };
 const batchKeysMax = 100;
 const batchBytesMax = 2 ** 18;
 const batchesMax = 8;
+/** How long the time that a lease has left is not asked for again. */
+const timeLeftMsMax = 1_000;
 
 /** What a store has, in numbers. */
 export class Totals {
@@ -186,6 +189,7 @@ class Writes {
   readonly #source: CopySource;
   readonly #timesLeft = new Map<LeaseId, Promise<number>>();
   readonly #underWay = new Set<Promise<void>>();
+  #timesFromMs = 0;
   #batch: Pair[] = [];
   #batchBytes = 0;
   #failure: unknown;
@@ -244,9 +248,13 @@ class Writes {
     await atomic.commit(copyCall);
   }
 
-  /** `undefined` without a lease. */
+  /** `undefined` without a lease. Many keys may share one, so an answer counts for a while. */
   async #timeLeftOf(leaseId: LeaseId | undefined): Promise<number | undefined> {
     if (leaseId === undefined) return undefined;
+    if (systemClock.nowMs() > this.#timesFromMs + timeLeftMsMax) {
+      this.#timesLeft.clear();
+      this.#timesFromMs = systemClock.nowMs();
+    }
     const known = this.#timesLeft.get(leaseId) ?? this.#source.timeLeftOf(leaseId);
     this.#timesLeft.set(leaseId, known);
     return await known;

@@ -1,0 +1,119 @@
+/** What etcd refuses for good: a write beyond its stated limits, and all writes during an alarm. */
+import { openEtcdStore } from '../../src/etcd/store.js';
+import { codeOf } from '../store/suite/stage.js';
+import { ask, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
+
+const etcd = etcdOfFile(quickEtcd);
+const long = { ttlMs: 600_000 };
+
+async function open(t, options = {}) {
+  const all = { requestTimeoutMs: 60_000, prefix: `${t.title}/`, ...options };
+  const store = await openEtcdStore(urlOf(await etcd()), all);
+  t.teardown(() => store.close());
+  return store;
+}
+
+const keysOf = (count) => Array.from({ length: count }, (_, at) => `k${at}`);
+
+/** Each checks and writes all of its keys. */
+const writes = {
+  'read and keep': (store, keys, options) =>
+    store.transaction(async (tx) => {
+      const values = await tx.getMany(keys);
+      for (const [at, key] of keys.entries()) tx.set(key, values[at] + 1, { keepTtl: true });
+    }, options),
+  'check and increment': async (store, keys, options) => {
+    const atomic = store.atomic();
+    for await (const entry of store.entries({ limit: keys.length }))
+      atomic.check(entry).increment(entry.key);
+    if (!(await atomic.commit(options)).succeeded) throw new Error('a check has failed');
+  },
+};
+
+soakWithEtcd(
+  'a write may check and write 128 keys, less one for retry, once and lock',
+  async (t) => {
+    const [plain, patient] = [await open(t), await open(t, { retry: true })];
+    await plain.setMany(
+      keysOf(128).map((key) => [key, 0]),
+      long,
+    );
+    await plain.set('k128', 0);
+    const lock = await patient.lock('l');
+
+    for (const [name, write] of Object.entries(writes)) {
+      const limits = [
+        [plain, 128, {}],
+        [patient, 125, { once: name, lock }],
+      ] as const;
+      for (const [store, count, options] of limits) {
+        t.is(await codeOf(() => write(store, keysOf(count + 1), options)), 'RAFT_INVALID_OPTION');
+        t.is(await codeOf(() => write(store, keysOf(count), options)), 'done', name);
+      }
+    }
+
+    t.is(await plain.get('k0'), 4);
+    t.true((await plain.ttl('k0')) <= long.ttlMs);
+  },
+);
+
+soakWithEtcd('keys that change under a write of the full size only make it repeat', async (t) => {
+  const [store, other] = [await open(t), await open(t)];
+  const keys = keysOf(128);
+  await store.setMany(
+    keys.map((key) => [key, 0]),
+    long,
+  );
+  let runs = 0;
+
+  await store.transaction(async (tx) => {
+    const values = await tx.getMany<number>(keys);
+    if (++runs === 1)
+      await other.setMany(
+        keys.map((key) => [key, 10]),
+        long,
+      );
+    for (const [at, key] of keys.entries()) tx.set(key, values[at] + 1, { keepTtl: true });
+  });
+
+  t.deepEqual([runs, await store.get('k127')], [2, 11]);
+});
+
+withEtcd('the refusal of too many keys says which ones count', async (t) => {
+  const atomic = (await open(t)).atomic();
+  for (const key of keysOf(65)) atomic.check({ key }).increment(`other ${key}`);
+
+  await t.throwsAsync(atomic.commit(), {
+    code: 'RAFT_INVALID_OPTION',
+    message: /divide.*incremented/,
+  });
+});
+
+withEtcd('the alarm of a corrupt etcd is an error, also with retry', async (t) => {
+  const members = await etcd();
+  const store = await open(t, { retry: true });
+  const lock = await store.lock('held');
+  const { header } = await ask(members, 'maintenance/status', {});
+  const alarm = (action) =>
+    ask(members, 'maintenance/alarm', { action, memberID: header.member_id, alarm: 'CORRUPT' });
+  await alarm('ACTIVATE');
+
+  const calls = [
+    () => store.set('a', 1),
+    () => store.set('a', 1, { ...long, once: 'key' }),
+    () => store.transaction((tx) => tx.delete('a')),
+    () => store.delete({ prefix: '' }),
+    () => store.lock('other'),
+    () => store.compact(1),
+    () => lock.release(),
+  ];
+  const errors = [];
+  for (const call of calls) errors.push(await t.throwsAsync(call));
+  await alarm('DEACTIVATE');
+
+  for (const { code, details, message } of errors) {
+    t.deepEqual([code, details.outcome], ['RAFT_STORAGE_CORRUPT', 'rejected']);
+    t.regex(message, /etcdctl alarm disarm/);
+  }
+  t.like(await store.set('a', 1, { ...long, once: 'key' }), { succeeded: true });
+});

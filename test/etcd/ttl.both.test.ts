@@ -1,0 +1,229 @@
+/** Keys with `ttlMs` share leases of etcd, and never end early. No empty lease stays for long. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { encode } from '../../src/etcd/protobuf/wire.js';
+import { openEtcdStore } from '../../src/etcd/store.js';
+import { codeOf, inShort, until } from '../store/suite/stage.js';
+import { until as eventually } from '../until.js';
+import {
+  ask,
+  etcdOfFile,
+  leaseNamed,
+  leasesOf,
+  quickEtcd,
+  soakWithEtcd,
+  urlOf,
+  withEtcd,
+} from './members.js';
+import { Relay } from './relay.js';
+
+const etcd = etcdOfFile(quickEtcd);
+const long = { ttlMs: 600_000 };
+
+async function open(t, url?: string, options = {}) {
+  const all = { requestTimeoutMs: 60_000, prefix: t.title, ...options };
+  const store = await openEtcdStore(url ?? urlOf(await etcd()), all);
+  t.teardown(() => store.close());
+  return store;
+}
+
+async function behindRelay(t, options = {}) {
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  const grants = () => relay.methods.filter((method) => method === 'LeaseGrant').length;
+  return { relay, grants, store: await open(t, relay.url, options) };
+}
+
+const leaseOf = async (store, key) => (await store.entry(key)).leaseId;
+const exists = async (id) => (await leasesOf(await etcd())).includes(id);
+const revoke = async (id) => await ask(await etcd(), 'lease/revoke', leaseNamed(id));
+
+soakWithEtcd('an increment gives its time to a key that it creates, and to no other', async (t) => {
+  const store = await open(t);
+  await store.set('old', 5);
+  await store.increment('kept', 1, long);
+  const { leaseId } = (await store.entry('kept')) ?? {};
+  const watch = store.watch({});
+
+  t.is(await store.increment('old', 1, { ttlMs: 1 }), 6);
+  t.is(await store.increment('kept', 1, { ttlMs: 1 }), 2);
+  await store.atomic().increment('new', 1, { ttlMs: 1_000 }).commit();
+
+  await until(watch, 'new');
+  t.deepEqual((await until(watch, 'new')).map(inShort), ['-new']);
+  t.like(await store.entry('old'), { value: 6, leaseId: undefined });
+  t.like(await store.entry('kept'), { value: 2, leaseId });
+  t.truthy(leaseId);
+  await store.delete('kept');
+});
+
+withEtcd('keys and records of once that end together share a lease', async (t) => {
+  const { store, grants } = await behindRelay(t);
+  const keys = Array.from({ length: 50 }, (_, at) => `k${at}`);
+
+  await Promise.all(keys.map((key) => store.set(key, 1, { ...long, once: key })));
+  await store.set('later', 1, { ttlMs: 2 * long.ttlMs });
+
+  t.true(grants() < 20, `${grants()} leases`);
+  const minutesOf = async (key) => Math.round((await store.ttl(key)) / 60_000);
+  t.deepEqual(
+    [await minutesOf('k0'), await minutesOf('k49'), await minutesOf('later')],
+    [10, 10, 20],
+  );
+});
+
+withEtcd('a lease with hundreds of keys gets no more', async (t) => {
+  const store = await open(t);
+  const batchOf = (name) => Array.from({ length: 100 }, (_, at) => [`${name}${at}`, 1] as const);
+
+  await Promise.all([...'abcd'].map((name) => store.setMany(batchOf(name), long)));
+
+  t.not(await leaseOf(store, 'd0'), await leaseOf(store, 'a0'));
+});
+
+withEtcd('a write does not fail with another one whose grant it has waited for', async (t) => {
+  const { relay, store } = await behindRelay(t);
+  const stop = new AbortController();
+  const held = relay.next(/LeaseGrant/, (one) => one.hold());
+
+  const first = store.set('a', 1, { ...long, signal: stop.signal });
+  const second = store.set('b', 1, long);
+  await held;
+  stop.abort();
+
+  t.like(await Promise.allSettled([first, second]), [
+    { status: 'rejected' },
+    { status: 'fulfilled' },
+  ]);
+});
+
+for (const exactlyOnce of [false, true]) {
+  withEtcd(
+    `a write whose own lease has ended takes another, exactlyOnce ${exactlyOnce}`,
+    async (t) => {
+      const store = await open(t, undefined, { exactlyOnce });
+      await using named = await store.lease();
+      const both = () =>
+        store.atomic().set('a', 2, long).set('b', 2, { leaseId: named.id }).commit();
+      await store.set('a', 1, long);
+
+      await revoke(await leaseOf(store, 'a'));
+      t.is(await store.increment('a', 1, long), 1);
+      await revoke(await leaseOf(store, 'a'));
+      t.like(await both(), { succeeded: true });
+      t.false(named.signal.aborted);
+      await revoke(named.id);
+
+      t.is(await codeOf(both), 'RAFT_LEASE_ENDED');
+      t.true(named.signal.aborted);
+    },
+  );
+}
+
+// The lease has 2 s. After the stall it is still valid, or gone.
+soakWithEtcd('a key has its whole time, however long its write has stalled', async (t) => {
+  const livesMs = [1_200, 2_900].map(async (stallMs) => {
+    const { relay, store } = await behindRelay(t, { prefix: `${t.title}/${stallMs}/` });
+    const watch = store.watch('code');
+    const passed = relay.next(/Put/, async (one) => {
+      const pass = await one.delay();
+      await sleep(stallMs);
+      pass();
+      return performance.now();
+    });
+    await store.set('code', 'sent', { ttlMs: 1_500 });
+    for await (const { changes } of watch) if (changes[0].type === 'delete') break;
+    return performance.now() - (await passed);
+  });
+
+  for (const lifeMs of await Promise.all(livesMs)) t.true(lifeMs >= 1_500, `${lifeMs} ms`);
+});
+
+soakWithEtcd('a key that lands on a lease that is over gets another one', async (t) => {
+  const { relay, store } = await behindRelay(t);
+  const over = encode('LeaseTimeToLiveResponse', { header: { revision: 1 }, ttl: 0 });
+  void relay.next(/LeaseTimeToLive/, (one) => one.answer(over));
+  const keys = Array.from({ length: 128 }, (_, at) => `k${at}`);
+  const writing = relay.next(/Txn/, (one) => one.delay());
+  const before = await leasesOf(await etcd());
+  const written = store.setMany(
+    keys.map((key) => [key, 1]),
+    { ttlMs: 1_500 },
+  );
+  const pass = await writing;
+  const [first] = (await leasesOf(await etcd())).filter((id) => !before.includes(id));
+  // The store takes it for over. etcd does not, so that this test has no race with it.
+  for (const endMs = performance.now() + 2_000; performance.now() < endMs; await sleep(50)) {
+    await ask(await etcd(), 'lease/keepalive', leaseNamed(first));
+  }
+
+  pass();
+  await written;
+  await revoke(first).catch(() => undefined);
+
+  t.deepEqual(
+    await store.getMany(keys),
+    keys.map(() => 1),
+  );
+});
+
+soakWithEtcd('a lease goes when it has no key left, whoever has removed them', async (t) => {
+  const [store, other] = [await open(t), await open(t)];
+  const hours = (count) => ({ ttlMs: count * 3_600_000 });
+  const keys = ['replaced', 'range/deleted', 'kept'];
+  for (const [at, key] of keys.entries()) await store.set(key, 1, hours(at + 1));
+  await store.set('gone beside kept', 1, hours(3));
+  const [replaced, deleted, kept] = await Promise.all(keys.map((key) => leaseOf(store, key)));
+
+  await other.set('replaced', 2);
+  await other.delete({ prefix: 'range/' });
+  await other.delete('gone beside kept');
+
+  await eventually(async () => !(await exists(replaced)) && !(await exists(deleted)));
+  await store.close();
+  t.true(await exists(kept));
+  t.deepEqual(await other.getMany(keys), [2, undefined, 1]);
+});
+
+withEtcd(
+  'a store that closes revokes its empty leases, unless a write may still come',
+  async (t) => {
+    const { relay, store } = await behindRelay(t);
+    const before = await leasesOf(await etcd());
+    await store.set('taken', 1);
+    await store.set('taken', 2, { ...long, ifAbsent: true });
+    const held = relay.next(/Put/, async (one) => {
+      const deliver = await one.hold();
+      one.fail(14, 'upstream reset');
+      return deliver;
+    });
+    await t.throwsAsync(store.set('late', 1, { ttlMs: 2 * long.ttlMs }));
+
+    await store.close();
+    await (await held)();
+
+    const left = (await leasesOf(await etcd())).filter((id) => !before.includes(id));
+    t.deepEqual(left, [await leaseOf(await open(t), 'late')]);
+  },
+);
+
+withEtcd('a time that etcd refuses is refused at once', async (t) => {
+  const store = await open(t);
+
+  const tooLong = store
+    .atomic()
+    .set('a', 1, long)
+    .set('b', 1, { ttlMs: 2 ** 52 });
+
+  t.is(await codeOf(() => tooLong.commit()), 'RAFT_INVALID_OPTION');
+  t.is(await store.count(), 0);
+});
+
+withEtcd('a lease of the program outlives its last key', async (t) => {
+  const [store, owner] = [await open(t), await open(t)];
+  const lease = await owner.lease(long);
+  await store.set('key', 1, { leaseId: lease.id });
+
+  await store.delete('key');
+  await store.close();
+
+  t.true((await leasesOf(await etcd())).includes(lease.id));
+});
