@@ -228,6 +228,7 @@ export class Assembly implements AsyncDisposable {
     }
     if (recordTo !== undefined) await prepareInputLogs(recordTo, 'recordTo');
     await this.#data?.open();
+    await this.#gateway?.sweep();
     const inheritance = await inheritanceOf(this.options);
     const worker = threadOf(this.options);
     this.#hosts = hostsOf(this.options, worker, this.supervisor);

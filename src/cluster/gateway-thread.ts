@@ -16,6 +16,7 @@ import type {
   GatewayNodes,
   GatewayRecord,
 } from '../sharing/gateway/record.js';
+import { sweepFolder } from '../sharing/peer/leftovers.js';
 import type { Settings } from '../sharing/socket/notices.js';
 import { hostName, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
 import type { ClusterEvent } from '../status/event.js';
@@ -50,6 +51,11 @@ export class GatewayThread {
     for (const node of members.nodes) this.#note(node);
     // Nobody runs yet, so the links are there at once.
     for (const { actor } of members.nodes) void supervisor.connect(this.actor, actor);
+  }
+
+  /** Removes what dead processes have left. The directories must be locked. */
+  sweep(): Promise<void> {
+    return sweepFolder(this.#folder);
   }
 
   /** Whether the start of the cluster waits for it. If not, only an operator may ever come. */

@@ -1,6 +1,6 @@
 /** Names in the folders of this machine. */
 import * as fs from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { orNothing } from '../errors.js';
 import { platform } from '../runtime/platform.js';
 import { syncFolder } from './folder-sync.js';
@@ -22,6 +22,7 @@ export const nodeFiles: Files = {
     // Without a device, two disks may have the same number.
     return `${platform.statTellsDevice ? dev : fs.realpathSync.native(path)}:${ino}`;
   },
+  isOfOtherUser,
   read: (path) => whenFreeSync(() => fs.readFileSync(path, 'utf8'), isHeldExclusively),
   create: (path, text = '') =>
     createWhenFree(path, () =>
@@ -33,6 +34,20 @@ export const nodeFiles: Files = {
   makePrivateFolder,
   removeFolder: (path) => fs.rmdirSync(path),
 };
+
+function isOfOtherUser(folder: string): boolean {
+  const own = process.geteuid?.() ?? 0;
+  const check = (): boolean => fs.lstatSync(folder).uid !== own || hasFileOfOther(folder, own);
+  return own !== 0 && orNothing(check) === true;
+}
+
+/** Root may come to anybody's folder. */
+function hasFileOfOther(folder: string, user: number): boolean {
+  return fs.readdirSync(folder).some((name) => {
+    const { uid = user } = fs.lstatSync(join(folder, name), { throwIfNoEntry: false }) ?? {};
+    return uid !== user && uid !== 0;
+  });
+}
 
 /**
  * Not with `rmSync`, which looks at the file first. If the last file that Node.js has looked at is
@@ -66,11 +81,28 @@ function makePrivateFolder(path: string): void {
     fs.mkdirSync(path, { mode: 0o700 });
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') throw error;
-    // A copy of the directory may have lost the mode.
-    if ((fs.statSync(path).mode & 0o077) !== 0) fs.chmodSync(path, 0o700);
+    closeToOthers(path);
     return;
   }
   orNothing(() => giveToOwnerOfFolder(path));
+}
+
+/**
+ * A copy of the directory may have lost the mode, or a group may have been given access. In a
+ * sticky directory, the next user of that group can neither replace the folder nor change its mode.
+ * Then it is that of the one user who has files in it.
+ */
+function closeToOthers(folder: string): void {
+  const { mode, uid } = fs.statSync(folder);
+  if ((mode & 0o077) === 0) return;
+  const user = process.geteuid?.() || uid;
+  const isOfGroup = (mode & 0o007) === 0;
+  if (isOfGroup && hasFileOfOther(folder, user)) {
+    throw Object.assign(new Error(`EPERM: another user has files in '${folder}'`), {
+      code: 'EPERM',
+    });
+  }
+  if (user === uid || !isOfGroup) fs.chmodSync(folder, 0o700);
 }
 
 /** What a command of the administrator makes must not lock the owner of the data out. */

@@ -97,6 +97,8 @@ export interface Files {
   exists(path: string): boolean;
   /** A text that is the same for all its paths, such as its device and inode. */
   idOf(path: string): string;
+  /** Whether another user owns a folder, or a file in it. Absent: there is only one user. */
+  isOfOtherUser?(folder: string): boolean;
   read(path: string): string;
   /** Makes a file that only its owner can read. Throws `EEXIST` if the path is taken. */
   create(path: string, text?: string): void;

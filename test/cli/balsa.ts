@@ -18,7 +18,14 @@ export interface Running {
   readonly ended: Promise<Ended>;
 }
 
+export interface User {
+  readonly uid?: number;
+  readonly gid?: number;
+}
+
 export interface Preload {
+  /** Default: that of the tests. */
+  readonly user?: User;
   /** A module of fixtures/ that the process loads first. Default: none. */
   readonly preload?: string;
   /** The program. Default: 'main', which is `balsa`. */
@@ -41,7 +48,7 @@ function modulesOf(program: 'main' | 'chistributed'): string {
 
 export function start(
   args: readonly string[],
-  { preload, program = 'main', cwd, env = {} }: Preload = {},
+  { preload, program = 'main', cwd, env = {}, user }: Preload = {},
 ): Running {
   let finish: (ended: Ended) => void = () => {};
   const ended = new Promise<Ended>((resolve) => {
@@ -53,7 +60,7 @@ export function start(
   // A process that hangs is ended, and its test fails for the exit code.
   const limits = { timeout: hangMs, killSignal: 'SIGKILL', maxBuffer: 2 ** 26 } as const;
   const around = { ...(cwd === undefined ? {} : { cwd }), env: { ...process.env, ...env } };
-  const options = { ...limits, ...around };
+  const options = { ...limits, ...around, ...user };
   const words = [...file, ...args];
   const child = execFile(process.execPath, words, options, (_error, stdout, stderr) => {
     finish({ exitCode: child.exitCode, stdout, stderr });

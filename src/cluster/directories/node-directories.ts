@@ -7,11 +7,7 @@
 import { isRaftError, RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Identity, StoredCodec } from '../../storage/descriptions.js';
-import {
-  type DirectoryLock,
-  lockDirectories,
-  takeDirectory,
-} from '../../storage/directory/directory-lock.js';
+import { type DirectoryLock, takeDirectory } from '../../storage/directory/directory-lock.js';
 import { Footprint } from '../../storage/directory/footprint.js';
 import { GradualRemoval } from '../../storage/directory/gradual-removal.js';
 import {
@@ -31,6 +27,7 @@ import type { KnownDirectory } from '../../storage/snapshot/backup-file.js';
 import { attempt, removed, storageFailure, withRepair } from '../../storage/storage-error.js';
 import type { Roster } from '../membership/roster.js';
 import { type Decision, decide, judge, look, type NodeVerdict, type Verdicts } from './decision.js';
+import { sweepFormerNodes } from './former-nodes.js';
 import { inSteps } from './in-steps.js';
 import { commonParentOf, type Directories, type Layout, type Places, pathIn } from './layout.js';
 import { hasChanged, isKnown } from './logged-members.js';
@@ -104,6 +101,7 @@ export class NodeDirectories {
     this.#options = options;
     this.#layout = options.layout ?? { founders: options.directories, isPerNode: true };
     this.#keeper = new RosterKeeper(this.#layout, options.directories, options.storage);
+    this.#keeper.onDeleted = (nodeId, directory) => this.#forget(nodeId, directory);
   }
 
   /** Where each node keeps its files now. */
@@ -163,12 +161,7 @@ export class NodeDirectories {
       if (isRaftError(failure, 'RAFT_STORAGE_LOCKED')) throw failure;
     }
     await inSteps((fs) => this.admitAll(fs));
-    for (const directory of Object.values(this.#layout.leaving ?? {})) {
-      if (!readOnlyFileSystem.exists(directory)) continue;
-      // Taking the lock removes the sign of the process that was killed.
-      (await lockDirectories([directory]).catch(() => undefined))?.[Symbol.dispose]();
-      removeIfEmpty(directory);
-    }
+    await sweepFormerNodes(survey, this.#places);
   }
 
   /**

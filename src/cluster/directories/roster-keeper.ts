@@ -34,6 +34,8 @@ import { failureOf } from './upgrade.js';
 
 export class RosterKeeper {
   clusterId = '';
+  /** Called when the files of a node are gone, while the roster still leads to its directory. */
+  onDeleted: (nodeId: NodeId, directory: string) => void = () => {};
   readonly founders: readonly NodeId[];
   readonly #layout: Layout;
   readonly #storage: Partial<FileStorageOptions> | undefined;
@@ -79,6 +81,7 @@ export class RosterKeeper {
     const kept = signpostsOf(this.#layout.founders);
     for (const [nodeId, directory] of this.#leaving) {
       yield* failureOf(deleteNode(fs, directory, { clusterId: this.clusterId, nodeId }, kept));
+      this.onDeleted(nodeId, directory);
     }
     this.#leaving.clear();
     yield* failureOf(this.#write(fs, roster));

@@ -8,7 +8,7 @@ import type { Connection } from '../../system/system.js';
 import { sleep } from '../../time/clock.js';
 import type { SocketFolder } from '../socket/socket-folder.js';
 
-const busyName = 'busy';
+export const busyName = 'busy';
 /** The thread of that process may be blocked while its gateway serves. */
 const sleepMsMax = 2_000;
 

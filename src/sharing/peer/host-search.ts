@@ -124,11 +124,7 @@ export class HostSearch {
   async #join(hello: Hello, signal: AbortSignal): Promise<Found | 'nobody' | 'later'> {
     const { silenceMsMax } = this.#plan;
     const folder = this.#folder;
-    const connection = await HostConnection.open(folder).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED') return 'nobody' as const;
-      if (error.code === 'EAGAIN' || error.code === 'ECONNRESET') return 'later' as const;
-      throw storageFailure(error, 'connecting to its host', dirname(folder.path));
-    });
+    const connection = await HostConnection.open(folder).catch((error) => this.#whyNot(error));
     if (typeof connection === 'string') return connection;
     const key = readPipeKey(folder);
     const greeting = connection.greet({ ...hello, secret: key?.ofClient });
@@ -155,6 +151,19 @@ export class HostSearch {
       await askToYield(folder);
       return 'later';
     }
+  }
+
+  /** What a failed connection to the gateway means. */
+  async #whyNot(error: NodeJS.ErrnoException): Promise<'nobody' | 'later'> {
+    const folder = this.#folder;
+    if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED') return 'nobody';
+    if (error.code === 'EAGAIN' || error.code === 'ECONNRESET') return 'later';
+    if (error.code !== 'EACCES') {
+      throw storageFailure(error, 'connecting to its host', dirname(folder.path));
+    }
+    // A process that was killed may have left a socket that is read-only, or another user's.
+    if (!(await this.#plan.directory.isInUse())) return 'nobody';
+    throw denied(folder, error);
   }
 
   /** Whether the process behind a named pipe has the directory. Release 0.2.0 has no key. */
@@ -198,6 +207,8 @@ export class HostSearch {
     try {
       using _busy = await showBusy(folder);
       checkCluster();
+      // That of a command that was killed.
+      folder.removeWithDrafts(yieldName);
       // It listens for as long as it has a lock, so that no program is refused in between.
       if (isOperator) this.#yieldListener = await folder.listen(yieldName, this.#hearProgram);
       this.hosted = await host();
@@ -232,6 +243,15 @@ function withoutGateway(folder: SocketFolder): RaftError {
     `${directory} is in use by a process that has no socket there; ` +
     'it runs an earlier release of balsa, or it is still opening the store';
   return new RaftError('RAFT_STORAGE_LOCKED', message, { details: { directory } });
+}
+
+function denied(folder: SocketFolder, cause: unknown): RaftError {
+  const directory = dirname(folder.path);
+  const message =
+    `${directory} is in use by a process whose socket this user may not write to; ` +
+    'expected the user of that process, or root';
+  const details = { outcome: 'rejected', directory } as const;
+  return new RaftError('RAFT_ACCESS_DENIED', message, { cause, details });
 }
 
 function nobodyRuns(folder: SocketFolder): RaftError {

@@ -33,6 +33,7 @@ import { Healer } from './healer.js';
 import type { HostConnection } from './host-connection.js';
 import { type Found, HostSearch, type SearchPlan } from './host-search.js';
 import type { Hosted } from './hosted.js';
+import { reclaimFolder } from './leftovers.js';
 import { RoamingActor } from './roaming-actor.js';
 import { type Sign, showSign } from './sign.js';
 
@@ -138,13 +139,17 @@ export class Peer<Store extends EmbeddedClient> {
     signal: AbortSignal = new AbortController().signal,
   ): Promise<Peer<Store>> {
     const plan = { ...options, silenceMsMax: Math.max(silenceMsMin, options.requestTimeoutMs) };
-    const sign = await showSign(plan.directory.folder);
+    const isVisitor = !plan.host && !plan.delegate;
+    if (!isVisitor) await reclaimFolder(plan.directory.folder, () => plan.directory.isInUse());
+    const sign = await showSign(plan.directory.folder, { isVisitor });
     const search = new HostSearch(plan);
     let found: Found | undefined;
     let peer: Peer<Store>;
     try {
       const timeoutMs = plan.startTimeoutMs;
       found = await search.find({ hello: helloOf(plan, sign), signal, timeoutMs, graceMs: 0 });
+      // The host may have made the folder only now.
+      if (isVisitor) await sign.renew();
       if (search.hosted === undefined) await plan.checkFit?.(found.welcome);
       peer = new Peer(plan, sign, search, found.welcome);
     } catch (error) {
@@ -210,7 +215,8 @@ export class Peer<Store extends EmbeddedClient> {
         this.#tellOf('takeover-failed', packError(error));
         // Another process may still succeed. If none does, calls say why.
         if (this.#clock.nowMs() - beganMs >= silenceMsMax) this.#report(error);
-        const canOnlyWait = !host && !delegate && isRaftError(error, 'RAFT_NODE_DOWN');
+        const isAway = !host && !delegate && isRaftError(error, 'RAFT_NODE_DOWN');
+        const canOnlyWait = isAway && this.#sign.isShown();
         const alarms = { signal, until: canOnlyWait ? visit : undefined };
         await sleep(this.#clock, canOnlyWait ? withoutHostMs : backoff.next(), alarms);
       }

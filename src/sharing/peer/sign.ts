@@ -12,6 +12,8 @@ export interface Sign {
   readonly owner: string;
   /** The sign keeps its process alive as long as this group does. */
   readonly keepAlive: KeepAlive;
+  /** False for a visitor who may not make it. Then no gateway comes by. */
+  isShown(): boolean;
   /** Shows it again, if somebody has removed it. */
   renew(): Promise<void>;
   /** Resolves when somebody connects. Only the promise of the last call does. */
@@ -21,8 +23,16 @@ export interface Sign {
   withdraw(): void;
 }
 
-/** It keeps the process alive, as a cluster does. Rejects with `RAFT_STORAGE_FAILED`. */
-export async function showSign(folder: SocketFolder): Promise<Sign> {
+/**
+ * It keeps the process alive, as a cluster does. Rejects with `RAFT_STORAGE_FAILED`.
+ *
+ * A visitor never hosts, and does without a sign if need be: the directory may be read-only. Nor
+ * does it make the folder, which would lock out a program of another user.
+ */
+export async function showSign(
+  folder: SocketFolder,
+  { isVisitor }: { readonly isVisitor: boolean },
+): Promise<Sign> {
   const { files } = folder.system;
   const owner = newOwner(folder.system);
   const directory = dirname(folder.path);
@@ -46,12 +56,12 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
   let listener: Disposable | undefined;
   const remove = (): void => {
     folder.remove(owner);
-    folder.removeIfEmpty();
+    if (listener !== undefined || !isVisitor) folder.removeIfEmpty();
     listener?.[Symbol.dispose]();
     for (const socket of gateways) socket.destroy();
   };
   const renew = async (): Promise<void> => {
-    if (folder.has(owner)) return;
+    if ((listener !== undefined && folder.has(owner)) || (isVisitor && !folder.isOwn)) return;
     const old = listener;
     listener = await folder.listen(owner, keep, { group: keepAlive }).catch(() => old);
     if (listener !== old) old?.[Symbol.dispose]();
@@ -60,12 +70,15 @@ export async function showSign(folder: SocketFolder): Promise<Sign> {
     remove();
     for (const path of made) orNothing(() => files.removeFolder(path));
   };
+  const isShown = (): boolean => listener !== undefined;
+  const sign = { owner, keepAlive, isShown, renew, nextVisit, remove, withdraw };
+  if (isVisitor) return await renew().then(() => sign);
   try {
     // Another place may do.
     if (folder.places.length > 1) orNothing(() => files.makeFolders(directory));
     else files.makeFolders(directory);
     listener = await folder.listen(owner, keep, { group: keepAlive });
-    return { owner, keepAlive, renew, nextVisit, remove, withdraw };
+    return sign;
   } catch (error) {
     withdraw();
     throw storageFailure(error, 'making a socket', directory);

@@ -81,6 +81,12 @@ export class SocketFolder {
     return this.#names.filter(isPeerOwner);
   }
 
+  /** Whether the folder is there, and this user's. */
+  get isOwn(): boolean {
+    const { files } = this.system;
+    return this.places.some((place) => files.exists(place) && !files.isOfOtherUser?.(place));
+  }
+
   /** As `System.listen`. It makes the folder. If either is removed, it makes them again. */
   async listen(
     name: string,

@@ -5,6 +5,7 @@
  */
 
 import { join } from 'node:path';
+import { orNothing } from '../../errors.js';
 import { nodeSystem } from '../../system/node-system.js';
 import type { ProcessMark, System } from '../../system/system.js';
 
@@ -77,6 +78,8 @@ export function mayLive(text: string): boolean {
 export function removeLeftovers(directory: string): void {
   for (const { name } of nodeSystem.files.list(directory)) {
     const { what = '', mark = '' } = readMarkedName(name) ?? {};
-    if (what.endsWith('.part') && !mayLive(mark)) nodeSystem.files.remove(join(directory, name));
+    if (!what.endsWith('.part') || mayLive(mark)) continue;
+    // In a sticky directory, such as /tmp, that of another user has to stay.
+    orNothing(() => nodeSystem.files.remove(join(directory, name)));
   }
 }

@@ -151,11 +151,12 @@ function removeFile(path: string): void {
     fs.unlinkSync(path);
     return;
   }
-  const file = fs.openSync(path, O_RDONLY | O_NONBLOCK);
+  // Another user may have left a file that this one can remove, but not read.
+  const file = orNothing(() => fs.openSync(path, O_RDONLY | O_NONBLOCK));
   try {
     fs.unlinkSync(path);
   } finally {
-    fs.close(file, () => {});
+    if (file !== undefined) fs.close(file, () => {});
   }
 }
 

@@ -39,6 +39,7 @@ export interface Claim {
 
 /** The address of a socket has 103 bytes, with the shortest path and the suffix of a draft. */
 const socketNameMax = 75;
+const stray = /^(?:owner~[0-9a-f]{16}(?:\.\w+)?|holder\.part~.*)$/;
 
 export function placeOf(system: System, directory: string): Place {
   const disk = system.diskOf(directory);
@@ -86,7 +87,12 @@ export function removeClaim({ system, directory }: Place, { name, socket }: Clai
 /** Sockets and drafts that claim nothing by themselves: a process was killed before its file. */
 export function straysIn({ system, directory }: Place): string[] {
   const names = system.files.list(directory).map(({ name }) => name);
-  return names.filter((name) => /^(?:owner~[0-9a-f]{16}(?:\.\w+)?|holder\.part~.*)$/.test(name));
+  return names.filter((name) => stray.test(name));
+}
+
+/** Whether a file of this name is part of a claim. */
+export function isClaimName(name: string): boolean {
+  return stray.test(name) || readClaim({ name, kind: 'file' }) !== undefined;
 }
 
 function readClaim({ name, kind }: { name: string; kind: FileKind }): Claim | undefined {

@@ -92,6 +92,12 @@ export async function rivalsIn(place: Place, own?: Claim): Promise<Rival[]> {
   return rivals;
 }
 
+/** Removes what dead processes have left in a directory. It keeps nobody from locking that. */
+export async function removeDeadClaims(directory: string): Promise<void> {
+  const place = placeOf(nodeSystem, directory);
+  if ((await rivalsIn(place)).length === 0) await removeStrays(place);
+}
+
 async function removeStrays(place: Place): Promise<void> {
   const { disk, scopeId } = place;
   for (const name of straysIn(place)) {

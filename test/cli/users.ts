@@ -1,0 +1,66 @@
+/** Programs of other users than root, who may write anywhere. */
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { ExecutionContext } from 'ava';
+import type { OpenOptions } from '../../src/index.js';
+import type { User } from './balsa.js';
+
+const file = fileURLToPath(new URL('./fixtures/opens-store.js', import.meta.url));
+const isRoot = process.geteuid?.() === 0;
+
+/** Two users of one group. */
+export const ann: User = { uid: 20_001, gid: 20_000 };
+export const bob: User = { uid: 20_002, gid: 20_000 };
+/** Only root can act as them, and only if they can read the installation. */
+export const hasUsers: boolean = isRoot && spawnSync('test', ['-r', file], ann).status === 0;
+/** A user to whom modes apply. `undefined`: there is none. */
+export const ordinary: User | undefined = hasUsers ? ann : isRoot ? undefined : {};
+
+/** A folder for all users. It goes with its test, after the processes, whatever its modes are. */
+export function commonFolder(t: ExecutionContext): string {
+  const folder = mkdtempSync(join(tmpdir(), 'balsa-test-'));
+  chmodSync(folder, 0o777);
+  t.teardown(() => {
+    execFileSync('chmod', ['-R', 'u+rwX', folder]);
+    rmSync(folder, { recursive: true });
+  });
+  return folder;
+}
+
+export interface Program {
+  /** How many programs have opened the store so far. */
+  readonly starts: number;
+  signal(name: NodeJS.Signals): void;
+  close(): Promise<void>;
+  kill(): Promise<void>;
+}
+
+/** Rejects with what the program has printed, unless it opens the store. */
+export async function programOf(
+  t: ExecutionContext,
+  user: User,
+  options: OpenOptions,
+  mode: 'lock' | '' = '',
+): Promise<Program> {
+  const child = spawn(process.execPath, [file, JSON.stringify(options), mode], user);
+  const ended = once(child, 'close');
+  const after = async (_action: unknown): Promise<void> => void (await ended);
+  const kill = (): Promise<void> => after(child.kill('SIGKILL'));
+  t.teardown(kill);
+  let said = '';
+  child.stderr.on('data', (text) => {
+    said += text;
+  });
+  const [line] = await Promise.race([once(child.stdout, 'data'), ended.then(() => [])]);
+  if (line === undefined) throw new Error(said);
+  return {
+    starts: Number(/\d+/.exec(String(line))),
+    signal: (name) => void child.kill(name),
+    close: () => after(child.stdin.end()),
+    kill,
+  };
+}
