@@ -7,6 +7,7 @@ import type { SharedStatus, SharedStore } from './cluster/shared/shared-client.j
 import { openShared } from './cluster/shared/shared-store.js';
 import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';
 import { openEtcdStore } from './etcd/store.js';
+import { isAddress } from './options/address.js';
 import { checkOption, flag, invalidOption } from './options/options.js';
 import { simulatedStore } from './runtime/simulated.js';
 
@@ -79,20 +80,13 @@ export async function openStore(
 ): Promise<BalsaStore> {
   const simulated = simulatedStore<BalsaStore>(options ?? target);
   if (simulated !== undefined) return simulated;
-  if (typeof target === 'string' && address.test(target)) {
+  if (typeof target === 'string' && isAddress(target)) {
     return await openEtcdStore(target, options as EtcdOptions | undefined);
   }
   const { shared, ...own } = clusterOptionsOf(target, options as OpenOptions | undefined);
   const isShared = checkOption(flag(false), 'shared', shared ?? undefined);
   return isShared ? await openShared(own) : await createCluster(own);
 }
-
-/**
- * What is meant as an address, even if it is a wrong one, must not become a directory: a URL, a
- * host with a port, an IP address, or an empty variable. A drive of Windows has only one letter.
- */
-const address =
-  /^\s*(?:[\w.,+-]{2,}:|\[|etcd\/\/|\d+(?:\.\d+){3}\b|(?:localhost|undefined|null)?\s*$)/i;
 
 function clusterOptionsOf(
   target: string | OpenOptions | undefined,

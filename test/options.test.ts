@@ -1,5 +1,6 @@
 import test from 'ava';
 import { RaftError } from '../src/errors.js';
+import { isAddress } from '../src/options/address.js';
 import {
   checkOption,
   checkOptions,
@@ -148,4 +149,12 @@ test('whatever a value is, it can be described in one short line, and refused', 
     t.is(refusalOf(() => checkOptions(boat, { crew: value })).details.option, 'crew');
     if (typeof value !== 'object') refusalOf(() => checkOptions(boat, value));
   }
+});
+
+test('an address is told from a path, also a wrong one', (t) => {
+  const hosts = ['127.0.0.1', 'localhost', '[::1]', '::1', 'h:2379', 'ann@h:2379', ' 10.0.0.1/'];
+  const urls = ['etcd://h', 'ETCD:/h', 'etcd//h', 'http://h', '', 'undefined'];
+  const paths = ['data', './127.0.0.1', '/a/h:2379', 'C:\\data', 'c:data', '1.2.3', 'localhost2'];
+
+  t.deepEqual([...hosts, ...urls, ...paths].filter(isAddress), [...hosts, ...urls]);
 });

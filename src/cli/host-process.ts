@@ -11,14 +11,16 @@ import { type Operator, type OperatorOptions, openAsOperator } from '../cluster/
 import { type ErrorRecord, packError, RaftError, unpackError } from '../errors.js';
 import { untilAborted } from '../time/call-deadline.js';
 
-type Order = Pick<OperatorOptions, 'timeoutMs' | 'mayUpgrade'> & { readonly dataDir: string };
+type Order = Pick<OperatorOptions, 'timeoutMs' | 'mayUpgrade' | 'seed'> & {
+  readonly dataDir: string;
+};
 
 /** Does what `openAsOperator` does, but this process never has the directory. */
 export async function openAsReader(dataDir: string, options: OperatorOptions): Promise<Operator> {
-  const { timeoutMs, mayUpgrade = false, signal } = options;
+  const { timeoutMs, mayUpgrade = false, seed, signal } = options;
   const ends = new Map<ChildProcess, Promise<unknown>>();
   const delegate = async (): Promise<void> => {
-    const order: Order = { dataDir, timeoutMs, mayUpgrade };
+    const order: Order = { dataDir, timeoutMs, mayUpgrade, seed };
     const child = fork(builtFile('workers/directory-host.js'), [JSON.stringify(order)], {
       detached: true,
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
@@ -36,7 +38,17 @@ export async function openAsReader(dataDir: string, options: OperatorOptions): P
   try {
     const operator = await openAsOperator(dataDir, { ...options, delegate });
     const close = (): Promise<void> => operator.close().finally(endAll);
-    return { ...operator, close, [Symbol.asyncDispose]: close };
+    return {
+      ...operator,
+      get isHost() {
+        return [...ends.keys()].some(({ pid }) => pid === operator.hostPid);
+      },
+      get hostPid() {
+        return operator.hostPid;
+      },
+      close,
+      [Symbol.asyncDispose]: close,
+    };
   } catch (error) {
     await endAll();
     throw error;

@@ -1,12 +1,12 @@
-/** Reaches the cluster that another process runs in a directory. It never opens the directory. */
+/** What commands ask of a cluster that another process runs in a directory. */
 
 import { type Operator, openAsOperator } from '../cluster/shared/operator.js';
-import { isRaftError } from '../errors.js';
 import { AttachedCluster } from '../lab/live/attached-cluster.js';
 import { flag, invalidOption } from '../options/options.js';
 import { type Setting, setting } from '../options/setting.js';
 import { hasQuorum } from '../raft/quorum.js';
 import type { MembersView } from '../sharing/socket/operator-messages.js';
+import { openDirectory } from './open-directory.js';
 
 export interface Limit {
   readonly timeoutMs: number;
@@ -19,26 +19,7 @@ export const controlFlag: Setting<boolean> = setting(
 );
 
 /** A large store takes its time to start, and does not answer before. */
-export const attachMsMax = 30_000;
-
-/**
- * Resolves to `undefined` if no process has the directory. Rejects with `RAFT_STORAGE_LOCKED` if
- * one has it and offers no socket in time, as an earlier release does, and with `RAFT_TIMEOUT` if
- * that process is frozen.
- */
-export async function joinRunning(dataDir: string, limit: Limit): Promise<Operator | undefined> {
-  try {
-    return await openAsOperator(dataDir, { ...limit, mayHost: false });
-  } catch (error) {
-    if (!isRaftError(error, 'RAFT_NODE_DOWN')) throw error;
-    return undefined;
-  }
-}
-
-/** For a command that also accepts a directory with no cluster, or with several. */
-export function unlessUnknown(error: unknown): undefined {
-  if (!isRaftError(error, 'RAFT_INVALID_OPTION')) throw error;
-}
+const attachMsMax = 30_000;
 
 /** Whether so many voters run that they can serve. */
 export function hasMajority({ nodes, configuration }: MembersView): boolean {
@@ -46,21 +27,46 @@ export function hasMajority({ nodes, configuration }: MembersView): boolean {
   return hasQuorum(configuration, (id) => running.includes(id));
 }
 
+export interface ViewFlags {
+  readonly nodes: number | undefined;
+  readonly seed: number | undefined;
+  readonly control: boolean;
+}
+
+export interface View {
+  readonly cluster: AttachedCluster;
+  /** What it shows first: the nodes of another process, those of this command, or a copy. */
+  readonly source: 'other' | 'own' | 'copy';
+  /** Aborts when it shows these no longer. */
+  readonly left: AbortSignal;
+}
+
 /**
- * Shows the cluster through `operator`, and through each later process that runs it. Rejects with
+ * Shows the cluster in a directory, and then each later process that runs it. Rejects with
  * `RAFT_INVALID_OPTION` if the flags for a new cluster do not fit this one.
  */
 export async function attach(
   dataDir: string,
-  operator: Operator,
-  { size, seed }: { readonly size: number | undefined; readonly seed: number | undefined },
-): Promise<AttachedCluster> {
-  const connect = (): Promise<Operator> => openAsOperator(dataDir, { mayHost: false });
-  const cluster = await AttachedCluster.open(dataDir, operator, connect);
+  { nodes: size, seed, control }: ViewFlags,
+  signal: AbortSignal,
+): Promise<View> {
+  const opening = { timeoutMs: attachMsMax, seed, signal, mayUpgrade: control };
+  const first = await openDirectory(dataDir, control ? 'hold' : 'read', opening);
+  const source = first.copy ? 'copy' : first.isHost ? 'own' : 'other';
+  const left = new AbortController();
+  first.store.on('host-lost', () => left.abort());
+  // The next look then fails, and connects anew. The close is awaited there.
+  first.copy?.outdated().addEventListener('abort', () => void first.close().catch(() => {}));
+  const connect = (): Promise<Operator> => {
+    left.abort();
+    return openAsOperator(dataDir, { mayHost: false });
+  };
+  const cluster = await AttachedCluster.open(dataDir, first, connect);
   const { length } = cluster.nodes;
-  if (seed === undefined && (size ?? length) === length) return cluster;
+  const fitsSeed = seed === undefined || source !== 'other';
+  if (fitsSeed && (size ?? length) === length) return { cluster, source, left: left.signal };
   await cluster[Symbol.asyncDispose]();
-  throw seed === undefined
+  throw fitsSeed
     ? invalidOption('--nodes', `is ${size}`, `${length}, as in ${dataDir}`)
     : invalidOption('--seed', `is given for the cluster in ${dataDir}`, 'it only for a new one');
 }

@@ -1,23 +1,19 @@
 /** `balsa dashboard`: a cluster to look at and to hurt, on a page in the browser. */
 
-import type { Cluster } from '../../cluster/cluster.js';
 import { createCluster } from '../../cluster/create-cluster.js';
-import { clusterSeed, clusterSize } from '../../cluster/options.js';
-import { AttachedCluster } from '../../lab/live/attached-cluster.js';
+import { clusterIn } from '../../cluster/directories/stored-cluster.js';
+import { type ClusterOptions, clusterSeed, clusterSize } from '../../cluster/options.js';
 import { portOption } from '../../lab/live/dashboard.js';
 import { checkPort } from '../../lab/live/server.js';
 import { flag, optional, text } from '../../options/options.js';
 import { setting, type ValuesOf } from '../../options/setting.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
+import { refuseAddress } from '../open-directory.js';
 import { showLivePage, untilEnded } from '../pages/live-page.js';
-import {
-  attach,
-  attachMsMax,
-  controlFlag,
-  joinRunning,
-  unlessUnknown,
-} from '../running-cluster.js';
+import { attach, controlFlag } from '../running-cluster.js';
+import { printable } from '../terminal/printable.js';
+import type { Terminal } from '../terminal/terminal.js';
 
 const options = {
   nodes: setting(
@@ -42,7 +38,7 @@ export const dashboardCommand: CommandMaker = define({
     'every message. On the page you can crash, pause and cut off nodes, and read and write. ' +
     'A few clients are at work when the page opens; with --data-dir they wait for a button. ' +
     'If another process runs the cluster in --data-dir, the page attaches to it, and only ' +
-    'looks unless --control is given. ' +
+    'looks unless --control is given. It gives a closed directory up when a program starts. ' +
     'Only programs on this machine reach the page, and only with the address that is printed. ' +
     'Ctrl-C stops the dashboard, and a cluster that this command runs.',
   options,
@@ -53,38 +49,54 @@ Examples:
   balsa dashboard --data-dir data
   balsa dashboard --data-dir data --control`,
   run: async (flags, terminal) => {
-    const { port, dataDir, open, control } = flags;
+    const { port, dataDir, open } = flags;
     // A refused start must not found the directory.
     await checkPort(port);
-    await using cluster = await clusterOf(flags, terminal.signal);
-    const isReadOnly = cluster instanceof AttachedCluster && !control;
-    // A directory may hold somebody's data. Nothing is written to it unless the person asks.
-    const hasClients = dataDir === undefined;
-    const page = { port, open, hasClients, isReadOnly };
-    await using _page = await showLivePage(cluster, page, terminal);
-    if (cluster instanceof AttachedCluster) {
-      const may = control ? 'can change it and inject faults' : 'only looks; --control allows more';
-      terminal.stdout.write(`Another process runs this cluster. The page ${may}.\n`);
-    }
+    if (dataDir !== undefined) return await showDirectory(dataDir, flags, terminal);
+    await using cluster = await createCluster(newCluster(flags));
+    await using _page = await showLivePage(cluster, { port, open, hasClients: true }, terminal);
     await untilEnded(terminal);
     return undefined;
   },
 });
 
-/** The cluster that runs in the directory, or else a cluster of this process. */
-async function clusterOf(
-  { nodes: size, dataDir, seed }: ValuesOf<typeof options>,
-  signal: AbortSignal,
-): Promise<Cluster | AttachedCluster> {
-  const limit = { timeoutMs: attachMsMax, signal };
-  const operator =
-    dataDir === undefined ? undefined : await joinRunning(dataDir, limit).catch(unlessUnknown);
-  if (dataDir !== undefined && operator !== undefined) {
-    return await attach(dataDir, operator, { size, seed });
-  }
-  return await createCluster({
-    ...(size === undefined ? {} : { size }),
-    ...(dataDir === undefined ? {} : { dataDir }),
-    ...(seed === undefined ? {} : { seed }),
-  });
+type Flags = ValuesOf<typeof options>;
+
+function newCluster({ nodes: size, seed }: Flags): ClusterOptions {
+  return { ...(size === undefined ? {} : { size }), ...(seed === undefined ? {} : { seed }) };
+}
+
+/** A directory may hold somebody's data. Nothing is written to it unless the person asks. */
+async function showDirectory(
+  dataDir: string,
+  flags: Flags,
+  terminal: Terminal,
+): Promise<undefined> {
+  const { port, open, control } = flags;
+  const { stdout, signal } = terminal;
+  await foundIfNew(dataDir, flags);
+  const { cluster, source, left } = await attach(dataDir, flags, signal);
+  await using _cluster = cluster;
+  const limit = control ? {} : { isReadOnly: source !== 'own', controlEnd: left };
+  await using _page = await showLivePage(cluster, { port, open, ...limit }, terminal);
+  const may = control ? 'can change it and inject faults' : 'only looks; --control allows more';
+  const beginnings = {
+    other: `Another process runs this cluster. The page ${may}.`,
+    own: 'This command runs the cluster, until a program wants the directory.',
+    copy: `This command cannot run ${dataDir} as it is. The page only looks, at a copy.`,
+  };
+  stdout.write(`${printable(beginnings[source])}\n`);
+  const tell = (): void => {
+    if (source === 'other' || signal.aborted) return;
+    stdout.write(`From now on the page follows the process that runs this cluster. It ${may}.\n`);
+  };
+  if (left.aborted) tell();
+  else left.addEventListener('abort', tell);
+  await untilEnded(terminal);
+}
+
+async function foundIfNew(dataDir: string, flags: Flags): Promise<void> {
+  refuseAddress(dataDir);
+  if (clusterIn(dataDir) !== undefined) return;
+  await using _founded = await createCluster({ ...newCluster(flags), dataDir });
 }

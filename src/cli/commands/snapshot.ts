@@ -12,30 +12,24 @@ import {
 } from '../../cluster/directories/stored-cluster.js';
 import { resolveStored } from '../../cluster/directories/stored-nodes.js';
 import { clusterSize } from '../../cluster/options.js';
-import { type ErrorCode, isRaftError, RaftError } from '../../errors.js';
+import { type ErrorCode, isRaftError, orNothing, RaftError } from '../../errors.js';
 import { flag, text, whole } from '../../options/options.js';
 import { setting, type ValuesOf } from '../../options/setting.js';
-import { copyAtRest } from '../../storage/directory/directory-copy.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
-import { actAsOwner, hasOtherOwner } from '../../storage/directory/directory-owner.js';
+import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
 import { hasData } from '../../storage/directory/restore.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { dataFormat } from '../../storage/format.js';
 import { exportStoredSnapshot, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
-import { closedClusterIn, openCopy } from '../closed-cluster.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
-import { openAsReader } from '../host-process.js';
 import { flagsFor, machineFlags, modulesFor } from '../machine-flags.js';
+import { openDirectory, refuseAddress } from '../open-directory.js';
 import { refuseOther } from '../output-file.js';
-import { joinRunning, type Limit } from '../running-cluster.js';
+import type { Limit } from '../running-cluster.js';
 import { exportRunning } from '../running-export.js';
 import { incomplete, refuseOlder, type Shortfall } from '../stale-export.js';
 import { printable } from '../terminal/printable.js';
-
-/** The largest limit, because the limit that the cluster had is not known. */
-export const snapshotBytesMax: number = 2 ** 31;
 
 const exportCommand = define({
   name: 'export',
@@ -79,6 +73,7 @@ const importCommand = define({
     ),
   },
   run: async ({ dataDir, nodes, replace }, { stdout }, file: string) => {
+    refuseAddress(dataDir);
     const stored = clusterIn(dataDir);
     if (stored && (!replace || stored.isPartial)) throw hasData(stored.directory);
     const done = stored ? replaceIn(dataDir, file, stored) : importInto(dataDir, file, nodes);
@@ -134,10 +129,14 @@ async function exportWhole(plan: ExportPlan, limit: Limit): Promise<StaleExport 
   for (let tries = 1; ; tries += 1) {
     let shortfalls = unreachable;
     try {
-      await using operator = await joinRunning(plan.dataDir, limit);
-      shortfalls = operator ? unable : {};
-      if (operator === undefined) return await exportClosed(plan, limit);
-      const { codec } = storedClusterIn(plan.dataDir);
+      const stored = storedClusterIn(plan.dataDir);
+      const modules = orNothing(() => modulesFor(stored.options, plan));
+      // A wrong module must not save its state in the directory.
+      const opening = { ...limit, onCopy: stored.hasMachines ? modules : undefined };
+      await using operator = await openDirectory(plan.dataDir, modules ? 'read' : 'ask', opening);
+      if (operator === undefined) return withoutModules(stored, plan);
+      shortfalls = unable;
+      const { codec } = stored;
       const { index, isWhole } = await exportRunning(operator, { ...plan, codec }, limit);
       return isWhole ? undefined : { ...noMajority, index };
     } catch (error) {
@@ -171,24 +170,12 @@ const unable: typeof unreachable = {
 };
 const passing: readonly ErrorCode[] = ['RAFT_NODE_DOWN', 'RAFT_STOPPED', 'RAFT_STORAGE_LOCKED'];
 
-async function exportClosed(plan: ExportPlan, limit: Limit): Promise<Shortfall | undefined> {
-  const { options, hasMachines, nodes, format, codec } = closedClusterIn(plan.dataDir);
-  const modules = modulesFor(options, plan);
-  if (modules === undefined) {
-    const advice = `Start its program, or give the code with ${flagsFor(options)}`;
-    return { why: 'is closed and has a custom state machine', advice };
-  }
-  // A backup before an upgrade must leave the directories to the earlier release. Root may be unable
-  // to act as their owner. And a wrong module must not save its state there.
-  const isForeign = nodes.some(({ directory }) => hasOtherOwner(directory));
-  if (format === dataFormat && !isForeign && !hasMachines) {
-    await using operator = await openAsReader(plan.dataDir, limit);
-    await exportRunning(operator, { file: plan.file, codec }, limit);
-    return undefined;
-  }
-  await using opened = await openCopy({ ...options, ...modules, snapshotBytesMax }, copyAtRest);
-  await opened.cluster.exportSnapshot(plan.file, { signal: limit.signal });
-  return undefined;
+/** The log of a closed cluster is replayed, so it needs the code of the machines. */
+function withoutModules({ options }: StoredCluster, plan: ExportPlan): Shortfall {
+  // Throws if the flags name other machines.
+  modulesFor(options, plan);
+  const advice = `Start its program, or give the code with ${flagsFor(options)}`;
+  return { why: 'is closed and has a custom state machine', advice };
 }
 
 async function replaceIn(dataDir: string, file: string, stored: StoredCluster): Promise<string> {

@@ -13,15 +13,18 @@ export interface LivePageOptions {
   readonly hasClients?: boolean;
   /** Whether the page only looks. Default: false. */
   readonly isReadOnly?: boolean;
+  /** From then on it only looks. */
+  readonly controlEnd?: AbortSignal;
 }
 
 /** Serves the page from now on, and says where. */
 export async function showLivePage(
   cluster: LiveCluster,
-  { port, open, hasClients = false, isReadOnly = false }: LivePageOptions,
+  { port, open, hasClients = false, isReadOnly = false, controlEnd }: LivePageOptions,
   { stdout }: Pick<Terminal, 'stdout'>,
 ): Promise<Dashboard> {
-  const page = await servePage(cluster, { port, hasClients, isReadOnly, isAlwaysRecording: true });
+  const options = { port, hasClients, isReadOnly, controlEnd, isAlwaysRecording: true };
+  const page = await servePage(cluster, options);
   stdout.write(`See the cluster at ${stdout.colours.bold(page.url)}\n`);
   if (open) {
     void openBrowser(page.url).then((isOpen) => {

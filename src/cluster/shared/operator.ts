@@ -11,7 +11,7 @@ import { invalidOption } from '../../options/options.js';
 import { scriptPath } from '../../replica/node/node-script.js';
 import type { EventSource } from '../../runtime/events.js';
 import type { Hosted } from '../../sharing/peer/hosted.js';
-import { Peer, type PeerView } from '../../sharing/peer/peer.js';
+import { Peer, type PeerOptions, type PeerView } from '../../sharing/peer/peer.js';
 import type { SharedEvent } from '../../status/shared-event.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { dataFormat, sharedFormat } from '../../storage/format.js';
@@ -20,7 +20,7 @@ import { Cluster } from '../cluster.js';
 import type { Directories } from '../directories/layout.js';
 import { type StoredCluster, storedClusterIn } from '../directories/stored-cluster.js';
 import { resolveStored } from '../directories/stored-nodes.js';
-import type { ClusterOptions } from '../options.js';
+import type { ClusterOptions, ResolvedOptions } from '../options.js';
 import { hostedOf, sharedDirectoryOf } from './hosting.js';
 import { SharedClient } from './shared-client.js';
 
@@ -35,6 +35,8 @@ export interface OperatorOptions {
   readonly delegate?: () => Promise<void>;
   /** Whether it opens a directory of an earlier release, and so upgrades it. Default false. */
   readonly mayUpgrade?: boolean;
+  /** Of a cluster that it opens. */
+  readonly seed?: number | undefined;
   /** Ends the wait for a process that has the directory. */
   readonly signal?: AbortSignal;
 }
@@ -43,8 +45,10 @@ export interface Operator extends AsyncDisposable {
   readonly store: EmbeddedClient & EventSource<SharedEvent>;
   /** The codec of the stored values. */
   readonly codec: CodecName;
-  /** Whether the nodes run in this process now. */
+  /** Whether the nodes run for this operator now. */
   readonly isHost: boolean;
+  /** The process that runs them. One of an earlier release does not say it. */
+  readonly hostPid: number | undefined;
   /** Asks the gateway (`sharing/gateway/operator-calls.ts`). Rejects as `GatewayCalls.call` does. */
   call(method: string, args?: unknown[], options?: WaitOptions): Promise<unknown>;
   close(): Promise<void>;
@@ -94,32 +98,56 @@ async function open(
   options: OperatorOptions,
   owner?: Disposable,
 ): Promise<Operator> {
-  const { timeoutMs, isRaw = false, mayHost = true, delegate, signal } = options;
-  const limit = timeoutMs === undefined ? {} : { requestTimeoutMs: timeoutMs };
-  const resolved = resolveStored({ ...stored.options, ...limit });
-  const { layout, requestTimeoutMs, startTimeoutMs } = resolved;
-  let peer: Peer<SharedClient> | undefined;
+  const { timeoutMs, seed, mayHost = true, delegate } = options;
+  const given = {
+    ...(timeoutMs !== undefined && { requestTimeoutMs: timeoutMs }),
+    ...(seed !== undefined && { seed }),
+  };
+  const resolved = resolveStored({ ...stored.options, ...given });
+  let operator: Operator | undefined;
   const lookAgain = (): StoredCluster => {
     // A program may have run meanwhile, with other limits or more machines.
     const present = storedClusterIn(dataDir);
     checkUpgrade(dataDir, present, options);
-    if (peer !== undefined && present.format < dataFormat && !options.mayUpgrade) {
+    if (operator !== undefined && present.format < dataFormat && !options.mayUpgrade) {
       // The program that it had joined may only be restarting, and an upgrade would lock it out.
       throw new RaftError('RAFT_NODE_DOWN', `no program runs ${dataDir}`);
     }
     return present;
   };
   const host = async (): Promise<Hosted> =>
-    await hostForCommand({ ...lookAgain().options, ...limit });
+    await hostForCommand(rawOptionsOf({ ...lookAgain().options, ...given }));
   const haveHosted = async (): Promise<void> => {
     lookAgain();
     await delegate?.();
   };
   const present = (): Directories => resolveStored(stored.options).dataDir ?? {};
-  const plan = {
-    directory: sharedDirectoryOf(layout?.founders ?? {}, present),
+  const search = {
+    directory: sharedDirectoryOf(resolved.layout?.founders ?? {}, present),
     host: mayHost && !delegate ? host : undefined,
     delegate: mayHost && delegate ? haveHosted : undefined,
+  };
+  operator = await operatorOf(resolved, search, { ...options, owner });
+  return operator;
+}
+
+/** Runs directories that nobody else knows, such as a copy. `resolved` is of `rawOptionsOf`. */
+export function openPrivately(
+  resolved: ResolvedOptions,
+  options: Pick<OperatorOptions, 'isRaw' | 'signal'>,
+): Promise<Operator> {
+  const { dataDir = {} } = resolved;
+  const directory = sharedDirectoryOf(dataDir, () => dataDir);
+  return operatorOf(resolved, { directory, host: () => hostForCommand(resolved) }, options);
+}
+
+async function operatorOf(
+  { requestTimeoutMs, startTimeoutMs }: ResolvedOptions,
+  search: Pick<PeerOptions<SharedClient>, 'directory' | 'host' | 'delegate'>,
+  { isRaw, signal, owner }: OperatorOptions & { readonly owner?: Disposable | undefined },
+): Promise<Operator> {
+  const plan = {
+    ...search,
     createStore: (setup: ClientSetup, view: PeerView) => new SharedClient(setup, view),
     isOperator: true,
     settings: {},
@@ -128,7 +156,7 @@ async function open(
     startTimeoutMs,
     graceMs,
   };
-  peer = await Peer.open(plan, signal);
+  const peer = await Peer.open(plan, signal);
   const { store, codec, calls } = peer;
   const close = (): Promise<void> => store.close().finally(() => owner?.[Symbol.dispose]());
   return {
@@ -136,6 +164,9 @@ async function open(
     codec,
     get isHost() {
       return store.isHost;
+    },
+    get hostPid() {
+      return peer.hostPid;
     },
     call: (method, args = [], wait = {}) =>
       calls.call(method, args, { ...wait, timeoutMs: wait.timeoutMs ?? requestTimeoutMs }),
@@ -145,7 +176,7 @@ async function open(
 }
 
 /** The earlier release cannot open an upgraded directory, and an upgrade needs the machines. */
-function checkUpgrade(
+export function checkUpgrade(
   dataDir: string,
   { format, hasMachines }: StoredCluster,
   { mayUpgrade = false }: OperatorOptions,
@@ -164,18 +195,15 @@ function checkUpgrade(
   throw invalidOption('dataDir', found, expected);
 }
 
-async function hostForCommand(given: ClusterOptions): Promise<Hosted> {
-  const options = { ...resolveStored(given), codec: 'bytes', isRaw: true } as const;
-  const cluster = await Cluster.open(options, 'command');
-  await untilServing(cluster);
-  return await hostedOf(cluster);
+/** The options of a cluster whose values are read and written as their stored bytes. */
+export function rawOptionsOf(given: ClusterOptions): ResolvedOptions {
+  return { ...resolveStored(given), codec: 'bytes', isRaw: true };
 }
 
-/**
- * The election and the replay of the log belong to the start, and not to the time limit of the
- * first call. Never rejects: that call says what is wrong.
- */
-export async function untilServing(cluster: Cluster): Promise<void> {
-  const { startTimeoutMs: timeoutMs } = cluster.options;
-  await cluster.count({ lte: '' }, { timeoutMs }).catch(() => undefined);
+async function hostForCommand(options: ResolvedOptions): Promise<Hosted> {
+  const cluster = await Cluster.open(options, 'command');
+  // The election and the replay of the log belong to the start, and not to the time limit of the
+  // first call. That call says what is wrong.
+  await cluster.count({ lte: '' }, { timeoutMs: options.startTimeoutMs }).catch(() => undefined);
+  return await hostedOf(cluster);
 }

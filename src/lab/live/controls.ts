@@ -33,6 +33,8 @@ const patienceMs = 10_000;
 export interface ControlOptions {
   /** Refuses every order but a read of the console. Default: false. */
   readonly isReadOnly?: boolean;
+  /** From then on it does the same, and its clients stop. */
+  readonly controlEnd?: AbortSignal | undefined;
 }
 
 export class Controls implements AsyncDisposable {
@@ -40,7 +42,7 @@ export class Controls implements AsyncDisposable {
   readonly #broadcaster: Broadcaster;
   readonly #clients: LiveClients;
   readonly #console: Console;
-  readonly #isReadOnly: boolean;
+  readonly #isReadOnly: () => boolean;
   readonly #ending = new AbortController();
   /** The names of the faults that were ordered here. */
   readonly #own = new Set<string>();
@@ -49,8 +51,9 @@ export class Controls implements AsyncDisposable {
   #slowMotion: Disposable | undefined;
 
   constructor(cluster: LiveCluster, broadcaster: Broadcaster, options: ControlOptions = {}) {
-    const { isReadOnly = false } = options;
-    this.#isReadOnly = isReadOnly;
+    const { isReadOnly = false, controlEnd } = options;
+    this.#isReadOnly = () => isReadOnly || controlEnd?.aborted === true;
+    controlEnd?.addEventListener('abort', () => this.#clients.stop());
     this.#cluster = cluster;
     this.#broadcaster = broadcaster;
     this.#clients = new LiveClients(cluster, (areRunning) => {
@@ -91,7 +94,7 @@ export class Controls implements AsyncDisposable {
   }
 
   #do(order: Order): Promise<string> | string {
-    if (this.#isReadOnly && (order.order !== 'call' || isWrite(order.line))) {
+    if (this.#isReadOnly() && (order.order !== 'call' || isWrite(order.line))) {
       const message = 'This page only looks. Start it with --control to change the cluster.';
       throw new RaftError('RAFT_ACCESS_DENIED', message);
     }

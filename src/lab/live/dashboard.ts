@@ -81,11 +81,13 @@ export async function dashboard(
 export interface PageOptions extends Required<Omit<DashboardOptions, 'isAlwaysFilming'>> {
   /** The page offers only reads, and its server refuses all else. */
   readonly isReadOnly: boolean;
+  /** From then on its server refuses all but reads. */
+  readonly controlEnd?: AbortSignal | undefined;
 }
 
 /** The same for a cluster in any process. */
 export async function servePage(cluster: LiveCluster, options: PageOptions): Promise<Dashboard> {
-  const { port, hasClients, isAlwaysRecording, isReadOnly } = options;
+  const { port, hasClients, isAlwaysRecording, isReadOnly, controlEnd } = options;
   const title = cluster.options.name ?? 'A live cluster';
   const data: PageData = {
     recording: { title, nodes: cluster.nodes, events: [] },
@@ -102,7 +104,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
       unwatched = controls.undo();
     },
   });
-  const controls = new Controls(cluster, broadcaster, { isReadOnly });
+  const controls = new Controls(cluster, broadcaster, { isReadOnly, controlEnd });
   const startClients = (): void => {
     if (hasClients && closing === undefined) void controls.carryOut({ order: 'load', isOn: true });
   };

@@ -1,7 +1,7 @@
 /** A temporary copy of a closed cluster, for whoever must open it without changing it. */
 
 import { existsSync, statSync } from 'node:fs';
-import { copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
+import { chmod, copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RaftError } from '../../errors.js';
@@ -17,9 +17,17 @@ export interface DirectoryCopy extends AsyncDisposable {
   aboutOriginals(error: unknown): unknown;
 }
 
+export interface CopyAtRest extends DirectoryCopy {
+  /** Whether a file has changed since. Rejects with `RAFT_STORAGE_LOCKED` while a process runs. */
+  isOutdated(): Promise<boolean>;
+}
+
 type Originals = Readonly<Record<string, string>>;
 
-const nodeFile = /\.(?:wal|snapshot|json)(?:\.staged)?$/;
+/** Whether a file of this name is part of what a node has stored. */
+export function isNodeFile(name: string): boolean {
+  return /\.(?:wal|snapshot|json)(?:\.staged)?$/.test(name);
+}
 
 /**
  * Locks the directories of these nodes and copies them. A missing one is missing in the copy, too.
@@ -33,10 +41,11 @@ export async function copyDirectories(originals: Originals): Promise<DirectoryCo
  * The same without a lock, so a program may start at any time. Rejects with `RAFT_STORAGE_LOCKED`
  * if one runs, or has changed a file meanwhile.
  */
-export async function copyAtRest(originals: Originals): Promise<DirectoryCopy> {
+export async function copyAtRest(originals: Originals): Promise<CopyAtRest> {
   const before = await stampOf(originals);
+  const isOutdated = async (): Promise<boolean> => (await stampOf(originals)) !== before;
   const assertAtRest = async (): Promise<void> => {
-    if ((await stampOf(originals)) !== before) throw inUse(existing(originals).join(', '));
+    if (await isOutdated()) throw inUse(existing(originals).join(', '));
   };
   const copy = await copyUnder(undefined, originals).catch(async (error: unknown) => {
     await assertAtRest();
@@ -46,7 +55,7 @@ export async function copyAtRest(originals: Originals): Promise<DirectoryCopy> {
     await copy[Symbol.asyncDispose]();
     throw error;
   });
-  return copy;
+  return { ...copy, isOutdated };
 }
 
 /** Differs after any write to the files of these nodes. Rejects if a process has one of them. */
@@ -55,7 +64,7 @@ async function stampOf(originals: Originals): Promise<string> {
   for (const directory of existing(originals)) {
     try {
       if (await isLocked(directory)) throw inUse(directory);
-      for (const name of (await readdir(directory)).filter((one) => nodeFile.test(one)).sort()) {
+      for (const name of (await readdir(directory)).filter(isNodeFile).sort()) {
         const file = statSync(join(directory, name), { bigint: true, throwIfNoEntry: false });
         stamps.push(`${name} ${file?.ino} ${file?.size} ${file?.mtimeNs}`);
       }
@@ -109,9 +118,10 @@ async function copyUnder(
 
 async function copyFiles(from: string, to: string): Promise<void> {
   await mkdir(to);
-  for (const name of await readdir(from)) {
-    const copy = (): Promise<void> => copyFile(join(from, name), join(to, name));
-    if (nodeFile.test(name)) await whenFree(copy, isHeldExclusively);
+  for (const name of (await readdir(from)).filter(isNodeFile)) {
+    await whenFree(() => copyFile(join(from, name), join(to, name)), isHeldExclusively);
+    // The original may be read-only.
+    await chmod(join(to, name), 0o600);
   }
 }
 

@@ -89,23 +89,6 @@ test.serial('a source or an option that cannot be used is named', async (t) => {
   t.false(existsSync(to));
 });
 
-soak('an address without etcd:// does not become a directory', async (t) => {
-  const { from } = await places(t);
-
-  for (const to of ['http://10.0.0.1:2379', '10.0.0.1:2379']) {
-    const { exitCode, stderr } = await balsaHere([
-      'migrate',
-      '--from',
-      from,
-      '--to',
-      to,
-      '--dry-run',
-    ]);
-    t.is(exitCode, 2);
-    t.regex(stderr, /expected etcd:\/\/HOST:PORT/);
-  }
-});
-
 soak('--replace gives a key with the same value the time that it has in the source', async (t) => {
   const [from, to] = [directoryOf(t), directoryOf(t)];
   for (const [dataDir, ttlMs] of [

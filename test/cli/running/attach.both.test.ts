@@ -196,6 +196,9 @@ soak('on a closed directory the page runs the cluster, and takes orders as ever'
   const page = await pageOf(t, [dataDir]);
 
   t.like(await page.order({ order: 'crash', node: 'n3' }), { isDone: true });
+  // After a kill, its child would still be closing the directory.
+  page.running.process.kill('SIGINT');
+  await page.running.ended;
 });
 
 soak('balsa top prints a running and a closed cluster, and writes no key', async (t) => {

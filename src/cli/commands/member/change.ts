@@ -1,6 +1,5 @@
 /** `balsa member add`, `promote`, `remove` and `replace`: each orders one change of members. */
 import { resolve } from 'node:path';
-import { openAsOperator } from '../../../cluster/shared/operator.js';
 import { isRaftError } from '../../../errors.js';
 import { flag, optional, text, whole } from '../../../options/options.js';
 import { setting, type ValuesOf } from '../../../options/setting.js';
@@ -11,6 +10,7 @@ import {
 } from '../../../sharing/socket/operator-messages.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
+import { openDirectory } from '../../open-directory.js';
 import { printable } from '../../terminal/printable.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { upgradeFlag } from '../store/target.js';
@@ -96,7 +96,7 @@ async function change(
   let stage: 'opening' | 'ordered' | 'done' = 'opening';
   try {
     const opening = { timeoutMs, mayUpgrade, signal, isRaw: true };
-    await using operator = await openAsOperator(directoryOf(flags), opening);
+    await using operator = await openDirectory(directoryOf(flags), 'write', opening);
     signal.throwIfAborted();
     stage = 'ordered';
     const outcome = await changeMembers(operator, order, { timeoutMs, signal });

@@ -8,7 +8,7 @@ import type { Configuration, NodeId } from '../../../raft/index.js';
 import { callGateway, type MembersView } from '../../../sharing/socket/operator-messages.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
-import { joinRunning } from '../../running-cluster.js';
+import { openDirectory } from '../../open-directory.js';
 import { printable } from '../../terminal/printable.js';
 import { targetFlags } from '../store/target.js';
 import { directoryOf, memberFlags } from './member-target.js';
@@ -42,7 +42,7 @@ export const listCommand: CommandMaker = define({
   run: async (flags, { stdout, signal }) => {
     const dataDir = directoryOf(flags);
     const limit = { timeoutMs: flags.timeoutMs, signal };
-    await using operator = await joinRunning(dataDir, limit);
+    await using operator = await openDirectory(dataDir, 'ask', limit);
     const list =
       operator === undefined
         ? closedList(dataDir)

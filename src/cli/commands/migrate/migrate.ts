@@ -1,29 +1,22 @@
 /** `balsa migrate`: copies a store to another place, such as a real etcd, and verifies the copy. */
 
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import type { CodecName } from '../../../api/codec.js';
 import type { LeaseId, Store } from '../../../api/store.js';
-import {
-  clusterIn,
-  type StoredCluster,
-  storedClusterIn,
-} from '../../../cluster/directories/stored-cluster.js';
+import { clusterIn } from '../../../cluster/directories/stored-cluster.js';
 import type { ClusterOptions } from '../../../cluster/options.js';
-import { type Operator, openAsOperator } from '../../../cluster/shared/operator.js';
-import { isRaftError } from '../../../errors.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import { count, counted } from '../../../format/figures.js';
+import { isAddress } from '../../../options/address.js';
 import { flag, invalidOption, optional, text } from '../../../options/options.js';
 import { setting, type ValuesOf } from '../../../options/setting.js';
-import { hasOtherOwner, otherOwner } from '../../../storage/directory/directory-owner.js';
-import { dataFormat, sharedFormat } from '../../../storage/format.js';
-import { closedClusterIn, openCopy, openInPlace, openRaw } from '../../closed-cluster.js';
+import { dataFormat } from '../../../storage/format.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
+import { openAlone, openDirectory, openRaw, snapshotBytesMax } from '../../open-directory.js';
 import { readOptionsFile } from '../../options-file.js';
 import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
-import { snapshotBytesMax } from '../snapshot.js';
 import {
   type CopyOptions,
   type CopyResult,
@@ -76,7 +69,7 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
   const toOptions = await readOptionsFile('--to-options', flags.toOptions);
   await using source = await openSource(flags, fromOptions, terminal.signal);
   if (source.hasMachines) stderr.write(`${from} has a custom state machine, which is not copied\n`);
-  if (isEtcd(to) && !isEtcd(from)) await checkKeysFitEtcd(source.store);
+  if (isAddress(to) && !isEtcd(from)) await checkKeysFitEtcd(source.store);
   // The values keep their codec, so the target must have it.
   const { codec } = source;
   await using opened = await openTarget(flags, { ...(codec && { codec }), ...toOptions });
@@ -136,8 +129,10 @@ function summary({ from, to, dryRun }: Flags, copied: CopyResult): string {
   ].join('\n');
 }
 
-/** `http://…` and `HOST:PORT` match, too. Otherwise balsa would treat them as directories. */
-const isEtcd = (place: string): boolean => /^etcd:|^\w{2,}:\/\/|^[^/]+:\d+$/.test(place);
+/** A source makes no directory, so an existing one may have any name, such as a time of day. */
+function isEtcd(from: string): boolean {
+  return isAddress(from) && (from.startsWith('etcd:') || !existsSync(from));
+}
 
 /** Values are copied as they are, whatever codec programs use. */
 const asTheyAre = { codec: 'bytes' } as const;
@@ -149,50 +144,24 @@ interface OpenedSource extends CopySource, AsyncDisposable {
   readonly hasMachines?: boolean;
 }
 
-async function openSource(flags: Flags, given: object, signal: AbortSignal): Promise<OpenedSource> {
-  const { from, dryRun } = flags;
+async function openSource(
+  { from, dryRun }: Flags,
+  given: ClusterOptions,
+  signal: AbortSignal,
+): Promise<OpenedSource> {
   if (isEtcd(from)) {
     const store = await openEtcdStore(from, { ...given, ...asTheyAre });
     return { ...closing(store), timeLeftOf: (leaseId) => store.timeLeftOf(leaseId) };
   }
   const found = statSync(from, { throwIfNoEntry: false });
   if (found === undefined) throw invalidOption('--from', `names ${from}`, 'something that exists');
-  const stored = found.isDirectory() ? clusterIn(from) : undefined;
-  if (found.isDirectory() && stored === undefined) {
+  if (!found.isDirectory()) return await openExport(from, given);
+  const stored = clusterIn(from);
+  if (stored === undefined) {
     throw invalidOption('--from', `names ${from}`, 'a directory that has a cluster');
   }
-  const running =
-    stored && stored.format >= sharedFormat ? await joinSource(from, signal) : undefined;
-  if (running !== undefined) return running;
-  // The earlier release, or the owner, must still be able to open the source.
-  const mustStay = stored && (dryRun || stored.format < dataFormat || isForeign(stored));
-  const source = stored ? closedClusterIn(from).options : { size: 1 };
-  const opened = await (mustStay ? openCopy : openInPlace)({
-    snapshotBytesMax,
-    ...source,
-    ...given,
-    ...(stored ? placeOf(stored) : { restoreFrom: from }),
-  });
-  const { cluster } = opened;
-  let leases: Promise<ReadonlyMap<LeaseId, number>> | undefined;
-  const timeLeftOf = async (leaseId: LeaseId): Promise<number> => {
-    leases ??= cluster.waitForLeader().then((leader) => cluster.leases(leader));
-    return (await leases).get(leaseId) ?? 0;
-  };
-  const { statedCodec: codec, machines } = cluster.options;
-  const hasMachines = Object.keys(machines).length > 0;
-  return { ...closing(cluster, opened), timeLeftOf, codec, hasMachines };
-}
-
-/** `undefined` if nobody runs the cluster. */
-async function joinSource(dataDir: string, signal: AbortSignal): Promise<OpenedSource | undefined> {
-  let operator: Operator;
-  try {
-    operator = await openAsOperator(dataDir, { ...copyCall, isRaw: true, mayHost: false, signal });
-  } catch (error) {
-    if (isRaftError(error, 'RAFT_NODE_DOWN')) return undefined;
-    throw error;
-  }
+  const onCopy = dryRun || Object.keys(given).length > 0 ? given : undefined;
+  const operator = await openDirectory(from, 'read', { ...copyCall, isRaw: true, onCopy, signal });
   const { store } = operator;
   let aging: Promise<unknown> | undefined;
   const timeLeftOf = async (leaseId: LeaseId): Promise<number> => {
@@ -201,9 +170,20 @@ async function joinSource(dataDir: string, signal: AbortSignal): Promise<OpenedS
     await aging;
     return await store.timeLeftOf(leaseId);
   };
-  const { codec, hasMachines } = storedClusterIn(dataDir);
+  const { codec = given.codec, hasMachines } = stored;
   const holdHistory = (): Disposable => store.hold(0);
   return { ...closing(store, operator), timeLeftOf, holdHistory, codec, hasMachines };
+}
+
+async function openExport(file: string, given: ClusterOptions): Promise<OpenedSource> {
+  const cluster = await openRaw({ snapshotBytesMax, size: 1, ...given, restoreFrom: file });
+  let leases: Promise<ReadonlyMap<LeaseId, number>> | undefined;
+  const timeLeftOf = async (leaseId: LeaseId): Promise<number> => {
+    leases ??= cluster.waitForLeader().then((leader) => cluster.leases(leader));
+    return (await leases).get(leaseId) ?? 0;
+  };
+  const { statedCodec: codec, machines } = cluster.options;
+  return { ...closing(cluster), timeLeftOf, codec, hasMachines: Object.keys(machines).length > 0 };
 }
 
 /** Disposing it closes the store. */
@@ -218,32 +198,19 @@ function closing(store: Store, owner: AsyncDisposable = store): OpenedStore {
 /** A dry run makes no cluster, so it may have no target. */
 async function openTarget(flags: Flags, given: object): Promise<OpenedStore | undefined> {
   const { to, dryRun, replace } = flags;
-  if (isEtcd(to)) {
+  if (isAddress(to)) {
     // A lost member shall not end a long copy.
     return closing(await openEtcdStore(to, { exactlyOnce: true, ...given, ...asTheyAre }));
   }
-  if (clusterIn(to) === undefined) {
-    return dryRun ? undefined : closing(await openRaw({ ...given, dataDir: to }));
-  }
-  const stored = closedClusterIn(to);
-  if (isForeign(stored) && !dryRun) throw otherOwner(stored.directory);
-  const options = { snapshotBytesMax, ...given, ...placeOf(stored) };
-  if (!dryRun && !replace && stored.format < dataFormat) {
+  const stored = clusterIn(to);
+  const trial = { isRaw: true, onCopy: given };
+  if (dryRun) return stored && (await openDirectory(to, 'try', trial));
+  if (stored && !replace && stored.format < dataFormat) {
     // A target that is refused must not be upgraded.
-    await using copy = await openCopy(options);
-    await refuseKeys(copy.cluster);
+    await using copy = await openDirectory(to, 'try', trial);
+    await refuseKeys(copy.store);
   }
-  const opened = await (dryRun ? openCopy : openInPlace)(options);
-  return closing(opened.cluster, opened);
-}
-
-function isForeign({ nodes }: StoredCluster): boolean {
-  return nodes.some(({ directory }) => hasOtherOwner(directory));
-}
-
-/** The options that a file of options cannot change. */
-function placeOf({ options: { dataDir = '', nodes = [] } }: StoredCluster): ClusterOptions {
-  return { dataDir, nodes };
+  return closing(await openAlone(to, given));
 }
 
 async function refuseKeys(target: Store | undefined): Promise<void> {

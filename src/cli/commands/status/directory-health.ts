@@ -5,7 +5,8 @@ import { isRaftError } from '../../../errors.js';
 import { percent } from '../../../format/figures.js';
 import { callGateway } from '../../../sharing/socket/operator-messages.js';
 import type { NodeStatus } from '../../../status/status.js';
-import { hasMajority, joinRunning, type Limit } from '../../running-cluster.js';
+import { openDirectory } from '../../open-directory.js';
+import { hasMajority, type Limit } from '../../running-cluster.js';
 import { standingOf } from '../member/standing.js';
 import {
   type Health,
@@ -22,7 +23,7 @@ const fullRatio = 0.98;
 
 export async function directoryHealth(dataDir: string, limit: Limit): Promise<Health> {
   try {
-    await using operator = await joinRunning(dataDir, limit);
+    await using operator = await openDirectory(dataDir, 'ask', limit);
     if (operator === undefined) return closedHealth(dataDir);
     return healthOf('running', await runningNodes(operator, dataDir, limit));
   } catch (error) {

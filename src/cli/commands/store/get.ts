@@ -36,7 +36,7 @@ Examples:
   run: async (flags, { stdout, stderr, signal }, word: string) => {
     const key = keyOfWord('the key', word, flags);
     if (flags.raw && flags.entry) throw invalidOption('--raw', 'is given beside --entry', 'one');
-    await using target = await openTarget(flags, 'look', signal);
+    await using target = await openTarget(flags, 'read', signal);
     const past = flags.revision === undefined ? {} : { revision: flags.revision };
     const entry = await target.store.entry<Uint8Array>(key, { signal, ...past });
     if (entry === undefined) {

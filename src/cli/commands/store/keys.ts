@@ -35,7 +35,7 @@ Examples:
     const range = { prefix: keyOfWord('the prefix', word ?? flags.prefix ?? '', flags) };
     const { limit, reverse } = flags;
     const call = { signal, reverse, ...(limit !== undefined && { limit }) };
-    await using target = await openTarget(flags, 'look', signal);
+    await using target = await openTarget(flags, 'read', signal);
     if (flags.count) return void stdout.write(`${await target.store.count(range, call)}\n`);
     let chunk = '';
     for await (const key of target.store.keys(range, call)) {

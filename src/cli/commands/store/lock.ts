@@ -69,7 +69,7 @@ async function run(
   const name = keyOfWord('the name', word, flags);
   if (program === '') throw invalidValue('the command', program, 'the name of a program');
   const say = (text: string): void => stderr.write(`balsa: ${text}\n`);
-  await using target = await openTarget(flags, 'stay', signal);
+  await using target = await openTarget(flags, 'hold', signal);
   const lock = await take(target, name, { ...flags, signal });
   if (lock === undefined) {
     say(`did not get the lock ${wordOfKey(name)} within ${flags.waitMs} ms`);

@@ -70,7 +70,7 @@ async function run(
   };
   // An upgrade cannot be taken back, so a wrong value or codec must be found before it.
   if (flags.upgrade) {
-    await using copy = await openTarget(flags, 'look', signal);
+    await using copy = await openTarget(flags, 'read', signal);
     await valueFor(copy);
   }
   await using target = await openTarget(flags, 'write', signal);

@@ -3,8 +3,6 @@
 import { type CodecName, codecOption } from '../../../api/codec.js';
 import type { Store } from '../../../api/store.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
-import { openAsOperator, untilServing } from '../../../cluster/shared/operator.js';
-import { isRaftError } from '../../../errors.js';
 import { openEtcdStore } from '../../../etcd/store.js';
 import {
   checkOption,
@@ -15,11 +13,8 @@ import {
   whole,
 } from '../../../options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
-import { copyAtRest } from '../../../storage/directory/directory-copy.js';
 import { checkCodec } from '../../../storage/directory/identity.js';
-import { dataFormat, sharedFormat } from '../../../storage/format.js';
-import { openCopy } from '../../closed-cluster.js';
-import { openAsReader } from '../../host-process.js';
+import { type OpenedDirectory, openDirectory } from '../../open-directory.js';
 import { readOptionsFile } from '../../options-file.js';
 
 export const targetFlags: {
@@ -49,14 +44,8 @@ export type TargetFlags = ValuesOf<typeof targetFlags> & {
   readonly upgrade?: boolean;
 };
 
-/**
- * A command that only looks once can do with a copy of a closed directory. Only one that writes
- * once opens it in its own process (`host-process.ts`).
- */
-export type Use = 'look' | 'stay' | 'write';
-
 /** Disposing it closes the store. */
-export interface OpenedTarget extends AsyncDisposable {
+export interface OpenedTarget extends Pick<OpenedDirectory, 'copy'>, AsyncDisposable {
   /** Its values are their stored bytes. */
   readonly store: Store;
   /** Absent: nobody has said it. */
@@ -65,12 +54,16 @@ export interface OpenedTarget extends AsyncDisposable {
 
 export async function openTarget(
   flags: TargetFlags,
-  use: Use,
+  use: 'read' | 'hold' | 'write',
   signal: AbortSignal,
 ): Promise<OpenedTarget> {
   const place = placeOf(flags);
   if (flags.store !== undefined) return await openEtcd(place, flags);
-  return await openDirectory(place, flags, { use, signal });
+  const { timeoutMs, upgrade: mayUpgrade = false } = flags;
+  const stored = storedClusterIn(place);
+  checkCodec(stored.codec, flags.codec, place);
+  const opened = await openDirectory(place, use, { timeoutMs, mayUpgrade, signal, isRaw: true });
+  return { ...opened, codec: stored.codec ?? flags.codec };
 }
 
 /** The directory or the URL that the flags name. Throws `RAFT_INVALID_OPTION`. */
@@ -90,37 +83,4 @@ async function openEtcd(url: string, flags: TargetFlags): Promise<OpenedTarget> 
   const options = { requestTimeoutMs: flags.timeoutMs, ...given, codec: 'bytes' } as const;
   const store = await openEtcdStore(url, options);
   return { store, codec, [Symbol.asyncDispose]: () => store.close() };
-}
-
-async function openDirectory(
-  dataDir: string,
-  flags: TargetFlags,
-  { use, signal }: { readonly use: Use; readonly signal: AbortSignal },
-): Promise<OpenedTarget> {
-  const { timeoutMs, upgrade: mayUpgrade = false } = flags;
-  const stored = storedClusterIn(dataDir);
-  checkCodec(stored.codec, flags.codec, dataDir);
-  const codec = stored.codec ?? flags.codec;
-  if (stored.format >= sharedFormat || use !== 'look') {
-    // A look must not upgrade the directory.
-    const mayHost = stored.format === dataFormat || use !== 'look';
-    try {
-      const open = use === 'write' ? openAsOperator : openAsReader;
-      const { store, close } = await open(dataDir, {
-        timeoutMs,
-        isRaw: true,
-        mayHost,
-        mayUpgrade,
-        signal,
-      });
-      return { store, codec, [Symbol.asyncDispose]: close };
-    } catch (error) {
-      // Root cannot act as an owner who may not read balsa itself. It can still copy the files.
-      const isDenied = use === 'look' && isRaftError(error, 'RAFT_ACCESS_DENIED');
-      if (!isDenied && (mayHost || !isRaftError(error, 'RAFT_NODE_DOWN'))) throw error;
-    }
-  }
-  const copy = await openCopy({ ...stored.options, requestTimeoutMs: timeoutMs }, copyAtRest);
-  await untilServing(copy.cluster);
-  return { ...copy, store: copy.cluster, codec };
 }

@@ -1,24 +1,18 @@
 /** `balsa watch`: prints the changes of keys as they happen. */
 
 import type { CodecName } from '../../../api/codec.js';
-import type { Change } from '../../../api/store.js';
-import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
+import type { Change, Store } from '../../../api/store.js';
 import { orNothing } from '../../../errors.js';
 import { optional, whole } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
-import { dataFormat, sharedFormat } from '../../../storage/format.js';
-import { sleep, systemClock } from '../../../time/clock.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
-import { joinRunning, type Limit } from '../../running-cluster.js';
 import { printable } from '../../terminal/printable.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { jsonOfEntry } from './get.js';
 import { anyPrefix, keysOfWords, quotedFlag } from './key-word.js';
 import { codecFlag, openTarget, type TargetFlags, targetFlags } from './target.js';
 import { jsonOfStored, jsonOfUnreadable } from './value-json.js';
-
-const upgradePollMs = 200;
 
 export const watchCommand: CommandMaker = define({
   name: 'watch',
@@ -44,50 +38,48 @@ Examples:
   balsa watch ready --limit 1 --data-dir data`,
   run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
     const keys = keysOfWords(word, flags) ?? {};
-    const sinceUpgrade = await waitForUpgrade(flags, { stderr, signal });
-    await using target = await openTarget(flags, 'stay', signal);
-    const { store, codec } = target;
-    const since = flags.since ?? sinceUpgrade ?? (await store.atomic().commit({ signal })).revision;
-    const revisions = store.watch<Uint8Array>(keys, { since, signal });
-    stderr.write(`watching the changes after revision ${since}\n`);
     let left = flags.limit ?? Number.POSITIVE_INFINITY;
-    for await (const { changes } of revisions) {
-      for (const change of changes) await stdout.writeInTurn(`${lineOf(change, codec)}\n`, signal);
-      left -= changes.length;
+    for await (const lines of linesOf(keys, flags, { stderr, signal })) {
+      for (const line of lines) await stdout.writeInTurn(`${line}\n`, signal);
+      left -= lines.length;
       if (left <= 0) break;
     }
     return undefined;
   },
 });
 
-/**
- * A watch must not upgrade a directory, so it waits for a program to join. Resolves to the
- * revision that such a directory had, and to `undefined` for any other store.
- */
-async function waitForUpgrade(
-  flags: TargetFlags,
-  { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
-): Promise<number | undefined> {
-  const { dataDir, timeoutMs } = flags;
-  const limit = { timeoutMs, signal };
-  if (dataDir === undefined || (await isWatchable(dataDir, limit))) return undefined;
-  const copy = await openTarget(flags, 'look', signal);
-  const reading = copy.store.atomic().commit({ signal });
-  const { revision } = await reading.finally(copy[Symbol.asyncDispose]);
-  stderr.write('waiting until a program has upgraded the directory of an earlier release\n');
-  // While the upgrade runs, the directory may seem to hold anything.
-  while (!(await isWatchable(dataDir, limit).catch(() => false))) {
-    await sleep(systemClock, upgradePollMs, { signal });
-    signal.throwIfAborted();
-  }
-  return revision;
-}
+const waiting =
+  'waiting for a program: the directory is read-only, or of another user or an earlier release';
 
-async function isWatchable(dataDir: string, limit: Limit): Promise<boolean> {
-  const { format } = storedClusterIn(dataDir);
-  if (format === dataFormat || format < sharedFormat) return format === dataFormat;
-  await using operator = await joinRunning(dataDir, limit);
-  return operator !== undefined;
+/** The lines of each revision. A copy has the past, and whoever writes next has what follows. */
+async function* linesOf(
+  keys: Parameters<Store['watch']>[0],
+  flags: TargetFlags & { readonly since: number | undefined },
+  { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
+): AsyncGenerator<string[]> {
+  let { since } = flags;
+  for (let isFirst = true; ; isFirst = false) {
+    await using target = await openTarget(flags, 'read', signal);
+    const { store, codec, copy } = target;
+    const present = async (): Promise<number> => (await store.atomic().commit({ signal })).revision;
+    since ??= await present();
+    const last = copy ? await present() : Number.POSITIVE_INFINITY;
+    const ending = copy ? AbortSignal.any([signal, copy.outdated()]) : signal;
+    const revisions = store.watch<Uint8Array>(keys, { since, signal: ending });
+    if (isFirst) stderr.write(`watching the changes after revision ${since}\n`);
+    if (isFirst && copy) stderr.write(`${waiting}\n`);
+    try {
+      for await (const { revision, changes } of revisions) {
+        // Leases go on ending in a copy, at revisions that the store may give to other changes.
+        if (revision > last) continue;
+        since = revision;
+        yield changes.map((change) => lineOf(change, codec));
+      }
+    } catch (error) {
+      if (signal.aborted || !ending.aborted) throw error;
+    }
+    if (signal.aborted || !ending.aborted) return;
+  }
 }
 
 function lineOf(change: Change<Uint8Array>, codec: CodecName | undefined): string {

@@ -3,7 +3,6 @@
 import type { Cluster } from '../../../cluster/cluster.js';
 import { createCluster } from '../../../cluster/create-cluster.js';
 import { clusterSeed, clusterSize } from '../../../cluster/options.js';
-import { openAsOperator } from '../../../cluster/shared/operator.js';
 import type { AttachedCluster } from '../../../lab/live/attached-cluster.js';
 import { Broadcaster } from '../../../lab/live/broadcaster.js';
 import { Controls } from '../../../lab/live/controls.js';
@@ -15,7 +14,7 @@ import { setting, type ValuesOf } from '../../../options/setting.js';
 import { sleep, systemClock } from '../../../time/clock.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
-import { attach, attachMsMax, controlFlag, joinRunning } from '../../running-cluster.js';
+import { attach, controlFlag } from '../../running-cluster.js';
 import { printable } from '../../terminal/printable.js';
 import { Screen } from '../../terminal/screen.js';
 import type { Terminal } from '../../terminal/terminal.js';
@@ -93,15 +92,12 @@ function isMeasured({ load }: Scene): boolean {
 }
 
 async function clusterOf(
-  { nodes: size, seed, dataDir }: ValuesOf<typeof options>,
+  flags: ValuesOf<typeof options>,
   signal: AbortSignal,
 ): Promise<Cluster | AttachedCluster> {
-  if (dataDir === undefined) {
-    return await createCluster({ size: size ?? 3, ...(seed === undefined ? {} : { seed }) });
-  }
-  const running = await joinRunning(dataDir, { timeoutMs: attachMsMax, signal });
-  const operator = running ?? (await openAsOperator(dataDir, { timeoutMs: attachMsMax, signal }));
-  return await attach(dataDir, operator, { size, seed });
+  const { nodes: size = 3, seed, dataDir } = flags;
+  if (dataDir !== undefined) return (await attach(dataDir, flags, signal)).cluster;
+  return await createCluster({ size, ...(seed === undefined ? {} : { seed }) });
 }
 
 /**

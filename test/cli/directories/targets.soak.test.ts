@@ -1,0 +1,263 @@
+/** Every command that only reads, on every kind of directory, as an ordinary user. */
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { chmodSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { openStore } from '../../../src/index.js';
+import { ask, pathOf } from '../../lab/live/request.js';
+import { bytesIn, unpack } from '../../releases/fixtures/stored.js';
+import { until } from '../../until.js';
+import { balsa, type Ended, lineWith, type Running, start, type User } from '../balsa.js';
+import { ann, bob, commonFolder, hasUsers, ordinary, programOf } from '../users.js';
+
+const user = ordinary ?? {};
+const asUser = ordinary ? test.serial : test.serial.skip;
+const patient = ['--timeout-ms', '60000'];
+
+/** The commands run in `cwd`, whose folder `data` has the store, with the key `starts`. */
+interface Place {
+  readonly cwd: string;
+  readonly dataDir: string;
+  readonly user: User;
+  readonly env: { readonly TMPDIR: string };
+}
+
+function placeOf(t: ExecutionContext): Place {
+  const cwd = commonFolder(t);
+  const TMPDIR = join(cwd, 'tmp');
+  mkdirSync(TMPDIR);
+  chmodSync(TMPDIR, 0o777);
+  return { cwd, dataDir: join(cwd, 'data'), user, env: { TMPDIR } };
+}
+
+const run = (t: ExecutionContext, { dataDir }: Place, shared = false) =>
+  programOf(t, user, { dataDir, size: 1, shared });
+const chmod = (mode: string, { dataDir }: Place) => execFileSync('chmod', ['-R', mode, dataDir]);
+
+function begin(t: ExecutionContext, place: Place, words: readonly string[]): Running {
+  const running = start(words, place);
+  t.teardown(async () => {
+    running.process.kill('SIGINT');
+    running.process.kill('SIGCONT');
+    await running.ended;
+  });
+  return running;
+}
+
+async function pageOf(t: ExecutionContext, place: Place, ...flags: string[]) {
+  const running = begin(t, place, ['dashboard', '--data-dir', 'data', '--port', '0', ...flags]);
+  const [url = ''] = /http:\S+/.exec(await lineWith(running, 'See the cluster at ')) ?? [];
+  const headers = { 'content-type': 'application/json', origin: new URL(url).origin };
+  const order = async (given: object): Promise<{ isDone: boolean; text: string }> => {
+    const asked = { method: 'POST', headers, body: JSON.stringify(given) };
+    return JSON.parse((await ask(pathOf(url, '/order'), asked)).text);
+  };
+  return { running, order, call: (line: string) => order({ order: 'call', line }) };
+}
+
+interface Target {
+  readonly make: (t: ExecutionContext, place: Place) => Promise<unknown>;
+  /** Whether no byte of it may change. */
+  readonly stays?: boolean;
+  readonly reader?: User;
+}
+
+const targets: Record<string, Target> = {
+  'that runs': { make: (t, place) => run(t, place) },
+  'that runs, and in which no socket can be made': {
+    make: async (t, place) => {
+      await run(t, place, true);
+      chmodSync(join(place.dataDir, '.sockets'), 0o500);
+    },
+  },
+  'that is closed': { make: async (t, place) => (await run(t, place)).close() },
+  'that is read-only': {
+    make: async (t, place) => {
+      await (await run(t, place)).close();
+      chmod('a-w', place);
+    },
+    stays: true,
+  },
+  'that is read-only, after a kill': {
+    make: async (t, place) => {
+      await (await run(t, place, true)).kill();
+      chmod('a-w', place);
+    },
+    stays: true,
+  },
+  'of another user, whose group may write': {
+    make: async (t, place) => {
+      await (await run(t, place)).close();
+      chmod('g+rwX', place);
+    },
+    stays: true,
+    reader: bob,
+  },
+};
+
+const inData = ['--data-dir', 'data'];
+const commands: readonly (readonly [RegExp, ...string[]])[] = [
+  [/^1\n$/, 'get', 'starts', ...inData, ...patient],
+  [/^starts\n$/, 'keys', ...inData, ...patient],
+  [/"value":1/, 'watch', '--since', '0', '--limit', '1', ...inData, ...patient],
+  [/ healthy: 1 of 1/, 'status', ...inData, ...patient],
+  [/n1 +voter/, 'member', 'list', ...inData, ...patient],
+  [/n1/, 'log', 'verify', 'data'],
+  [/has all that was acknowledged/, 'snapshot', 'export', 'backup', ...inData, ...patient],
+  [/1 set, .*verified/s, 'migrate', '--from', 'data', '--to', 'moved'],
+  [/^n1 leads/, 'top', ...inData],
+];
+
+function stateOf({ dataDir }: Place): unknown {
+  return [readdirSync(dataDir, { recursive: true }).sort(), bytesIn(dataDir)];
+}
+
+for (const [what, { make, stays, reader }] of Object.entries(targets)) {
+  const register = reader && !hasUsers ? test.serial.skip : asUser;
+  register(`every command that reads works on a directory ${what}`, async (t) => {
+    const own = placeOf(t);
+    await make(t, own);
+    const place = { ...own, user: reader ?? user };
+    const before = stays && stateOf(place);
+
+    for (const [said, ...words] of commands) {
+      const { exitCode, stdout, stderr } = await balsa(words, place);
+      t.is(exitCode, 0, `${words}: ${stderr}`);
+      t.regex(stdout, said);
+    }
+    const page = await pageOf(t, place);
+    t.deepEqual(await page.call('get starts'), { isDone: true, text: '1' });
+    page.running.process.kill('SIGINT');
+
+    t.like(await page.running.ended, { exitCode: 130, stderr: '' });
+    t.deepEqual(stays && stateOf(place), before);
+    t.deepEqual(readdirSync(place.env.TMPDIR), []);
+    await using restored = await openStore({ restoreFrom: join(place.cwd, 'backup'), threads: 0 });
+    t.is(await restored.get('starts'), 1);
+  });
+}
+
+asUser('a dry run and a dashboard leave a directory to its earlier release', async (t) => {
+  const place = placeOf(t);
+  renameSync(unpack(t, '059256b-limits').dataDir, place.dataDir);
+  if (hasUsers) execFileSync('chown', ['-R', `${ann.uid}:${ann.gid}`, place.dataDir]);
+  const before = stateOf(place);
+
+  const words = ['migrate', '--from', 'data', '--to', 'data', '--dry-run', '--replace'];
+  const dry = await balsa(words, place);
+  const page = await pageOf(t, place);
+
+  t.regex(dry.stdout, /0 to set, 0 to delete/, dry.stderr);
+  t.like(await page.call('keys'), { isDone: true });
+  t.like(await page.call('set a 1'), { isDone: false });
+  t.deepEqual(stateOf(place), before);
+});
+
+/** Each resolves when its command has the store open. */
+const lasting: Record<string, (t: ExecutionContext, place: Place) => Promise<Running>> = {
+  dashboard: async (t, place) => (await pageOf(t, place)).running,
+  migrate: async (t, place) => {
+    // The target never answers.
+    const server = createServer((socket) => socket.on('error', () => {}).resume());
+    t.teardown(() => void server.close());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const to = `etcd://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const running = begin(t, place, ['migrate', '--from', 'data', '--to', to]);
+    await once(server, 'connection');
+    return running;
+  },
+};
+
+for (const [name, open] of Object.entries(lasting)) {
+  for (const shared of [false, true]) {
+    asUser(`a program starts beside a suspended ${name}, with shared: ${shared}`, async (t) => {
+      const place = placeOf(t);
+      await (await run(t, place)).close();
+      (await open(t, place)).process.kill('SIGSTOP');
+
+      t.is((await run(t, place, shared)).starts, 2);
+    });
+  }
+}
+
+for (const control of [false, true]) {
+  asUser(`a dashboard yields in spite of its faults, with --control: ${control}`, async (t) => {
+    const place = placeOf(t);
+    const page = await pageOf(t, place, '--seed', '7', ...(control ? ['--control'] : []));
+    t.like(await page.call('set starts 10'), { isDone: true });
+    t.like(await page.order({ order: 'pause', node: 'n2' }), { isDone: true });
+    t.like(await page.order({ order: 'crash', node: 'n3' }), { isDone: true });
+    const told = lineWith(page.running, 'From now on');
+
+    await programOf(t, user, { dataDir: place.dataDir });
+
+    t.regex(await told, control ? /can change it/ : /only looks/);
+    await until(async () => (await page.call('get starts')).text === '11');
+    t.like(await page.call('set a 1'), { isDone: control });
+  });
+}
+
+asUser('a watch and a dashboard go from a copy to the program, and lose no change', async (t) => {
+  const place = placeOf(t);
+  await (await run(t, place)).close();
+  chmod('a-w', place);
+  const watch = begin(t, place, ['watch', '--since', '0', '--limit', '3', ...inData, ...patient]);
+  await lineWith(watch, '"value":1');
+  const page = await pageOf(t, place);
+  chmod('u+w', place);
+
+  await (await run(t, place)).close();
+  await run(t, place);
+
+  t.deepEqual(valuesOf(await watch.ended), [1, 2, 3]);
+  await until(async () => (await page.call('get starts')).text === '3');
+});
+
+function valuesOf({ stdout }: Ended): unknown[] {
+  return (stdout.match(/.+/g) ?? []).map((line) => JSON.parse(line).value);
+}
+
+asUser('a watch on a copy, in which a key has expired, sees the first write', async (t) => {
+  const place = placeOf(t);
+  await (await run(t, place)).close();
+  await balsa(['set', 'brief', '0', '--ttl-ms', '500', ...inData, ...patient], place);
+  chmod('a-w', place);
+  const get = ['get', 'brief', ...inData, ...patient];
+  await until(async () => (await balsa(get, place)).exitCode === 4);
+
+  const watch = begin(t, place, ['watch', '--limit', '1', ...inData, ...patient]);
+  await lineWith(watch, 'waiting', 'stderr');
+  chmod('u+w', place);
+  await balsa(['set', 'first', '2', ...inData, ...patient], place);
+
+  t.deepEqual(valuesOf(await watch.ended), [2]);
+});
+
+test.serial('no command makes a directory of what openStore takes for an address', async (t) => {
+  const place = { ...placeOf(t), user: {} };
+  await (await programOf(t, {}, { dataDir: place.dataDir, size: 1 })).close();
+  await balsa(['snapshot', 'export', 'at-10:30.backup', ...inData], place);
+  const server = createServer(() => t.fail('a command has connected'));
+  t.teardown(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const before = readdirSync(place.cwd);
+
+  for (const address of [`${host}/`, `etcd//${host}`, `ann@${host}`]) {
+    for (const words of [
+      ['migrate', '--from', 'data', '--to', address],
+      ['snapshot', 'import', 'at-10:30.backup', '--data-dir', address],
+      ['dashboard', '--port', '0', '--data-dir', address],
+    ]) {
+      const { exitCode, stderr } = await balsa(words, place);
+      t.is(exitCode, 2, `${words}`);
+      t.regex(stderr, /RAFT_INVALID_OPTION: .*\.\//);
+    }
+  }
+
+  t.deepEqual(readdirSync(place.cwd), before);
+  const advised = await balsa(['migrate', '--from', 'at-10:30.backup', '--to', `./${host}`], place);
+  t.regex(advised.stdout, /1 set/, advised.stderr);
+});
