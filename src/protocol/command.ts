@@ -128,6 +128,8 @@ export const op = {
   timeLeft: 31,
   /** Within an atomic batch. The key names a lock. Arguments: the token that its holder must have. */
   checkLock: 32,
+  /** Leaves revisions out (`store/commands/revision-skip.ts`). Arguments: the one to go on from. */
+  skip: 33,
 } as const;
 
 /** The argument `ifRevision` of a command for which every revision will do. */

@@ -4,13 +4,16 @@ import { RaftError } from '../errors.js';
 import type { EntryKind } from '../raft/index.js';
 
 /** Every identity, segment, snapshot and export that is written says this number. */
-export const dataFormat = 4;
+export const dataFormat = 5;
 
 /** From this format on, a cluster has a socket, and its directories record their limits. */
 export const sharedFormat = 3;
 
+/** From this format on, a log has its settings, and an identity the limits of earlier entries. */
+export const settingsFormat = 4;
+
 /** The numbers that files of balsa have. Those of format 2 say 1. */
-export const writtenVersions: readonly number[] = [1, 3, dataFormat];
+export const writtenVersions: readonly number[] = [1, 3, settingsFormat, dataFormat];
 
 export function isKnownVersion(version: number): boolean {
   return writtenVersions.includes(version);

@@ -161,7 +161,8 @@ export class EntryApplier {
     const answer = copyOf(this.#answer.finish(entry.index, entry.revision));
     // A batch without commands has no serial number.
     if (session && count > 0) this.#state.sessions.keep(session, firstSerial, answer);
-    if (count === 1 && (batch.op === op.clock || batch.op === op.limit)) entry.commands -= 1;
+    const isOwn = batch.op === op.clock || batch.op === op.limit || batch.op === op.skip;
+    if (count === 1 && isOwn) entry.commands -= 1;
     entry.answer = answer;
     entry.stage = 'answer';
     return this.#publisher.publish();

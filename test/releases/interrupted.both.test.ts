@@ -14,6 +14,7 @@ import type { FileSystem } from '../../src/storage/file-system/file-system.js';
 import { verifyLog } from '../../src/storage/index.js';
 import { type NodeContents, readContents } from '../../src/storage/node-contents.js';
 import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
+import { skipEntry } from '../../src/store/commands/revision-skip.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 import { sized, soak, test, times } from '../soak.js';
 import { expectedOf, segmentBytes, storedFiles } from './fixtures/stored.js';
@@ -195,6 +196,7 @@ soak(
       name: reader.name,
       description: reader.description,
       byteLength: 0,
+      next: skipEntry(reader.name, 0),
       ...readableSnapshot(reader),
     };
     const replace = (): void => {

@@ -19,6 +19,7 @@ const directories: Readonly<Record<string, ClusterOptions>> = {
   '8a61e6b-json': { codec: 'json' },
   '8a61e6b-rewritten': {},
   '059256b-limits': {},
+  '30e91bd-closed': {},
 };
 
 /** Threads do not change how a file is read, so one directory and one export stand for all. */
@@ -37,8 +38,8 @@ for (const [name, options] of Object.entries(directories)) {
 
     // Earlier releases refuse any identity and any segment that says this.
     for (const [file, bytes] of bytesIn(dataDir)) {
-      if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 4, file);
-      else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 4, file);
+      if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 5, file);
+      else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 5, file);
       else t.regex(file, /\.snapshot$|\bballast$/);
     }
   });
@@ -75,7 +76,13 @@ soak('one node of data format 2 is recovered whole, and one of format 1 is refus
   t.deepEqual(await contentsOf(cluster), second.expected);
 });
 
-for (const name of ['015d181-closed', '015d181-machine', '8a61e6b-json', '059256b-limits']) {
+for (const name of [
+  '015d181-closed',
+  '015d181-machine',
+  '8a61e6b-json',
+  '059256b-limits',
+  '30e91bd-closed',
+]) {
   test.serial(`the export ${name} is restored whole, and stays as it is`, async (t) => {
     const { exported, expected } = unpack(t, name);
     const before = readFileSync(exported);

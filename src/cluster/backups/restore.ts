@@ -11,6 +11,7 @@ import {
   assertNew,
   fillStorages,
   type NewCluster,
+  type RestoredState,
   restoreDirectories,
 } from '../../storage/directory/restore.js';
 import {
@@ -20,9 +21,11 @@ import {
 } from '../../storage/file-system/file-system.js';
 import { dataFormat } from '../../storage/format.js';
 import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/index.js';
-import { BackupReader, type BackupState } from '../../storage/snapshot/backup-file.js';
+import { BackupReader } from '../../storage/snapshot/backup-file.js';
 import { snapshotBytesFor } from '../../store/capacity.js';
+import { skipEntry } from '../../store/commands/revision-skip.js';
 import { withoutMembership } from '../../store/snapshot/snapshot-header.js';
+import { calendarMs } from '../../time/clock.js';
 import { inSteps } from '../directories/in-steps.js';
 import type { Layout } from '../directories/layout.js';
 import { isKnown } from '../directories/logged-members.js';
@@ -63,7 +66,7 @@ export async function restoreCluster(
  * Makes the directories of a new cluster. Rejects as `restoreDirectories` throws, and with
  * `RAFT_STORAGE_LOCKED` if a cluster uses one of them.
  */
-export async function foundFrom(backup: BackupState, cluster: NewCluster): Promise<void> {
+export async function foundFrom(backup: RestoredState, cluster: NewCluster): Promise<void> {
   const directories = Object.values(cluster.directories);
   refuseNewerFiles(readOnlyFileSystem, directories);
   for (const directory of directories) assertNew(nodeFileSystem, directory);
@@ -84,7 +87,7 @@ interface ReplacedCluster extends NewCluster {
  */
 export function* replaceFrom(
   fs: FileSystem,
-  { name, description, parts }: BackupState,
+  { name, description, parts, next }: RestoredState,
   { clusterId, directories, layout, segmentBytes }: ReplacedCluster,
 ): Generator<void> {
   refuseNewerFiles(fs, Object.values(directories));
@@ -106,8 +109,8 @@ export function* replaceFrom(
     const identity: Identity = { ...cluster, nodeId, state: 'founded' };
     return { directory, former, identity, segmentBytes };
   });
-  const state = { currentTerm: name.term, last: name, snapshot: { name, parts } };
-  const contents = { ...state, entries: () => [] };
+  const state = { currentTerm: name.term, last: next, snapshot: { name, parts } };
+  const contents = { ...state, entries: () => [next] };
   if (layout?.stored === undefined) return yield* replaceNodes(fs, replacements, contents);
   yield* refound(
     fs,
@@ -134,7 +137,7 @@ function withoutJoint(roster: Roster): Roster {
 export async function openBackup(
   file: string,
   option = 'restoreFrom',
-): Promise<BackupState & Disposable> {
+): Promise<RestoredState & Disposable> {
   const reader = openFile(file, option);
   const close = (): void => reader[Symbol.dispose]();
   try {
@@ -149,7 +152,8 @@ export async function openBackup(
       }
     });
     const { name, description } = reader;
-    return { name, description, byteLength, parts, [Symbol.dispose]: close };
+    const next = skipEntry(name, calendarMs());
+    return { name, description, byteLength, parts, next, [Symbol.dispose]: close };
   } catch (error) {
     close();
     throw error;

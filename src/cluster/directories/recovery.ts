@@ -3,8 +3,9 @@ import { RaftError } from '../../errors.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { whyLocked } from '../../storage/owner/lock.js';
+import { skipEntry } from '../../store/commands/revision-skip.js';
 import type { RecoveryPlan, Remains } from './recovery-plan.js';
-import { refound } from './refounding.js';
+import { endingWith, refound } from './refounding.js';
 
 /** Rejects with `RAFT_STORAGE_LOCKED` while a process runs one of the nodes. It changes nothing. */
 export async function assertClosed({ folders }: Remains): Promise<void> {
@@ -38,6 +39,13 @@ export async function lockRemains({ folders }: Remains): Promise<Disposable> {
   return { [Symbol.dispose]: unlock };
 }
 
+interface NewIdentity {
+  readonly clusterId: string;
+  /** The present. Its revisions go on from a number that grows with it. */
+  readonly calendarMs: number;
+  readonly segmentBytes?: number;
+}
+
 /**
  * Gives all survivors the log of the source. It touches no log of a lost node. The caller holds
  * the locks, and `in-steps.ts` runs it. Throws `RAFT_STORAGE_FAILED`.
@@ -45,7 +53,7 @@ export async function lockRemains({ folders }: Remains): Promise<Disposable> {
 export function* recover(
   fs: FileSystem,
   { remains, survivors, source, roster }: RecoveryPlan,
-  { clusterId, segmentBytes }: { readonly clusterId: string; readonly segmentBytes?: number },
+  { clusterId, calendarMs, segmentBytes }: NewIdentity,
 ): Generator<void> {
   // A node that has missed a start may lack a machine, or its name.
   const named = survivors.flatMap(({ identity }) => Object.entries(identity.machines ?? {}));
@@ -61,5 +69,6 @@ export function* recover(
   const currentTerm = Math.max(
     ...[source, ...survivors].map(({ contents }) => contents.currentTerm),
   );
-  yield* refound(fs, { layout: remains, roster, nodes }, { ...source.contents, currentTerm });
+  const skip = skipEntry({ index: source.contents.last.index, term: currentTerm + 1 }, calendarMs);
+  yield* refound(fs, { layout: remains, roster, nodes }, endingWith(source.contents, skip));
 }

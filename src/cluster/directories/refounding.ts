@@ -48,20 +48,28 @@ export function* refound(
   const replacements = nodes.map((node) => {
     return { ...node, record, identity: { ...node.identity, nodes: roster.founders, supersedes } };
   });
-  yield* replaceNodes(fs, replacements, endingWith(contents, roster.configuration));
+  const entry = configurationEntry(contents, roster.configuration);
+  yield* replaceNodes(fs, replacements, endingWith(contents, entry));
   // The old signposts lead to the same directories, and the next start writes these again.
   for (const signpost of signpostsOf(founders)) {
     yield* failureOf(putSignpost(fs, signpost, record));
   }
 }
 
-function endingWith(contents: NodeContents, configuration: Configuration): NodeContents {
-  const last = { index: contents.last.index + 1, term: contents.currentTerm + 1 };
+function configurationEntry(
+  { last, currentTerm }: NodeContents,
+  configuration: Configuration,
+): Entry {
+  const place = { index: last.index + 1, term: currentTerm + 1 };
   const payload = encodeConfiguration(configuration);
-  const entry: Entry = { ...last, kind: 'configuration', byteLength: payload.length, payload };
+  return { ...place, kind: 'configuration', byteLength: payload.length, payload };
+}
+
+/** No node may know a later term than that of the entry. */
+export function endingWith(contents: NodeContents, entry: Entry): NodeContents {
   return {
-    currentTerm: last.term,
-    last,
+    currentTerm: entry.term,
+    last: { index: entry.index, term: entry.term },
     snapshot: contents.snapshot,
     *entries() {
       yield* contents.entries();

@@ -3,7 +3,7 @@
 import { checkOptions } from '../../options/options.js';
 import type { Identity, InitialLimits, StoredLimits } from '../../storage/descriptions.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
-import { dataFormat } from '../../storage/format.js';
+import { settingsFormat } from '../../storage/format.js';
 import { storeBytesDefault } from '../../store/capacity.js';
 import { unconstrainedStoreBytes } from '../memory-limit.js';
 import { clusterOptions, type ResolvedOptions } from '../options.js';
@@ -41,7 +41,7 @@ export function recordedLimits(nodes: readonly { readonly identity: Identity }[]
 export function initialLimitsOf(identities: readonly Identity[]): InitialLimits | undefined {
   const among = (some: readonly Identity[]): InitialLimits | undefined =>
     mostCommon(some.flatMap(({ initialLimits }) => initialLimits ?? []));
-  return among(identities.filter(({ format }) => format === dataFormat)) ?? among(identities);
+  return among(identities.filter(({ format }) => format >= settingsFormat)) ?? among(identities);
 }
 
 /** A node that has missed the last start has the limits of an earlier one. */

@@ -58,6 +58,8 @@ export class WatchFeed {
   #passEnd: ChangeNumber = 0;
   /** The newest revision that a watch has missed, by its id, until the client is told. */
   readonly #missed = new Map<number, number>();
+  /** The gaps of the history that the watches were compared with. */
+  #gapCount = 0;
   /** The watches that the present change concerns. */
   #hits: number[] = [];
   #report: PieceBuffer | undefined;
@@ -100,6 +102,11 @@ export class WatchFeed {
   /** Goes back for new watches if it is time. Returns the change before which it should stop. */
   begin(history: History): ChangeNumber {
     if (this.watches.size === 0) return this.position;
+    if (this.#gapCount < history.gaps.length) {
+      // A watch may come before the node has applied the gap.
+      this.#gapCount = history.gaps.length;
+      for (const watch of this.watches.values()) this.#checkStart(watch, history);
+    }
     const { position } = this;
     const mayWait = this.isServing && position < this.#passEnd && this.#rewindTo < position;
     if (this.#rewindTo < none && !(mayWait && this.#rewindTo >= history.firstKept)) {
@@ -156,7 +163,6 @@ export class WatchFeed {
 
   #open({ id, since, start, end }: WatchRow, history: History): void {
     const { available } = history;
-    if (Math.max(since, firstRevision) < available) this.#missed.set(id, available);
     const next = history.after(Math.max(since, available));
     if (this.watches.size === 0) {
       this.position = next;
@@ -164,10 +170,18 @@ export class WatchFeed {
       this.#passEnd = 0;
     }
     const watch: FedWatch = { id, since, start, end, feed: this, next };
+    if (Math.max(since, firstRevision) < available) this.#missed.set(id, available);
+    this.#checkStart(watch, history);
     this.watches.set(id, watch);
     this.#index.add(watch);
     this.#lastId = id;
     this.#rewindTo = Math.min(this.#rewindTo, next);
+  }
+
+  /** Whoever knows a revision in a gap knows changes that this store has lost. */
+  #checkStart({ id, since }: WatchRow, history: History): void {
+    const after = history.pastGap(since);
+    if (after > since) this.#missed.set(id, after);
   }
 
   #addMissed(): void {

@@ -16,7 +16,13 @@ import { RaftError } from '../../errors.js';
 import { format3IdentityOf, oldIdentityOf } from '../../legacy/identity.js';
 import type { Identity, MachineNames, StoredCodec } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
-import { dataFormat, mayBeFlipped, refuseNewer, writtenVersions } from '../format.js';
+import {
+  dataFormat,
+  mayBeFlipped,
+  refuseNewer,
+  settingsFormat,
+  writtenVersions,
+} from '../format.js';
 import { attempt, diverged } from '../storage-error.js';
 import { corrupt } from '../wal/wal-segment.js';
 import { checksumOf, readMembers, writeChecked } from './checked-json.js';
@@ -44,7 +50,7 @@ export function readIdentity(fs: FileSystem, directory: string): Identity | unde
   const { checksum, ...identity } = members;
   const isSoundAs = (format: number): boolean => checksum === checksumOf({ ...identity, format });
   const { format } = identity;
-  if (format === dataFormat && isSoundAs(format)) {
+  if ((format === settingsFormat || format === dataFormat) && isSoundAs(format)) {
     const { divergedAt, nodeId } = identity as unknown as Identity;
     // So no start, export or repair takes the state of such a node.
     if (divergedAt !== undefined) throw diverged(nodeId, divergedAt);

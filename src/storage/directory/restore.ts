@@ -12,6 +12,7 @@
  */
 import { join } from 'node:path';
 import { RaftError } from '../../errors.js';
+import type { Entry } from '../../raft/index.js';
 import type { Identity } from '../descriptions.js';
 import { openFileStorage } from '../file-storage.js';
 import type { FileStorageOptions } from '../file-storage-options.js';
@@ -23,6 +24,12 @@ import { storageFailure } from '../storage-error.js';
 import { directoryIdOf, readIdentity, writeIdentity } from './identity.js';
 import { refuseNewerFiles } from './newer-files.js';
 import { rosterPath } from './roster-file.js';
+
+/** What a new cluster begins with. */
+export interface RestoredState extends BackupState {
+  /** The entry that follows the snapshot, in the same term. */
+  readonly next: Entry;
+}
 
 export interface NewCluster {
   readonly clusterId: string;
@@ -37,7 +44,7 @@ export interface NewCluster {
  * no directory has any data.
  */
 export function* restoreDirectories(
-  backup: BackupState,
+  backup: RestoredState,
   { clusterId, directories }: NewCluster,
   options: Partial<FileStorageOptions> = {},
 ): Generator<void> {
@@ -54,7 +61,7 @@ export function* restoreDirectories(
 }
 
 function* found(
-  backup: BackupState,
+  backup: RestoredState,
   { clusterId, directories }: NewCluster,
   options: Partial<FileStorageOptions> & { readonly fileSystem: FileSystem },
 ): Generator<void> {
@@ -110,19 +117,22 @@ function* tryTo(cleanUp: () => void): Generator<void> {
 }
 
 /** Puts the state of a backup into empty storages that have room for it. */
-export function* fillStorages(backup: BackupState, storages: readonly Storage[]): Generator<void> {
-  const { name, byteLength } = backup;
+export function* fillStorages(
+  backup: RestoredState,
+  storages: readonly Storage[],
+): Generator<void> {
+  const { name, byteLength, next } = backup;
   const sinks = storages.map((storage) => storage.beginSnapshot(name));
   for (const bytes of backup.parts()) {
     for (const sink of sinks) sink.write(bytes);
     yield;
   }
   for (const [at, storage] of storages.entries()) {
-    if (sinks[at]?.finish() !== 'ok') {
-      throw new RaftError('RAFT_BROKEN_INVARIANT', `a storage has no room for ${byteLength} bytes`);
-    }
     // The next election is in a later term than any entry.
     storage.saveHardState({ currentTerm: name.term });
+    if (sinks[at]?.finish() !== 'ok' || storage.append([next]) !== 'ok') {
+      throw new RaftError('RAFT_BROKEN_INVARIANT', `a storage has no room for ${byteLength} bytes`);
+    }
     storage.sync(() => {});
   }
 }

@@ -18,6 +18,7 @@ import { changeKey, deleteSpan, isForKeys, problemWith } from './key-commands.js
 import { doForLeases, isForLeases } from './lease-commands.js';
 import { loggedMachine } from './logged-machine.js';
 import { exceeds } from './quota.js';
+import { skipRevisions } from './revision-skip.js';
 
 /**
  * Does the command at the reader, and adds its outcome to the answer. A command that may have to
@@ -67,6 +68,7 @@ function doOther(
   else if (command.op === op.claim) answer.push(outcome.claimed);
   else if (command.op === op.stage) answer.push(stagePart(contents, command, time.nowMs));
   else if (command.op === op.limit) setLimit(state, command, answer);
+  else if (command.op === op.skip && command.clientId === 0) skip(state, command, answer);
   else answer.push(outcome.refused);
   return undefined;
 }
@@ -100,6 +102,11 @@ function register({ sessions, time }: State, command: BatchReader, answer: Answe
     : sessions.register(command.key(), time.sessionMs);
   if (session === undefined) answer.push(outcome.full);
   else answer.push(outcome.registered, numbersAsBytes(session.clientId, session.highest));
+}
+
+function skip({ contents }: State, command: BatchReader, answer: AnswerWriter): void {
+  skipRevisions(contents.records, command.argument(0));
+  answer.push(outcome.done);
 }
 
 function setLimit({ contents }: State, command: BatchReader, answer: AnswerWriter): void {

@@ -96,7 +96,7 @@ export function changeKey(contents: Contents, command: BatchReader, time: StoreT
     case op.delete:
       return deleteKey(contents, command);
     case op.compact:
-      contents.compacted = command.argument(0);
+      contents.compacted = contents.records.history.pastGap(command.argument(0));
       return outcome.done;
     default:
       return outcome.done;

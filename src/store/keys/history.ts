@@ -54,6 +54,9 @@ export type RowVisitor = (words: Int32Array, start: number, end: number) => void
 /** How many changes were ever made before this one. */
 export type ChangeNumber = number;
 
+/** The revisions between these two were skipped. Another cluster may have given them out. */
+export type Gap = readonly [before: number, after: number];
+
 /** Changes that `#pass` moves over with one look. */
 const strideRows = 16;
 const none = Number.POSITIVE_INFINITY;
@@ -65,6 +68,8 @@ export class History {
   /** The first change that is remembered, and the next one to come. */
   first: ChangeNumber = 0;
   end: ChangeNumber = 0;
+  /** One for each restore, in their order. Replicas have the same, and never forget one. */
+  gaps: readonly Gap[] = [];
   readonly #blocks: Block[] = [];
   /** The change in the first row of the first block. */
   #base: ChangeNumber = 0;
@@ -102,6 +107,13 @@ export class History {
   /** Readers may ask for the state after this revision, or after a later one. */
   get available(): number {
     return Math.max(this.oldest, this.#compacted);
+  }
+
+  /** The revision itself, or the first one after the gap that it is in. */
+  pastGap(revision: number): number {
+    for (const [before, after] of this.gaps)
+      if (revision > before && revision < after) return after;
+    return revision;
   }
 
   /** Whether `forget` has work to do, even if nothing more is written. */

@@ -107,8 +107,21 @@ export class Records extends KeyView<Pages> {
     this.#table.settle();
     this.prepublish(this.unpublished);
     publishTable(this.memory, this.#table.root);
-    publishOldest(this.memory, this.history.oldest);
+    this.#publishOldest();
     publishRevision(this.memory, this.revision);
+  }
+
+  /** Goes on from a later revision, without a change. */
+  skipTo(revision: number): void {
+    this.history.gaps = [...this.history.gaps, [this.revision, revision]];
+    this.revision = revision;
+    this.#publishOldest();
+  }
+
+  /** Readers know only its last 32 bits. So they ask a node for what lies before a gap. */
+  #publishOldest(): void {
+    const { oldest, gaps } = this.history;
+    publishOldest(this.memory, Math.max(oldest, gaps.at(-1)?.[1] ?? 0));
   }
 
   /** Frees all memory. */
@@ -286,11 +299,11 @@ export class Records extends KeyView<Pages> {
 
   /** Forgets up to `changesMax` changes that nobody needs, or that are not after `compacted`. */
   forget(compacted: number, changesMax?: number): void {
-    const { history, memory } = this;
+    const { history } = this;
     const [first, end] = history.forget(compacted, changesMax);
     if (first === end) return;
     // A reader that finds its revision forgotten does not trust what it has copied.
-    publishOldest(memory, history.oldest);
+    this.#publishOldest();
     history.visit(first, end, this.#free);
   }
 

@@ -25,7 +25,10 @@ export function explain(
   const { records, compacted } = contents;
   if (problem === outcome.compacted) {
     // Replicas have histories of different lengths, but give the same answers to commands.
-    const oldest = command.op === op.compact ? firstRevision : records.history.oldest;
+    const { history } = records;
+    const asked = command.argument(command.op === op.page ? 1 : 0);
+    const oldest =
+      command.op === op.compact ? firstRevision : history.pastGap(Math.max(asked, history.oldest));
     answer.push(problem, numbersAsBytes(Math.max(compacted, oldest)));
   } else if (problem === outcome.future) {
     answer.push(problem, numbersAsBytes(records.revision));

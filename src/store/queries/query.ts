@@ -95,5 +95,6 @@ function problemWithRevision(contents: Contents, question: BatchReader): Outcome
   // Nothing happened before the first revision.
   if (Math.max(revision, firstRevision) < Math.max(compacted, records.history.oldest))
     return outcome.compacted;
+  if (records.history.pastGap(revision) > revision) return outcome.compacted;
   return revision > records.revision ? outcome.future : undefined;
 }

@@ -17,6 +17,7 @@ import {
   valuePieces,
 } from '../../protocol/snapshot-format.js';
 import type { Contents, StagedImport } from '../contents.js';
+import type { Gap } from '../keys/history.js';
 import type { Records } from '../keys/records.js';
 import type { LeaseRow } from '../leases/lease-row.js';
 import type { MachineHost, MachineReader, Machines } from '../machine-host.js';
@@ -56,6 +57,8 @@ interface Numbers {
   /** The revision of the entries. Changes after it follow them. */
   readonly from: number;
   readonly compacted: number;
+  /** Absent if there is none. */
+  readonly gaps?: readonly Gap[];
   /** Absent if the leader has logged no limit. */
   readonly bytesMax?: number;
   readonly lastLeaseId: number;
@@ -101,7 +104,9 @@ export function contentsSnapshotOf(
   const limit = Number.isFinite(contents.bytesMax) && { bytesMax: contents.bytesMax };
   const versions = Array.from(machines.values(), ({ version }) => version);
   const writers = versions.some(Boolean) && { versions };
-  const values = valuePieces([{ ...head, ...limit, ...writers }], rows, [...(staged?.parts ?? [])]);
+  const { gaps } = records.history;
+  const rare = { ...limit, ...writers, ...(gaps.length > 0 && { gaps }) };
+  const values = valuePieces([{ ...head, ...rare }], rows, [...(staged?.parts ?? [])]);
   const parts = Array.from(machines.values(), (machine) => machine.contents());
   const owner = {};
   records.history.pin(owner, from);
@@ -217,6 +222,7 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
       contents.bytesMax = numbers.bytesMax ?? Number.POSITIVE_INFINITY;
       contents.staged = numbers.staged && { ...numbers.staged, parts: [] };
       records.history.oldest = numbers.from;
+      records.history.gaps = numbers.gaps ?? [];
     }
     for (; leasesLeft > 0; leasesLeft -= 1) {
       const row = cursor.value() as LeaseRow | undefined;

@@ -16,6 +16,7 @@ import type { FileSystem, OpenFile } from '../../../src/storage/file-system/file
 import { openFileStorage } from '../../../src/storage/index.js';
 import { BackupReader, BackupWriter } from '../../../src/storage/snapshot/backup-file.js';
 import { loadSnapshot, saveSnapshot } from '../../../src/storage/storage.js';
+import { skipEntry } from '../../../src/store/commands/revision-skip.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { directoryOf } from '../../directory.js';
 import { snapshotOf } from '../../protocol/snapshots.js';
@@ -121,7 +122,8 @@ function backupOf(fill: number): BackupReader {
 
 function restoreAll(disk: FileSystem, fill: number): void {
   const cluster = { directories, clusterId: `restored ${fill}` };
-  for (const _ of restoreDirectories(backupOf(fill), cluster, onDisk(disk)));
+  const backup = Object.assign(backupOf(fill), { next: skipEntry(backupName, 0) });
+  for (const _ of restoreDirectories(backup, cluster, onDisk(disk)));
 }
 
 /** What the nodes begin with: the byte that their snapshots are full of, 0 without a snapshot. */
@@ -153,11 +155,11 @@ soak(
       }
       outcomes.add(outcome);
       // The same command is given again, with a newer file.
-      if (outcome !== '5, 90, 7') restoreAll(left, 6);
-      t.is(beginningOf(left), outcome === '5, 90, 7' ? outcome : '6, 90, 7');
+      if (outcome !== '5, 91, 7') restoreAll(left, 6);
+      t.is(beginningOf(left), outcome === '5, 91, 7' ? outcome : '6, 91, 7');
     }
 
-    t.deepEqual([...outcomes].sort(), ['0, 0, 0', '5, 90, 7', 'RAFT_INVALID_OPTION']);
+    t.deepEqual([...outcomes].sort(), ['0, 0, 0', '5, 91, 7', 'RAFT_INVALID_OPTION']);
   },
 );
 

@@ -224,7 +224,8 @@ function withoutMajority(): SimulatedDisk {
 function recoverAs(disk: SimulatedDisk, clusterId: string): void {
   run(finishReplacement(disk, remainsIn(disk, inHome(five)).directories));
   const plan = planRecovery(remainsIn(disk, inHome(five)));
-  if (!plan.hasMajority) run(recover(disk, plan, { clusterId, segmentBytes: 2 ** 14 }));
+  if (!plan.hasMajority)
+    run(recover(disk, plan, { clusterId, calendarMs: 0, segmentBytes: 2 ** 14 }));
 }
 
 /** The cluster and the end of the log of each node after a start, or why there is no start. */
@@ -243,7 +244,7 @@ function logsOf(disk: SimulatedDisk): string {
 
 sized('power lost at any write of a recovery: all survivors have the new log, or none', (t) => {
   const disk = withoutMajority();
-  const recovered = (id: string): string => `n1 of ${id} to 21 in 8, n2 of ${id} to 21 in 8`;
+  const recovered = (id: string): string => `n1 of ${id} to 22 in 9, n2 of ${id} to 22 in 9`;
   const outcomes = new Set<string>();
 
   for (const { left } of cutsDuring(disk, () => recoverAs(disk, 'new'))) {

@@ -15,6 +15,7 @@ import { setting } from '../../../options/setting.js';
 import { configurationText } from '../../../protocol/configuration-entry.js';
 import { actAsOwner } from '../../../storage/directory/directory-owner.js';
 import { readOnlyFileSystem as files } from '../../../storage/file-system/file-system.js';
+import { calendarMs } from '../../../time/clock.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { printable } from '../../terminal/printable.js';
@@ -91,7 +92,7 @@ async function carryOut(dataDir: string | Directories): Promise<string[]> {
   }
   if (plan.hasMajority) throw notNeeded(plan);
   const { newClusterId: clusterId } = resolveOptions();
-  await inSteps((fs) => recover(fs, plan, { clusterId }));
+  await inSteps((fs) => recover(fs, plan, { clusterId, calendarMs: calendarMs() }));
   const next =
     'Start the program as before. Then add nodes: cluster.resize(), or balsa member add.';
   return [...linesOf(plan, 'has'), '', next];

@@ -35,7 +35,9 @@ export function finish<T>(steps: Generator<unknown, T>): T {
 }
 
 export function writesIn({ contents }: Readable): number {
-  return [...contents.entries()].filter(({ kind }) => kind === 'command').length;
+  // The command of a recovery is longer.
+  const entries = [...contents.entries()];
+  return entries.filter(({ kind, byteLength }) => kind === 'command' && byteLength === 1).length;
 }
 
 /** The steps of a start. It throws what the start would reject with. */
