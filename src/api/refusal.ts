@@ -12,12 +12,17 @@ export function compacted(revision: number, oldest: number): RaftError {
 }
 
 /** `newest`: the revision of the store. */
-export function notYet(revision: number, newest: number): RaftError {
-  return invalidOption(
-    'revision',
-    `${revision} does not exist yet`,
-    `at most ${newest}, the newest`,
-  );
+export function notYet(revision: number, newest: number, option = 'revision'): RaftError {
+  return invalidOption(option, `${revision} does not exist yet`, `at most ${newest}, the newest`);
+}
+
+/** `revision`: the present one of the store. */
+export function wentBack(revision: number): RaftError {
+  const message =
+    'the store has lost revisions that this client has seen; ' +
+    `read the range again, and go on from revision ${revision}`;
+  const details = { outcome: 'rejected', revision, isRestored: true } as const;
+  return new RaftError('RAFT_COMPACTED', message, { details });
 }
 
 export function leaseEnded(leaseId: LeaseId): RaftError {

@@ -126,6 +126,7 @@ export interface WatchOptions {
   /**
    * The watch yields the changes after this revision. Without it, the watch yields every change
    * that begins after the call, and perhaps earlier ones that this client has not heard of yet.
+   * It fails with `RAFT_INVALID_OPTION` if the store has not reached this revision.
    */
   readonly since?: number;
   /** Asks only this node. The watch is silent while the node is cut off. Default: the leader. */

@@ -49,10 +49,12 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const { steady = requests.clock } = requests.clock;
   const silence = actor.space.silences?.of(actor.id);
   const reader = peer?.reader ?? (stores && new StoreReader(stores, steady, silence));
-  const watches = new ClientWatches({ setup, requests, reader, readOptions });
-  requests.background = watches;
   const batcher = (own: Batcher['options']): Batcher =>
     new Batcher(requests, whenTickEnds, { ...own, timeoutMs: callTimeoutMs });
+  const writes = batcher({ ...options, isRead: false });
+  const reads = batcher(readOptions);
+  const watches = new ClientWatches({ setup, requests, reader, readOptions, writes, reads });
+  requests.background = watches;
   // A caller with its own ticks wants a run that can be repeated.
   const readBudget = setup.whenTickEnds
     ? ReadBudget.simulated(requests.clock)
@@ -61,8 +63,8 @@ export function coreOf(setup: ClientSetup): ClientCore {
   return {
     engine,
     requests,
-    writes: batcher({ ...options, isRead: false }),
-    reads: batcher(readOptions),
+    writes,
+    reads,
     watches,
     memory: new MemoryReads(reader, engine),
     routes,

@@ -28,6 +28,8 @@ export interface TableParts extends LinkParts {
   readonly onWaiting: (table: WatchTable) => void;
   /** A report has been handed out. */
   readonly onReport: (head: ReportHead, hasChanges: boolean) => void;
+  /** The node has nothing more to report, but is behind a revision that a watch has seen. */
+  readonly onBehind: () => void;
   readonly onForget: (watch: ClientWatch) => void;
   /** Why no node on the way will ever answer; `undefined` if one may. */
   readonly failureOf: (pin: NodeId | undefined) => unknown;
@@ -198,11 +200,13 @@ export class WatchTable implements WatchOwner, LinkOwner {
       this.#lastTrustedId = this.#lastLinkId;
       this.#flushSoon();
     }
+    if (isAtEnd && covered < this.#covered) this.#parts.onBehind();
     if (covered < this.#covered) return;
     this.#covered = covered;
     if (this.#new.size === 0) return;
     this.#newFloor = none;
     for (const watch of this.#new) {
+      if (isAtEnd && covered < watch.seen) this.#parts.onBehind();
       if (watch.id <= lastId) this.#new.delete(watch);
       else this.#newFloor = Math.min(this.#newFloor, watch.seen);
     }

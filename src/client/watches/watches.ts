@@ -3,7 +3,7 @@
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { tooManyWatches } from '../../api/client-limits.js';
 import { codecs } from '../../api/codec.js';
-import { compacted, stopped } from '../../api/refusal.js';
+import { compacted, notYet, stopped, wentBack } from '../../api/refusal.js';
 import type { KeySpan } from '../../protocol/batch-writer.js';
 import { bufferOf } from '../../protocol/bytes.js';
 import { EntryReader } from '../../protocol/entry.js';
@@ -20,6 +20,7 @@ import { majorityLost, nodeDown } from '../failure.js';
 import type { ClientSetup, PeerSetup } from '../setup.js';
 import { Backlog, type BacklogMemory } from './backlog.js';
 import { Holds } from './history-holds.js';
+import { askForRevision, type CheckParts } from './revision-check.js';
 import { ClientWatch } from './watch.js';
 import { type TableParts, WatchTable } from './watch-table.js';
 
@@ -33,7 +34,7 @@ export interface WatchTarget {
   readonly signals: readonly AbortSignal[];
 }
 
-export interface WatchesParts {
+export interface WatchesParts extends CheckParts {
   readonly setup: ClientSetup;
   readonly requests: Requests;
   readonly reader: StoreReader | undefined;
@@ -62,6 +63,7 @@ export class ClientWatches implements Background {
   /** The newest revision of the store when `next` last had to wait. */
   #awaitedRevision = 0;
   #askedAtMs = Number.NEGATIVE_INFINITY;
+  #isCheckingStore = false;
 
   constructor(parts: WatchesParts) {
     const { setup, requests } = parts;
@@ -88,6 +90,7 @@ export class ClientWatches implements Background {
       nextLinkId: () => ++this.#lastLinkId,
       onWaiting: (table) => this.#wait(table),
       onReport: (head, hasChanges) => this.#reported(head, hasChanges),
+      onBehind: () => this.#checkStore(),
       onForget: (watch) => {
         this.#watches.delete(watch);
         this.#collector?.unregister(watch);
@@ -123,7 +126,39 @@ export class ClientWatches implements Background {
     const { peer } = this.#parts.setup;
     if (since !== undefined || peer === undefined || peer.reader.isOpen) this.#add(watch, table);
     else this.#addAtPresent(watch, table, peer);
+    if (since !== undefined && since > this.#newestRevision) this.#checkStart(watch, since);
     return watch;
+  }
+
+  /** This client has not heard of the revision, so the store may not have reached it. */
+  #checkStart(watch: ClientWatch, since: number): void {
+    askForRevision(this.#parts, {
+      isWanted: () => !watch.isOver,
+      onAnswer: (present) => {
+        if (since > present && !watch.isOver) watch.abort(notYet(since, present, 'since'));
+      },
+    });
+  }
+
+  /** A peer outlives its hosts, and the next one may have opened an older copy of the files. */
+  #checkStore(): void {
+    const { setup, requests } = this.#parts;
+    if (setup.peer === undefined || this.#isCheckingStore) return;
+    this.#isCheckingStore = true;
+    const known = requests.newestRevision;
+    askForRevision(this.#parts, {
+      isWanted: () => {
+        this.#isCheckingStore = this.#watches.size > 0;
+        return this.#isCheckingStore;
+      },
+      onAnswer: (present) => {
+        this.#isCheckingStore = false;
+        if (present >= known) return;
+        requests.newestRevision = present;
+        this.#awaitedRevision = 0;
+        this.#endAll(wentBack(present));
+      },
+    });
   }
 
   #add(watch: ClientWatch, table: WatchTable): void {
@@ -173,8 +208,11 @@ export class ClientWatches implements Background {
   }
 
   close(): void {
-    const reason = stopped('rejected');
     this.holds.close();
+    this.#endAll(stopped('rejected'));
+  }
+
+  #endAll(reason: unknown): void {
     for (const watch of this.#watches) watch.abort(reason);
     for (const table of this.#tables.values()) table.close();
     this.#tables.clear();

@@ -11,7 +11,7 @@
  */
 
 import type { CheckedCall, CheckedWatch } from '../../api/call-options.js';
-import { compacted } from '../../api/refusal.js';
+import { compacted, notYet } from '../../api/refusal.js';
 import type { Change, RevisionChanges } from '../../api/store.js';
 import { CallDeadline, onAbort } from '../../time/call-deadline.js';
 import { sleep } from '../../time/clock.js';
@@ -87,6 +87,7 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
     this.#held.push(this.#starting, connection.restores.watch(), endsWith(timeline.end.signal));
     for (const one of [signal, view.closing]) if (one) this.#held.push(endsWith(one));
     if (since === undefined) this.#atCall = revisionNow(connection);
+    else if (since > timeline.revision) void this.#checkStart(since, span);
     // The first read opens the watch. Nobody may be there yet to hear that it failed.
     const first = this.#incoming.next();
     first.catch(() => this.#release());
@@ -114,6 +115,16 @@ export class Watch implements AsyncIterableIterator<RevisionChanges> {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.return();
+  }
+
+  /** etcd would wait for a revision that it has not reached, and drop the changes until then. */
+  async #checkStart(since: number, { key }: EtcdSpan): Promise<void> {
+    try {
+      const { header } = await this.#readRange({ key, countOnly: true });
+      if (header && header.revision < since) throw notYet(since, header.revision, 'since');
+    } catch (error) {
+      if (!this.#controller.signal.aborted) this.#abort(error);
+    }
   }
 
   /** What was not read is dropped, because the program may keep the watch and never read again. */

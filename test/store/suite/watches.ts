@@ -200,19 +200,29 @@ export function testWatches(fact: Fact, longFact: Fact): void {
     await Promise.all([upToDate.return?.(), resumed.return?.()]);
   });
 
-  fact('a watch since a revision to come is silent until then', async (t, { store }) => {
+  fact('a watch since a revision to come fails, as a read does', async (t, { store }) => {
     const { revision } = await store.set('a', 0);
-    const watch = store.watch('a', { since: revision + 2 });
 
-    await setAll(store, [
-      ['a', 1],
-      ['a', 2],
-      ['a', 3],
-    ]);
+    const watch = store.watch('a', { since: revision + 1_000 });
 
-    t.is(inShort((await watch.next()).value), 'a=3');
-    await watch.return?.();
+    const expected = { code: 'RAFT_INVALID_OPTION', message: /does not exist yet/ };
+    t.like(await t.throwsAsync(watch.next(), expected), { details: { option: 'since' } });
+    await t.throwsAsync(store.get('a', { revision: revision + 1_000 }), expected);
   });
+
+  fact(
+    'a watch begins at a revision that only another client knows',
+    async (t, { store, open }) => {
+      const other = await open();
+      const { revision } = await other.set('a', 0);
+
+      const watch = store.watch('a', { since: revision });
+      await other.set('a', 1);
+
+      t.is(inShort((await watch.next()).value), 'a=1');
+      await watch.return?.();
+    },
+  );
 
   fact('an aborted watch ends with the reason', async (t, { store }) => {
     const reason = new Error('enough');
