@@ -201,7 +201,9 @@ export class EtcdStore extends StoreMethods {
     const grant = await withAttempts(() => grantLease(this.#connection, call));
     const lease = new EtcdLease(this.#connection, grant);
     this.#leases.add(lease);
-    lease.signal.addEventListener('abort', () => this.#leases.delete(lease));
+    // The caller of a release may leave before its end, and close the store.
+    const forget = (): unknown => lease.settled().then(() => this.#leases.delete(lease));
+    lease.signal.addEventListener('abort', forget);
     return lease;
   }
 

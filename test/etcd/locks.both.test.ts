@@ -181,3 +181,16 @@ withEtcd('a holder whose fenced write is refused hears of the loss by its signal
   t.is(await codeOf(() => holder.set('a', 1, { lock })), 'RAFT_LEASE_ENDED');
   t.true(lock.signal.aborted);
 });
+
+withEtcd('a store that closes waits for a release that its caller has left', async (t) => {
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  const [holder, other] = [await open(t, {}, relay.url), await open(t)];
+  const lock = await holder.lock('l', long);
+  const lost = relay.next(/LeaseRevoke/, (one) => one.hold());
+  lock.release().catch(() => undefined);
+  await lost;
+
+  await holder.close();
+
+  t.deepEqual(await other.locks(), []);
+});

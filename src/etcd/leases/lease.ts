@@ -63,6 +63,13 @@ export class EtcdLease implements Lease {
     return this.#controller.signal;
   }
 
+  /** For a lease that has ended here: resolves when no revocation is under way. Never rejects. */
+  async settled(): Promise<void> {
+    // `close` aborts the signal before it revokes.
+    await Promise.resolve();
+    await this.#closing?.catch(() => undefined);
+  }
+
   close(): Promise<void> {
     this.#end();
     this.#closing ??= revokeLease(this.#connection, this.id);
