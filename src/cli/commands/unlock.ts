@@ -1,5 +1,5 @@
 /** `balsa unlock`: frees directories whose process has ended where nothing can prove that. */
-import { statSync } from 'node:fs';
+import { accessSync, constants, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { orNothing } from '../../errors.js';
 import { invalidValue } from '../../options/options.js';
@@ -48,12 +48,21 @@ Examples:
 
 async function free(directory: string): Promise<ProcessMark[]> {
   const isNode = nodeFileSystem.exists(identityPath(directory));
-  using _owner = isNode ? actAsOwner(directory, []) : undefined;
+  using _owner = isNode && !isOpenToUser(directory) ? actAsOwner(directory, []) : undefined;
   try {
     return await revokeClaims(system, directory, nodeFileSystem);
   } catch (error) {
     throw storageFailure(error, 'freeing it', directory);
   }
+}
+
+/** Another user of the group who may start the store must also be able to free it. */
+function isOpenToUser(directory: string): boolean {
+  const mayWrite = (): boolean => {
+    accessSync(identityPath(directory), constants.W_OK);
+    return true;
+  };
+  return process.geteuid?.() !== 0 && orNothing(mayWrite) === true;
 }
 
 /** An error names one directory of a cluster, and one command must free them all. */

@@ -90,6 +90,18 @@ withUsers('the sockets of another user stay while a process listens there', asyn
   t.deepEqual(leftIn(dataDir), before);
 });
 
+withUsers('another user frees a directory whose process cannot be proven dead', async (t) => {
+  const dataDir = dataDirOf(t);
+  await (await programOf(t, ann, { dataDir, size: 1 })).close();
+  fs.writeFileSync(join(dataDir, 'n1', 'holder~0123456789abcdef~7~1~2~0a1b2c3d~far'), '');
+  execSync('chmod -R g+rwX .', { cwd: dataDir });
+  await t.throwsAsync(programOf(t, bob, { dataDir }), { message: /balsa unlock/ });
+
+  t.like(await balsa(['unlock', dataDir], { user: bob }), { exitCode: 0, stderr: '' });
+
+  t.is((await programOf(t, bob, { dataDir })).starts, 2);
+});
+
 withUsers('an export passes over the draft that another user has left', async (t) => {
   const dataDir = dataDirOf(t);
   await (await programOf(t, bob, { dataDir, size: 1 })).close();
