@@ -48,11 +48,12 @@ export interface Opening extends Omit<OperatorOptions, 'mayHost' | 'delegate'> {
 }
 
 export interface OpenedDirectory extends Operator {
+  readonly isCopy?: boolean;
   /**
-   * Present if the nodes run on a copy. The signal aborts when the directory has changed, or a
-   * program serves it.
+   * Present if it cannot follow the directory by itself. The signal aborts when it is time to open
+   * that anew: the original of a copy has changed, or the program has ended.
    */
-  readonly copy?: { outdated(): AbortSignal };
+  readonly outdated?: () => AbortSignal;
 }
 
 /** The largest limit, for a cluster that has not recorded its own. */
@@ -92,6 +93,7 @@ export async function openDirectory(
   for (let tries = 1; ; tries += 1) {
     const joining = openAsOperator(dataDir, { ...opening, mayHost: false });
     const operator = await joining.catch(unless('RAFT_NODE_DOWN'));
+    if (operator?.hasSign === false) return { ...operator, outdated: () => closingOf(operator) };
     if (operator !== undefined || use === 'ask') return operator;
     const overtaken = tries < triesMax ? unless('RAFT_STORAGE_LOCKED') : undefined;
     const copy = await openCopy(dataDir, opening).catch(overtaken);
@@ -149,6 +151,15 @@ function isHarmlessToRun({ format, isPartial, nodes, options }: StoredCluster): 
   return orNothing(check) === true;
 }
 
+/** Aborts when no process runs the directory any more. */
+function closingOf({ store }: Operator): AbortSignal {
+  const closed = new AbortController();
+  store.on('takeover-failed', ({ code }) => {
+    if (code === 'RAFT_NODE_DOWN') closed.abort();
+  });
+  return closed.signal;
+}
+
 async function openCopy(dataDir: string, opening: Opening): Promise<OpenedDirectory> {
   const { timeoutMs: requestTimeoutMs } = opening;
   const given = { ...(requestTimeoutMs && { requestTimeoutMs }), ...opening.onCopy };
@@ -162,18 +173,16 @@ async function openCopy(dataDir: string, opening: Opening): Promise<OpenedDirect
   );
   const [closing, outdated] = [new AbortController(), new AbortController()];
   let looking: Promise<void> | undefined;
-  const copy = {
-    outdated: (): AbortSignal => {
-      looking ??= lookAfter(dataDir, files, { closing: closing.signal, outdated });
-      return outdated.signal;
-    },
+  const look = (): AbortSignal => {
+    looking ??= lookAfter(dataDir, files, { closing: closing.signal, outdated });
+    return outdated.signal;
   };
   const close = async (): Promise<void> => {
     closing.abort();
     await looking;
     await operator.close().finally(files[Symbol.asyncDispose]);
   };
-  return { ...operator, copy, close, [Symbol.asyncDispose]: close };
+  return { ...operator, isCopy: true, outdated: look, close, [Symbol.asyncDispose]: close };
 }
 
 /** Never rejects. A program that is still starting, or upgrading the files, does not count yet. */

@@ -52,11 +52,11 @@ export async function attach(
 ): Promise<View> {
   const opening = { timeoutMs: attachMsMax, seed, signal, mayUpgrade: control };
   const first = await openDirectory(dataDir, control ? 'hold' : 'read', opening);
-  const source = first.copy ? 'copy' : first.isHost ? 'own' : 'other';
+  const source = first.isCopy ? 'copy' : first.isHost ? 'own' : 'other';
   const left = new AbortController();
   first.store.on('host-lost', () => left.abort());
   // The next look then fails, and connects anew. The close is awaited there.
-  first.copy?.outdated().addEventListener('abort', () => void first.close().catch(() => {}));
+  first.outdated?.().addEventListener('abort', () => void first.close().catch(() => {}));
   const connect = (): Promise<Operator> => {
     left.abort();
     return openAsOperator(dataDir, { mayHost: false });

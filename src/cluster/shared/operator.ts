@@ -49,6 +49,8 @@ export interface Operator extends AsyncDisposable {
   readonly isHost: boolean;
   /** The process that runs them. One of an earlier release does not say it. */
   readonly hostPid: number | undefined;
+  /** False if it could not make its socket. Then a brief program may come and go unseen. */
+  readonly hasSign: boolean;
   /** Asks the gateway (`sharing/gateway/operator-calls.ts`). Rejects as `GatewayCalls.call` does. */
   call(method: string, args?: unknown[], options?: WaitOptions): Promise<unknown>;
   close(): Promise<void>;
@@ -162,6 +164,7 @@ async function operatorOf(
   return {
     store,
     codec,
+    hasSign: peer.hasSign,
     get isHost() {
       return store.isHost;
     },

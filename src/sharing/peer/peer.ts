@@ -168,6 +168,10 @@ export class Peer<Store extends EmbeddedClient> {
     return this.#actor.isLocal;
   }
 
+  get hasSign(): boolean {
+    return this.#sign.isShown();
+  }
+
   /** Closes the cluster if it runs here, and goes on as a client of the next host. */
   #yield(): void {
     if (this.#guest === undefined) return;
@@ -216,7 +220,7 @@ export class Peer<Store extends EmbeddedClient> {
         // Another process may still succeed. If none does, calls say why.
         if (this.#clock.nowMs() - beganMs >= silenceMsMax) this.#report(error);
         const isAway = !host && !delegate && isRaftError(error, 'RAFT_NODE_DOWN');
-        const canOnlyWait = isAway && this.#sign.isShown();
+        const canOnlyWait = isAway && this.hasSign;
         const alarms = { signal, until: canOnlyWait ? visit : undefined };
         await sleep(this.#clock, canOnlyWait ? withoutHostMs : backoff.next(), alarms);
       }

@@ -215,6 +215,25 @@ asUser('a watch and a dashboard go from a copy to the program, and lose no chang
   await until(async () => (await page.call('get starts')).text === '3');
 });
 
+asUser('a watch that could make no socket sees what is written after its program', async (t) => {
+  const place = placeOf(t);
+  const program = await run(t, place, true);
+  const sockets = join(place.dataDir, '.sockets');
+  chmodSync(sockets, 0o500);
+  chmodSync(place.dataDir, 0o500);
+  const watch = begin(t, place, ['watch', '--limit', '1', ...inData, ...patient]);
+  await lineWith(watch, 'watching', 'stderr');
+  watch.process.kill('SIGSTOP');
+  chmod('u+w', place);
+
+  await program.close();
+  await (await run(t, place)).close();
+  chmod('a-w', place);
+  watch.process.kill('SIGCONT');
+
+  t.deepEqual(valuesOf(await watch.ended), [2]);
+});
+
 function valuesOf({ stdout }: Ended): unknown[] {
   return (stdout.match(/.+/g) ?? []).map((line) => JSON.parse(line).value);
 }

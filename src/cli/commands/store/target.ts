@@ -45,7 +45,9 @@ export type TargetFlags = ValuesOf<typeof targetFlags> & {
 };
 
 /** Disposing it closes the store. */
-export interface OpenedTarget extends Pick<OpenedDirectory, 'copy'>, AsyncDisposable {
+export interface OpenedTarget
+  extends Pick<OpenedDirectory, 'isCopy' | 'outdated'>,
+    AsyncDisposable {
   /** Its values are their stored bytes. */
   readonly store: Store;
   /** Absent: nobody has said it. */

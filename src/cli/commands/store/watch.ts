@@ -2,7 +2,7 @@
 
 import type { CodecName } from '../../../api/codec.js';
 import type { Change, Store } from '../../../api/store.js';
-import { orNothing } from '../../../errors.js';
+import { isRaftError, orNothing } from '../../../errors.js';
 import { optional, whole } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
 import type { CommandMaker } from '../../command.js';
@@ -59,15 +59,17 @@ async function* linesOf(
 ): AsyncGenerator<string[]> {
   let { since } = flags;
   for (let isFirst = true; ; isFirst = false) {
-    await using target = await openTarget(flags, 'read', signal);
-    const { store, codec, copy } = target;
+    const opening = openTarget(flags, 'read', signal);
+    await using target = await opening.catch(isFirst ? undefined : unlessStarting);
+    if (target === undefined) continue;
+    const { store, codec, isCopy, outdated } = target;
     const present = async (): Promise<number> => (await store.atomic().commit({ signal })).revision;
     since ??= await present();
-    const last = copy ? await present() : Number.POSITIVE_INFINITY;
-    const ending = copy ? AbortSignal.any([signal, copy.outdated()]) : signal;
+    const last = isCopy ? await present() : Number.POSITIVE_INFINITY;
+    const ending = outdated ? AbortSignal.any([signal, outdated()]) : signal;
     const revisions = store.watch<Uint8Array>(keys, { since, signal: ending });
     if (isFirst) stderr.write(`watching the changes after revision ${since}\n`);
-    if (isFirst && copy) stderr.write(`${waiting}\n`);
+    if (isFirst && isCopy) stderr.write(`${waiting}\n`);
     try {
       for await (const { revision, changes } of revisions) {
         // Leases go on ending in a copy, at revisions that the store may give to other changes.
@@ -80,6 +82,11 @@ async function* linesOf(
     }
     if (signal.aborted || !ending.aborted) return;
   }
+}
+
+/** A program may need longer for its start than a call may take. Each attempt has waited. */
+function unlessStarting(error: unknown): undefined {
+  if (!isRaftError(error, 'RAFT_STORAGE_LOCKED')) throw error;
 }
 
 function lineOf(change: Change<Uint8Array>, codec: CodecName | undefined): string {
