@@ -1,3 +1,4 @@
+import { mkdirSync } from 'node:fs';
 import test from 'ava';
 import { RaftError } from '../src/errors.js';
 import { isAddress } from '../src/options/address.js';
@@ -15,6 +16,7 @@ import {
   text,
   whole,
 } from '../src/options/options.js';
+import { directoryOf } from './directory.js';
 
 interface Boat {
   readonly crew: number;
@@ -157,4 +159,13 @@ test('an address is told from a path, also a wrong one', (t) => {
   const paths = ['data', './127.0.0.1', '/a/h:2379', 'C:\\data', 'c:data', '1.2.3', 'localhost2'];
 
   t.deepEqual([...hosts, ...urls, ...paths].filter(isAddress), [...hosts, ...urls]);
+});
+
+test.serial('a directory that 0.3.0 has made of a short host stays a directory', (t) => {
+  const before = process.cwd();
+  process.chdir(directoryOf(t));
+  t.teardown(() => process.chdir(before));
+  for (const name of ['h:2379', '127.0.0.1']) mkdirSync(name);
+
+  t.deepEqual(['h:2379', '127.0.0.1'].map(isAddress), [false, true]);
 });

@@ -3,6 +3,7 @@
 import { createCluster } from '../../cluster/create-cluster.js';
 import { clusterIn } from '../../cluster/directories/stored-cluster.js';
 import { type ClusterOptions, clusterSeed, clusterSize } from '../../cluster/options.js';
+import { isRaftError } from '../../errors.js';
 import { portOption } from '../../lab/live/dashboard.js';
 import { checkPort } from '../../lab/live/server.js';
 import { flag, optional, text } from '../../options/options.js';
@@ -52,9 +53,12 @@ Examples:
     const { port, dataDir, open } = flags;
     // A refused start must not found the directory.
     await checkPort(port);
-    if (dataDir !== undefined) return await showDirectory(dataDir, flags, terminal);
-    await using cluster = await createCluster(newCluster(flags));
-    await using _page = await showLivePage(cluster, { port, open, hasClients: true }, terminal);
+    if (dataDir !== undefined && !isAmbiguous(dataDir)) {
+      return await showDirectory(dataDir, flags, terminal);
+    }
+    await using cluster = await createCluster(optionsOf(flags));
+    const hasClients = dataDir === undefined;
+    await using _page = await showLivePage(cluster, { port, open, hasClients }, terminal);
     await untilEnded(terminal);
     return undefined;
   },
@@ -62,8 +66,23 @@ Examples:
 
 type Flags = ValuesOf<typeof options>;
 
-function newCluster({ nodes: size, seed }: Flags): ClusterOptions {
-  return { ...(size === undefined ? {} : { size }), ...(seed === undefined ? {} : { seed }) };
+function optionsOf({ nodes: size, seed, dataDir }: Flags): ClusterOptions {
+  return {
+    ...(size === undefined ? {} : { size }),
+    ...(seed === undefined ? {} : { seed }),
+    ...(dataDir === undefined ? {} : { dataDir }),
+  };
+}
+
+/** A directory may hold several clusters, or other files. Then `createCluster` chooses, or refuses. */
+function isAmbiguous(dataDir: string): boolean {
+  try {
+    clusterIn(dataDir);
+    return false;
+  } catch (error) {
+    if (isRaftError(error, 'RAFT_INVALID_OPTION')) return true;
+    throw error;
+  }
 }
 
 /** A directory may hold somebody's data. Nothing is written to it unless the person asks. */
@@ -98,5 +117,5 @@ async function showDirectory(
 async function foundIfNew(dataDir: string, flags: Flags): Promise<void> {
   refuseAddress(dataDir);
   if (clusterIn(dataDir) !== undefined) return;
-  await using _founded = await createCluster({ ...newCluster(flags), dataDir });
+  await using _founded = await createCluster(optionsOf(flags));
 }

@@ -155,6 +155,18 @@ asUser('a dry run and a dashboard leave a directory to its earlier release', asy
   t.deepEqual(stateOf(place), before);
 });
 
+test.serial('of several clusters, a dashboard opens the one with the default names', async (t) => {
+  const place = { ...placeOf(t), user: {} };
+  for (const nodes of [['n1', 'n2', 'n3'], ['other']]) {
+    await using store = await openStore({ dataDir: place.dataDir, nodes });
+    await store.set('first', nodes[0]);
+  }
+
+  const page = await pageOf(t, place);
+
+  t.regex((await page.call('get first')).text, /n1/);
+});
+
 /** Each resolves when its command has the store open. */
 const lasting: Record<string, (t: ExecutionContext, place: Place) => Promise<Running>> = {
   dashboard: async (t, place) => (await pageOf(t, place)).running,
