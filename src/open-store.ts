@@ -78,7 +78,7 @@ export async function openStore(
   target?: string | OpenOptions,
   options?: EtcdOptions | OpenOptions,
 ): Promise<BalsaStore> {
-  const simulated = simulatedStore<BalsaStore>(options ?? target);
+  const simulated = simulatedStore<BalsaStore>(options ?? target, target);
   if (simulated !== undefined) return simulated;
   if (typeof target === 'string' && isAddress(target)) {
     return await openEtcdStore(target, options as EtcdOptions | undefined);

@@ -12,7 +12,7 @@ export function storeClasses(): Set<object> {
   return shared[classesKey] as Set<object>;
 }
 
-/** The store of the simulation, if simulated code opens one with these options. */
-export function simulatedStore<Store>(options: unknown): Store | undefined {
-  return simulations()?.open?.(options) as Store | undefined;
+/** The store of the simulation, if simulated code opens one with these options, at this place. */
+export function simulatedStore<Store>(options: unknown, target?: unknown): Store | undefined {
+  return simulations()?.open?.(options, target) as Store | undefined;
 }

@@ -26,7 +26,7 @@ export interface Simulations {
   /** Runs code as if no simulated code had called it. */
   leave<T>(run: () => T): T;
   /** The store that simulated code gets for these options. `undefined` for any other code. */
-  open?(options: unknown): unknown;
+  open?(options: unknown, target: unknown): unknown;
 }
 
 export function simulations(): Simulations | undefined {

@@ -8,9 +8,14 @@ import type { SimThread } from './thread.js';
 
 /**
  * A store of this thread. Of the options, only those count that change how calls end. The others
- * say where the data is, or how the nodes run.
+ * say where the data is, or how the nodes run. `target` is the first argument of `openStore`.
  */
-export function openSimulated(bed: TestBed, thread: SimThread, options: unknown): Client {
+export function openSimulated(
+  bed: TestBed,
+  thread: SimThread,
+  options: unknown,
+  target: unknown,
+): Client {
   bed.assertRunning();
   const given: Record<string, unknown> = Object(options);
   const { codec } = bed.setup;
@@ -29,6 +34,9 @@ export function openSimulated(bed: TestBed, thread: SimThread, options: unknown)
       requestTimeoutMs,
     ),
   };
+  const isAddress = typeof target === 'string' && target.startsWith('etcd://');
+  // The store of the test always has `exactlyOnce`, so only what the program says counts.
+  if (isAddress || retry || exactlyOnce) bed.isOnEtcd = true;
   if (thread !== bed.test) bed.limits.noteTimeout(settings.requestTimeoutMs);
   return notedStore(bed, thread, thread === bed.test ? usual : settings);
 }

@@ -13,7 +13,7 @@ import {
   text,
   whole,
 } from '../../options/options.js';
-import { type FaultName, faultNames, usualFaultNames } from './faults/names.js';
+import { type FaultGroup, type FaultName, faultNames, faultsNamedBy, isOfProgram } from './faults/names.js';
 
 /** The options of `simulate`. All have defaults. */
 export interface SimulateOptions {
@@ -21,10 +21,14 @@ export interface SimulateOptions {
   readonly seeds?: number;
   /** Runs only this seed, whatever `seeds` says. Default: `BALSA_SEED` of the environment. */
   readonly seed?: number;
-  /** The faults that seeds draw. Default `all`, which is every fault except `client-crash`. */
-  readonly faults?: 'all' | 'none' | readonly (FaultName | 'all')[];
+  /**
+   * The faults that seeds draw. Default `all`, which is every fault except `client-crash`. It has
+   * those of etcd only if the program opens an `etcd://` address, or has `retry` or `exactlyOnce`.
+   * `['all', 'etcd']` has them for every program.
+   */
+  readonly faults?: 'all' | 'none' | readonly (FaultName | 'all' | 'etcd')[];
   /** Faults that seeds do not draw, whatever `faults` says. Default: none. */
-  readonly faultsExcept?: readonly FaultName[];
+  readonly faultsExcept?: readonly (FaultName | 'etcd')[];
   /** Whether the stores of `sim.run` have the option `retry`. Default false. */
   readonly retry?: boolean;
   /** Whether they have the option `exactlyOnce` of a store on etcd. Default false. */
@@ -53,38 +57,41 @@ export interface SimulateOptions {
 }
 
 /** The options with every default filled in. */
-export interface SimulateSettings
+interface CheckedOptions
   extends Required<Pick<SimulateOptions, 'seeds' | 'size' | 'requestTimeoutMs' | 'codec'>>,
     Required<Pick<SimulateOptions, 'shrink' | 'stepsMax' | 'checkRepeat'>>,
     Required<Pick<SimulateOptions, 'retry' | 'exactlyOnce' | 'faultsExcept'>> {
   readonly seed: number | undefined;
-  readonly faults: readonly FaultName[];
+  readonly faults: readonly (FaultName | FaultGroup)[];
   /** The URLs of their modules. */
   readonly machines: Readonly<Record<string, string>>;
   readonly stateMachine: string | undefined;
   readonly page: string | undefined;
 }
 
-const faultList = listOf(oneOf(['all', ...faultNames]), 'names of faults');
+export interface SimulateSettings extends CheckedOptions {
+  readonly faults: readonly FaultName[];
+  /** Those of them that wait until the program shows that it is meant for etcd. */
+  readonly faultsIfOnEtcd: readonly FaultName[];
+}
 
-const faults: Option<readonly FaultName[]> = {
-  expected: `'all', 'none', or a list of ${faultNames.join(', ')}`,
-  default: usualFaultNames,
+const faultList = listOf(oneOf<FaultName | FaultGroup>(['all', 'etcd', ...faultNames]), 'names of faults');
+
+const faults: Option<CheckedOptions['faults']> = {
+  expected: `'all', 'none', or a list of ${faultNames.join(', ')}, all, etcd`,
+  default: ['all'],
   defaultInWords: 'all',
   accept: (given, name) => {
     if (given === 'none') return [];
-    const list = faultList.accept(given === 'all' ? [given] : given, name);
-    const wanted = list?.flatMap((one) => (one === 'all' ? usualFaultNames : one));
-    // The order of a list must not change what a seed draws.
-    return wanted && faultNames.filter((one) => wanted.includes(one));
+    return faultList.accept(given === 'all' ? [given] : given, name);
   },
 };
 
-export const simulateOptions: OptionTable<SimulateSettings> = {
+export const simulateOptions: OptionTable<CheckedOptions> = {
   seeds: whole({ min: 1, max: 1e9, default: 100 }),
   seed: optional(clusterSeed),
   faults,
-  faultsExcept: { ...listOf(oneOf(faultNames), 'names of faults'), default: [] },
+  faultsExcept: { ...listOf(oneOf(['etcd', ...faultNames]), 'names of faults'), default: [] },
   retry: flag(false),
   exactlyOnce: flag(false),
   size: clusterSize,
@@ -101,8 +108,15 @@ export const simulateOptions: OptionTable<SimulateSettings> = {
 /** Throws `RAFT_INVALID_OPTION`. */
 export function settingsOf(options: SimulateOptions = {}): SimulateSettings {
   const settings = checkOptions(simulateOptions, options);
-  const drawn = settings.faults.filter((name) => !settings.faultsExcept.includes(name));
-  return { ...settings, faults: drawn, seed: settings.seed ?? seedOfEnvironment() };
+  const left = faultsNamedBy(settings.faultsExcept);
+  const drawn = faultsNamedBy(settings.faults).filter((name) => !left.includes(name));
+  const asked = faultsNamedBy(settings.faults.filter((name) => name !== 'all'));
+  return {
+    ...settings,
+    faults: drawn,
+    faultsIfOnEtcd: drawn.filter((name) => isOfProgram(name) && !asked.includes(name)),
+    seed: settings.seed ?? seedOfEnvironment(),
+  };
 }
 
 function seedOfEnvironment(): number | undefined {

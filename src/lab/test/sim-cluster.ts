@@ -81,6 +81,6 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
   const extend = (store: Client): SimCluster =>
     Object.defineProperty(Object.assign(store, methods), 'nodes', { get: () => world.members.ids });
   // A program may use `createCluster`, and call `waitForLeader` or `status`.
-  bed.open = (thread, options) => extend(openSimulated(bed, thread, options));
+  bed.open = (thread, options, target) => extend(openSimulated(bed, thread, options, target));
   return extend(notedStore(bed, bed.test));
 }

@@ -117,6 +117,8 @@ export class TestBed implements ThreadHost {
   };
   /** The nodes that the test has crashed or paused. Drawn faults leave them alone. */
   readonly held: Set<string> = new Set();
+  /** Whether the program has shown that it is meant for etcd, by an address or an option. */
+  isOnEtcd: boolean;
   isOver = false;
   #operator: SimThread | undefined;
   #names = 0;
@@ -125,6 +127,7 @@ export class TestBed implements ThreadHost {
 
   constructor(setup: SimulationSetup, seed: number, keeps: Kept | undefined) {
     this.setup = setup;
+    this.isOnEtcd = setup.retry || setup.exactlyOnce;
     this.isTraced = keeps !== undefined;
     const { size, requestTimeoutMs, machineMakers } = setup;
     const { latencyMs, busyMsMax } = new Prng(seed).fork('pace').pick(paces);

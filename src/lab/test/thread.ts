@@ -25,13 +25,13 @@ export interface ThreadHost {
   readonly world: World;
   activeAtMs: number;
   readonly faults: {
-    /** A thread is about to send or to hear something, or has got a lock or a lease. */
+    /** A thread is about to send or to hear something, or has got a lock, a lease or a claim. */
     moment(thread: SimThread, what: 'sends' | 'hears' | 'holds'): void;
     /** A thread reads its calendar for the first time, or the program uses its first TTL. */
     firstUse(thread: SimThread, name: 'clock-skew' | 'late-expiry'): void;
   };
   /** The store that the program gets if it opens one. */
-  readonly open: (thread: SimThread, options: unknown) => unknown;
+  readonly open: (thread: SimThread, options: unknown, target: unknown) => unknown;
   addClient(thread: SimThread, settings: StoreSettings): SimClient;
   fail(error: unknown): void;
 }
@@ -52,12 +52,18 @@ export class SimThread extends SimClient implements Surroundings {
   readonly settings: StoreSettings;
   readonly held: HeldCalls = new HeldCalls(this.clock);
   lastCall: BegunCall | undefined;
+  /** Whether that is a write which its store does not see through to a known outcome. */
+  isLastCallUnsafe = false;
   /** How far its calendar is ahead. Absent until the program has looked at that. */
   skewMs: number | undefined;
   /** The locks and leases that it has. */
   holdings = 0;
   /** A key with a TTL may be a claim, which it can lose as it can lose a lock. */
   hasWrittenTtl = false;
+  /** Whether such a write has succeeded. */
+  hasClaimed = false;
+  /** Whether one has that was more than a plain `set`. */
+  hasWonClaim = false;
   /** The works of `sim.run` that have not ended. Each is given the error of a crash. */
   readonly runs: Set<(error: unknown) => void> = new Set();
   readonly calls: Set<BegunCall> = new Set();
@@ -120,8 +126,8 @@ export class SimThread extends SimClient implements Surroundings {
 
   // ── what the program sees ──
 
-  open(options: unknown): unknown {
-    return this.#host.open(this, options);
+  open(options: unknown, target: unknown): unknown {
+    return this.#host.open(this, options, target);
   }
 
   nowMs(): number {

@@ -3,13 +3,14 @@ import test from 'ava';
 import { drawnFaults } from '../../../src/lab/test/faults/draw.js';
 import { type FaultName, usualFaultNames } from '../../../src/lab/test/faults/names.js';
 
-/** For each of 200 seeds, the faults of 12 moments that it has only because of these stakes. */
+/** For each of 200 seeds without stalls, the faults of 12 moments that only these stakes bring. */
 function aimed(stakes: object, names: readonly FaultName[] = usualFaultNames) {
   const faultsOf = (seed: number, own: object) => {
     const source = drawnFaults(seed, names, 3);
     return Array.from({ length: 12 }, (_, at) => source({ id: `${at}`, rank: at + 1, ...own }));
   };
-  return Array.from({ length: 200 }, (_, seed) => {
+  return Array.from({ length: 200 }, (_, turn) => {
+    const seed = 3 * turn + 1;
     const blind = faultsOf(seed, {});
     return faultsOf(seed, stakes).flatMap((faults, at) => faults.slice(blind[at].length));
   }).filter((faults) => faults.length > 0);
@@ -23,6 +24,24 @@ test('most seeds take away once what a client holds', (t) => {
   t.deepEqual([...names].sort(), ['client-pause', 'cut-off', 'lease-end']);
 });
 
+test('some seeds stall a client that acts on a claim, before any other fault hits it', (t) => {
+  const firsts = Array.from({ length: 200 }, (_, seed) => {
+    const source = drawnFaults(seed, usualFaultNames, 3);
+    const moments = [1, 2, 3, 4, 5, 6].map((rank) => ({ id: `${rank}`, rank, acts: true }));
+    const faults = moments.flatMap(source);
+    return faults.some(({ isStall }) => isStall) ? faults.slice(0, 1) : [];
+  }).flat();
+
+  t.true(firsts.length > 40 && firsts.every(({ isStall }) => isStall));
+  t.deepEqual(new Set(firsts.map(({ moment }) => moment)), new Set('12345'));
+});
+
+test('many seeds lose the reply to a write', (t) => {
+  const seeds = aimed({ writes: true });
+
+  t.true(seeds.length > 50 && seeds.flat().every(({ name }) => name === 'lost-reply'));
+});
+
 test('most seeds compact the history once while a reader is away', (t) => {
   const seeds = aimed({ reads: true });
 
@@ -34,9 +53,11 @@ test('most seeds compact the history once while a reader is away', (t) => {
 });
 
 test('no fault is aimed that the option faults does not name', (t) => {
-  const stakes = { holds: true, reads: true };
+  const stakes = { holds: true, reads: true, acts: true };
 
   t.deepEqual(aimed(stakes, ['compaction', 'lost-reply']), []);
-  const names = aimed(stakes, ['cut-off']).flatMap((faults) => faults.map(({ name }) => name));
+  const names = aimed({ ...stakes, writes: true }, ['cut-off']).flatMap((faults) =>
+    faults.map(({ name }) => name),
+  );
   t.deepEqual([...new Set(names)], ['cut-off']);
 });

@@ -1,8 +1,9 @@
-/** A simulation does what the contract allows and only etcd does. */
+/** A simulation does what only etcd does, if the program is meant for etcd or the test asks. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client, RaftError } from '../../../src/index.js';
-import { simulate } from '../../../src/lab/test/index.js';
+import { type Client, connect, openStore, type RaftError } from '../../../src/index.js';
+import { faultNames } from '../../../src/lab/test/faults/names.js';
+import { type SimulateOptions, simulate } from '../../../src/lab/test/index.js';
 import { seedsOf } from '../../seeds.js';
 import { sized, test } from '../../soak.js';
 import { simulateEach } from './many-seeds.js';
@@ -11,6 +12,47 @@ import { countOnce, failureOf, twoCount } from './programs.js';
 const slow = { faults: ['slow-call'] } as const;
 const losses = { faults: ['connection-loss'] } as const;
 const seeds = seedsOf('simulated programs', { quick: 12, full: 500 });
+
+const ofEtcd = ['clock-skew', 'connection-loss', 'late-expiry', 'slow-call'];
+const withoutLoss = ofEtcd.filter((name) => name !== 'connection-loss');
+/** They would only take time. */
+const others = faultNames.filter((name) => !ofEtcd.includes(name));
+const own = (store: Client) => store;
+
+type Open = (store: Client) => Client | Promise<Client>;
+
+const occasions: [string, SimulateOptions, Open, string[]][] = [
+  ['no sign of etcd', {}, own, []],
+  ['a directory', {}, () => openStore('./etcd', { retry: false }), []],
+  ['a list with all', { faults: ['all', 'client-crash'] }, own, []],
+  ['an address of etcd', {}, () => openStore('etcd://db'), ofEtcd],
+  ['an address and options', {}, () => openStore('etcd://db', { prefix: 'a/' }), ofEtcd],
+  ['retry in simulate', { retry: true }, own, withoutLoss],
+  ['retry in openStore', {}, () => openStore({ retry: true }), withoutLoss],
+  ['retry in connect', {}, () => connect({ retry: true }), withoutLoss],
+  ['exactlyOnce', { exactlyOnce: true }, own, withoutLoss],
+  ['the group in a list', { faults: ['all', 'etcd'] }, own, ofEtcd],
+  ['one name in a list', { faults: ['all', 'clock-skew'] }, own, ['clock-skew']],
+  ['a list without all', { faults: ['cut-off'] }, () => openStore('etcd://db'), []],
+  ['the group left out', { faultsExcept: ['etcd'] }, () => openStore('etcd://db'), []],
+];
+
+for (const [title, options, open, expected] of occasions) {
+  test(`with ${title}, seeds draw ${expected.length} of the faults of etcd`, async (t) => {
+    const faultsExcept = [...others, ...(options.faultsExcept ?? [])];
+    const { faults } = await simulate({ ...options, faultsExcept, seeds: 10, size: 1 }, (sim) =>
+      sim.run('a', async (given) => {
+        const store = await open(given);
+        for (const key of 'abc') await store.set(key, Date.now(), { ttlMs: 100 }).catch(() => {});
+      }),
+    );
+
+    t.deepEqual(
+      ofEtcd.filter((name) => name in faults),
+      expected,
+    );
+  });
+}
 
 test('another client comes between two writes of one tick', async (t) => {
   const error = await failureOf(slow, async (sim) => {

@@ -41,7 +41,9 @@ function check(t: ExecutionContext, step: number, status: number, variables = {}
   const result = spawnSync(process.execPath, command, { cwd, env, encoding: 'utf8' });
 
   t.is(result.status, status, result.stdout + result.stderr);
-  t.true(words(result.stdout).includes(words(outputs[step])), result.stdout);
+  for (const part of outputs[step].split('…')) {
+    t.true(words(result.stdout).includes(words(part)), result.stdout);
+  }
 }
 
 test.serial('the first program of the tutorial pays twice', check, 0, 1);

@@ -89,8 +89,8 @@ class Installation implements Simulations {
     return within(undefined, run);
   }
 
-  open(options: unknown): unknown {
-    return current()?.open?.(options);
+  open(options: unknown, target: unknown): unknown {
+    return current()?.open?.(options, target);
   }
 
   remove(): void {

@@ -29,7 +29,7 @@ export interface Surroundings {
   /** Something real has begun, such as "a file (at worker.js:12)". It is disposed of at its end. */
   outside(what: string): Disposable;
   /** The store that `openStore`, `createCluster` and `connect` give. Default: a live one. */
-  open?(options: unknown): unknown;
+  open?(options: unknown, target: unknown): unknown;
 }
 
 /** All copies of balsa in a process use the same key. */

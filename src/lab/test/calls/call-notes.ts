@@ -31,6 +31,8 @@ export type Send = (args: readonly unknown[]) => Promise<unknown>;
 interface Options {
   readonly timeoutMs?: unknown;
   readonly signal?: unknown;
+  readonly ifAbsent?: unknown;
+  readonly ifRevision?: unknown;
   readonly once?: { readonly session?: unknown };
 }
 
@@ -69,6 +71,7 @@ export class CallNotes {
     return this.#send(call, send).then(
       (value) => {
         if (call.method === 'lock' || call.method === 'lease') this.#noteHolding(value as Lease);
+        else if (hasClaimed(made, value)) this.#noteClaim(made);
         end('ok', () => resultText(call.method, value));
         return value;
       },
@@ -199,6 +202,20 @@ export class CallNotes {
     });
     this.#bed.faults.moment(thread, 'holds');
   }
+
+  #noteClaim(call: Call): void {
+    const { ifAbsent, ifRevision } = optionsOf(call);
+    this.#thread.hasClaimed = true;
+    if (call.method !== 'set' || ifAbsent || ifRevision !== undefined)
+      this.#thread.hasWonClaim = true;
+    this.#bed.faults.moment(this.#thread, 'holds');
+  }
+}
+
+/** Whether a call that has resolved to this has written a key that may be a claim. */
+function hasClaimed({ isClaim, steps }: Call, result: unknown): boolean {
+  if (!isClaim && !steps?.some((step) => step.isClaim)) return false;
+  return Object(result).succeeded !== false;
 }
 
 /** Where the options of a call are, if it has any. */

@@ -7,6 +7,8 @@ import type { CallSite } from './call-site.js';
 export interface Step {
   readonly method: string;
   readonly args: readonly unknown[];
+  /** Whether it writes a key with a TTL, or a value with a deadline. */
+  readonly isClaim?: boolean | undefined;
 }
 
 export interface Call extends Step {

@@ -173,12 +173,13 @@ class NotedStore {
     const stated = method === 'expire' ? args[1] : options.ttlMs;
     const isOfKey = !(method in resultCalls);
     const hasDeadline = value !== undefined && limits.noteDeadlines(value);
-    if (hasDeadline || (isOfKey && stated !== undefined)) this.#thread.hasWrittenTtl = true;
-    if (stated === undefined) return call;
+    const isClaim = hasDeadline || (isOfKey && stated !== undefined);
+    if (isClaim) this.#thread.hasWrittenTtl = true;
+    if (stated === undefined) return { ...call, isClaim };
     const ttlMs = limits.ttlOf(stated, { isOfKey });
-    if (method === 'expire') return { ...call, args: args.with(1, ttlMs) };
+    if (method === 'expire') return { ...call, isClaim, args: args.with(1, ttlMs) };
     const isSame = ttlMs === stated || !isPlain(options);
-    return isSame ? call : { ...call, args: args.with(at, { ...options, ttlMs }) };
+    return { ...call, isClaim, args: isSame ? args : args.with(at, { ...options, ttlMs }) };
   }
 
   #as<T>({ isInside }: { readonly isInside: boolean }, run: () => T): T {

@@ -23,6 +23,8 @@ export interface DrawnFault {
   readonly choice: number;
   /** Of a fault of the nodes. */
   readonly spec?: FaultSpec;
+  /** Of a pause: it is longer, and no client or node gets another fault meanwhile. */
+  readonly isStall?: boolean;
 }
 
 export interface Moment {
@@ -30,6 +32,8 @@ export interface Moment {
   readonly id: string;
   /** 1 for the first moment of its kind, 2 for the second. It may have a fraction. */
   readonly rank: number;
+  /** Whose it is. */
+  readonly client?: string;
   /** The only fault that fits. Default: it is a message, and all but those of the program fit. */
   readonly only?: ProgramFaultName;
   /** It is the test itself, which has nothing to lose. Only the nodes get faults. */
@@ -38,6 +42,12 @@ export interface Moment {
   readonly holds?: boolean;
   /** It has written a key with a TTL. */
   readonly claims?: boolean;
+  /** It has just got a lock, a lease or a key with a TTL, or has done so and now sends a call. */
+  readonly acts?: boolean;
+  /** It has only set such keys without a condition. They may be a heartbeat, or just a cache. */
+  readonly isUncontested?: boolean;
+  /** It sends a write that it may have to repeat itself, because its store has no `retry`. */
+  readonly writes?: boolean;
   /** It has a watch, a scan or a transaction, which need the history. */
   readonly reads?: boolean;
 }
@@ -59,6 +69,10 @@ const awayMs = [100, 400, 1_500, 4_000];
 /** A pause counts twice, because only then does the holder go on as if nothing had happened. */
 const losses: readonly FaultName[] = ['lease-end', 'cut-off', 'client-pause', 'client-pause'];
 const silences: readonly FaultName[] = ['cut-off', 'client-pause'];
+/** In one of so many seeds, stalls take the place of the other faults for holders and claimants. */
+const stallEvery = 3;
+/** At which act of a client the first stall comes. They take turns, so 48 seeds try them all. */
+const firstStalls = [1, 2, 3, 4, 2, 3, 5, 7];
 const heldMs = [2, 10, 10, 50, 400, 1_500];
 
 /** These cost few steps, so they come on top of the others. */
@@ -77,11 +91,14 @@ export function listedFaults(faults: readonly DrawnFault[]): FaultSource {
 /** The faults of a seed. */
 export function drawnFaults(seed: number, names: readonly FaultName[], size: number): FaultSource {
   const ofMessages = names.filter((name) => !isOfProgram(name));
+  const hasStalls = names.includes('client-pause') && seed % stallEvery === 0;
+  const blind = blindFaults(seed, ofMessages, size);
   const sources = [
-    blindFaults(seed, ofMessages, size),
-    holderFaults(seed, names),
-    claimantFaults(seed, names),
+    ...(hasStalls
+      ? [withStalls(seed, blind)]
+      : [blind, holderFaults(seed, names), claimantFaults(seed, names)]),
     readerFaults(seed, names),
+    writerFaults(seed, names),
   ];
   const ofNodes = ofMessages.filter((name) => !isOfClient(name));
   const ofTest = blindFaults(seed, ofNodes, size, 'faults of the test');
@@ -140,6 +157,31 @@ function claimantFaults(seed: number, names: readonly FaultName[]): FaultSource 
   };
 }
 
+/**
+ * Pauses one holder or claimant at a time. It does harm only if another client takes over and gets
+ * its work done meanwhile, which the other faults seldom allow.
+ */
+function withStalls(seed: number, blind: FaultSource): FaultSource {
+  const prng = new Prng(seed).fork('stalls');
+  const isHit = hits(prng, { rates: [0.4, 0.2], burstsMax: [1] });
+  // The first stall counts most: a later one may find the job done. So nothing comes in its way.
+  const turn = seed / stallEvery;
+  const first = firstStalls[turn % firstStalls.length];
+  // Else a cache would use up the stalls before the first claim.
+  const wantsContest = Math.floor(turn / firstStalls.length) % 2 === 1;
+  const stall = { name: 'client-pause', delayMs: 0, lengthMs: 'long', isStall: true } as const;
+  const counts = new Map<string | undefined, number>();
+  let hasStalled = false;
+  return (moment) => {
+    const fits = moment.acts && !(wantsContest && moment.isUncontested);
+    if (hasStalled && !(fits && isHit(moment))) return blind(moment);
+    if (fits) counts.set(moment.client, (counts.get(moment.client) ?? 0) + 1);
+    hasStalled ||= counts.get(moment.client) === first;
+    if (!hasStalled) return counts.size > 0 || moment.claims ? [] : blind(moment);
+    return [{ ...stall, moment: moment.id, choice: prng.next() }];
+  };
+}
+
 /** Compacts while a reader is away. At any other time, a compaction seldom hits a reader. */
 function readerFaults(seed: number, names: readonly FaultName[]): FaultSource {
   const prng = new Prng(seed).fork('faults of readers');
@@ -153,6 +195,17 @@ function readerFaults(seed: number, names: readonly FaultName[]): FaultSource {
       { ...common, name: prng.pick(kinds), delayMs: 0, lengthMs },
       { ...common, name: 'compaction', delayMs: 0.9 * lengthMs, lengthMs: 0 },
     ];
+  };
+}
+
+/** Loses the reply to a write. Among all other faults, that seldom hits the one that matters. */
+function writerFaults(seed: number, names: readonly FaultName[]): FaultSource {
+  const prng = new Prng(seed).fork('faults of writers');
+  const name = 'lost-reply';
+  const isHit = hits(prng, { rates: [0, 0, 0, 0.5, 0.3, 0.1], burstsMax: [1] });
+  return (moment) => {
+    if (!moment.writes || !names.includes(name) || !isHit(moment)) return [];
+    return [{ name, moment: moment.id, delayMs: 0, lengthMs: 'long', choice: 0 }];
   };
 }
 

@@ -24,7 +24,10 @@ export const clientFaultNames = [
   'client-crash',
 ] as const;
 
-/** These change a call, or what the program sees. They touch no message. */
+/**
+ * These change a call, or what the program sees. They touch no message. Only a program on etcd
+ * meets them: an embedded store has no connection, exact TTLs, and the clock of one machine.
+ */
 export const programFaultNames = [
   'slow-call',
   'connection-loss',
@@ -52,6 +55,16 @@ export const faultNames: readonly FaultName[] = [
 export const usualFaultNames: readonly FaultName[] = faultNames.filter((name) => {
   return name !== 'client-crash';
 });
+
+/** A name that stands for several faults. */
+export type FaultGroup = 'all' | 'etcd';
+
+/** The faults that these names and groups stand for, always in the same order. */
+export function faultsNamedBy(list: readonly (FaultName | FaultGroup)[]): FaultName[] {
+  const groups = { all: usualFaultNames, etcd: programFaultNames };
+  const named = list.flatMap((one) => (one === 'all' || one === 'etcd' ? groups[one] : one));
+  return faultNames.filter((name) => named.includes(name));
+}
 
 export function isOfProgram(name: FaultName): name is ProgramFaultName {
   return programFaultNames.some((one) => one === name);

@@ -28,18 +28,22 @@ export class ProgramLimits {
   readonly #sources: LimitSources;
   /** The longest TTL of each magnitude. */
   readonly #ttls = new Map<number, number>();
-  #timeoutMs: number;
+  /** The longest timeout that faults outlast. */
+  #timeoutMs = 0;
+  /** The shortest one that they do not. A program sets it so that its calls need not fail. */
+  #patienceMs = Infinity;
   #hasTtl = false;
-  /** The long pauses since the first `once`, together. */
+  /** The long pauses together, since there has been a limit for them. */
   #pausedMs = 0;
 
   constructor(sources: LimitSources) {
     this.#sources = sources;
-    this.#timeoutMs = sources.requestTimeoutMs;
+    this.noteTimeout(sources.requestTimeoutMs);
   }
 
   noteTimeout(timeoutMs: number): void {
     if (timeoutMs <= busyMsMax) this.#timeoutMs = Math.max(this.#timeoutMs, timeoutMs);
+    else this.#patienceMs = Math.min(this.#patienceMs, timeoutMs);
   }
 
   /** Notes a `ttlMs` of the program, and returns the one that the store is to get. */
@@ -81,16 +85,19 @@ export class ProgramLimits {
 
   /**
    * How long a long pause is. Half of them outlast the longest TTL, a quarter any one TTL, and the
-   * rest last `longMs`. `choice` is in [0, 1).
+   * rest last `longMs`. `choice` is in [0, 1). A stall lasts for two TTLs, so that the successor has
+   * a whole one for its work.
    */
-  pauseMs(choice: number): number {
-    const leftMs = this.hasOnce ? rememberedMs - this.#pausedMs : Infinity;
-    const ttls = this.#upTo(leftMs / beyond.factor);
+  pauseMs(choice: number, { isStall }: { readonly isStall?: boolean | undefined }): number {
+    const times = isStall ? 2 : 1;
+    // A call that waits for a pause may meet another fault, too.
+    const limitMs = Math.min(this.hasOnce ? rememberedMs : Infinity, this.#patienceMs - busyMsMax);
+    const ttls = this.#upTo((limitMs - this.#pausedMs) / beyond.factor / times);
     const isLongest = choice < 0.5;
     const ttlMs = isLongest ? ttls.at(-1) : ttls[Math.floor((choice - 0.5) * 4 * ttls.length)];
     if (ttlMs === undefined) return this.longMs;
-    const pauseMs = Math.max(outlasting(ttlMs), isLongest ? this.longMs : 0);
-    if (this.hasOnce) this.#pausedMs += pauseMs;
+    const pauseMs = Math.max(outlasting(times * ttlMs), isLongest ? this.longMs : 0);
+    if (limitMs < Infinity) this.#pausedMs += pauseMs;
     return pauseMs;
   }
 

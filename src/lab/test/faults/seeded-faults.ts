@@ -38,6 +38,8 @@ export class SeededFaults implements Occasions {
   #longPauses: LongPause[] = [];
   /** The steps during which a drawn fault was in force. */
   #steps = 0;
+  /** When the last stall ends, in virtual ms. */
+  #stalledUntilMs = 0;
 
   constructor(bed: TestBed, source: FaultSource) {
     this.#bed = bed;
@@ -59,12 +61,17 @@ export class SeededFaults implements Occasions {
     // Faults may take half as many steps as the program.
     if (!this.#isAtWork(thread) || this.#steps > this.#bed.setup.stepsMax / 2) return;
     const { id, rank } = this.#moments.next(thread.id, what, thread.lastCall);
+    if (this.#bed.world.time.nowMs() < this.#stalledUntilMs) return;
     const moment: Moment = {
       id,
       rank,
+      client: thread.id,
       isTest: thread === this.#bed.test,
       holds: thread.holdings > 0,
       claims: thread.hasWrittenTtl,
+      acts: what !== 'hears' && (thread.holdings > 0 || thread.hasClaimed),
+      isUncontested: thread.holdings === 0 && !thread.hasWonClaim,
+      writes: what === 'sends' && thread.isLastCallUnsafe,
       reads: thread.count('readers') > 0,
     };
     for (const fault of this.#source(moment)) {
@@ -75,6 +82,7 @@ export class SeededFaults implements Occasions {
 
   call(thread: SimThread, call: BegunCall, { delayMsMax, mayBreak }: CallRisks): CallFaults {
     thread.lastCall = call;
+    thread.isLastCallUnsafe = mayBreak;
     if (thread === this.#bed.test) return { delayMs: 0 };
     const named = (): string =>
       `${callText({ ...call, args: call.args.slice(0, 1) })} of ${thread.id}`;
@@ -110,6 +118,7 @@ export class SeededFaults implements Occasions {
     call: BegunCall | undefined,
   ): DrawnFault | undefined {
     const { id, rank } = this.#moments.next(thread.id, only, call);
+    if (!this.#bed.isOnEtcd && this.#bed.setup.faultsIfOnEtcd.includes(only)) return undefined;
     const [fault] = this.#source({ id, rank, only });
     if (fault !== undefined) this.begun.push(fault);
     return fault;
@@ -127,13 +136,14 @@ export class SeededFaults implements Occasions {
     this.begun.push(fault);
     const { name, lengthMs, spec } = fault;
     const forMs = lengthMs === 'long' ? this.#longMs(fault) : lengthMs;
+    if (fault.isStall) this.#stalledUntilMs = this.#bed.world.time.nowMs() + forMs;
     if (isOfClient(name)) this.#hurtClient(name, thread, forMs);
     else if (spec !== undefined) this.#hurtNodes(spec, forMs, String(fault.choice));
   }
 
-  #longMs({ name, choice }: DrawnFault): number {
+  #longMs({ name, choice, isStall }: DrawnFault): number {
     const { limits } = this.#bed;
-    return name === 'client-pause' ? limits.pauseMs(choice) : limits.longMs;
+    return name === 'client-pause' ? limits.pauseMs(choice, { isStall }) : limits.longMs;
   }
 
   #hurtClient(name: ClientFaultName, thread: SimThread, forMs: number): unknown {

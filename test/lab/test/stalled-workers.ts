@@ -1,0 +1,121 @@
+/** Workers that claim a job, in many ways. One that stalls can undo the work of its successor. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Client } from '../../../src/index.js';
+import type { Sim } from '../../../src/lab/test/index.js';
+
+const ttlMs = 30_000;
+const free = { ifAbsent: true, ttlMs };
+
+/** Resolves to what gives the claim back, or to `false` if somebody else has it. */
+type Claim = (store: Client) => Promise<false | (() => Promise<unknown>)>;
+
+const dropping = (store: Client) => () => store.delete('claim');
+
+const byKey: Claim = async (store) =>
+  (await store.set('claim', store.id, free)).succeeded && dropping(store);
+
+interface Workers {
+  readonly claim?: Claim;
+  readonly names?: readonly string[];
+  readonly pollMs?: number;
+  readonly workMs?: number;
+  /** What a worker does before it looks for the job. */
+  readonly before?: (store: Client) => Promise<unknown>;
+  /** What it does between its claim and its result. */
+  readonly between?: (store: Client) => Promise<unknown>;
+}
+
+export const stalledWorkers: Record<string, Workers> = {
+  'a key with a TTL': {},
+  'an atomic write': {
+    claim: async (store) => {
+      const write = store.atomic().check({ key: 'claim' }).set('claim', store.id, { ttlMs });
+      return (await write.commit()).succeeded && dropping(store);
+    },
+  },
+  'a transaction': {
+    claim: async (store) => {
+      const isTaken = await store.transaction(async (tx) => {
+        if (await tx.get('claim')) return false;
+        tx.set('claim', store.id, { ttlMs });
+        return true;
+      });
+      return isTaken && dropping(store);
+    },
+  },
+  'a deadline in a value': {
+    claim: async (store) => {
+      const old = await store.get<{ until: number }>('claim');
+      if (old !== undefined && old.until > Date.now()) return false;
+      const { succeeded } = await store.cas('claim', old, { until: Date.now() + ttlMs });
+      return succeeded && dropping(store);
+    },
+  },
+  'a heartbeat': {
+    claim: async (store) => {
+      const owner = await store.get<string>('claim');
+      if (owner !== undefined && (await store.get(`alive/${owner}`))) return false;
+      await store.set(`alive/${store.id}`, true, { ttlMs });
+      return (await store.cas('claim', owner, store.id)).succeeded && dropping(store);
+    },
+  },
+  'a key under a lease': {
+    claim: async (store) => {
+      const lease = await store.lease({ ttlMs });
+      const taking = store.set('claim', store.id, { ifAbsent: true, leaseId: lease.id });
+      if ((await taking.catch(() => undefined))?.succeeded) return () => lease.close();
+      await lease.close();
+      return false;
+    },
+  },
+  'a lock': {
+    claim: async (store) => {
+      const lock = await store.lock('claim', { ttlMs });
+      return () => lock.release();
+    },
+  },
+  'five workers': { names: ['a', 'b', 'c', 'd', 'e'] },
+  'a successor that is slow': { pollMs: 10_000, workMs: 10_000 },
+  'workers with a cache': {
+    before: async (store) => {
+      for (let at = 0; at < 5; at += 1) await store.set(`cache/${at}`, at, { ttlMs: 10_000 });
+    },
+  },
+  'calls before the result': {
+    between: async (store) => {
+      await store.get('input');
+      await store.increment('attempts');
+    },
+  },
+};
+
+/**
+ * The first attempt puts the job off, and the next completes it. So the mistake shows only if the
+ * first worker stalls, and the second one is left alone. `isFenced` mends it.
+ */
+export function workersTest(workers: Workers, { isFenced = false } = {}) {
+  const { claim = byKey, names = ['a', 'b'], pollMs = 1_000, workMs = 500 } = workers;
+  return async (sim: Sim): Promise<void> => {
+    let attempts = 0;
+    const attempt = async (store: Client): Promise<void> => {
+      const job = await store.entry('job');
+      if (job?.value === 'completed') return;
+      const state = ++attempts === 1 ? 'delayed' : 'completed';
+      await workers.between?.(store);
+      await sleep(workMs);
+      await store.set('job', state, isFenced ? { ifRevision: job?.revision ?? 0 } : {});
+      if ((await store.get('job')) === 'completed') await store.set('reported', true);
+      const [now, isReported] = await store.getMany(['job', 'reported']);
+      assert.ok(!isReported || now === 'completed', 'a completed job has come back');
+    };
+    const work = async (store: Client): Promise<void> => {
+      await workers.before?.(store);
+      for (; (await store.get('job')) !== 'completed'; await sleep(pollMs)) {
+        const giveBack = await claim(store);
+        if (giveBack) await attempt(store).then(giveBack);
+      }
+    };
+    await Promise.all(names.map((name) => sim.run(name, work)));
+  };
+}
