@@ -25,9 +25,8 @@ export const simulate: Benchmark = benchmark({
     for (const faults of kinds) {
       tell(rows.length / kinds.length, `faults: ${faults}`);
       const elapsed = stopwatch();
-      const report = await entry
-        .simulate({ seeds, faults, retry: true, shrink: false }, (sim) => countTwice(sim, signal))
-        .finally(() => signal.throwIfAborted());
+      const options = { seeds, faults, retry: true, shrink: false, signal };
+      const report = await entry.simulate(options, countTwice);
       const { ms, cpuMs } = elapsed();
       const faultCount = Object.values(report.faults).reduce((sum, count) => sum + count, 0);
       rows.push({
@@ -50,8 +49,7 @@ export const simulate: Benchmark = benchmark({
   ],
 });
 
-async function countTwice(sim: Sim, signal: AbortSignal): Promise<void> {
-  signal.throwIfAborted();
+async function countTwice(sim: Sim): Promise<void> {
   await Promise.all(['a', 'b'].map((name) => sim.run(name, (store) => store.increment('n'))));
   const count = await sim.cluster.get('n');
   if (count !== 2) throw new RaftError('RAFT_BROKEN_INVARIANT', `the count is ${count}, not 2`);

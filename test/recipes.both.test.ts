@@ -57,6 +57,7 @@ test('every example that is a file has a test that runs it', (t) => {
     'job-queue-machine.ts', // An example of its page loads it.
     'main.mjs',
     'mistake.mjs', // lab/test/tutorial.soak.test.ts runs these three.
+    'orders.test.mjs',
     'payments.mjs',
     'payments.test.mjs',
     'server.mjs',
@@ -92,6 +93,10 @@ soak('the test suite passes under ava', async (t) => {
   const ava = join(root, 'node_modules/.bin/ava');
 
   t.regex(await node(projectOf(t), ava, 'bank.test.mjs'), /2 tests passed/);
+});
+
+soak('the test that passes its signal to simulate runs under node:test', async (t) => {
+  t.regex(await node(projectOf(t), 'orders.test.mjs'), /pass 1/);
 });
 
 test.serial('the program that opens a store runs without an etcd', async (t) => {

@@ -77,7 +77,8 @@ export const runners: readonly Runner[] = [
 ];
 
 const imports = `import assert from 'node:assert';
-  import { readFileSync, writeFileSync } from 'node:fs';
+  import { createRequire } from 'node:module';
+import { readFileSync, writeFileSync } from 'node:fs';
   import { readFile } from 'node:fs/promises';
   import { setTimeout as sleep } from 'node:timers/promises';
   import { pathToFileURL } from 'node:url';
@@ -154,6 +155,14 @@ check('a rejection that nobody handles, or a timer that throws, fails only its s
     const run = simulate({ seed: 1, faults: 'none' }, async () => { begin(); await sleep(1_000); });
     await assert.rejects(run, (error) => error.cause.message === 'lost');
   }
+});
+
+const { random } = Math;
+const { randomInt } = createRequire(process.cwd() + '/')('node:crypto');
+check('functions that a library has kept follow the seed', async () => {
+  const runs = [];
+  await simulate({ seeds: 1, faults: 'none' }, () => runs.push([random(), randomInt(2 ** 40)]));
+  same(runs[1], runs[0]);
 });
 
 check('a simulation that waits for nothing says so', async () => {

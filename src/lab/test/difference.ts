@@ -13,9 +13,14 @@ const inModule =
   'The likely cause is state that an earlier run has left in a module or outside the function, ' +
   'such as a counter, a cache, a queue or a pool of random bytes. Make it anew in each run.';
 
+/** Nothing can tell whether such a function is called. */
+export const keptEarly: string =
+  'A module that was loaded before balsa/test may also have kept the real Math.random or Date.now, ' +
+  "as lodash does. Then make 'balsa/test' the first import.";
+
 /** `undefined` if the runs were the same. The first one has passed. */
 export function differenceOf(first: SeedResult, second: SeedResult): Difference | undefined {
-  const cause = first.timersLeft > 0 ? `${inModule} ${timerLeft}` : inModule;
+  const cause = `${inModule}${first.timersLeft > 0 ? ` ${timerLeft}` : ''}\n${keptEarly}`;
   if (second.failure !== undefined) {
     const text = `it passed, and failed when it ran again: ${messageOf(second.failure.error)}`;
     return { isOfValues: false, text: `${text}\n${cause}` };

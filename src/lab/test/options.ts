@@ -2,6 +2,7 @@
 import { type CodecName, codecOption } from '../../api/codec.js';
 import { clusterOptions, clusterSeed, clusterSize } from '../../cluster/options.js';
 import {
+  abortSignal,
   checkOption,
   checkOptions,
   flag,
@@ -13,7 +14,13 @@ import {
   text,
   whole,
 } from '../../options/options.js';
-import { type FaultGroup, type FaultName, faultNames, faultsNamedBy, isOfProgram } from './faults/names.js';
+import {
+  type FaultGroup,
+  type FaultName,
+  faultNames,
+  faultsNamedBy,
+  isOfProgram,
+} from './faults/names.js';
 
 /** The options of `simulate`. All have defaults. */
 export interface SimulateOptions {
@@ -45,7 +52,10 @@ export interface SimulateOptions {
   readonly stateMachine?: URL;
   /** Whether a failed seed runs again with fewer faults, to see which matter. Default true. */
   readonly shrink?: boolean;
-  /** Whether the first seed runs twice, to see that it repeats. Default true. */
+  /**
+   * Whether the first seed, and one that was shrunk, runs twice, to see that it repeats. Default
+   * true, unless only one `seed` runs.
+   */
   readonly checkRepeat?: boolean;
   /**
    * A seed fails after this many steps, so that an endless loop ends. A step is a timer, a message
@@ -54,28 +64,36 @@ export interface SimulateOptions {
   readonly stepsMax?: number;
   /** A file for the page that replays a failed seed. Its folder is made. Default: no page. */
   readonly page?: string;
+  /** Ends the simulation, also within a seed. It then rejects with the reason. Default: none. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The options with every default filled in. */
 interface CheckedOptions
   extends Required<Pick<SimulateOptions, 'seeds' | 'size' | 'requestTimeoutMs' | 'codec'>>,
-    Required<Pick<SimulateOptions, 'shrink' | 'stepsMax' | 'checkRepeat'>>,
+    Required<Pick<SimulateOptions, 'shrink' | 'stepsMax'>>,
     Required<Pick<SimulateOptions, 'retry' | 'exactlyOnce' | 'faultsExcept'>> {
   readonly seed: number | undefined;
+  readonly checkRepeat: boolean | undefined;
   readonly faults: readonly (FaultName | FaultGroup)[];
   /** The URLs of their modules. */
   readonly machines: Readonly<Record<string, string>>;
   readonly stateMachine: string | undefined;
   readonly page: string | undefined;
+  readonly signal: AbortSignal | undefined;
 }
 
 export interface SimulateSettings extends CheckedOptions {
+  readonly checkRepeat: boolean;
   readonly faults: readonly FaultName[];
   /** Those of them that wait until the program shows that it is meant for etcd. */
   readonly faultsIfOnEtcd: readonly FaultName[];
 }
 
-const faultList = listOf(oneOf<FaultName | FaultGroup>(['all', 'etcd', ...faultNames]), 'names of faults');
+const faultList = listOf(
+  oneOf<FaultName | FaultGroup>(['all', 'etcd', ...faultNames]),
+  'names of faults',
+);
 
 const faults: Option<CheckedOptions['faults']> = {
   expected: `'all', 'none', or a list of ${faultNames.join(', ')}, all, etcd`,
@@ -100,9 +118,10 @@ export const simulateOptions: OptionTable<CheckedOptions> = {
   machines: clusterOptions.machines as Option<SimulateSettings['machines']>,
   stateMachine: clusterOptions.stateMachine as Option<string | undefined>,
   shrink: flag(true),
-  checkRepeat: flag(true),
+  checkRepeat: { ...optional(flag(true)), defaultInWords: 'true without a seed' },
   stepsMax: whole({ min: 1, default: 1_000_000 }),
   page: optional(text('the path of a file')),
+  signal: optional(abortSignal),
 };
 
 /** Throws `RAFT_INVALID_OPTION`. */
@@ -111,11 +130,13 @@ export function settingsOf(options: SimulateOptions = {}): SimulateSettings {
   const left = faultsNamedBy(settings.faultsExcept);
   const drawn = faultsNamedBy(settings.faults).filter((name) => !left.includes(name));
   const asked = faultsNamedBy(settings.faults.filter((name) => name !== 'all'));
+  const seed = settings.seed ?? seedOfEnvironment();
   return {
     ...settings,
     faults: drawn,
     faultsIfOnEtcd: drawn.filter((name) => isOfProgram(name) && !asked.includes(name)),
-    seed: settings.seed ?? seedOfEnvironment(),
+    seed,
+    checkRepeat: settings.checkRepeat ?? seed === undefined,
   };
 }
 

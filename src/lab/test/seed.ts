@@ -1,7 +1,7 @@
 /** Runs the function of a simulation once, and says how it ended. */
 
 import { RaftError } from '../../errors.js';
-import { nextTurn } from '../../time/clock.js';
+import { nextTurn, systemClock } from '../../time/clock.js';
 import type { Recording } from '../recording/recording.js';
 import { inside } from './ambient/ambient.js';
 import type { BegunCall } from './calls/call.js';
@@ -34,6 +34,8 @@ export interface SeedResult {
   /** What the program had begun in the real world, and what had not ended with it. */
   readonly outside: readonly string[];
   readonly steps: number;
+  /** When it has ended, in virtual ms. */
+  readonly endMs: number;
   /** Empty unless the plan keeps them. */
   readonly calls: readonly EndedCall[];
   /** Timers of the program that were pending at the end. */
@@ -47,15 +49,21 @@ export interface SeedResult {
 const lookEvery = 256;
 /** A program may wrap the error of a call in so many others. */
 const causesMax = 8;
+/** A seed that has a signal lets the event loop turn so often, in real ms. */
+const turnEveryMs = 20;
 
+/** Rejects with the reason of the signal. A run that it has cut short says nothing. */
 export async function runSeed(
   setup: SimulationSetup,
   test: SimulatedTest,
   plan: SeedPlan,
 ): Promise<SeedResult> {
+  setup.signal?.throwIfAborted();
   const run = new SeedRun(setup, plan);
   try {
-    return await run.to(test);
+    const result = await run.to(test);
+    setup.signal?.throwIfAborted();
+    return result;
   } finally {
     run.bed.end();
   }
@@ -87,6 +95,7 @@ class SeedRun {
     const stuck = isStuck ? { error: this.#whyStuck() } : undefined;
     // Only now does Node.js tell of rejections that nobody has handled. Other tests run, too.
     await nextTurn();
+    for (const error of bed.unhandled.values()) bed.fail(error);
     const failure = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
     const call = this.#callOf(failure?.error);
     return {
@@ -96,6 +105,7 @@ class SeedRun {
       sentences: this.#drawn.log.sentences,
       outside,
       steps: this.#steps,
+      endMs: bed.world.time.nowMs(),
       calls: bed.calls,
       timersLeft: bed.threads.reduce((sum, { timers }) => sum + timers.size, 0),
       sometimes: bed.sometimes,
@@ -125,10 +135,30 @@ class SeedRun {
         this.#end = { error };
       }
     });
-    await world.runWhile(() => this.#isGoingOn());
+    await this.#runProgram();
     if (this.#end !== 'passed' || bed.setup.machineMakers.size === 0) return;
     await bed.compareStates();
     if (world.violation !== undefined) this.#end = undefined;
+  }
+
+  /**
+   * Steps alone never let the event loop turn, so the timer of a test runner could not abort the
+   * signal. A turn comes between two steps, and must change nothing that the program can see.
+   */
+  async #runProgram(): Promise<void> {
+    const { world, setup } = this.bed;
+    const { signal } = setup;
+    if (signal === undefined) return await world.runWhile(() => this.#isGoingOn());
+    for (;;) {
+      const turnAtMs = systemClock.nowMs() + turnEveryMs;
+      let isTurnDue = false;
+      await world.runWhile(() => {
+        isTurnDue = systemClock.nowMs() >= turnAtMs;
+        return !isTurnDue && !signal.aborted && this.#isGoingOn();
+      });
+      if (!isTurnDue) return;
+      await nextTurn();
+    }
   }
 
   #isGoingOn(): boolean {

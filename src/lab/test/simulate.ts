@@ -4,11 +4,12 @@ import { callback, checkOption, invalidOption } from '../../options/options.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { loadMachineMaker } from '../../replica/node/machine-module.js';
 import { assertNodeJs } from '../../runtime/engine.js';
+import { untilAborted } from '../../time/call-deadline.js';
 import { mainProcess } from '../../time/clock.js';
 import { installAmbient } from './ambient/ambient.js';
 import { current } from './ambient/context.js';
 import { assertTimersAreVirtual } from './ambient/self-check.js';
-import { differenceOf, timerLeft } from './difference.js';
+import { differenceOf, keptEarly, timerLeft } from './difference.js';
 import { drawnFaults, listedFaults } from './faults/draw.js';
 import type { FaultName } from './faults/names.js';
 import { type SimulateOptions, type SimulateSettings, settingsOf } from './options.js';
@@ -16,6 +17,7 @@ import { writePage } from './page.js';
 import { runSeed, type SeedResult, type SimulatedTest } from './seed.js';
 import { shrinkFaults } from './shrink.js';
 import {
+  failureText,
   printIfHidden,
   type SimulationError,
   simulationError,
@@ -35,7 +37,8 @@ export interface SimulationReport {
 
 /**
  * Runs `test` once for each seed: on real nodes and clients, under virtual time, with the faults
- * that the seed draws. Rejects with a `SimulationError` for the first seed that fails.
+ * that the seed draws. Rejects with a `SimulationError` for the first seed that fails, and with
+ * the reason of `signal` if that is aborted.
  *
  * @example
  * await simulate({ seeds: 200 }, async (sim) => {
@@ -57,7 +60,10 @@ export async function simulate(
   const isShort = typeof first === 'function' && second === undefined;
   const settings = settingsOf(isShort ? {} : (first as SimulateOptions));
   const test = checkOption(callback, 'test', isShort ? first : second) as SimulatedTest;
-  const setup = { ...settings, machineMakers: await machineMakersOf(settings) };
+  const { signal } = settings;
+  const loading = machineMakersOf(settings);
+  const machineMakers = await (signal ? untilAborted(loading, signal) : loading);
+  const setup = { ...settings, machineMakers };
   const ambient = installAmbient();
   try {
     assertTimersAreVirtual();
@@ -87,13 +93,16 @@ async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<Si
   const sometimes = new Map<string, number>();
   let hasLeftTimers = false;
   for (let seed = first; seed < first + seeds; seed += 1) {
-    const isRepeated = seed === first && only === undefined && setup.checkRepeat;
+    const isRepeated = seed === first && setup.checkRepeat;
     const keeps = isRepeated ? 'calls' : undefined;
     const run = (): Promise<SeedResult> =>
       runSeed(setup, test, { seed, faults: drawnFaults(seed, setup.faults, size), keeps });
     const result = await run();
     if (result.failure !== undefined) {
-      const error = await explain(setup, test, { seed, hasLeftTimers }, result);
+      const error = await explain(setup, test, { seed, hasLeftTimers }, result).catch((reason) => {
+        warnOfFailure(seed, result);
+        throw reason;
+      });
       printIfHidden(error);
       throw error;
     }
@@ -119,6 +128,12 @@ function compareRuns(seed: number, first: SeedResult, second: SeedResult): void 
   mainProcess.emitWarning(text, { code: 'BALSA_SEED_DIFFERS' });
 }
 
+/** The signal has ended the shrinking. The seed that was found must not get lost. */
+function warnOfFailure(seed: number, { failure, call }: SeedResult): void {
+  const text = `simulate was aborted after seed ${seed} had failed: ${failureText(failure?.error, call)}`;
+  mainProcess.emitWarning(text, { code: 'BALSA_SEED_FAILED' });
+}
+
 function assertMet(sometimes: ReadonlyMap<string, number>, seeds: number): void {
   const missed = [...sometimes].filter(([, count]) => count === 0).map(([name]) => `'${name}'`);
   if (missed.length === 0) return;
@@ -139,10 +154,12 @@ async function explain(
     last = await runSeed(setup, test, { seed, faults: listedFaults(faults), keeps });
     return last;
   };
-  const { shrink, stepsMax, page: file } = setup;
+  const { shrink, checkRepeat, stepsMax, page: file } = setup;
   const smallest = shrink ? await shrinkFaults(first, rerun, stepsMax) : first;
-  if (last !== smallest || file !== undefined) await rerun(smallest.faults, file !== undefined);
-  const notes = last.failure === undefined ? [notRepeated] : [];
+  if (last !== smallest || file !== undefined || (shrink && checkRepeat)) {
+    await rerun(smallest.faults, file !== undefined);
+  }
+  const notes = notesOnRepeat(smallest, last);
   let page: string | undefined;
   try {
     if (file && last.failure && last.recording) page = writePage(file, last.recording);
@@ -162,6 +179,13 @@ async function explain(
   return error;
 }
 
-const notRepeated =
-  'It passed when it ran again. So it depends on more than its seed, such as on a variable that ' +
-  'an earlier run has changed.';
+/** Both runs have had the same faults, and the first has failed. */
+function notesOnRepeat(first: SeedResult, second: SeedResult): string[] {
+  if (second.failure !== undefined && second.endMs === first.endMs) return [];
+  const how = second.failure === undefined ? 'passed' : 'failed at another time';
+  return [
+    `It ${how} when it ran again. So it depends on more than its seed, such as on a variable that ` +
+      'an earlier run has changed.',
+    keptEarly,
+  ];
+}

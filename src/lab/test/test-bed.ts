@@ -104,6 +104,8 @@ export class TestBed implements ThreadHost {
   readonly sometimes: Map<string, boolean> = new Map();
   /** The first exception of the program that nobody could catch. */
   uncaught: { readonly error: unknown } | undefined;
+  /** They fail the seed at its end, unless they have got a handler by then. */
+  readonly unhandled: Map<object, unknown> = new Map();
   /** When the program last did something, in virtual ms. */
   activeAtMs = 0;
   /** Faults in force that will heal by themselves. */

@@ -24,6 +24,7 @@ export interface StoreSettings {
 export interface ThreadHost {
   readonly world: World;
   activeAtMs: number;
+  readonly unhandled: Surroundings['unhandled'];
   readonly faults: {
     /** A thread is about to send or to hear something, or has got a lock, a lease or a claim. */
     moment(thread: SimThread, what: 'sends' | 'hears' | 'holds'): void;
@@ -170,10 +171,14 @@ export class SimThread extends SimClient implements Surroundings {
     this.#host.fail(error);
   }
 
+  get unhandled(): Surroundings['unhandled'] {
+    return this.#host.unhandled;
+  }
+
+  /** It fails the seed even if it ends in time, which would depend on the real clock. */
   outside(what: string): Disposable {
-    const entry = { what };
-    this.outsides.add(entry);
-    return { [Symbol.dispose]: () => void this.outsides.delete(entry) };
+    this.outsides.add({ what });
+    return { [Symbol.dispose]: () => {} };
   }
 
   // ── faults ──

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { simulate } from '../../../src/lab/test/index.js';
+import { unfaked } from '../../../src/time/real-timers.js';
 import { soak, test } from '../../soak.js';
 import { byHand, failureOf } from './programs.js';
 
@@ -52,6 +53,59 @@ test('random bytes follow the seed, and keep their ranges and their checks', asy
 
   t.deepEqual(again, one);
   t.true(other.every((text, at) => text !== one[at]));
+});
+
+/** What a library may keep when it is loaded. */
+const kept = {
+  random: Math.random,
+  now: Date.now,
+  elapsed: performance.now.bind(performance),
+  hrtime: process.hrtime,
+  nanoseconds: process.hrtime.bigint,
+  uptime: process.uptime,
+  uuid: crypto.randomUUID,
+  webUuid: globalThis.crypto.randomUUID.bind(globalThis.crypto),
+  bytes: crypto.randomBytes.bind(undefined, 8),
+  whole: crypto.randomInt.bind(undefined, 2 ** 40),
+  values: globalThis.crypto.getRandomValues.bind(globalThis.crypto, new Uint8Array(8)),
+};
+
+test('functions that were kept after balsa/test was loaded follow the seed', async (t) => {
+  const readAll = () => Object.values(kept).map((read) => `${[read()].flat()}`);
+  const runs: string[][] = [];
+
+  await simulate({ seeds: 1, faults: 'none' }, () => runs.push(readAll()));
+
+  t.deepEqual(runs[1], runs[0]);
+  t.not(kept.random(), kept.random());
+  t.true(readAll().every((text, at) => text !== runs[0][at]));
+});
+
+const realRandom = unfaked(Math, 'random');
+const advice = /loaded before balsa\/test.*first import/;
+
+test('a Math.random that was kept before is reported, also for one seed if asked', async (t) => {
+  for (const options of [{}, { seed: 7, checkRepeat: true }]) {
+    const error = await failureOf({ ...options, faults: 'none' }, async ({ cluster }) => {
+      await sleep(realRandom() * 1e9);
+      await cluster.set('k', 1);
+    });
+
+    t.regex(error.message, advice);
+  }
+});
+
+test('a later seed that fails says so if it does not repeat', async (t) => {
+  const failing = (random: () => number) =>
+    failureOf({ faults: 'none' }, async ({ seed }) => {
+      if (seed === 2) await sleep(random() * 1e9).then(() => Promise.reject(new Error('wrong')));
+    });
+
+  const { message } = await failing(realRandom);
+
+  t.regex(message, /^seed 2 fails.*It failed at another time when it ran again/s);
+  t.regex(message, advice);
+  t.notRegex((await failing(kept.random)).message, /ran again/);
 });
 
 test('a cache outside the function is reported with the first call that differs', async (t) => {

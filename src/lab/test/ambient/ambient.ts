@@ -9,10 +9,10 @@ import { mainProcess } from '../../../time/clock.js';
 import { areTimersFake } from '../../../time/fake-time.js';
 import { type Simulations, simulations, simulationsKey } from '../../../time/real-timers.js';
 import { current, type Owned, type Surroundings, surroundingsKey, within } from './context.js';
-import { CoverSet } from './covers.js';
+import { CoverSet, coverForGood, unlessCovered } from './covers.js';
 import { fakes } from './fakes.js';
 import { LiveStores } from './live-stores.js';
-import { exportedReadings, readings } from './readings.js';
+import { dateClass, readings } from './readings.js';
 import { RealWork } from './real-work.js';
 import {
   followTick,
@@ -59,7 +59,7 @@ export function inside<T>(surroundings: Surroundings, run: () => T): T {
 /** A thread has one at most, which all copies of balsa share. */
 class Installation implements Simulations {
   holders = 0;
-  readonly #covers = new CoverSet([...readings, ...fakes]);
+  readonly #covers = new CoverSet([...dateClass, ...readings.map(unlessCovered), ...fakes]);
   readonly #realWork = new RealWork();
   readonly #liveStores = new LiveStores();
   readonly #rejections = divertRejections();
@@ -144,8 +144,9 @@ function divertRejections(): Disposable {
     const isRejection = event === 'unhandledRejection' || event === 'rejectionHandled';
     const promise = isRejection && simulations() ? (args.at(-1) as Owned) : undefined;
     const surroundings = promise?.[surroundingsKey];
-    if (surroundings === undefined) return Reflect.apply(emit, this, args);
-    if (event === 'unhandledRejection') surroundings.fail(args[1]);
+    if (!promise || !surroundings) return Reflect.apply(emit, this, args);
+    if (event === 'unhandledRejection') surroundings.unhandled.set(promise, args[1]);
+    else surroundings.unhandled.delete(promise);
     return true;
   }
   Reflect.set(mainProcess, 'emit', divert);
@@ -159,16 +160,17 @@ function divertRejections(): Disposable {
 }
 
 /**
- * `import { randomUUID } from 'node:crypto'` does not see later changes, so it gets its cover for
- * good. Node.js can only renew all such names at once, which would also make a test's fakes last.
- * That is least likely while modules are loaded.
+ * A module may keep a function when it is loaded, as lodash keeps `Math.random`. So these get their
+ * covers now, and for good.
+ *
+ * `import { randomUUID } from 'node:crypto'` does not see that. Node.js can only renew all such
+ * names at once, which would also make a test's fakes last. That is least likely while modules are
+ * loaded.
  */
-function coverNamedImports(): void {
-  if (!isNodeJs || areTimersFake() || simulations()) return;
-  const covers = new CoverSet(exportedReadings);
-  covers.put();
-  syncBuiltinESMExports();
-  covers.remove();
+function coverReadings(): void {
+  if (!isNodeJs || simulations()) return;
+  coverForGood(readings);
+  if (!areTimersFake()) syncBuiltinESMExports();
 }
 
-coverNamedImports();
+coverReadings();

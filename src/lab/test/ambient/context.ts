@@ -24,8 +24,10 @@ export interface Surroundings {
   setTimer(delayMs: number, callback: () => void, isRef: () => boolean): Disposable;
   /** A tick was queued, or runs. Time must not pass before one more round of ticks. */
   stir(): void;
-  /** A tick or a microtask threw, or a rejection was not handled. */
+  /** A tick or a microtask threw. */
   fail(error: unknown): void;
+  /** The rejected promises that had no handler at the last turn of the event loop, and why. */
+  readonly unhandled: Map<object, unknown>;
   /** Something real has begun, such as "a file (at worker.js:12)". It is disposed of at its end. */
   outside(what: string): Disposable;
   /** The store that `openStore`, `createCluster` and `connect` give. Default: a live one. */

@@ -72,6 +72,21 @@ export class CoverSet {
   }
 }
 
+/** Replaces the covers of other copies of balsa. Under Jest, they belong to an earlier test file. */
+export function coverForGood(places: readonly Place[]): void {
+  for (const place of places) {
+    const owner = place.owner() as Owner | undefined;
+    const found = owner?.[place.name];
+    if (owner === undefined || typeof found !== 'function') continue;
+    Reflect.set(owner, place.name, cover(covered(found) ?? found, place));
+  }
+}
+
+/** For a set that is to leave such a cover alone, and to cover only what has replaced it. */
+export function unlessCovered(place: Place): Place {
+  return { ...place, isFine: (found) => covered(found) !== undefined };
+}
+
 /** What is under `found`, if that is a cover. */
 function covered(found: Callback | undefined): Callback | undefined {
   return (found as Owner | undefined)?.[coveredKey];

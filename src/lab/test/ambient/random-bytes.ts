@@ -1,5 +1,6 @@
 /** The random functions of `crypto`, and their answers in a simulation. */
 import crypto from 'node:crypto';
+import { unfaked } from '../../../time/real-timers.js';
 import type { Surroundings } from './context.js';
 import type { Place } from './covers.js';
 import type { Callback } from './timers.js';
@@ -7,7 +8,7 @@ import type { Callback } from './timers.js';
 type Draw = (surroundings: Surroundings, args: unknown[], real: Callback) => unknown;
 
 /** A test may mock it later. */
-const { randomFillSync } = crypto;
+const randomFillSync = unfaked(crypto, 'randomFillSync');
 
 // Each calls the real function first, which checks the arguments.
 
@@ -28,16 +29,11 @@ const whole: Draw = (surroundings, args, real) => {
   return min + Math.floor(surroundings.random() * (max - min));
 };
 
-/** Those that a program may also import by name. */
-export const exportedDraws: readonly Place[] = [
+export const draws: readonly Place[] = [
   { owner: () => crypto, name: 'randomBytes', call: withCallback(bytes) },
   { owner: () => crypto, name: 'randomFillSync', call: part },
   { owner: () => crypto, name: 'randomFill', call: withCallback(part) },
   { owner: () => crypto, name: 'randomInt', call: withCallback(whole) },
-];
-
-export const draws: readonly Place[] = [
-  ...exportedDraws,
   {
     // The function of this name in `node:crypto` calls this one.
     owner: () => crypto.webcrypto,

@@ -4,7 +4,7 @@ import { performance as mainPerformance } from 'node:perf_hooks';
 import { mainProcess } from '../../../time/clock.js';
 import type { Surroundings } from './context.js';
 import type { Place } from './covers.js';
-import { draws, exportedDraws } from './random-bytes.js';
+import { draws } from './random-bytes.js';
 
 /** Jest gives its test files a copy. */
 export const processes: readonly NodeJS.Process[] = [...new Set([process, mainProcess])];
@@ -19,31 +19,26 @@ const date: Pick<Place, 'call' | 'construct'> = {
 
 const nowMs = (surroundings: Surroundings): number => surroundings.nowMs();
 
-const ofModules: readonly Place[] = [
-  { owner: () => crypto, name: 'randomUUID', call: uuid },
-  ...processes.flatMap((owner): Place[] => [
-    { owner: () => owner, name: 'hrtime', call: timePair },
-    { owner: () => owner, name: 'uptime', call: (surroundings) => surroundings.nowMs() / 1_000 },
-  ]),
-];
-
-/** Those that a program may also import by name. */
-export const exportedReadings: readonly Place[] = [...ofModules, ...exportedDraws];
-
-export const readings: readonly Place[] = [
+/** Covered only during a simulation: a module may compare a constructor with the `Date` it knows. */
+export const dateClass: readonly Place[] = [
   { owner: () => globalThis, name: 'Date', ...date },
   { owner: () => firstDate.prototype, name: 'constructor', ...date },
+];
+
+export const readings: readonly Place[] = [
   { owner: () => Date, name: 'now', call: dateMs },
   { owner: () => firstDate, name: 'now', call: dateMs },
   { owner: () => globalThis.performance, name: 'now', call: nowMs },
   { owner: () => mainPerformance, name: 'now', call: nowMs },
   { owner: () => Math, name: 'random', call: (surroundings) => surroundings.random() },
+  { owner: () => crypto, name: 'randomUUID', call: uuid },
   { owner: () => crypto.webcrypto, name: 'randomUUID', call: uuid },
-  ...ofModules,
   ...draws,
-  ...processes.map((owner): Place => {
-    return { owner: () => owner.hrtime, name: 'bigint', call: nanoseconds };
-  }),
+  ...processes.flatMap((owner): Place[] => [
+    { owner: () => owner, name: 'hrtime', call: timePair },
+    { owner: () => owner.hrtime, name: 'bigint', call: nanoseconds },
+    { owner: () => owner, name: 'uptime', call: (surroundings) => surroundings.nowMs() / 1_000 },
+  ]),
 ];
 
 function dateMs(surroundings: Surroundings): number {

@@ -25,6 +25,7 @@ export function assertTimersAreVirtual(): void {
 
 class Trial implements Surroundings {
   error: unknown;
+  readonly unhandled = new Map<object, unknown>();
   readonly #timers = new Set<{ readonly delayMs: number; readonly callback: () => void }>();
 
   passes(): boolean {

@@ -122,6 +122,17 @@ export function takeImmediate(immediate: NodeImmediate, surroundings: Surroundin
       if (!isPassed) pending?.[Symbol.dispose]();
     },
   });
+  let isDestroyed = false;
+  Object.defineProperty(immediate, '_destroyed', {
+    // After that, only `clearImmediate` asks, and it then does nothing else.
+    get(): boolean {
+      if (isPassed) pending?.[Symbol.dispose]();
+      return isDestroyed;
+    },
+    set(value: boolean): void {
+      isDestroyed = value;
+    },
+  });
 }
 
 /** A tick stays real, but the simulation must wait for it. */

@@ -20,6 +20,7 @@ interface Pending {
 export class SmallWorld implements Surroundings {
   readonly timers = new Set<Pending>();
   readonly failures: unknown[] = [];
+  readonly unhandled = new Map<object, unknown>();
   /** All real work that was begun. */
   readonly begun: string[] = [];
   unfinished = 0;
@@ -65,6 +66,7 @@ export class SmallWorld implements Surroundings {
         else this.#fireNext();
       }
       await nextTurn();
+      this.failures.push(...this.unhandled.values());
       return await result;
     } finally {
       installation[Symbol.dispose]();

@@ -1,0 +1,134 @@
+/** A signal ends a simulation, and changes nothing else. */
+import assert from 'node:assert/strict';
+import { getEventListeners, once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { simulate } from '../../../src/lab/test/index.js';
+import { systemClock } from '../../../src/time/clock.js';
+import { simulations } from '../../../src/time/real-timers.js';
+import { test } from '../../soak.js';
+import { globals } from './ambient/cases.js';
+import { countBlindly, failureOf, twoCount } from './programs.js';
+
+const plain = { seed: 1, faults: 'none' } as const;
+const reason = new Error('time is up');
+
+/** Takes more real time than a seed goes without a turn of the event loop. */
+function compute(): void {
+  for (const endMs = systemClock.nowMs() + 25; systemClock.nowMs() < endMs; );
+}
+
+test.serial(
+  'a real timer aborts a seed that has no end, and the globals are put back',
+  async (t) => {
+    const before = globals();
+    const controller = new AbortController();
+    const { signal } = controller;
+    let rounds = 0;
+    const timer = setInterval(() => rounds > 0 && controller.abort(reason), 1);
+    t.teardown(() => clearInterval(timer));
+
+    const running = simulate({ signal, stepsMax: Number.MAX_SAFE_INTEGER }, (sim) =>
+      sim.run('a', async (store) => {
+        for (; ; rounds += 1) await store.increment('n').catch(() => {});
+      }),
+    );
+
+    await t.throwsAsync(running, { is: reason });
+    const roundsAtEnd = rounds;
+    await sleep(1);
+    t.is(rounds, roundsAtEnd);
+    t.deepEqual(globals(), before);
+    t.is(simulations(), undefined);
+  },
+);
+
+test.serial('no step follows the abort, and the program is not accused of it', async (t) => {
+  const controller = new AbortController();
+  const { signal } = controller;
+  const seen: string[] = [];
+
+  const running = simulate({ signal, faults: 'none' }, async ({ seed }) => {
+    seen.push(`seed ${seed}`);
+    if (seed < 2) return;
+    setImmediate(() => seen.push('step'));
+    controller.abort(reason);
+    await sleep(1, undefined, { signal });
+  });
+
+  await t.throwsAsync(running, { is: reason });
+  t.deepEqual(seen, ['seed 1', 'seed 1', 'seed 2']);
+});
+
+test.serial('no seed runs with a signal that is aborted already, or that is none', async (t) => {
+  const never = (): void => t.fail();
+
+  await t.throwsAsync(simulate({ signal: AbortSignal.abort(reason) }, never), { is: reason });
+  await t.throwsAsync(simulate({ signal: new AbortController() as never }, never), {
+    code: 'RAFT_INVALID_OPTION',
+  });
+});
+
+test.serial('an abort ends the shrinking, and a warning names the seed', async (t) => {
+  const controller = new AbortController();
+  const warned = once(process, 'warning');
+  let failedSeed: number | undefined;
+
+  const running = simulate({ signal: controller.signal }, async (sim) => {
+    if (failedSeed !== undefined) controller.abort(reason);
+    await twoCount(countBlindly)(sim).catch((error) => {
+      failedSeed = sim.seed;
+      throw error;
+    });
+  });
+
+  await t.throwsAsync(running, { is: reason });
+  const [{ code, message }] = await warned;
+  t.is(code, 'BALSA_SEED_FAILED');
+  t.regex(message, new RegExp(`after seed ${failedSeed} had failed: Expected values`));
+});
+
+test.serial('the turns of the event loop change nothing that a program sees', async (t) => {
+  const { signal } = new AbortController();
+  const run = async (options: object): Promise<unknown[]> => {
+    const seen: unknown[] = [];
+    await simulate({ ...plain, ...options }, async ({ cluster }) => {
+      await sleep(1);
+      const late = Promise.reject(new Error('gets its handler later'));
+      const first = new Promise((resolve) => setImmediate(resolve));
+      const cleared = setImmediate(() => seen.push('cleared'));
+      setImmediate(() => seen.push('kept'));
+      compute();
+      await first;
+      clearImmediate(cleared);
+      seen.push(await cluster.increment('n'), Math.random(), new Date());
+      await assert.rejects(late);
+    });
+    return seen;
+  };
+
+  t.deepEqual(await run({ signal }), await run({}));
+  t.deepEqual(getEventListeners(signal, 'abort'), []);
+});
+
+test.serial(
+  'a lost rejection, and real work that ends during a turn, still fail the seed',
+  async (t) => {
+    const options = { ...plain, signal: new AbortController().signal };
+
+    const lost = await failureOf(options, async () => {
+      void Promise.reject(new Error('lost'));
+      compute();
+      await sleep(1);
+    });
+    const outside = await failureOf({ ...options, stepsMax: Number.MAX_SAFE_INTEGER }, async () => {
+      let isRead = false;
+      void readFile(new URL(import.meta.url)).then(() => (isRead = true));
+      while (!isRead) await sleep(1);
+      for (const _ of [1, 2]) await sleep(1).then(compute);
+    });
+
+    t.is(lost.cause.message, 'lost');
+    t.regex(outside.cause.message, /outside the simulation: a file/);
+  },
+);
