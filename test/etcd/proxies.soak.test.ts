@@ -21,6 +21,8 @@ async function grpcProxy(t: ExecutionContext): Promise<string> {
   const address = await listen(t, free);
   await once(free.close(), 'close');
   const flags = [`--endpoints=${(await etcd()).addresses}`, `--listen-addr=${address}`];
+  // In 3.5 and 3.6 it exits if it cannot reach itself there.
+  flags.push(`--advertise-client-url=${address}`);
   const proxy = spawn('etcd', ['grpc-proxy', 'start', ...flags], {
     cwd: directoryOf(t),
     stdio: 'ignore',
