@@ -51,12 +51,19 @@ export async function attach(
   signal: AbortSignal,
 ): Promise<View> {
   const opening = { timeoutMs: attachMsMax, seed, signal, mayUpgrade: control };
-  const first = await openDirectory(dataDir, control ? 'hold' : 'read', opening);
+  // A view of a program must not run the directory when that program ends.
+  const first =
+    (await openDirectory(dataDir, 'ask', opening)) ??
+    (await openDirectory(dataDir, control ? 'hold' : 'read', opening));
   const source = first.isCopy ? 'copy' : first.isHost ? 'own' : 'other';
   const left = new AbortController();
-  first.store.on('host-lost', () => left.abort());
   // The next look then fails, and connects anew. The close is awaited there.
-  first.outdated?.().addEventListener('abort', () => void first.close().catch(() => {}));
+  const leave = (): void => void first.close().catch(() => {});
+  first.store.on('host-lost', () => {
+    left.abort();
+    leave();
+  });
+  first.outdated?.().addEventListener('abort', leave);
   const connect = (): Promise<Operator> => {
     left.abort();
     return openAsOperator(dataDir, { mayHost: false });
