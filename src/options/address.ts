@@ -10,8 +10,9 @@ const forms = [
 const shortHost = /^\s*[\w.,@:-]*:\d+\s*$/;
 
 /**
- * What is meant as an address, even if it is a wrong one, must not become a directory: a URL, a
- * host with a port, an IP address, or an empty variable. A drive of Windows has only one letter.
+ * True for a URL, a host with a port, an IP address, and the text of an empty variable. A malformed
+ * address counts too, so that it is refused and does not become a directory. A Windows drive has
+ * only one letter, so it is a path.
  */
 export function isAddress(target: string): boolean {
   return forms.some((form) => form.test(target)) || (shortHost.test(target) && !existsSync(target));

@@ -53,8 +53,8 @@ export interface SimulateOptions {
   /** Whether a failed seed runs again with fewer faults, to see which matter. Default true. */
   readonly shrink?: boolean;
   /**
-   * Whether the first seed, and one that was shrunk, runs twice, to see that it repeats. Default
-   * true, unless only one `seed` runs.
+   * Runs the first seed twice to check that it repeats, and does the same with a failed seed after
+   * shrinking. Default true, unless only one `seed` runs.
    */
   readonly checkRepeat?: boolean;
   /**
