@@ -70,7 +70,7 @@ withEtcd('keys and records of once that end together share a lease', async (t) =
   );
 });
 
-withEtcd('a lease with hundreds of keys gets no more', async (t) => {
+soakWithEtcd('a lease with hundreds of keys gets no more', async (t) => {
   const store = await open(t);
   const batchOf = (name) => Array.from({ length: 100 }, (_, at) => [`${name}${at}`, 1] as const);
 
@@ -79,7 +79,7 @@ withEtcd('a lease with hundreds of keys gets no more', async (t) => {
   t.not(await leaseOf(store, 'd0'), await leaseOf(store, 'a0'));
 });
 
-withEtcd('a write does not fail with another one whose grant it has waited for', async (t) => {
+soakWithEtcd('a write does not fail with another one whose grant it has waited for', async (t) => {
   const { relay, store } = await behindRelay(t);
   const stop = new AbortController();
   const held = relay.next(/LeaseGrant/, (one) => one.hold());
@@ -96,7 +96,7 @@ withEtcd('a write does not fail with another one whose grant it has waited for',
 });
 
 for (const exactlyOnce of [false, true]) {
-  withEtcd(
+  soakWithEtcd(
     `a write whose own lease has ended takes another, exactlyOnce ${exactlyOnce}`,
     async (t) => {
       const store = await open(t, undefined, { exactlyOnce });
@@ -183,7 +183,7 @@ soakWithEtcd('a lease goes when it has no key left, whoever has removed them', a
   t.deepEqual(await other.getMany(keys), [2, undefined, 1]);
 });
 
-withEtcd(
+soakWithEtcd(
   'a store that closes revokes its empty leases, unless a write may still come',
   async (t) => {
     const { relay, store } = await behindRelay(t);
@@ -205,7 +205,7 @@ withEtcd(
   },
 );
 
-withEtcd('a time that etcd refuses is refused at once', async (t) => {
+soakWithEtcd('a time that etcd refuses is refused at once', async (t) => {
   const store = await open(t);
 
   const tooLong = store
@@ -217,7 +217,7 @@ withEtcd('a time that etcd refuses is refused at once', async (t) => {
   t.is(await store.count(), 0);
 });
 
-withEtcd('a lease of the program outlives its last key', async (t) => {
+soakWithEtcd('a lease of the program outlives its last key', async (t) => {
   const [store, owner] = [await open(t), await open(t)];
   const lease = await owner.lease(long);
   await store.set('key', 1, { leaseId: lease.id });

@@ -69,7 +69,7 @@ function shownBy(id: string, seeds: number[], text = 'a text'): Exhibit {
 
 const swarm = { seed: 1, invariant: 'it holds' };
 
-test.serial('the check searches on when a seed has moved, up to its bound', async (t) => {
+soak('the check searches on when a seed has moved, up to its bound', async (t) => {
   const check = (seedsMax) =>
     checkBug(pool, shownBy('moved', [3]), { recorded: { swarm, pinned: null }, seedsMax });
   const pool = poolOf(t);

@@ -41,7 +41,7 @@ const promised: readonly (readonly [string, (report: Shape) => object])[] = [
   ['acknowledged lost digestsEqual', ({ verified }) => verified],
 ];
 
-test.serial('balsa bench --json prints one object with the names that others read', async (t) => {
+soak('balsa bench --json prints one object with the names that others read', async (t) => {
   const args = ['--nodes', '3', '--seconds', '1', '--outstanding', '64', '--seed', '5'];
   const report = reportIn(await balsa(['bench', ...args, '--json']));
   const { config, latencyMicros, baseline, machine, verified } = report;

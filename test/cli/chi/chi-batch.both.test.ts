@@ -21,29 +21,32 @@ const failing = {
   'free.chi': 'show_queue\nquit\n',
 };
 
-test('a run fails that prints something else than expected; one without expectation passes', async (t) => {
-  await using folder = await folderOf(failing);
+soak(
+  'a run fails that prints something else than expected; one without expectation passes',
+  async (t) => {
+    await using folder = await folderOf(failing);
 
-  const ended = await balsa(['chi', 'batch', folder.path, '--repeat', '3', '--json']);
+    const ended = await balsa(['chi', 'batch', folder.path, '--repeat', '3', '--json']);
 
-  t.is(ended.exitCode, 1);
-  t.is(ended.stderr, '');
-  const { passed, failed, scripts, failures } = JSON.parse(ended.stdout);
-  t.deepEqual([passed, failed], [6, 3]);
-  t.deepEqual(
-    scripts.map((one: Record<string, unknown>) => [one['name'], one['runs'], one['passed']]),
-    [
-      ['bad', 3, 0],
-      ['free', 3, 3],
-      ['good', 3, 3],
-    ],
-  );
-  t.deepEqual(failures[0], {
-    script: 'bad',
-    run: 1,
-    failure: `line 1 is '${unknown.trimEnd()} '; expected 'y'`,
-  });
-});
+    t.is(ended.exitCode, 1);
+    t.is(ended.stderr, '');
+    const { passed, failed, scripts, failures } = JSON.parse(ended.stdout);
+    t.deepEqual([passed, failed], [6, 3]);
+    t.deepEqual(
+      scripts.map((one: Record<string, unknown>) => [one['name'], one['runs'], one['passed']]),
+      [
+        ['bad', 3, 0],
+        ['free', 3, 3],
+        ['good', 3, 3],
+      ],
+    );
+    t.deepEqual(failures[0], {
+      script: 'bad',
+      run: 1,
+      failure: `line 1 is '${unknown.trimEnd()} '; expected 'y'`,
+    });
+  },
+);
 
 soak('the report is a table for people, and TAP or JUnit on request', async (t) => {
   await using folder = await folderOf({ ...failing, 'bad.expected': '<&"\u0001>\n' });

@@ -22,29 +22,26 @@ function writeAll(options: object, value: unknown): Promise<unknown> {
   });
 }
 
-test.serial(
-  'the survivor becomes a cluster only with the flag, and the lost stay out',
-  async (t) => {
-    const [dataDir, away] = [directoryOf(t), directoryOf(t)];
-    await writeAll({ dataDir, size: 3 }, 1);
-    for (const id of ['n1', 'n2']) renameSync(join(dataDir, id), join(away, id));
-    await t.throwsAsync(createCluster({ dataDir }), { message: /balsa member recover/ });
-    const before = filesBelow(dataDir);
+soak('the survivor becomes a cluster only with the flag, and the lost stay out', async (t) => {
+  const [dataDir, away] = [directoryOf(t), directoryOf(t)];
+  await writeAll({ dataDir, size: 3 }, 1);
+  for (const id of ['n1', 'n2']) renameSync(join(dataDir, id), join(away, id));
+  await t.throwsAsync(createCluster({ dataDir }), { message: /balsa member recover/ });
+  const before = filesBelow(dataDir);
 
-    const told = await recover(dataDir);
+  const told = await recover(dataDir);
 
-    t.is(told.exitCode, 1);
-    t.regex(told.stdout, /n3 survives.*n1 is lost.*would have voters n3.*may be lost.*--accept/s);
-    t.deepEqual(filesBelow(dataDir), before);
-    t.like(await recover(dataDir, accept), { exitCode: 0, stderr: '' });
-    t.is(await contentsOf({ dataDir, size: 3, threads: 3 }), 'n3: 1');
-    await writeAll({ dataDir }, 2);
-    cpSync(away, dataDir, { recursive: true });
-    await withCluster({ dataDir, size: 3 }, (cluster) => cluster.resize(3));
-    t.is(await contentsOf({ dataDir, size: 3 }), 'n3 n4 n5: 2');
-    t.is((await balsaHere(['status', '--data-dir', dataDir])).exitCode, 0);
-  },
-);
+  t.is(told.exitCode, 1);
+  t.regex(told.stdout, /n3 survives.*n1 is lost.*would have voters n3.*may be lost.*--accept/s);
+  t.deepEqual(filesBelow(dataDir), before);
+  t.like(await recover(dataDir, accept), { exitCode: 0, stderr: '' });
+  t.is(await contentsOf({ dataDir, size: 3, threads: 3 }), 'n3: 1');
+  await writeAll({ dataDir }, 2);
+  cpSync(away, dataDir, { recursive: true });
+  await withCluster({ dataDir, size: 3 }, (cluster) => cluster.resize(3));
+  t.is(await contentsOf({ dataDir, size: 3 }), 'n3 n4 n5: 2');
+  t.is((await balsaHere(['status', '--data-dir', dataDir])).exitCode, 0);
+});
 
 test.serial('a cluster that runs, or has its majority, is refused and untouched', async (t) => {
   const dataDir = directoryOf(t);

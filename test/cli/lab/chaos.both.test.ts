@@ -23,7 +23,7 @@ async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
 }
 
 // Threads: what is tested is that the live cluster, hurt for real, gives a history that is checked.
-test.serial('a live run: a history that is linearizable, its faults, and a page', async (t) => {
+soak('a live run: a history that is linearizable, its faults, and a page', async (t) => {
   await inFolder(async (folder) => {
     const history = join(folder, 'history.jsonl');
     const page = join(folder, 'page.html');

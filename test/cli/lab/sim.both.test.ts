@@ -31,7 +31,7 @@ soak('balsa sim --changes runs seeds with changes, and replay runs the same', as
   t.deepEqual(JSON.parse(replay.stdout).counts.reached, reached);
 });
 
-test('balsa sim replay gives the same trace each time', async (t) => {
+soak('balsa sim replay gives the same trace each time', async (t) => {
   const first = await balsaHere(['sim', 'replay', '7', '--trace']);
   const second = await balsaHere(['sim', 'replay', '7', '--trace']);
 

@@ -24,24 +24,21 @@ async function churn(cluster, keyOf = (_: number) => 'status'): Promise<void> {
   for (let at = 0; at < 100; at += 1) await cluster.set(keyOf(at), String(at).padEnd(100_000));
 }
 
-test.serial(
-  'one key takes a few MiB after many writes, and the store goes on from there',
-  async (t) => {
-    const dataDir = directoryOf(t);
-    {
-      await using cluster = await createCluster({ dataDir, threads: 1, ...patient });
-      await churn(cluster);
-      await cluster.waitForConverged();
-    }
-    t.true(mibsOf(dataDir) <= 8, `${mibsOf(dataDir)} MiB`);
-
+soak('one key takes a few MiB after many writes, and the store goes on from there', async (t) => {
+  const dataDir = directoryOf(t);
+  {
     await using cluster = await createCluster({ dataDir, threads: 1, ...patient });
-    t.is(await cluster.get('status'), '99'.padEnd(100_000));
-    const longest = new Uint8Array(2 ** 19 - 1);
-    await cluster.set('longer than the segment', longest);
-    t.deepEqual(await cluster.get('longer than the segment'), longest);
-  },
-);
+    await churn(cluster);
+    await cluster.waitForConverged();
+  }
+  t.true(mibsOf(dataDir) <= 8, `${mibsOf(dataDir)} MiB`);
+
+  await using cluster = await createCluster({ dataDir, threads: 1, ...patient });
+  t.is(await cluster.get('status'), '99'.padEnd(100_000));
+  const longest = new Uint8Array(2 ** 19 - 1);
+  await cluster.set('longer than the segment', longest);
+  t.deepEqual(await cluster.get('longer than the segment'), longest);
+});
 
 soak('an emptied store gives its room back when it closes', async (t) => {
   const dataDir = directoryOf(t);

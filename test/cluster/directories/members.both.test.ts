@@ -16,25 +16,22 @@ import { contentsOf, filesBelow, patient, withCluster } from './changed.js';
 
 const invalid = { code: 'RAFT_INVALID_OPTION' };
 
-test.serial(
-  'the options of the founding, and the present nodes, open a changed cluster',
-  async (t) => {
-    const dataDir = directoryOf(t);
-    await withCluster({ dataDir, size: 3 }, (cluster) => cluster.set('k', 1));
-    t.false(existsSync(join(dataDir, 'n1', 'members.json')));
+soak('the options of the founding, and the present nodes, open a changed cluster', async (t) => {
+  const dataDir = directoryOf(t);
+  await withCluster({ dataDir, size: 3 }, (cluster) => cluster.set('k', 1));
+  t.false(existsSync(join(dataDir, 'n1', 'members.json')));
 
-    await withCluster({ dataDir, size: 3 }, (cluster) => cluster.removeNode('n1'));
+  await withCluster({ dataDir, size: 3 }, (cluster) => cluster.removeNode('n1'));
 
-    t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n2', 'n3']);
-    for (const named of [{ size: 3, threads: 3 }, { size: 2 }, { nodes: ['n3', 'n2'] }, {}]) {
-      t.is(await contentsOf({ dataDir, ...named }), 'n2 n3: 1');
-    }
-    const message = /has n2, n3\. .*cluster\.resize\(5\)/;
-    await t.throwsAsync(createCluster({ dataDir, size: 5 }), { ...invalid, message });
-    await t.throwsAsync(createCluster({ dataDir, nodes: ['n1', 'n2'] }), invalid);
-    await t.throwsAsync(createCluster({ dataDir, size: 2, nodes: 3 }), invalid);
-  },
-);
+  t.deepEqual(readdirSync(dataDir).sort(), ['members.json', 'n2', 'n3']);
+  for (const named of [{ size: 3, threads: 3 }, { size: 2 }, { nodes: ['n3', 'n2'] }, {}]) {
+    t.is(await contentsOf({ dataDir, ...named }), 'n2 n3: 1');
+  }
+  const message = /has n2, n3\. .*cluster\.resize\(5\)/;
+  await t.throwsAsync(createCluster({ dataDir, size: 5 }), { ...invalid, message });
+  await t.throwsAsync(createCluster({ dataDir, nodes: ['n1', 'n2'] }), invalid);
+  await t.throwsAsync(createCluster({ dataDir, size: 2, nodes: 3 }), invalid);
+});
 
 soak('a cluster opens when no founder is left, and old directories disturb nothing', async (t) => {
   const [dataDir, backup] = [directoryOf(t), directoryOf(t)];
