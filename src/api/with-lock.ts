@@ -5,35 +5,13 @@ import { cleanUp } from '../time/clean-up.js';
 import type { Clock } from '../time/clock.js';
 import type { BalsaStore, LockedCode, LockedStore } from './balsa-store.js';
 import { writeOptionNames } from './call-options.js';
+import { type MethodName, methodsWhere, methodTable } from './method-table.js';
 import type { LeaseOptions, Lock, WriteOptions } from './store.js';
 
 type Method = (...args: unknown[]) => unknown;
 
-const reads = [
-  'get',
-  'peek',
-  'has',
-  'ttl',
-  'entry',
-  'getMany',
-  'entries',
-  'keys',
-  'count',
-  'watch',
-] as const;
-
-/** Where each write has its options. */
-const writes = {
-  set: 2,
-  delete: 1,
-  deleteMany: 1,
-  increment: 2,
-  cas: 3,
-  setMany: 1,
-  expire: 2,
-  persist: 1,
-  transaction: 1,
-} as const satisfies Partial<Record<keyof LockedStore, number>>;
+const reads = methodsWhere(({ on, effect }) => on === 'keys' && effect === 'read');
+const writes = methodsWhere(({ on, effect }) => on === 'keys' && effect === 'write');
 
 /** Where a call of `withLock` is made. */
 interface Scope {
@@ -92,7 +70,7 @@ function lockedStoreOf(scope: Scope, underWay: Set<Promise<unknown>>): LockedSto
     underWay.add(result);
     return await result.finally(() => underWay.delete(result));
   };
-  const call = (name: keyof BalsaStore, args: unknown[]): unknown =>
+  const call = (name: MethodName, args: unknown[]): unknown =>
     (store[name] as Method).apply(store, args);
   const locked: Record<string, unknown> = {
     token: locks.at(-1)?.token,
@@ -105,10 +83,11 @@ function lockedStoreOf(scope: Scope, underWay: Set<Promise<unknown>>): LockedSto
     },
   };
   for (const name of reads) locked[name] = (...args: unknown[]) => call(name, args);
-  for (const [name, at] of Object.entries(writes)) {
+  for (const name of writes) {
+    const at = methodTable[name].args.indexOf('options');
     locked[name] = (...args: unknown[]) => {
       const before = Array.from({ length: at }, (_, position) => args[position]);
-      return fenced((options) => call(name as keyof BalsaStore, [...before, options]), args[at]);
+      return fenced((options) => call(name, [...before, options]), args[at]);
     };
   }
   return locked as unknown as LockedStore;

@@ -52,6 +52,15 @@ export const stalledWorkers: Record<string, Workers> = {
       return succeeded && dropping(store);
     },
   },
+  'a deadline in a value of setMany': {
+    claim: async (store) => {
+      const owner = await store.get<string>('claim');
+      const until = owner && (await store.get<number>(`until/${owner}`));
+      if (until && until > Date.now()) return false;
+      await store.setMany([[`until/${store.id}`, Date.now() + ttlMs]]);
+      return (await store.cas('claim', owner, store.id)).succeeded && dropping(store);
+    },
+  },
   'a heartbeat': {
     claim: async (store) => {
       const owner = await store.get<string>('claim');

@@ -4,6 +4,7 @@
  *
  * The methods of the classes are replaced while a simulation runs. So no store pays for it otherwise.
  */
+import { methodsWhere } from '../../../api/method-table.js';
 import { RaftError } from '../../../errors.js';
 import { storeClasses } from '../../../runtime/simulated.js';
 import { simulatedKey } from '../../sim/client.js';
@@ -14,10 +15,8 @@ import type { Callback } from './timers.js';
 
 /** Every call of an engine passes one of them, also if the program has bound its method before. */
 const methods = [
-  ...['get', 'peek', 'entry', 'getMany', 'entries', 'keys', 'count', 'watch', 'readPage'],
-  ...['set', 'delete', 'increment', 'cas', 'setMany', 'transaction', 'commit', 'compact'],
-  ...['has', 'ttl', 'deleteMany', 'expire', 'persist'],
-  ...['lease', 'lock', 'locks', 'breakLock', 'machine', 'readIndex'],
+  ...methodsWhere(({ effect }) => effect !== 'none'),
+  ...['readPage', 'commit', 'machine', 'readIndex'],
 ];
 
 interface StoreInside {

@@ -1,5 +1,6 @@
 /** Follows each call of one store from its beginning to its end, and lets faults hit it. */
 import { codecs } from '../../../api/codec.js';
+import { methodsWhere } from '../../../api/method-table.js';
 import type { Lease } from '../../../api/store.js';
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
 import { isRaftError, RaftError } from '../../../errors.js';
@@ -21,6 +22,7 @@ import {
   writtenKeys,
 } from './call.js';
 import type { CallSite } from './call-site.js';
+import { argumentOf } from './call-table.js';
 import { copyArguments } from './held-calls.js';
 import { type ConnectionLoss, connectionError } from './lost-connection.js';
 
@@ -41,9 +43,10 @@ const retriesMax = 70_000;
 const peeksMax = 1_000_000;
 
 /** These go on with something that has begun, or etcd does not have them. */
-const neverHeld = ['release', 'close', 'watch', 'entries', 'keys', 'submit', 'query'];
-/** Where the options are, if a value comes before them. */
-const optionsAt: Readonly<Record<string, number>> = { set: 2, cas: 3 };
+const neverHeld = [
+  ...methodsWhere(({ returns }) => returns === 'iterator'),
+  ...['release', 'close', 'submit', 'query'],
+];
 
 export class CallNotes {
   readonly #bed: TestBed;
@@ -218,11 +221,6 @@ function hasClaimed({ isClaim, steps }: Call, result: unknown): boolean {
   return Object(result).succeeded !== false;
 }
 
-/** Where the options of a call are, if it has any. */
-export function optionsPosition({ method, args }: Call): number {
-  return optionsAt[method] ?? args.length - 1;
-}
-
 function optionsOf(call: Call): Options {
-  return Object(call.args[optionsPosition(call)]);
+  return Object(argumentOf(call, 'options'));
 }

@@ -2,6 +2,7 @@
 import { inspect } from 'node:util';
 import { keyText } from '../../../api/key-range.js';
 import type { CallSite } from './call-site.js';
+import { keysOf, rowOf } from './call-table.js';
 
 /** A method with its arguments. */
 export interface Step {
@@ -55,38 +56,23 @@ export function resultText(method: string, value: unknown): string {
   if (['lease', 'release', 'close', 'compact'].includes(method)) return '';
   if (method === 'transaction' && value === undefined) return '';
   if (method === 'lock') return `: token ${token}`;
-  if (!['watch', 'entries', 'keys'].includes(method)) return `: ${valueText(value)}`;
+  if (rowOf(method).returns !== 'iterator') return `: ${valueText(value)}`;
   return done ? ': the end' : `: ${valueText(next)}`;
 }
 
-/** The methods that change keys or locks, and that etcd has too. */
-export const writes: ReadonlySet<string> = new Set([
-  'set',
-  'delete',
-  'deleteMany',
-  'increment',
-  'cas',
-  'setMany',
-  'expire',
-  'persist',
-  'commit',
-  'transaction',
-  'breakLock',
-]);
-
 /** The keys that a call writes. `all` if they are not known before it runs. */
-export function writtenKeys({ method, args: [first], steps = [] }: Call): string[] | 'all' {
-  if (!writes.has(method) || method === 'breakLock') return [];
-  let keys: unknown[] = [first];
-  if (method === 'commit') keys = steps.filter(isWrite).map(({ args }) => args[0]);
-  else if (method === 'deleteMany' && Array.isArray(first)) keys = first;
-  else if (method === 'setMany' && Array.isArray(first)) keys = first.map((pair) => pair?.[0]);
+export function writtenKeys(call: Call): string[] | 'all' {
+  const { method, steps = [] } = call;
+  if (!isWrite(call)) return [];
+  if (method === 'transaction') return 'all';
+  const keys = [call, ...steps].filter(isWrite).flatMap(keysOf);
   const names = keys.map((key) => (key instanceof Uint8Array ? keyText(key) : key));
   return names.every((name) => typeof name === 'string') ? names : 'all';
 }
 
+/** Whether it changes keys or locks. etcd has all such methods, too. */
 export function isWrite({ method }: Step): boolean {
-  return writes.has(method);
+  return rowOf(method).effect === 'write';
 }
 
 /** The part of its key that is no id: `order/` of `order/17`, and all of `stock`. */

@@ -8,6 +8,7 @@ import { isPlain } from '../../../options/fields.js';
 import type { Value } from '../../../protocol/value.js';
 import type { Clock } from '../../../time/clock.js';
 import type { Step } from './call.js';
+import { itemsOf, rowOf } from './call-table.js';
 
 type Keys = readonly string[] | 'all';
 
@@ -77,9 +78,6 @@ export class HeldCalls {
   }
 }
 
-/** Which arguments of a method are values. */
-const valuesAt: Readonly<Record<string, readonly number[]>> = { set: [1], cas: [1, 2] };
-
 /**
  * The arguments as they are now, because the program may change them while the call is held.
  * `undefined` if they cannot be copied.
@@ -90,11 +88,12 @@ export function copyArguments({ method, args }: Step, codec: Codec): unknown[] |
   const copyPair = ([key, value]: unknown[]): unknown => [copy(key), copyValue(value)];
   try {
     return args.map((arg, at) => {
-      if (valuesAt[method]?.includes(at)) return copyValue(arg);
-      if (at > 0 || !method.endsWith('Many')) return copy(arg);
-      // An iterator can be read only once, and may have no end.
-      if (!Array.isArray(arg) && !(arg instanceof Map)) throw new TypeError('not a list');
-      return Array.from(arg as unknown[][], method === 'setMany' ? copyPair : copy);
+      const role = rowOf(method).args[at];
+      if (role === 'value' || role === 'expected') return copyValue(arg);
+      if (role !== 'keys' && role !== 'pairs') return copy(arg);
+      const items = itemsOf(arg) as unknown[][] | undefined;
+      if (items === undefined) throw new TypeError('not a list');
+      return items.map(role === 'pairs' ? copyPair : copy);
     });
   } catch {
     return undefined;

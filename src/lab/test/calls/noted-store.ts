@@ -1,37 +1,36 @@
 /** A store whose calls are noted: for faults, for the page, and to say what a program waits for. */
+import { methodsWhere } from '../../../api/method-table.js';
 import { tryGet } from '../../../api/refusal.js';
 import type { Client } from '../../../client/client.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
 import { isPlain } from '../../../options/fields.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread, StoreSettings } from '../thread.js';
-import { type Call, type Step, writes } from './call.js';
-import { CallNotes, optionsPosition } from './call-notes.js';
+import type { Call, Step } from './call.js';
+import { CallNotes } from './call-notes.js';
 import { callSiteOf } from './call-site.js';
+import { positionOf, rowOf, valuesOf } from './call-table.js';
 
 type Method = (...args: unknown[]) => unknown;
 type Methods = Record<string, Method>;
 
 /** The methods of a store that resolve to something. `withLock` is made of them. */
 const storeCalls = [
-  ...[...writes].filter((name) => name !== 'commit' && name !== 'transaction'),
-  ...['get', 'entry', 'getMany', 'has', 'ttl', 'count', 'readIndex'],
-  ...['lease', 'lock', 'locks', 'compact'],
-];
+  ...methodsWhere(({ effect, returns }) => effect !== 'none' && returns === 'promise'),
+  'readIndex',
+].filter((name) => name !== 'transaction');
 
 /** Methods that give an object with calls of its own. */
-const objectCalls = {
-  machine: ['submit', 'query'],
-  watch: ['next'],
-  entries: ['next'],
-  keys: ['next'],
-} as const;
+const objectCalls: readonly (readonly [method: string, inner: readonly string[]])[] = [
+  ['machine', ['submit', 'query']],
+  ...methodsWhere(({ returns }) => returns === 'iterator').map((name) => [name, ['next']] as const),
+];
 
 /** The same for methods that resolve to such an object. */
 const resultCalls: Readonly<Record<string, string>> = { lock: 'release', lease: 'close' };
 
-/** The methods of an atomic write and of a transaction. */
-const stepCalls = ['check', 'get', 'getMany', 'set', 'delete', 'increment'];
+/** An atomic write and a transaction have some of these methods. */
+const stepCalls = ['check', ...methodsWhere(({ on }) => on === 'keys')];
 
 /** A handle of its own to a client of a thread. Closing it leaves the others open. */
 export function notedStore(
@@ -58,7 +57,7 @@ class NotedStore {
     this.#thread = thread;
     this.#notes = new CallNotes(bed, thread, settings);
     for (const name of storeCalls) this.#wrap(methods, name, (args) => ({ method: name, args }));
-    for (const [method, inner] of Object.entries(objectCalls)) {
+    for (const [method, inner] of objectCalls) {
       this.#wrapResult(methods, method, (made, first) => {
         for (const name of inner) {
           const named = (args: unknown[]): Call =>
@@ -167,17 +166,17 @@ class NotedStore {
     const { limits } = this.#bed;
     const { method, args } = call;
     if (this.#bed.isOver) return call;
-    const value = method === 'set' ? args[1] : method === 'cas' ? args[2] : undefined;
-    const at = optionsPosition(call);
+    const at = positionOf(method, 'options');
+    const ttlAt = positionOf(method, 'ttlMs');
     const options = Object(args[at]) as { readonly ttlMs?: unknown };
-    const stated = method === 'expire' ? args[1] : options.ttlMs;
-    const isOfKey = !(method in resultCalls);
-    const hasDeadline = value !== undefined && limits.noteDeadlines(value);
+    const stated = ttlAt < 0 ? options.ttlMs : args[ttlAt];
+    const isOfKey = rowOf(method).on === 'keys';
+    const hasDeadline = valuesOf(call).filter((value) => limits.noteDeadlines(value)).length > 0;
     const isClaim = hasDeadline || (isOfKey && stated !== undefined);
     if (isClaim) this.#thread.hasWrittenTtl = true;
     if (stated === undefined) return { ...call, isClaim };
     const ttlMs = limits.ttlOf(stated, { isOfKey });
-    if (method === 'expire') return { ...call, isClaim, args: args.with(1, ttlMs) };
+    if (ttlAt >= 0) return { ...call, isClaim, args: args.with(ttlAt, ttlMs) };
     const isSame = ttlMs === stated || !isPlain(options);
     return { ...call, isClaim, args: isSame ? args : args.with(at, { ...options, ttlMs }) };
   }

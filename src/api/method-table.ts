@@ -1,0 +1,89 @@
+/**
+ * The methods of a store, for code that wraps them: `withLock` and the simulator.
+ *
+ * The compiler demands a row for each method of `BalsaStore`, with a role for each parameter.
+ */
+import type { BalsaStore, LockedStore } from './balsa-store.js';
+
+/** What an argument is. `pairs` are keys with their values, and `target` is a key or a range. */
+export type Role =
+  | ('key' | 'keys' | 'range' | 'target')
+  | ('value' | 'expected' | 'pairs')
+  | ('ttlMs' | 'options' | 'other');
+
+export interface MethodRow {
+  /**
+   * - `read`: it changes nothing.
+   * - `write`: it changes keys or locks, and its outcome can be unknown.
+   * - `request`: it asks the store for something else, such as a lease.
+   * - `none`: it sends no request of its own.
+   */
+  readonly effect: 'read' | 'write' | 'request' | 'none';
+  /** What it works on. `LockedStore` has the methods on `keys`. */
+  readonly on: 'keys' | 'leases' | 'store';
+  readonly returns: 'promise' | 'iterator' | 'value';
+  readonly args: readonly Role[];
+}
+
+type Roles<Args> = { readonly [At in keyof Args]-?: Role };
+
+/** The row that fits the signature of a method. */
+type RowOf<Name extends MethodName> = MethodRow & {
+  readonly on: Name extends Exclude<keyof LockedStore, 'withLock'> ? 'keys' : 'leases' | 'store';
+  readonly returns: ReturnType<BalsaStore[Name]> extends Promise<unknown>
+    ? 'promise'
+    : ReturnType<BalsaStore[Name]> extends AsyncIterable<unknown>
+      ? 'iterator'
+      : 'value';
+  readonly args: Roles<Parameters<BalsaStore[Name]>>;
+};
+
+export type MethodName = keyof BalsaStore & string;
+
+const read = { effect: 'read', on: 'keys', returns: 'promise' } as const;
+const write = { effect: 'write', on: 'keys', returns: 'promise' } as const;
+
+export const methodTable: { readonly [Name in MethodName]: RowOf<Name> } = {
+  get: { ...read, args: ['key', 'options'] },
+  peek: { ...read, returns: 'value', args: ['key'] },
+  has: { ...read, args: ['key', 'options'] },
+  ttl: { ...read, args: ['key', 'options'] },
+  entry: { ...read, args: ['key', 'options'] },
+  getMany: { ...read, args: ['keys', 'options'] },
+  entries: { ...read, returns: 'iterator', args: ['range', 'options'] },
+  keys: { ...read, returns: 'iterator', args: ['range', 'options'] },
+  count: { ...read, args: ['range', 'options'] },
+  watch: { ...read, returns: 'iterator', args: ['target', 'options'] },
+
+  set: { ...write, args: ['key', 'value', 'options'] },
+  setMany: { ...write, args: ['pairs', 'options'] },
+  delete: { ...write, args: ['target', 'options'] },
+  deleteMany: { ...write, args: ['keys', 'options'] },
+  increment: { ...write, args: ['key', 'other', 'options'] },
+  cas: { ...write, args: ['key', 'expected', 'value', 'options'] },
+  expire: { ...write, args: ['key', 'ttlMs', 'options'] },
+  persist: { ...write, args: ['key', 'options'] },
+  transaction: { ...write, args: ['other', 'options'] },
+  atomic: { effect: 'none', on: 'keys', returns: 'value', args: [] },
+
+  lease: { effect: 'request', on: 'leases', returns: 'promise', args: ['options'] },
+  lock: { effect: 'request', on: 'leases', returns: 'promise', args: ['other', 'options'] },
+  withLock: {
+    effect: 'none',
+    on: 'leases',
+    returns: 'promise',
+    args: ['other', 'other', 'options'],
+  },
+  locks: { ...read, on: 'leases', args: ['options'] },
+  breakLock: { ...write, on: 'leases', args: ['other', 'options'] },
+
+  compact: { effect: 'request', on: 'store', returns: 'promise', args: ['other', 'options'] },
+  close: { effect: 'none', on: 'store', returns: 'promise', args: [] },
+  ref: { effect: 'none', on: 'store', returns: 'value', args: [] },
+  unref: { effect: 'none', on: 'store', returns: 'value', args: [] },
+};
+
+/** The names of the methods whose rows pass a test. */
+export function methodsWhere(passes: (row: MethodRow) => boolean): MethodName[] {
+  return (Object.keys(methodTable) as MethodName[]).filter((name) => passes(methodTable[name]));
+}

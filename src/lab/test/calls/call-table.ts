@@ -1,0 +1,63 @@
+/** The table of the store's methods, with the calls of the objects that a store returns. */
+import { type MethodRow, methodTable, type Role } from '../../../api/method-table.js';
+import type { Atomic, Transaction } from '../../../api/store.js';
+import type { MachineClient } from '../../../client/client.js';
+
+type Name = keyof Atomic | keyof Transaction | keyof MachineClient | 'release' | 'readIndex';
+
+const request = { effect: 'request', on: 'store', returns: 'promise' } as const;
+
+/** A step of a transaction or of an atomic write has the row of the store's method of its name. */
+const callTable: Readonly<Record<Name, MethodRow> & Record<string, MethodRow>> = {
+  ...methodTable,
+  check: { effect: 'none', on: 'keys', returns: 'value', args: ['other'] },
+  commit: { effect: 'write', on: 'keys', returns: 'promise', args: ['options'] },
+  release: { ...request, on: 'leases', args: ['other'] },
+  readIndex: { ...request, args: ['options'] },
+  // The notes of these begin with the name of the machine.
+  submit: { ...request, args: ['other', 'other', 'options'] },
+  query: { ...request, args: ['other', 'other', 'options'] },
+};
+
+/** A method with its arguments. */
+interface Invocation {
+  readonly method: string;
+  readonly args: readonly unknown[];
+}
+
+export function rowOf(method: string): MethodRow {
+  return callTable[method] as MethodRow;
+}
+
+/** Where the argument with this role stands; -1 if the method has none. */
+export function positionOf(method: string, role: Role): number {
+  return rowOf(method).args.indexOf(role);
+}
+
+export function argumentOf({ method, args }: Invocation, role: Role): unknown {
+  return args[positionOf(method, role)];
+}
+
+/** The items of a collection. `undefined` for an iterator: it can be read only once. */
+export function itemsOf(list: unknown): unknown[] | undefined {
+  const isCollection = Array.isArray(list) || list instanceof Map || list instanceof Set;
+  return isCollection ? [...list] : undefined;
+}
+
+/** The keys and ranges that a call names. `undefined` stands for those of an iterator. */
+export function keysOf({ method, args }: Invocation): unknown[] {
+  return rowOf(method).args.flatMap((role, at) => {
+    if (role === 'key' || role === 'range' || role === 'target') return [args[at]];
+    if (role === 'keys') return itemsOf(args[at]) ?? [undefined];
+    return role === 'pairs'
+      ? (itemsOf(args[at])?.map((pair) => Object(pair)[0]) ?? [undefined])
+      : [];
+  });
+}
+
+/** The values that a call writes, except those of an iterator. */
+export function valuesOf(call: Invocation): unknown[] {
+  const pairs = itemsOf(argumentOf(call, 'pairs')) ?? [];
+  const values = [argumentOf(call, 'value'), ...pairs.map((pair) => Object(pair)[1])];
+  return values.filter((value) => value !== undefined);
+}

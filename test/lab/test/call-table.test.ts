@@ -1,0 +1,47 @@
+/** The simulator finds the keys, values and options of a call by the table of methods. */
+import test from 'ava';
+import { codecs } from '../../../src/api/codec.js';
+import { writtenKeys } from '../../../src/lab/test/calls/call.js';
+import { argumentOf, valuesOf } from '../../../src/lab/test/calls/call-table.js';
+import { copyArguments } from '../../../src/lab/test/calls/held-calls.js';
+
+const call = (method: string, ...args: unknown[]) => ({ method, args });
+
+test('the keys of a write are known, unless it has a range, an iterator or code', (t) => {
+  const steps = [call('check', { key: 'x' }), call('set', 'a', 1), call('increment', 'b')];
+
+  t.deepEqual(writtenKeys({ ...call('commit'), steps }), ['a', 'b']);
+  t.deepEqual(writtenKeys(call('setMany', new Map([['a', 1]]))), ['a']);
+  t.deepEqual(writtenKeys(call('deleteMany', new Set(['a', 'b']))), ['a', 'b']);
+  t.deepEqual(writtenKeys(call('breakLock', 'a')), []);
+  t.deepEqual(writtenKeys(call('getMany', ['a'])), []);
+  t.is(writtenKeys(call('delete', { prefix: 'a' })), 'all');
+  t.is(writtenKeys(call('deleteMany', ['a'].values())), 'all');
+  t.is(writtenKeys({ ...call('transaction', () => {}), steps }), 'all');
+});
+
+test('the written values are those of set, cas and setMany', (t) => {
+  t.deepEqual(valuesOf(call('set', 'a', 1)), [1]);
+  t.deepEqual(valuesOf(call('cas', 'a', 1, 2)), [2]);
+  t.deepEqual(valuesOf(call('setMany', Object.entries({ a: 1, b: 2 }))), [1, 2]);
+  t.deepEqual(valuesOf(call('increment', 'a', 5)), []);
+});
+
+test('a command of a machine is not taken for the options of its call', (t) => {
+  const options = { timeoutMs: 5 };
+
+  t.is(argumentOf(call('submit', 'jobs', options), 'options'), undefined);
+  t.is(argumentOf(call('submit', 'jobs', 1, options), 'options'), options);
+});
+
+test('a held call keeps its keys and values as they were', (t) => {
+  const [keys, value] = [new Set(['a']), { n: 1 }];
+
+  const copies = [call('deleteMany', keys), call('setMany', [['a', value]])].map((held) =>
+    copyArguments(held, codecs.balsa),
+  );
+  keys.add('b');
+  value.n = 2;
+
+  t.deepEqual(copies, [[['a']], [[['a', { n: 1 }]]]]);
+});
