@@ -1,10 +1,11 @@
 /**
  * Keys and ranges as bytes, which is what every engine compares.
  *
- *     'a'                    a        up to and without  a 00
- *     { prefix: 'a' }        a        up to and without  b
- *     { gt: 'a', lte: 'b' }  a 00     up to and without  b 00
- *     {}                     the lowest key   up to the last key
+ *     'a'                         a                up to and without  a 00
+ *     { prefix: 'a' }             a                up to and without  b
+ *     { gt: 'a', lte: 'b' }       a 00             up to and without  b 00
+ *     { prefix: 'a', gt: 'am' }   am 00            up to and without  b
+ *     {}                          the lowest key   up to the last key
  *
  * Other programs may use keys that are no text. `keyText` gives them a text all the same: each byte
  * that is not UTF-8 becomes half a character, from U+DC80 to U+DCFF, which no well-formed text has.
@@ -84,23 +85,40 @@ export function fieldsOfRange(range: unknown): Record<string, unknown> {
   return checkOption(anyRange, 'range', range);
 }
 
-/** The span of a range. If no key can be in it, it ends where it starts. */
+/**
+ * The span of a range to read. Beside a prefix, a bound may be `undefined`: the first page has no
+ * cursor, and the prefix still confines the read.
+ */
 export function spanOfRange(range: unknown = {}, options: KeyOptions = {}): KeySpan {
+  const fields = fieldsOfRange(range);
+  if (fields['prefix'] === undefined) return spanOfFields(fields, options);
+  const given = Object.entries(fields).filter(([name, key]) => key !== undefined || !isEnd(name));
+  return spanOfFields(Object.fromEntries(given), options);
+}
+
+/** The keys that fit all fields of a range. If there can be none, the span ends where it starts. */
+function spanOfFields(fields: Record<string, unknown>, options: KeyOptions): KeySpan {
   const { keyBytesMax } = options;
   const given: Partial<Record<End, Uint8Array>> = {};
-  for (const [name, key] of Object.entries(fieldsOfRange(range))) {
+  for (const [name, key] of Object.entries(fields)) {
     if (!isEnd(name)) throw invalidOption(name, 'does not exist', expectedRange);
-    // An `undefined` by mistake is refused for the same reason.
+    // An `undefined` by mistake would widen the range, so it is refused.
     given[name] = bytesOf(key, { name, keyBytesMax });
   }
   for (const [one, other] of exclusive) {
     if (given[one] === undefined || given[other] === undefined) continue;
     throw invalidOption(other, `is given beside ${one}`, expectedRange);
   }
-  const { prefix } = given;
+  const { prefix, gt, gte, lt, lte } = given;
+  const [from, to] = [gt ?? gte, lt ?? lte];
+  if (from && to && Buffer.compare(from, to) > 0) {
+    throw invalidValue('range', fields, 'a range whose lower end is not above its upper end');
+  }
   const lowest = options.hasEmptyKey ? nothing : new Uint8Array(1);
-  if (prefix) return { start: firstFrom(prefix, lowest), end: afterPrefix(prefix) };
-  return spanBetween(range, given, lowest);
+  const start = [prefix, gt ? after(gt) : gte].reduce<Uint8Array>(higher, lowest);
+  const end = lower(prefix && afterPrefix(prefix), lte ? after(lte) : lt);
+  // An empty span has one form, so that engines need not know others.
+  return { start, end: end && higher(start, end) };
 }
 
 /** Whether a range is meant, and not one key. */
@@ -110,7 +128,7 @@ export function isRange(target: Key | KeyRange): target is KeyRange {
 
 /** The span of one key or of a range. */
 export function spanOf(target: Key | KeyRange, options: KeyOptions = {}): KeySpan {
-  if (isRange(target)) return spanOfRange(target, options);
+  if (isRange(target)) return spanOfFields(fieldsOfRange(target), options);
   return spanOfKey(keyBytes(target, options));
 }
 
@@ -129,7 +147,7 @@ export function deletedSpanOf(target: Key | KeyRange, options: KeyOptions = {}):
       { type: 'DeprecationWarning', code: 'BALSA_DELETE_ALL' },
     );
   }
-  return spanOfRange(fields, options);
+  return spanOfFields(fields, options);
 }
 
 /** The same for a watch. Refuses a range that no key can be in, because it would wait for ever. */
@@ -152,16 +170,12 @@ export function isEmptySpan({ start, end }: KeySpan): boolean {
 
 type End = 'prefix' | 'gt' | 'gte' | 'lt' | 'lte';
 const exclusive: readonly (readonly [End, End])[] = [
-  ['prefix', 'gt'],
-  ['prefix', 'gte'],
-  ['prefix', 'lt'],
-  ['prefix', 'lte'],
   ['gt', 'gte'],
   ['lt', 'lte'],
 ];
 
 const expectedKey = 'a well-formed text or bytes';
-const expectedRange = '{ prefix }, or one of gt and gte, and one of lt and lte';
+const expectedRange = 'a range with any of prefix, gt or gte, and lt or lte';
 
 const ends: readonly string[] = ['prefix', 'gt', 'gte', 'lt', 'lte'];
 const anyRange = rangeFields(
@@ -173,27 +187,15 @@ function isEnd(name: string): name is End {
   return ends.includes(name);
 }
 
-function spanBetween(
-  range: unknown,
-  { gt, gte, lt, lte }: Partial<Record<End, Uint8Array>>,
-  lowest: Uint8Array,
-): KeySpan {
-  const from = gt ?? gte;
-  const to = lt ?? lte;
-  if (from && to && Buffer.compare(from, to) > 0) {
-    throw invalidValue('range', range, 'a range whose lower end is not above its upper end');
-  }
-  const start = gt ? after(gt) : firstFrom(gte ?? nothing, lowest);
-  const stop = lte ? after(lte) : lt;
-  // An empty span has one form, so that engines need not know others.
-  return stop && Buffer.compare(start, stop) > 0 ? { start, end: start } : { start, end: stop };
-}
-
 const nothing = new Uint8Array(0);
 
-/** The first key that is not below these bytes. `lowest` is the lowest key of all. */
-function firstFrom(bytes: Uint8Array, lowest: Uint8Array): Uint8Array {
-  return bytes.length === 0 ? lowest : bytes;
+function higher(one: Uint8Array, other: Uint8Array | undefined): Uint8Array {
+  return other && Buffer.compare(other, one) > 0 ? other : one;
+}
+
+/** Of two ends. `undefined` is behind all keys. */
+function lower(one: Uint8Array | undefined, other: Uint8Array | undefined): Uint8Array | undefined {
+  return !one || (other && Buffer.compare(other, one) < 0) ? other : one;
 }
 
 /** The next possible key: the same with a zero byte behind it. */

@@ -36,9 +36,20 @@ export type { Consistency, Settled, Value };
 /** A text stands for its bytes in UTF-8. Keys are ordered by their bytes. */
 export type Key = string | Uint8Array;
 
-/** The keys that begin with a prefix, or those between two ends. `{ prefix: '' }` is all keys. */
+/**
+ * The keys that begin with a prefix, that lie within bounds, or both. `{ prefix: '' }` is all keys.
+ *
+ * A bound that is `undefined` is refused. Only `entries`, `keys` and `count` ignore it, and only
+ * beside a prefix: the first page of a list has no cursor.
+ */
 export type KeyRange =
-  | { readonly prefix: Key }
+  | {
+      readonly prefix: Key;
+      readonly gt?: Key | undefined;
+      readonly gte?: Key | undefined;
+      readonly lt?: Key | undefined;
+      readonly lte?: Key | undefined;
+    }
   | {
       readonly gt?: Key;
       readonly gte?: Key;

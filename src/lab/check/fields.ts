@@ -4,7 +4,7 @@
  */
 import type { Json } from './json.js';
 
-/** Keys that begin with a prefix, or those between two ends; `{}` stands for all keys. */
+/** Keys that begin with a prefix, that lie within bounds, or both; `{}` stands for all keys. */
 export interface SeenRange {
   /** Keys that begin with this. */
   readonly prefix?: string;
@@ -104,7 +104,7 @@ const flag: Field = {
 };
 
 const range: Field = {
-  expected: 'an object with a prefix, or with gt, gte, lt or lte, all strings',
+  expected: 'an object with any of prefix, gt, gte, lt and lte, all strings',
   accepts: (value) => isRecord(value) && ends.every((end) => isMissingOr(text, value[end])),
 };
 const ends = ['prefix', 'gt', 'gte', 'lt', 'lte'];

@@ -32,6 +32,10 @@ test.serial('a command line that names no store, or all keys to delete, is refus
     [['delete', '--data-dir', 'a'], /the key is missing/],
     [['delete', '--prefix', '', '--data-dir', 'a'], /not empty/],
     [['delete', '--prefix', '""', '--quoted', '--data-dir', 'a'], /not empty/],
+    [['delete', '--prefix', '', '--lt', 'b', '--data-dir', 'a'], /not empty/],
+    [['delete', '--gt', '', '--data-dir', 'a'], /--gt/],
+    [['delete', '--gte', '""', '--quoted', '--data-dir', 'a'], /not empty/],
+    [['delete', 'a', '--lt', 'b', '--data-dir', 'a'], /--lt is given beside a key/],
     [['get', 'a\ufffd', '--data-dir', 'a'], /expected UTF-8/],
     [['get', '-\u001b[2J'], /unknown option '-\\u001b\[2J'/],
   ] as const;
@@ -55,6 +59,19 @@ test.serial('a write that fails says so if it may have been done', async (t) => 
 
     t.is(/may have been done/.test(said.join('')), outcome === 'unknown');
   }
+});
+
+soak('bounds narrow the prefix of keys, delete and watch', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  await cluster.setMany(['a', 'b/1', 'b/2', 'b/3', 'c'].map((key) => [key, 1]));
+  const printed = async (line: string) => (await place.run(...line.split(' '))).stdout;
+
+  t.is(await printed('keys b/ --gt b/1'), 'b/2\nb/3\n');
+  t.is(await printed('keys --gte b/3'), 'b/3\nc\n');
+  t.is(await printed('delete --prefix b/ --lt b/3'), '2\n');
+  const watched = await printed('watch --prefix b/ --lte b/1 --since 2 --limit 1');
+  t.is(watched, '{"type":"delete","key":"b/1","revision":3}\n');
 });
 
 soak('conditions, deadlines, ranges and the past do what their options do', async (t) => {

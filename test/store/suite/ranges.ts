@@ -41,18 +41,32 @@ const between: readonly Part[] = lower.flatMap((from, i) =>
       has: (key: Uint8Array) => from.has(key) && to.has(key),
     })),
 );
+/** Some of all prefixes with bounds: inside of the prefix, around it, and beside it. */
+const narrowed: readonly Part[] = prefixes.flatMap((prefix, i) =>
+  [...lower, ...upper, ...between]
+    .filter((_, j) => (7 * i + j) % 47 === 0)
+    .map((bounds) => ({
+      range: { ...prefix.range, ...bounds.range },
+      has: (key: Uint8Array) => prefix.has(key) && bounds.has(key),
+    })),
+);
 const parts: readonly Part[] = [
   { range: {}, has: () => true },
   ...prefixes,
   ...lower,
   ...upper,
   ...between,
+  ...narrowed,
 ];
 
 const wrongRanges: readonly unknown[] = [
   { gt: 'b', lt: 'a' },
   { gte: 'b', lte: 'a' },
-  { prefix: 'a', gt: 'a' },
+  { prefix: 'a', gt: 'ab', lt: 'aa' },
+  { prefix: undefined, lt: 'b' },
+  { prefix: 'a', lt: null },
+  { prefix: 'a', from: undefined },
+  { gte: 'a', lt: undefined },
   { gt: 'a', gte: 'a' },
   { lt: 'a', lte: 'a' },
   { prefix: undefined },
@@ -95,6 +109,30 @@ export function testRanges(fact: Fact, longFact: Fact): void {
     t.is(await codeOf(() => store.count({ limit: 0 })), 'RAFT_INVALID_OPTION');
     t.is(await codeOf(() => store.delete(range)), 'RAFT_INVALID_OPTION');
     t.is(await store.count(range, { limit: undefined } as never), 2);
+  });
+
+  fact('a prefix with a bound gives the pages of a list', async (t, { store }) => {
+    const { revision } = await store.setMany(
+      ['a', 'b/1', 'b/2', 'b/3', 'c'].map((key) => [key, 1]),
+    );
+    const page = (lt?: string) => all(store.keys({ prefix: 'b/', lt, reverse: true, limit: 2 }));
+
+    t.deepEqual(await page(undefined), ['b/3', 'b/2']);
+    t.deepEqual(await page('b/2'), ['b/1']);
+    t.deepEqual(await page('a'), []);
+    t.is(await store.count({ prefix: 'b/', gt: 'a', lte: 'z' }), 3);
+    const open = { prefix: 'b/', lt: undefined };
+    t.is(await codeOf(() => store.delete(open)), 'RAFT_INVALID_OPTION');
+    t.is(await codeOf(() => store.watch(open).next()), 'RAFT_INVALID_OPTION');
+    t.is(await codeOf(() => store.watch({ prefix: 'b/', gt: 'c' }).next()), 'RAFT_INVALID_OPTION');
+    t.like(await store.delete({ prefix: 'b/', gt: 'c' }), { deleted: 0 });
+    t.like(await store.delete({ prefix: 'b/', lt: 'b/3' }), { deleted: 2 });
+    await using watch = store.watch({ prefix: 'b/', gt: 'b/1' }, { since: revision });
+    const { changes } = (await watch.next()).value;
+    t.deepEqual(
+      changes.map(({ key }) => key),
+      ['b/2'],
+    );
   });
 
   fact('a delete of a range deletes its keys, and no others', async (t, { store }) => {

@@ -1,17 +1,17 @@
-/** `balsa delete`: deletes a key, or all keys with a prefix. */
+/** `balsa delete`: deletes a key, or a range of keys. */
 import { invalidOption, optional, text, whole } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { keysOfWords, quotedFlag } from './key-word.js';
+import { boundFlags, keysOfWords, quotedFlag } from './key-word.js';
 import { openTarget, targetFlags, upgradeFlag } from './target.js';
 import { sayOutcome } from './write-outcome.js';
 
 export const deleteCommand: CommandMaker = define({
   name: 'delete',
-  summary: 'delete a key, or all keys with a prefix',
+  summary: 'delete a key, or a range of keys',
   description:
-    'Deletes a key, or all keys with a prefix, and prints how many there were. Deleting nothing ' +
+    'Deletes a key, or a range of keys, and prints how many there were. Deleting nothing ' +
     'is no failure. Exits with 4 if the key has another revision than --if-revision.',
   words: { '[key]': 'the key; put -- before one that begins with a dash' },
   options: {
@@ -19,6 +19,7 @@ export const deleteCommand: CommandMaker = define({
     quoted: quotedFlag,
     upgrade: upgradeFlag,
     prefix: setting('delete all keys that begin with this', optional(text('a string, not empty'))),
+    ...boundFlags,
     ifRevision: setting('only if the key has this revision', optional(whole({ min: 0 }))),
   },
   examples: `
@@ -28,8 +29,12 @@ Examples:
   run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
     const keys = keysOfWords(word, flags);
     // A variable that is not set must not delete the whole store.
-    if (keys === undefined || (typeof keys === 'object' && keys.prefix === '')) {
-      throw invalidOption('the key', 'is missing', 'a key, or a --prefix that is not empty');
+    if (keys === undefined || (typeof keys === 'object' && Object.values(keys).includes(''))) {
+      throw invalidOption(
+        'the key',
+        'is missing',
+        'a key, or a --prefix or bound that is not empty',
+      );
     }
     await using target = await openTarget(flags, 'write', signal);
     const { ifRevision } = flags;

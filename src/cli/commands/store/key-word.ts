@@ -1,5 +1,13 @@
 /** Keys and names as words of a command line, and as lines of its output. */
-import { flag, invalidOption, invalidValue, type Option } from '../../../options/options.js';
+import type { KeyRange } from '../../../api/store.js';
+import {
+  flag,
+  invalidOption,
+  invalidValue,
+  type Option,
+  optional,
+  text,
+} from '../../../options/options.js';
 import { type Setting, setting } from '../../../options/setting.js';
 import { printable } from '../../terminal/printable.js';
 
@@ -14,6 +22,21 @@ export const anyPrefix: Option<string | undefined> = {
   default: undefined,
   accept: (prefix) => (typeof prefix === 'string' ? prefix : undefined),
 };
+
+const bounds = ['gt', 'gte', 'lt', 'lte'] as const;
+const bound = optional(text('a key'));
+
+/** They narrow `--prefix`, or are a range by themselves. */
+export const boundFlags: Record<(typeof bounds)[number], Setting<string | undefined>> = {
+  gt: setting('only the keys after this one', bound),
+  gte: setting('only the keys from this one on', bound),
+  lt: setting('only the keys before this one', bound),
+  lte: setting('only the keys up to this one', bound),
+};
+
+type RangeFlags = { readonly quoted: boolean } & Readonly<
+  Record<'prefix' | (typeof bounds)[number], string | undefined>
+>;
 
 /** The key itself, or a JSON string if it could not be told from one, or could not be printed. */
 export function wordOfKey(key: string): string {
@@ -35,13 +58,22 @@ export function keyOfWord(name: string, word: string, flags: { readonly quoted: 
   throw invalidValue(name, word, 'UTF-8, or --quoted and a JSON string as balsa keys prints it');
 }
 
-/** The key of a word, or the range of `--prefix`; `undefined` if neither is given. */
+/** The range of `--prefix` and the bounds; `undefined` if none is given. */
+export function rangeOfFlags(flags: RangeFlags): KeyRange | undefined {
+  const ends = (['prefix', ...bounds] as const).flatMap((name) => {
+    const word = flags[name];
+    return word === undefined ? [] : [[name, keyOfWord(`--${name}`, word, flags)] as const];
+  });
+  return ends.length === 0 ? undefined : Object.fromEntries(ends);
+}
+
+/** The key of a word, or the range of the flags; `undefined` if neither is given. */
 export function keysOfWords(
   word: string | undefined,
-  flags: { readonly quoted: boolean; readonly prefix: string | undefined },
-): string | { readonly prefix: string } | undefined {
-  const { prefix } = flags;
-  if (prefix === undefined) return word && keyOfWord('the key', word, flags);
-  if (word === undefined) return { prefix: keyOfWord('--prefix', prefix, flags) };
-  throw invalidOption('--prefix', 'is given beside a key', 'one of them');
+  flags: RangeFlags,
+): string | KeyRange | undefined {
+  const range = rangeOfFlags(flags);
+  if (range === undefined) return word && keyOfWord('the key', word, flags);
+  if (word === undefined) return range;
+  throw invalidOption(`--${Object.keys(range)[0]}`, 'is given beside a key', 'one of them');
 }

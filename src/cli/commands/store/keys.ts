@@ -3,7 +3,14 @@ import { flag, invalidOption, optional, whole } from '../../../options/options.j
 import { setting } from '../../../options/setting.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
-import { anyPrefix, keyOfWord, quotedFlag, wordOfKey } from './key-word.js';
+import {
+  anyPrefix,
+  boundFlags,
+  keyOfWord,
+  quotedFlag,
+  rangeOfFlags,
+  wordOfKey,
+} from './key-word.js';
 import { openTarget, targetFlags } from './target.js';
 
 /** A write for each key would take most of the time. */
@@ -20,6 +27,7 @@ export const keysCommand: CommandMaker = define({
     ...targetFlags,
     quoted: quotedFlag,
     prefix: setting('only the keys that begin with this', anyPrefix),
+    ...boundFlags,
     limit: setting('the most keys', optional(whole({ min: 1 }))),
     reverse: setting('begin with the last key', flag(false)),
     count: setting('print only how many there are', flag(false)),
@@ -27,12 +35,13 @@ export const keysCommand: CommandMaker = define({
   examples: `
 Examples:
   balsa keys --data-dir data
-  balsa keys --prefix session/ --count --data-dir data`,
+  balsa keys --prefix session/ --count --data-dir data
+  balsa keys --prefix user/ --gt user/ann --limit 20 --data-dir data`,
   run: async (flags, { stdout, signal }, word: string | undefined) => {
     if (word !== undefined && flags.prefix !== undefined) {
       throw invalidOption('--prefix', 'is given beside another prefix', 'one');
     }
-    const range = { prefix: keyOfWord('the prefix', word ?? flags.prefix ?? '', flags) };
+    const range = { prefix: keyOfWord('the prefix', word ?? '', flags), ...rangeOfFlags(flags) };
     const { limit, reverse } = flags;
     const call = { signal, reverse, ...(limit !== undefined && { limit }) };
     await using target = await openTarget(flags, 'read', signal);

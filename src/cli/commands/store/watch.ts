@@ -10,7 +10,7 @@ import { define } from '../../define-command.js';
 import { printable } from '../../terminal/printable.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { jsonOfEntry } from './get.js';
-import { anyPrefix, keysOfWords, quotedFlag } from './key-word.js';
+import { anyPrefix, boundFlags, keysOfWords, quotedFlag } from './key-word.js';
 import { codecFlag, openTarget, type TargetFlags, targetFlags } from './target.js';
 import { jsonOfStored, jsonOfUnreadable } from './value-json.js';
 
@@ -18,7 +18,7 @@ export const watchCommand: CommandMaker = define({
   name: 'watch',
   summary: 'print the changes of keys as they happen',
   description:
-    'Prints a line of JSON for each change of a key, of the keys with a prefix, or of all keys, ' +
+    'Prints a line of JSON for each change of a key, of a range of keys, or of all keys, ' +
     'until it is interrupted. It says on standard error after which revision it begins.',
   words: { '[key]': 'the key; put -- before one that begins with a dash' },
   options: {
@@ -26,6 +26,7 @@ export const watchCommand: CommandMaker = define({
     codec: codecFlag,
     quoted: quotedFlag,
     prefix: setting('watch the keys that begin with this', anyPrefix),
+    ...boundFlags,
     since: setting('begin after this revision', optional(whole({ min: 0 }))),
     limit: setting(
       'exit after the revision that reaches this many changes',
