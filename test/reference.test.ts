@@ -59,6 +59,20 @@ test('the link of a type or a method leads to the heading that has its name', (t
   t.deepEqual(wrong, []);
 });
 
+test('each method of a store says which types have it', (t) => {
+  const text = `${pages.get('docs/reference/store.md')}${pages.get('docs/reference/cluster.md')}`;
+  const sections = text.split(/^#+ /m).filter((one) => /^`(store|cluster|client)\./.test(one));
+  const ownersOf = (section = '') => /^- Member of (.*)/m.exec(section)?.[1].match(/(?<=\[`)\w+/g);
+  const of = (head: string) =>
+    ownersOf(sections.find((one) => one.startsWith(`\`${head}(`)))?.join(' ');
+
+  t.true(sections.length > 40 && sections.every((section) => ownersOf(section)));
+  t.is(of('store.get'), 'Store BalsaStore LockedStore Client SharedStore Cluster');
+  t.is(of('store.expire'), 'BalsaStore LockedStore Client SharedStore Cluster');
+  t.is(of('store.lock'), 'Store BalsaStore Client SharedStore Cluster');
+  t.is(of('cluster.waitForLeader'), 'Cluster');
+});
+
 const limits = limitsOf({
   waitMs: whole({ min: 1, max: 1_000, default: 50 }),
   giveUpMs: ({ waitMs }: { waitMs: number }) => whole({ min: waitMs, default: 2 * waitMs }),

@@ -38,8 +38,9 @@ const store: PageOutline = {
   title: 'Store',
   summary: 'Reads, writes, transactions, watches, leases and locks',
   introduction:
-    'The methods of the key-value store. A `Cluster` and a `Client` have all of them, and so ' +
-    'does what `openStore` resolves to. The [guide](../guide/README.md) shows them at work, and ' +
+    'The methods of the key-value store. `BalsaStore` has all of them: it is what `openStore` ' +
+    'resolves to, and a `Cluster` and a `Client` are one. `Store` is the part that an adapter ' +
+    'needs. Each method lists the types that have it. The [guide](../guide/README.md) shows them at work, and ' +
     '[Outcomes](../guide/outcomes.md) says what a write that failed may have done.',
   entry: 'balsa',
   sections: [

@@ -12,7 +12,7 @@ import type {
   WriteOptions,
 } from './store.js';
 
-/** The changes of a key or a range. It ends with its scope (`await using`), or with `return`. */
+/** The changes of a key or a range. Close it with `await using`, or with `return`. */
 export interface Watch<T = Value>
   extends AsyncIterableIterator<RevisionChanges<T>>,
     AsyncDisposable {}
@@ -26,27 +26,27 @@ export interface BalsaStore<V = Value> extends Store<V> {
   has(key: Key, options?: ReadOptions): Promise<boolean>;
 
   /**
-   * Deletes several keys at once, in one revision. They must be texts: anything else is refused,
-   * and never taken for a range. On etcd there may be at most 128.
+   * Deletes several keys at once, in one revision. They must be strings: anything else is refused,
+   * and never treated as a range. On etcd there may be at most 128.
    */
   deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<DeleteResult>;
 
   /**
-   * The ms until a key expires: `Infinity` if it has no end, and `undefined` if it does not exist.
-   * On etcd it counts in whole seconds.
+   * The remaining TTL of a key in ms, or that of its lease: `Infinity` if it has neither, and
+   * `undefined` if it does not exist. On etcd it counts in whole seconds.
    */
   ttl(key: Key, options?: Omit<ReadOptions, 'revision'>): Promise<number | undefined>;
 
   /**
-   * Lets a key expire after `ttlMs` from now, instead of the end or the lease that it had. Resolves
-   * to false if it does not exist. The key is set to its own value, so it gets a new revision.
+   * Sets the TTL of a key to `ttlMs` from now, which replaces its TTL or lease. Resolves to false
+   * if it does not exist. The key keeps its value, and gets a new revision.
    */
   expire(key: Key, ttlMs: number, options?: WriteOptions): Promise<boolean>;
 
-  /** Takes the end from a key, as `expire` gives one. Resolves to false if it had none. */
+  /** Removes the TTL or the lease of a key. Resolves to false if it had neither. */
   persist(key: Key, options?: WriteOptions): Promise<boolean>;
 
-  /** See `Store.watch`. */
+  /** As `Store.watch`, but the iterator also works with `await using`. */
   watch<T = V>(target: Key | KeyRange, options?: WatchOptions): Watch<T>;
 
   /**
@@ -64,22 +64,22 @@ export interface BalsaStore<V = Value> extends Store<V> {
   withLock<T>(name: string, code: LockedCode<T, V>, options?: LeaseOptions): Promise<T>;
 
   /**
-   * Lets the process end while the store is open and has no call under way, as `unref` of a timer
+   * Lets the process exit while the store is open and has no pending call, as `unref` of a timer
    * does. Clients from `connect`, and stores on etcd, always allow that.
    */
   unref(): this;
 
-  /** Takes `unref` back. */
+  /** Undoes `unref`: the open store keeps the process alive. */
   ref(): this;
 }
 
-/** The code of `withLock`. `signal` is aborted when the lock ends, or with that of the call. */
+/** The code of `withLock`. `signal` is aborted when the lock is lost, or the call is aborted. */
 export type LockedCode<T, V = Value> = (
   locked: LockedStore<V>,
   signal: AbortSignal,
 ) => Promise<T> | T;
 
-/** The keys of a store, for the holder of a lock. Each write requires that it still is that. */
+/** A store for the holder of a lock. Each write succeeds only while the lock is still held. */
 export interface LockedStore<V = Value>
   extends Pick<
     BalsaStore<V>,

@@ -33,7 +33,7 @@ export type * from './lease.js';
 export type * from './store-options.js';
 export type { Consistency, Settled, Value };
 
-/** A text stands for its bytes in UTF-8. Keys are ordered by their bytes. */
+/** A string stands for its bytes in UTF-8. Keys are ordered by their bytes. */
 export type Key = string | Uint8Array;
 
 /**
@@ -60,9 +60,9 @@ export type KeyRange =
 /** A range to read. It may include these options. The options of the call override them. */
 export type ReadRange = KeyRange & Pick<RangeOptions, 'limit' | 'reverse' | 'revision'>;
 
-/** A key with its value and its history in numbers. */
+/** A key with its value, version and revisions. */
 export interface StoreEntry<T = Value> {
-  /** The key, as text. */
+  /** The key, as a string. */
   readonly key: string;
   /** The value. */
   readonly value: T;
@@ -72,7 +72,7 @@ export interface StoreEntry<T = Value> {
   readonly createRevision: number;
   /** The revision that set the value. */
   readonly revision: number;
-  /** The lease that the key ends with. */
+  /** The lease of the key. The key is deleted when the lease ends. */
   readonly leaseId: LeaseId | undefined;
 }
 
@@ -91,7 +91,7 @@ export interface WriteResult {
 
 /** What `set` and `setMany` resolve to. */
 export interface SetResult extends WriteResult {
-  /** What is there, if a condition did not hold. Absent if the key does not exist. */
+  /** The current entry, if a condition did not hold. Absent if the key does not exist. */
   readonly entry?: StoreEntry;
 }
 
@@ -101,7 +101,7 @@ export interface DeleteResult extends WriteResult {
   readonly deleted: number;
   /** Whether any key was deleted. */
   readonly existed: boolean;
-  /** What is there, if a condition did not hold. Absent if the key does not exist. */
+  /** The current entry, if a condition did not hold. Absent if the key does not exist. */
   readonly entry?: StoreEntry;
 }
 
@@ -166,7 +166,7 @@ export type Change<T = Value> =
 
 /** All changes of one revision that belong to a watched range, in the order of the writes. */
 export interface RevisionChanges<T = Value> {
-  /** Give it as `since` to go on after these changes. */
+  /** Pass it as `since` to resume after these changes. */
   readonly revision: number;
   /** What was set and deleted. */
   readonly changes: readonly Change<T>[];
@@ -182,24 +182,24 @@ export interface RevisionChanges<T = Value> {
  * One revision counts the changes of the whole store. A write takes one revision, however many keys
  * it changes. Reads, and writes that change nothing, take none. A `lock` takes one as its token.
  *
- * Every call can reject with these codes; the ones of its arguments leave no trace:
+ * Every call can reject with these codes; a call with a wrong argument changes nothing:
  *
  * - `RAFT_INVALID_OPTION`, `RAFT_UNKNOWN_NODE`, `RAFT_KEY_TOO_LONG`, `RAFT_VALUE_TOO_LARGE`,
  *   `RAFT_VALUE_NOT_CLONEABLE`: the call itself is wrong;
- * - `RAFT_COMPACTED`: the revision that was asked for is no longer known;
+ * - `RAFT_COMPACTED`: the requested revision has been compacted;
  * - `RAFT_LEASE_ENDED`: the lease or the lock that the call names has ended;
- * - `RAFT_OVERLOADED`: too many calls or bytes are in flight, or too many keys stored;
+ * - `RAFT_OVERLOADED`: too many calls or bytes are in flight, or the store is full;
  * - `RAFT_TIMEOUT`: not answered within `timeoutMs`; the message tells what was tried, and the
  *   cause what the last node said (`RAFT_NO_LEADER` when there is no leader or no quorum);
  * - `RAFT_LOG_FULL`: the leader's log had no room for it within `timeoutMs`;
- * - `RAFT_NO_QUORUM`: so many nodes have failed for good that no majority comes back by itself;
+ * - `RAFT_NO_QUORUM`: so many nodes have failed permanently that no majority comes back by itself;
  * - `RAFT_NODE_DOWN`: the node that the call was for is down, or died with it;
- * - `RAFT_SESSION_EXPIRED`: a write was under way when the cluster forgot its client;
+ * - `RAFT_SESSION_EXPIRED`: the client's session expired while a write was pending;
  * - `RAFT_STOPPED`: the store is closed.
  *
- * Calls of one tick travel together, so many calls at once cost little more than one. One client's
- * writes to one key happen in the order of the calls (docs/guide/outcomes.md). Other calls that are
- * under way at the same time may take effect in either order.
+ * Calls of one tick are sent as a batch, so many calls at once cost little more than one. One
+ * client's writes to one key happen in the order of the calls (docs/guide/outcomes.md). Other
+ * concurrent calls may take effect in either order.
  */
 export interface Store<V = Value> extends AsyncDisposable {
   /** Reads a key; resolves to `undefined` if it does not exist. Linearizable by default. */
@@ -222,7 +222,7 @@ export interface Store<V = Value> extends AsyncDisposable {
   /**
    * Reads a range in the order of its keys, at one revision. Entries are loaded in pages, as fast
    * as they are read. Rejects with `RAFT_COMPACTED` if that takes so long that the revision is
-   * forgotten.
+   * compacted.
    *
    * @example
    * for await (const { key, value } of store.entries({ prefix: 'user/' })) console.log(key, value);
@@ -238,7 +238,7 @@ export interface Store<V = Value> extends AsyncDisposable {
   /**
    * Sets a key to a value.
    *
-   * Linearizable and exactly once: repeats on the way are applied once. `undefined` is refused,
+   * Linearizable and exactly once: a write that is resent is applied once. `undefined` is refused,
    * since `get` returns it for a key that does not exist.
    *
    * @example
@@ -260,7 +260,7 @@ export interface Store<V = Value> extends AsyncDisposable {
    * `expected` it requires this, and as `value` it deletes the key.
    *
    * Values are compared as encoded; docs/guide/values.md says which ones are equal. `set` with
-   * `ifRevision` compares without the value. As with `set`, the key loses its end, unless the
+   * `ifRevision` compares without the value. As with `set`, the key loses its TTL, unless the
    * options give or keep one.
    */
   cas(
@@ -284,7 +284,8 @@ export interface Store<V = Value> extends AsyncDisposable {
    *
    * @example
    * const ann = await store.entry('ann');
-   * await store.atomic().check(ann).set('ann', 70).set('bob', 130).commit();
+   * const unchanged = { key: 'ann', revision: ann?.revision };
+   * await store.atomic().check(unchanged).set('ann', 70).set('bob', 130).commit();
    */
   atomic(): Atomic<V>;
 
@@ -300,7 +301,7 @@ export interface Store<V = Value> extends AsyncDisposable {
    *
    * @example
    * await store.transaction(async (tx) => {
-   *   const [ann = 0, bob = 0] = await tx.getMany(['ann', 'bob']);
+   *   const [ann = 0, bob = 0] = await tx.getMany<number>(['ann', 'bob']);
    *   tx.set('ann', ann - 30);
    *   tx.set('bob', bob + 30);
    * });
@@ -312,10 +313,10 @@ export interface Store<V = Value> extends AsyncDisposable {
 
   /**
    * Iterates over the changes of a key or a range: every change, in order, once, whole revisions
-   * only. It goes on after a change of leader and after a restart.
+   * only. It continues after a change of leader and after a restart.
    *
    * Changes wait in the bounded history of the store until they are read. A watch that falls too
-   * far behind ends with `RAFT_COMPACTED`; `details.revision` is the oldest one to go on from.
+   * far behind ends with `RAFT_COMPACTED`; `details.revision` is the oldest one to resume from.
    *
    * @example
    * for await (const { changes } of store.watch({ prefix: 'flag/' })) apply(changes);
@@ -347,16 +348,16 @@ export interface Store<V = Value> extends AsyncDisposable {
   locks(options?: CallOptions): Promise<LockInfo[]>;
 
   /**
-   * Ends the holder of a lock by force: its `signal` is aborted, and the next waiter gets the lock.
+   * Releases a lock by force: the `signal` of its holder is aborted, and the next waiter gets it.
    * Resolves to false if nobody holds it, or if the holder has another `token`.
    */
   breakLock(name: string, options?: BreakLockOptions): Promise<boolean>;
 
-  /** Forgets the history before a revision. The store also limits its history by itself. */
+  /** Discards the history before a revision. The store also limits its history by itself. */
   compact(revision: number, options?: CallOptions): Promise<void>;
 
   /**
-   * Ends the store. Calls under way, and calls made later, reject with `RAFT_STOPPED`. Closing
+   * Closes the store. Pending calls, and calls made later, reject with `RAFT_STOPPED`. Closing
    * twice is allowed.
    */
   close(): Promise<void>;

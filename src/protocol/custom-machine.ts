@@ -65,9 +65,12 @@ export interface Machine {
    * a generator run.
    *
    * @example
-   * *snapshot() {
-   *   const rows = this.rows; // apply() replaces the array and never changes it
-   *   for (let at = 0; at < rows.length; at += 1000) yield encode(rows.slice(at, at + 1000));
+   * class Table {
+   *   rows: readonly string[] = []; // apply() replaces the array and never changes it
+   *   *snapshot() {
+   *     const { rows } = this;
+   *     for (let at = 0; at < rows.length; at += 1000) yield encode(rows.slice(at, at + 1000));
+   *   }
    * }
    */
   snapshot(): Uint8Array | Iterable<Uint8Array>;

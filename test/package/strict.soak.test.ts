@@ -1,9 +1,10 @@
 /** What a program in strict TypeScript writes: the examples of the pages, and stores of its own. */
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
-import { examplesOf, pages } from '../markdown.js';
-import { emptyProject, link, root, run } from './project.js';
+import test, { type ExecutionContext } from 'ava';
+import { outline } from '../../build/reference/outline.js';
+import { examplesOf, type Page, pages } from '../markdown.js';
+import { emptyProject, link, type ProjectFiles, root, run } from './project.js';
 
 const typed = `
   import { type BalsaStore, connect, type RaftError, openStore, type Store } from 'balsa';
@@ -103,20 +104,51 @@ test('the examples in TypeScript, typed values and a store of 0.2.0 compile unde
     'own.ts': own,
     'ambient.d.ts': ambient,
   };
+
+  await t.notThrowsAsync(compile(t, files));
+  t.true(examples.length >= 5);
+});
+
+/** What the examples of the reference leave to the program, with the types that it would have. */
+const given = `
+  declare const store: import('balsa').BalsaStore, cluster: import('balsa').Cluster;
+  declare const app: import('express').Express, secret: string;
+  declare const session: typeof import('express-session');
+  declare const rateLimit: typeof import('express-rate-limit').rateLimit;
+  declare const Keyv: typeof import('keyv').Keyv;
+  declare const assert: typeof import('node:assert');
+  declare const t: import('node:test').TestContext;
+  declare const worker: URL, report: string;
+  declare function apply(changes: readonly import('balsa').Change[]): void;
+  declare function build(signal: AbortSignal): Promise<string>;
+  declare function save(report: string, options: { fence: number }): Promise<void>;
+  declare function encode(rows: readonly string[]): Uint8Array;
+  declare function myWorker(store: import('balsa').Client): Promise<void>;
+`;
+
+test('every example of the reference compiles under strict, as it is printed', async (t) => {
+  const files: Record<string, string> = { 'given.d.ts': given };
+  for (const { file, entry } of outline) {
+    const page = pages.find(({ path }) => path === `docs/reference/${file}`) as Page;
+    const names = Object.keys(await import(entry)).filter((name) => name !== 'default');
+    for (const { line, text } of examplesOf(page)) {
+      const head = /^import /m.test(text) ? '' : `import { ${names.join(', ')} } from '${entry}';`;
+      files[`${file}-${line}.ts`] = `${head}\n${text}`;
+    }
+  }
+
+  await t.notThrowsAsync(compile(t, files));
+  const all = pages.filter(({ path }) => path.startsWith('docs/reference/')).flatMap(examplesOf);
+  t.true(all.length >= 20);
+  t.is(Object.keys(files).length, all.length + 1);
+});
+
+function compile(t: ExecutionContext, files: ProjectFiles): Promise<unknown> {
   const cwd = emptyProject(t, files);
   mkdirSync(join(cwd, 'node_modules'));
   symlinkSync(root, join(cwd, 'node_modules/balsa'));
-  for (const name of ['@types/node', 'keyv']) link(cwd, name);
+  for (const name of ['@types', 'keyv', 'express-rate-limit']) link(cwd, name);
   const flags = '--noEmit --strict --target esnext --module nodenext --types node'.split(' ');
-
-  const compiling = run(
-    cwd,
-    process.execPath,
-    join(root, 'node_modules/typescript/bin/tsc'),
-    ...flags,
-    ...Object.keys(files),
-  );
-
-  await t.notThrowsAsync(compiling);
-  t.true(examples.length >= 5);
-});
+  const tsc = join(root, 'node_modules/typescript/bin/tsc');
+  return run(cwd, process.execPath, tsc, ...flags, ...Object.keys(files));
+}

@@ -21,6 +21,7 @@ import {
   type Writer,
   within,
 } from './members.js';
+import { ownerLines } from './owners.js';
 import { linked, prose } from './prose.js';
 import { callOf, type Item, titleOf } from './titles.js';
 import { variantSections, variantTable } from './variants.js';
@@ -44,7 +45,11 @@ export function apiPage(page: Page, layout: Layout, report: Writer['report']): s
       ...items.map((item) => {
         const writer = { links, report, path: item.declaration.name };
         const body = item.member
-          ? memberBody(item.member, within(writer, item.member.name))
+          ? memberBody(
+              item.member,
+              within(writer, item.member.name),
+              ownerLines(item, layout.library, links),
+            )
           : declarationBody(item.declaration, { page, layout }, writer);
         return blocks(heading(3, titleOf(item)), body);
       }),
@@ -87,7 +92,11 @@ function declarationBody(declaration: Declaration, place: Place, writer: Writer)
     ]),
     methods.flatMap((member) => [
       heading(4, titleOf({ declaration, member })),
-      memberBody(member, within(writer, member.name)),
+      memberBody(
+        member,
+        within(writer, member.name),
+        ownerLines({ declaration, member }, place.layout.library, writer.links),
+      ),
     ]),
   );
 }

@@ -34,14 +34,19 @@ export function described({ doc, source }: Documented, { links, path, report }: 
   return prose(doc, links);
 }
 
-/** What stands below the heading of a method or a property. */
-export function memberBody(member: Member, writer: Writer): string {
+/** What stands below the heading of a method or a property. `facts` end its list. */
+export function memberBody(member: Member, writer: Writer, facts: readonly string[]): string {
   const { type, signature } = member;
-  if (signature !== undefined) return callBody(signature, member, writer);
-  return blocks(list([`Type: ${writer.links.type(type)}`]), described(member, writer));
+  if (signature !== undefined) return callBody(signature, member, writer, facts);
+  return blocks(list([`Type: ${writer.links.type(type)}`, ...facts]), described(member, writer));
 }
 
-export function callBody(signature: Signature, docstring: Documented, writer: Writer): string {
+export function callBody(
+  signature: Signature,
+  docstring: Documented,
+  writer: Writer,
+  facts: readonly string[] = [],
+): string {
   const { parameters, typeParameters, result } = signature;
   const { links, path } = writer;
   const isVoid = ['', 'void'].includes(plainText(result));
@@ -53,6 +58,7 @@ export function callBody(signature: Signature, docstring: Documented, writer: Wr
       }),
       ...(isVoid ? [] : [`Returns ${links.type(result)}`]),
       ...(typeParameters === '' ? [] : [`Generic: ${code(typeParameters)}`]),
+      ...facts,
     ]),
     described(docstring, writer),
     parameters.map(({ name, fields }) =>
