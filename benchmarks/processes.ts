@@ -13,7 +13,14 @@ import { ParticipantGroup, type ParticipantProcess } from './harness/participant
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
-import { loadKeys, type OpenInput, type ServerLoad, serverKeys } from './jobs/participant.js';
+import {
+  loadKeys,
+  type OpenInput,
+  type SafeLoad,
+  type ServerLoad,
+  serverKeys,
+} from './jobs/participant.js';
+import { recordTtlMs, type SafeKind } from './jobs/safe-calls.js';
 import { echoBytes } from './jobs/targets.js';
 
 const units = { micros, ms, perSecond: count };
@@ -33,6 +40,15 @@ const smallKeys = 1_000;
 const sliceMs = { sets: 200, gets: 20, server: 100 } as const;
 const serverLoads = [1, 16, 64, 1_024];
 const idleJoiners = 2;
+/** Those with `once` come last, so that their records do not expire during the others. */
+const safeKinds: Readonly<Record<SafeKind, string>> = {
+  expire: 'expires of 4 kB',
+  keepTtl: 'sets with keepTtl',
+  incrementOnce: 'increments with once',
+  setOnce: 'sets with once',
+};
+const safeOutstanding = 32;
+const hotKey = { processes: 4, outstanding: 8, rounds: 5 } as const;
 
 const options = {
   only: setting('measure only the calls beside redis', optional(oneOf(['redis']))),
@@ -62,6 +78,14 @@ export const processes: Benchmark = benchmark({
     `The rows with calls in flight are those of a web server that has joined the store. It sets ` +
       `and gets a cart of ten items, which redis keeps as JSON, and increments counters, on ` +
       `${serverKeys} keys. It takes turns with redis in slices of ${sliceMs.server} ms.`,
+    `The rows with \`once\`, \`expire\` and \`keepTtl\` come from the same process, with ` +
+      `${safeOutstanding} calls in flight. Each call with \`once\` has a new idempotency key, ` +
+      `which is kept for ${recordTtlMs / 1_000} seconds. redis does such a call in one Lua script, ` +
+      'and the others with `PEXPIRE` and `SET KEEPTTL`.',
+    `In the rows of ${hotKey.processes} processes, the host and those that have joined it write ` +
+      `one key, each with ${hotKey.outstanding} calls in flight. A transaction reads the key, adds ` +
+      `1, and has \`once\`. They take turns with their reference in ${hotKey.rounds} rounds. The ` +
+      'slowest and the fastest process are those of each round, and the figures are medians.',
     `In the other rows, gets are made one at a time, and sets 1,024 at a time, on ${count(loadKeys)} keys with ` +
       `values of 100 bytes. After a warm-up the contestants take turns, in slices of ` +
       `${sliceMs.gets} ms for gets and ${sliceMs.sets} ms for sets. A figure is the median of ` +
@@ -107,8 +131,8 @@ type Run = ValuesOf<typeof options> & Context;
 async function measure(size: ValuesOf<typeof options>, context: Context) {
   using subject = new Subject(size, context);
   const run = { ...size, ...context, dataDir: subject.path };
-  const served = await serve(run);
-  if (run.only === 'redis') return { ratios: served, disk: subject.disk };
+  const { served, safe } = await serve(run);
+  if (run.only === 'redis') return { ratios: [...served, ...safe], disk: subject.disk };
   await using idlers = new ParticipantGroup(run.signal);
   run.tell(0, 'opening the idle stores');
   const idle = await openIdle(idlers, run);
@@ -129,7 +153,8 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
     { what, unit: 'micros', figure: await meters.shared() },
     { 'idle, not shared': await meters.plain() },
   );
-  return { ratios: [...served, ...joined, ...takeovers, ...alone, ...idling], disk: subject.disk };
+  const ratios = [...served, ...joined, ...takeovers, ...alone, ...idling, ...safe];
+  return { ratios, disk: subject.disk };
 }
 
 /** One row for each reference. */
@@ -148,7 +173,7 @@ async function opened(group: ParticipantGroup, input: OpenInput): Promise<Partic
   return one;
 }
 
-async function serve(run: Run): Promise<ProcessRow[]> {
+async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>> {
   const { nodes: size, seconds, signal } = run;
   using directory = new ScratchDirectory(run.dataDir);
   using sockets = new ScratchDirectory();
@@ -158,7 +183,7 @@ async function serve(run: Run): Promise<ProcessRow[]> {
     : undefined;
   await using group = new ParticipantGroup(signal);
   const shared = { dataDir: join(directory.path, 'shared'), shared: true, size };
-  await opened(group, shared);
+  const host = await opened(group, shared);
   const joiner = await opened(group, shared);
   const redis = server && (await group.start());
   await redis?.ask('connectRedis', { path, enableAutoPipelining: false });
@@ -182,7 +207,85 @@ async function serve(run: Run): Promise<ProcessRow[]> {
     const own = { what, unit: 'perSecond', figure: speeds.joiner, load } as const;
     rows.push(...rowsOf(own, { redis: speeds.redis }));
   }
+  const safe = await safeCalls({ joiner, redis }, run);
+  if (run.only === 'redis') return { served: rows, safe };
+  const crowd = [host, joiner];
+  while (crowd.length < hotKey.processes) crowd.push(await opened(group, shared));
+  return { served: rows, safe: [...safe, ...(await onOneKey(crowd, joiner, run))] };
+}
+
+async function safeCalls(
+  contestants: { joiner: ParticipantProcess; redis: ParticipantProcess | undefined },
+  { seconds, tell }: Run,
+): Promise<ProcessRow[]> {
+  const { joiner, redis } = contestants;
+  for (const one of [joiner, redis]) {
+    await one?.ask('safe', { kind: 'prepare', outstanding: serverKeys, keys: serverKeys }, 0);
+  }
+  const rows: ProcessRow[] = [];
+  for (const [kind, name] of Object.entries(safeKinds) as [SafeKind, string][]) {
+    const load = { kind, outstanding: safeOutstanding, keys: serverKeys };
+    await joiner.ask('safe', load, 1_000 * seconds);
+    await redis?.ask('safe', load, 300 * seconds);
+    for (const keys of [serverKeys, 1]) {
+      const what = `${name} a second, ${keys === 1 ? 'one key' : `${keys} keys`}`;
+      tell(0, what);
+      const speeds = await medians(contestants, Math.ceil(5 * seconds), (one) =>
+        one.ask('safe', { ...load, keys }, Math.min(sliceMs.server, 200 * seconds)),
+      );
+      const own = { what, unit: 'perSecond', figure: speeds.joiner } as const;
+      rows.push(...rowsOf(own, { redis: speeds.redis }));
+    }
+  }
   return rows;
+}
+
+/** All processes of `crowd` write one key at the same time. `single` is one that has joined. */
+async function onOneKey(
+  crowd: readonly ParticipantProcess[],
+  single: ParticipantProcess,
+  { seconds, tell }: Run,
+): Promise<ProcessRow[]> {
+  const roundMs = (1_000 * seconds) / hotKey.rounds;
+  const together = (kind: SafeLoad['kind'], forMs = roundMs): Promise<number[]> => {
+    const load = { kind, outstanding: hotKey.outstanding, keys: 1 };
+    return Promise.all(crowd.map((one) => one.ask('safe', load, forMs)));
+  };
+  const plain = async (): Promise<number> => sumOf(await together('increment'));
+  const serial = (): Promise<number> =>
+    single.ask('safe', { kind: 'transaction', outstanding: 1, keys: 1 }, roundMs);
+  const rows: ProcessRow[] = [];
+  for (const [kind, name, referenceName, reference] of [
+    ['incrementOnce', safeKinds.incrementOnce, 'plain increments', plain],
+    ['transaction', 'transactions', 'one process, one at a time', serial],
+  ] as const) {
+    const what = `${name} a second, ${crowd.length} processes on one key`;
+    tell(0, what);
+    await reference();
+    await together(kind, 1_000 * seconds);
+    const [rounds, references] = [[] as number[][], [] as number[]];
+    while (rounds.length < hotKey.rounds) {
+      rounds.push(await together(kind));
+      references.push(await reference());
+    }
+    const median = (of: (speeds: number[]) => number): number => spreadOf(rounds.map(of)).median;
+    const slowest = median((speeds) => Math.min(...speeds));
+    rows.push(
+      ...rowsOf(
+        { what, unit: 'perSecond', figure: median(sumOf) },
+        { [referenceName]: spreadOf(references).median },
+      ),
+      ...rowsOf(
+        { what: `${name} a second, the slowest of them`, unit: 'perSecond', figure: slowest },
+        { 'the fastest': median((speeds) => Math.max(...speeds)) },
+      ),
+    );
+  }
+  return rows;
+}
+
+function sumOf(figures: readonly number[]): number {
+  return figures.reduce((sum, one) => sum + one);
 }
 
 async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>> {
@@ -372,7 +475,7 @@ async function openIdle(
 /** Gives the CPU time that these processes have used since this call, in µs for each second. */
 async function cpuMeter(all: readonly ParticipantProcess[]): Promise<() => Promise<number>> {
   const cpuMs = async (): Promise<number> =>
-    (await Promise.all(all.map((one) => one.ask('cpuMs')))).reduce((sum, one) => sum + one);
+    sumOf(await Promise.all(all.map((one) => one.ask('cpuMs'))));
   const [beforeMs, beganMs] = [await cpuMs(), systemClock.nowMs()];
   return async () => (1e6 * ((await cpuMs()) - beforeMs)) / (systemClock.nowMs() - beganMs);
 }

@@ -2,11 +2,12 @@
  * A participant: a job that stays, and does what its parent orders. So several processes can take
  * turns in short slices, and all of them run the same loops.
  */
-import type { Store } from '../../src/api/store.js';
+import type { BalsaStore } from '../../src/api/balsa-store.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SharedStore } from '../../src/open-store.js';
 import { systemClock } from '../../src/time/clock.js';
 import { assertCount, fill, outstanding, type PublicEntry, patience, value } from './keys.js';
+import { type SafeCalls, safeCallsOf } from './safe-calls.js';
 import {
   type CallTarget,
   connectEcho,
@@ -34,6 +35,13 @@ export interface ServerLoad {
   readonly outstanding: number;
 }
 
+/** So many calls of one kind are in flight, on so many keys. */
+export interface SafeLoad {
+  readonly kind: keyof SafeCalls;
+  readonly outstanding: number;
+  readonly keys: number;
+}
+
 /** The keys of `serve`. */
 export const serverKeys = 500;
 
@@ -46,16 +54,19 @@ export class Participant {
   readonly #balsa: PublicEntry;
   /** No other participant writes them. Their length is the same in all. */
   readonly #keys = Array.from({ length: loadKeys }, (_, at) => `${ownName()}/${at}`);
-  #opened: Store | undefined;
-  #connected: (CallTarget & { readonly server?: ServerCalls }) | undefined;
+  #opened: BalsaStore | undefined;
+  #connected:
+    | (CallTarget & { readonly server?: ServerCalls; readonly safe?: SafeCalls })
+    | undefined;
   #sets = 0;
   #gets = 0;
+  #ids = 0;
 
   constructor(balsa: PublicEntry) {
     this.#balsa = balsa;
   }
 
-  get #store(): Store {
+  get #store(): BalsaStore {
     if (this.#opened === undefined) throw new Error('no store is open');
     return this.#opened;
   }
@@ -148,18 +159,15 @@ export class Participant {
   /** Calls a second. Only a key that was set can be read. */
   async serve({ kind, outstanding: loops }: ServerLoad, sliceMs: number): Promise<number> {
     const call = (this.#connected?.server ?? serverCallsOf(this.#store))[kind];
-    const elapsed = stopwatch();
-    const endMs = systemClock.nowMs() + sliceMs;
-    let calls = 0;
-    const loop = async (): Promise<void> => {
-      do {
-        const key = `${calls % serverKeys}`;
-        calls += 1;
-        if (!(await call(key))) throw new Error(`the key ${key} is missing`);
-      } while (systemClock.nowMs() < endMs);
-    };
-    await Promise.all(Array.from({ length: loops }, loop));
-    return (1_000 * calls) / elapsed().ms;
+    return await rateOf(call, { loops, keys: serverKeys, sliceMs });
+  }
+
+  /** Calls a second. `prepare` must have come to each key before. */
+  async safe({ kind, outstanding: loops, keys }: SafeLoad, sliceMs: number): Promise<number> {
+    const call = (this.#connected?.safe ?? safeCallsOf(this.#store))[kind];
+    if (call === undefined) throw new Error(`redis has no ${kind}`);
+    const name = ownName();
+    return await rateOf((key) => call(key, `${name}/${this.#ids++}`), { loops, keys, sliceMs });
   }
 
   /** Throws unless each key has what `sets` wrote last. */
@@ -173,6 +181,25 @@ export class Participant {
     };
     await Promise.all(this.#keys.map(check));
   }
+}
+
+/** Calls a second. The loops take the keys in turn, and each makes at least one call. */
+async function rateOf(
+  call: (key: string) => Promise<unknown>,
+  { loops, keys, sliceMs }: Readonly<Record<'loops' | 'keys' | 'sliceMs', number>>,
+): Promise<number> {
+  const elapsed = stopwatch();
+  const endMs = systemClock.nowMs() + sliceMs;
+  let calls = 0;
+  const loop = async (): Promise<void> => {
+    do {
+      const key = `${calls % keys}`;
+      calls += 1;
+      if (!(await call(key))) throw new Error(`the key ${key} is missing`);
+    } while (systemClock.nowMs() < endMs);
+  };
+  await Promise.all(Array.from({ length: loops }, loop));
+  return (1_000 * calls) / elapsed().ms;
 }
 
 function ownName(): string {

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { Store } from '../../src/api/store.js';
 import { loadInstalled } from '../harness/installed-package.js';
+import { type SafeCalls, type ScriptingRedis, safeCallsOfRedis } from './safe-calls.js';
 
 export interface CallTarget {
   set(key: string, value: Buffer): Promise<unknown>;
@@ -27,8 +28,8 @@ export function serverCallsOf(store: Store): ServerCalls {
   };
 }
 
-interface Redis {
-  set(key: string, value: Buffer | string): Promise<unknown>;
+interface Redis extends Omit<ScriptingRedis, 'set'> {
+  set(key: string, value: Buffer | string, ...words: (string | number)[]): Promise<unknown>;
   get(key: string): Promise<string>;
   incr(key: string): Promise<number>;
   getBuffer: CallTarget['get'];
@@ -42,7 +43,7 @@ export interface RedisInput {
 
 export async function connectRedis(
   input: RedisInput,
-): Promise<CallTarget & { readonly server: ServerCalls }> {
+): Promise<CallTarget & { readonly server: ServerCalls; readonly safe: SafeCalls }> {
   const ioredis = loadInstalled<{ Redis: new (options: object) => Redis }>('ioredis');
   if (ioredis === undefined) throw new Error('ioredis is not installed');
   // Without a retry, calls fail when the server is gone.
@@ -53,7 +54,13 @@ export async function connectRedis(
     increment: (key) => redis.incr(`hits:${key}`),
     get: async (key) => JSON.parse(await redis.get(`cart:${key}`)),
   };
-  return { server, set: (key, value) => redis.set(key, value), get: (key) => redis.getBuffer(key) };
+  const safe = await safeCallsOfRedis(redis);
+  return {
+    server,
+    safe,
+    set: (key, value) => redis.set(key, value),
+    get: (key) => redis.getBuffer(key),
+  };
 }
 
 export async function serveEcho(path: string): Promise<void> {

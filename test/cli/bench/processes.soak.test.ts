@@ -38,6 +38,16 @@ test.serial('without redis its cells say so, and all other rows have a ratio', a
       'gets a second, shared but alone / not shared',
       'an opening, shared, 1,000 keys / an opening, not shared',
       'CPU in a second, idle host and 2 joined / idle, not shared',
+      ...['expires of 4 kB', 'sets with keepTtl', 'increments with once', 'sets with once'].flatMap(
+        (calls) =>
+          ['500 keys', 'one key'].map(
+            (keys) => `${calls} a second, ${keys} / redis: not installed`,
+          ),
+      ),
+      'increments with once a second, 4 processes on one key / plain increments',
+      'increments with once a second, the slowest of them / the fastest',
+      'transactions a second, 4 processes on one key / one process, one at a time',
+      'transactions a second, the slowest of them / the fastest',
     ],
   );
   t.deepEqual(readdirSync(env.TMPDIR), []);
