@@ -28,7 +28,7 @@ import {
   tooLarge,
   type WriteLimits,
 } from './write-limits.js';
-import { setOf } from './writes/plans.js';
+import { setOf } from './writes/write.js';
 
 /** What an atomic write needs of its store. */
 export interface AtomicEngine extends WriteLimits {

@@ -3,6 +3,7 @@
 import { isPlain } from '../options/fields.js';
 import {
   abortSignal,
+  callback,
   checkOption,
   flag,
   group,
@@ -14,11 +15,13 @@ import {
   whole,
 } from '../options/options.js';
 import { type Consistency, consistencyCode } from '../protocol/frames.js';
-import { onceStart } from '../protocol/once-keys.js';
+import { recordKeyOf } from '../protocol/once-keys.js';
+import { printOf } from '../protocol/once-record.js';
 import { isWellFormed } from '../protocol/text.js';
 import type { NodeId } from '../raft/index.js';
 import type { Clock } from '../time/clock.js';
-import type { IdempotencyKey, LeaseId, Lock, ReadOptions, SetOptions, WriteName } from './store.js';
+import { codecs } from './codec.js';
+import type { LeaseId, Lock, ReadOptions, SetOptions, WriteName } from './store.js';
 
 /** `CallOptions`, checked. */
 export interface CheckedCall {
@@ -39,6 +42,9 @@ export interface OnceKey {
   /** The key of its record. */
   readonly key: Uint8Array;
   readonly ttlMs: number;
+  /** The hash of the caller's. */
+  readonly fingerprint: Uint8Array | undefined;
+  readonly onRepeat: (() => void) | undefined;
 }
 
 /** `WriteOptions`, checked. */
@@ -85,13 +91,14 @@ export interface Expiry {
   readonly keepTtl: boolean;
 }
 
-export function hasExpiry({ ttlMs, leaseId, keepTtl }: Expiry): boolean {
-  return keepTtl || (ttlMs ?? leaseId) !== undefined;
+export function hasExpiry({ ttlMs, leaseId, keepTtl }: Partial<Expiry>): boolean {
+  return keepTtl === true || (ttlMs ?? leaseId) !== undefined;
 }
 
 /** `SetOptions`, checked. */
 export interface CheckedSet extends WriteCall, Expiry {
   readonly ifAbsent: boolean;
+  readonly ifPresent: boolean;
   /** 0 for a key that must not exist, also with `ifAbsent`; `undefined` for no condition. */
   readonly ifRevision: number | undefined;
 }
@@ -169,23 +176,34 @@ export const writeName: Option<WriteName> = group<WriteName>({
 export const timeToLive: Option<number> = whole({ ...timeLimit, max: Number.MAX_SAFE_INTEGER });
 
 const keyName = nameOf('an idempotency key', 1_000);
-export const idempotencyKey: Option<Required<IdempotencyKey>> = group({
-  key: keyName,
-  ttlMs: { ...timeToLive, default: 86_400_000 },
-});
+const onceTtlMs = 86_400_000;
+
+const fingerprint: Option<Uint8Array | undefined> = {
+  expected: 'a value',
+  default: undefined,
+  accept: (value) => printOf([codecs.balsa.encode(value)]),
+};
+
+export const idempotencyKey: Option<Omit<OnceKey, 'name' | 'key'> & { readonly key: string }> =
+  group({
+    key: keyName,
+    ttlMs: { ...timeToLive, default: onceTtlMs },
+    fingerprint,
+    onRepeat: optional(callback as Option<() => void>),
+  });
 
 const onceKey: Option<OnceKey | undefined> = {
-  expected: `${keyName.expected}; or { key, ttlMs }`,
+  expected: `${keyName.expected}; or { key, ttlMs, fingerprint, onRepeat }`,
   default: undefined,
   accept: (given, option) => {
-    const isWhole = typeof given === 'object' && given !== null && 'key' in given;
-    if (!isWhole && keyName.accept(given, option) === undefined) return undefined;
-    const { key: name, ttlMs } = checkOption(
-      idempotencyKey,
-      option,
-      isWhole ? given : { key: given },
-    );
-    return { name, key: Buffer.concat([onceStart, Buffer.from(name)]), ttlMs };
+    if (typeof given === 'object' && given !== null && 'key' in given) {
+      const { key: name, ...rest } = checkOption(idempotencyKey, option, given);
+      return { name, key: recordKeyOf(name), ...rest };
+    }
+    const name = keyName.accept(given, option);
+    if (name === undefined) return undefined;
+    const key = recordKeyOf(name);
+    return { name, key, ttlMs: onceTtlMs, fingerprint: undefined, onRepeat: undefined };
   },
 };
 
@@ -213,14 +231,13 @@ const expiry: OptionTable<Expiry> = {
   leaseId: ({ ttlMs }) => (ttlMs === undefined ? leaseId : nothingBeside('ttlMs', undefined)),
   keepTtl: ({ ttlMs, leaseId: id }) => {
     if ((ttlMs ?? id) === undefined) return flag(false);
-    const expected = `false beside ${ttlMs === undefined ? 'leaseId' : 'ttlMs'}`;
-    return { expected, default: false, accept: (keeps) => (keeps === false ? keeps : undefined) };
+    return falseBeside(ttlMs === undefined ? 'leaseId' : 'ttlMs');
   },
 };
 
 /** Every option that some write has. */
 export const writeOptionNames: readonly string[] = [
-  ...['timeoutMs', 'signal', 'node', 'once', 'lock', 'ifAbsent', 'ifRevision'],
+  ...['timeoutMs', 'signal', 'node', 'once', 'lock', 'ifAbsent', 'ifPresent', 'ifRevision'],
   ...Object.keys(expiry),
 ];
 
@@ -276,6 +293,8 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
     ...expiry,
     ifAbsent: flag(false),
     ifRevision: ({ ifAbsent }) => (ifAbsent ? nothingBeside('ifAbsent', 0) : revision),
+    ifPresent: ({ ifAbsent, ifRevision }) =>
+      ifRevision === undefined ? flag(false) : falseBeside(ifAbsent ? 'ifAbsent' : 'ifRevision'),
   };
   const lease: OptionTable<CheckedLease> = {
     ...call,
@@ -363,6 +382,7 @@ function usualSet(given: object, standardMs: number): CheckedSet | undefined {
     keepTtl: false,
     ifAbsent,
     ifRevision,
+    ifPresent: false,
   };
 }
 
@@ -376,6 +396,11 @@ function isUsualLimit(timeoutMs: number | undefined, signal: unknown): boolean {
 
 function isAbsentOrFrom(value: number | undefined, min: number): boolean {
   return value === undefined || (Number.isSafeInteger(value) && value >= min);
+}
+
+function falseBeside(name: string): Option<boolean> {
+  const accept = (given: unknown): false | undefined => (given === false ? given : undefined);
+  return { expected: `false beside ${name}`, default: false, accept };
 }
 
 function nothingBeside<T>(name: string, standard: T): Option<T> {

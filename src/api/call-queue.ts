@@ -74,13 +74,6 @@ export class CallQueue {
     return this.#last.size === 0 && this.#ranges.size === 0;
   }
 
-  /** Whether a write of this key would have to wait. */
-  has(key: Uint8Array): boolean {
-    const keys = [textOf(key)];
-    if (this.#last.has(keys[0] as string)) return true;
-    return Array.from(this.#ranges).some((turn) => meets(turn, { keys, range: undefined }));
-  }
-
   /** A task that need not wait begins within this call. */
   async run<Call extends CheckedCall, T>(
     queued: QueuedCall<Call>,

@@ -6,19 +6,18 @@
  *     { gt: 'a', lte: 'b' }       a 00             up to and without  b 00
  *     { prefix: 'a', gt: 'am' }   am 00            up to and without  b
  *     {}                          the lowest key   up to the last key
- *
- * Other programs may use keys that are no text. `keyText` gives them a text all the same: each byte
- * that is not UTF-8 becomes half a character, from U+DC80 to U+DCFF, which no well-formed text has.
- * So whatever the store returns as a key is accepted as that key.
  */
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../errors.js';
 import { copyFields, fieldNames, isPlain, isRecord, isValueObject } from '../options/fields.js';
 import { checkOption, invalidOption, invalidValue, type Option } from '../options/options.js';
-import { isWellFormed, leastByteLength, readUtf8 } from '../protocol/text.js';
+import { keyText } from '../protocol/key-text.js';
+import { isWellFormed, leastByteLength } from '../protocol/text.js';
 import { mainProcess } from '../time/clock.js';
 import type { KeySpan } from './operation.js';
 import type { Key, KeyRange } from './store.js';
+
+export { keyText };
 
 /** Bytes of a key, unless the store says otherwise. */
 const keyBytesMaxDefault = 1_024;
@@ -42,18 +41,6 @@ export interface KeyOptions {
 
 /** For a key that a store has returned. */
 export const anyKey: KeyOptions = { keyBytesMax: Number.MAX_SAFE_INTEGER, hasEmptyKey: true };
-
-/** The text of a key's bytes; `keyBytes` turns it back. */
-export function keyText(bytes: Uint8Array): string {
-  const text = utf8(bytes);
-  return text.includes('\ufffd') ? textOfForeign(bytes) : text;
-}
-
-/** The same for a key within other bytes. It needs no view of its own. */
-export function keyTextAt(bytes: Buffer, start: number, end: number): string {
-  const text = readUtf8(bytes, start, end);
-  return text.includes('\ufffd') ? textOfForeign(bytes.subarray(start, end)) : text;
-}
 
 /** The span of one key. */
 export function spanOfKey(key: Uint8Array): KeySpan {
@@ -233,28 +220,6 @@ function bytesOfText(text: string): Uint8Array | undefined {
     parts.map((part, at) => (at % 2 === 0 ? Buffer.from(part) : Buffer.from(part, 'latin1'))),
   );
   return keyText(bytes) === text ? bytes : undefined;
-}
-
-function utf8({ buffer, byteOffset, length }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, length).toString();
-}
-
-function textOfForeign(bytes: Uint8Array): string {
-  let text = '';
-  for (let at = 0; at < bytes.length; ) {
-    const length = [1, 2, 3, 4].find((count) => isCharacter(bytes.subarray(at, at + count)));
-    text += length
-      ? utf8(bytes.subarray(at, at + length))
-      : String.fromCharCode(0xdc00 + (bytes[at] ?? 0));
-    at += length ?? 1;
-  }
-  return text;
-}
-
-/** Whether these bytes are one character in UTF-8; U+FFFD itself is one, too. */
-function isCharacter(bytes: Uint8Array): boolean {
-  const text = utf8(bytes);
-  return text.codePointAt(0) !== undefined && Buffer.compare(Buffer.from(text), bytes) === 0;
 }
 
 function tooLong(byteLength: number, keyBytesMax: number): RaftError {

@@ -8,12 +8,30 @@ import type { AtomicResult, LeaseId, Lock, StoreEntry, WriteName } from './store
 
 export type { KeySpan };
 
-/** One step of an atomic write. All checks come before the writes. */
-export type StoreOperation =
-  /** 0 stands for a key that does not exist. */
+/** What must be so for a commit to happen. */
+export type Guard =
+  /** The key has this revision; 0 stands for a key that does not exist. */
   | { readonly kind: 'check'; readonly key: Uint8Array; readonly revision: number }
+  /** The key has this value, which is encoded; `undefined` stands for a key that does not exist. */
+  | { readonly kind: 'value'; readonly key: Uint8Array; readonly expected: Uint8Array | undefined }
+  /** The key exists. */
+  | { readonly kind: 'present'; readonly key: Uint8Array }
+  /**
+   * The span has `count` keys, and none of them was set after the revision. So no key has appeared,
+   * changed or gone since then.
+   */
+  | {
+      readonly kind: 'range';
+      readonly span: KeySpan;
+      readonly revision: number;
+      readonly count: number;
+    }
   /** The commit rejects with `RAFT_LEASE_ENDED` unless it is held. Locks come first of all. */
-  | { readonly kind: 'lock'; readonly lock: Lock }
+  | { readonly kind: 'lock'; readonly lock: Lock };
+
+/** One step of a commit. All guards come before the writes, and no key is written twice. */
+export type StoreOperation =
+  | Guard
   | {
       readonly kind: 'set';
       readonly key: Uint8Array;
@@ -21,7 +39,6 @@ export type StoreOperation =
       readonly value: Uint8Array;
       readonly ttlMs: number | undefined;
       readonly leaseId: LeaseId | undefined;
-      /** Not for an engine: `writes/plans.ts` finds the lease. */
       readonly keepTtl?: boolean;
     }
   | { readonly kind: 'delete'; readonly span: KeySpan }
@@ -31,7 +48,12 @@ export type StoreOperation =
       readonly by: number;
       /** For a key that it creates. */
       readonly ttlMs?: number | undefined;
-    };
+    }
+  /**
+   * Gives the key another TTL, or removes the one that it has. It is also a guard: the commit fails
+   * if there is no key, or nothing to remove.
+   */
+  | { readonly kind: 'expire'; readonly key: Uint8Array; readonly ttlMs: number | undefined };
 
 export interface CommitCall extends CheckedCall {
   readonly once?: WriteName | undefined;
@@ -39,7 +61,10 @@ export interface CommitCall extends CheckedCall {
   readonly countsDeleted?: boolean;
 }
 
-/** What `Atomic.commit` resolves to, and more if the call asks for it. */
+/**
+ * What `Atomic.commit` resolves to, and more if the call asks for it. `entries` has one for each
+ * guard of the kinds `check` and `value`.
+ */
 export interface CommitResult extends AtomicResult {
   readonly deleted?: number;
 }

@@ -45,7 +45,8 @@ import { TimeLimits } from './time-limits.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 import { withLock } from './with-lock.js';
 import type { WriteLimits } from './write-limits.js';
-import { PlannedWrites } from './writes/planned-writes.js';
+import { type Decider, KeyWrites } from './writes/key-writes.js';
+import { isBasic } from './writes/plans.js';
 
 /** What the methods have to know of their engine. */
 export interface EngineOptions extends MethodSettings, WriteLimits {
@@ -88,7 +89,9 @@ export abstract class StoreMethods implements BalsaStore {
    * and locks that wait for something else than an answer of the engine.
    */
   protected readonly closing: AbortController = new AbortController();
-  protected readonly planned: PlannedWrites;
+  protected readonly keyWrites: KeyWrites;
+  /** Set by an engine that decides whole writes. Other writes are plans, and end in `commit`. */
+  protected decider: Decider | undefined;
   readonly #engine: TransactionEngine;
 
   /** A handle of another store shares all that with it. */
@@ -110,16 +113,18 @@ export abstract class StoreMethods implements BalsaStore {
       closing: this.closing.signal,
       readPage: (query: PageQuery, call: ReadCall) => this.readPage(query, call),
     };
-    this.planned = new PlannedWrites({
+    this.keyWrites = new KeyWrites({
       ...engine,
       commit: (operations, call) => this.commit(operations, call),
+      has: (operation) => this.hasOperation(operation),
+      decider: () => this.decider,
     });
     this.#engine = {
       ...engine,
       limits,
       observe: (key, revision, call) => this.observe(key, revision, call),
       hold: (revision) => this.hold(revision),
-      write: (operations, call) => this.planned.commit(operations, call),
+      write: (operations, call) => this.keyWrites.commit(operations, call),
     };
     onAbort(this.closing.signal, () => limits[Symbol.dispose]());
   }
@@ -155,6 +160,11 @@ export abstract class StoreMethods implements BalsaStore {
 
   /** The ms until a lease or a deadline ends; 0 if it has ended. */
   protected abstract timeLeft(leaseId: api.LeaseId, call: ReadCall): Promise<number>;
+
+  /** Whether `commit` accepts a guard or an operation. A plan reads the key for any other. */
+  protected hasOperation(operation: StoreOperation): boolean {
+    return isBasic(operation);
+  }
 
   /** Keeps the history of a revision for a reader, if the engine can; 0 stands for the present. */
   protected hold(_revision: number): Hold | undefined {
@@ -233,19 +243,19 @@ export abstract class StoreMethods implements BalsaStore {
   }
 
   set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
-    return this.planned.set(key, value, options);
+    return this.keyWrites.set(key, value, options);
   }
 
   delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
-    return this.planned.delete(target, options);
+    return this.keyWrites.delete(target, options);
   }
 
   deleteMany(keys: Iterable<string>, options?: api.WriteOptions): Promise<api.DeleteResult> {
-    return this.planned.deleteMany(keys, options);
+    return this.keyWrites.deleteMany(keys, options);
   }
 
   increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
-    return this.planned.increment(key, by, options);
+    return this.keyWrites.increment(key, by, options);
   }
 
   cas(
@@ -254,28 +264,28 @@ export abstract class StoreMethods implements BalsaStore {
     value: Value | undefined,
     options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.CasResult> {
-    return this.planned.cas(key, [expected, value], options);
+    return this.keyWrites.cas(key, [expected, value], options);
   }
 
   setMany(
     entries: Iterable<readonly [key: Key, value: Value]>,
     options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.SetResult> {
-    return this.planned.setMany(entries, options);
+    return this.keyWrites.setMany(entries, options);
   }
 
   expire(key: Key, ttlMs: number, options?: api.WriteOptions): Promise<boolean> {
-    return this.planned.expire(key, ttlMs, options);
+    return this.keyWrites.expire(key, ttlMs, options);
   }
 
   persist(key: Key, options?: api.WriteOptions): Promise<boolean> {
-    return this.planned.persist(key, options);
+    return this.keyWrites.persist(key, options);
   }
 
   atomic(): api.Atomic {
     return new AtomicWrite(this.common, async (operations, options) => {
       const call = checkOption(this.common.options.write, '', options);
-      return await this.planned.commit(operations, call);
+      return await this.keyWrites.commit(operations, call);
     });
   }
 

@@ -1,5 +1,6 @@
 /** The options of the methods of a store. `call-options.ts` checks them. */
 import type { Consistency } from '../protocol/frames.js';
+import type { Value } from '../protocol/value.js';
 import type { NodeId } from '../raft/index.js';
 import type { LeaseId, Lock } from './lease.js';
 
@@ -45,12 +46,20 @@ export interface WriteOptions extends Omit<TransactionOptions, 'once'> {
   readonly once?: ((string | IdempotencyKey) & Partial<Record<keyof WriteName, never>>) | WriteName;
 }
 
-/** An idempotency key that is remembered for another time than a day. */
+/** An idempotency key with its options. */
 export interface IdempotencyKey {
   /** A text of 1 to 1,000 bytes. */
   readonly key: string;
   /** How long a repeat is recognized. Whole ms > 0, default a day. */
   readonly ttlMs?: number;
+  /**
+   * Any value that describes the request, such as its body. A call with another fingerprint under
+   * the same key rejects with `RAFT_INVALID_OPTION`, also a transaction. If the first call and its
+   * repeat both have one, their arguments are not compared. Default: none.
+   */
+  readonly fingerprint?: Value;
+  /** Called before the call resolves, if it was a repeat and has changed nothing. Default: none. */
+  readonly onRepeat?: () => void;
 }
 
 /** Whoever repeats a write has to find the same name again: the line of a file, for example. */
@@ -102,6 +111,8 @@ export interface ExpiryOptions {
 export interface SetOptions extends WriteOptions, ExpiryOptions {
   /** Sets the key only if it does not exist. */
   readonly ifAbsent?: boolean;
+  /** Sets the key only if it exists. Not together with `ifAbsent` or `ifRevision`. */
+  readonly ifPresent?: boolean;
   /** Sets the key only if this is its revision; 0 stands for a key that does not exist. */
   readonly ifRevision?: number;
 }

@@ -21,7 +21,7 @@ import type { ReadBudget } from './read-budget.js';
 import type { ExpiryOptions, Key, Transaction, Value } from './store.js';
 import { decodeAt } from './stored-value.js';
 import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
-import { setOf } from './writes/plans.js';
+import { setOf } from './writes/write.js';
 
 /** What a run needs of its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {

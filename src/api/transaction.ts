@@ -17,7 +17,7 @@ import type { Transaction, TransactionOptions } from './store.js';
 import type { TimeLimits } from './time-limits.js';
 import { type Known, type RunEngine, TransactionRun, tooManyKeys } from './transaction-run.js';
 import { failureOf, outcomeSaidBy } from './write-outcome.js';
-import { onceOnly, withOnceKey } from './writes/once.js';
+import { OnceUse } from './writes/once.js';
 
 /** What a transaction needs of its store. */
 export interface TransactionEngine extends RunEngine {
@@ -44,18 +44,22 @@ export async function runTransaction<T>(
     const found = 'begins within another one of the same store';
     throw invalidOption('transaction', found, 'only calls of tx there');
   }
-  const runs = once
-    ? new Runs(engine, { ...call, once: undefined }, onceOnly(code, once, engine))
+  const use = once && new OnceUse(once);
+  const runs = use
+    ? new Runs(engine, { ...call, once: undefined }, use.around(code, engine))
     : new Runs(engine, call, code);
+  let result: T;
   try {
-    return await runs.untilCommitted();
+    result = await runs.untilCommitted();
   } catch (error) {
-    throw withOnceKey(runs.failure(error), once);
+    const failure = runs.failure(error);
+    throw use ? use.failed(failure) : failure;
   } finally {
     runs.end();
     // A loop of transactions that need no message must let the event loop run.
     if (engine.readBudget?.isSpent()) await engine.readBudget.wait();
   }
+  return use ? use.done(result) : result;
 }
 
 const nothing: Known = { observations: new Map(), from: 0, isAlone: false };

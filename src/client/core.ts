@@ -34,6 +34,8 @@ export interface ClientCore {
   readonly tickMs: number;
   /** False while most nodes are down, or have failed and are about to stop. */
   readonly hasMajority: () => boolean;
+  /** See `PeerSetup.hasOldHost`. */
+  readonly hasOldHost: () => boolean;
   isStopped: boolean;
 }
 
@@ -73,6 +75,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
     owner: peer?.owner ?? ownerName(setup.run ?? '', actor.id, actor.space.incarnation(actor.id)),
     tickMs: setup.tickMs ?? 0,
     hasMajority: () => requests.routing.hasLivingMajority && !failures?.lostMajority(),
+    hasOldHost: peer?.hasOldHost ?? (() => false),
     isStopped: false,
   };
 }

@@ -12,18 +12,10 @@
 
 import { inspect } from 'node:util';
 import type { Watch } from '../api/balsa-store.js';
-import {
-  type CheckedCall,
-  type CheckedLease,
-  hasExpiry,
-  isGuarded,
-  type ReadCall,
-  type WriteCall,
-} from '../api/call-options.js';
+import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
 import type { Observation } from '../api/key-locks.js';
-import { isRange, keyBytes, watchedSpanOf } from '../api/key-range.js';
-import { lastValues } from '../api/last-values.js';
+import { watchedSpanOf } from '../api/key-range.js';
 import type {
   CommitCall,
   CommitResult,
@@ -48,7 +40,6 @@ import type { Client, ClientCounters, MachineClient } from './client.js';
 import { clientName } from './client-name.js';
 import { CommandEncoder } from './command-encoder.js';
 import { type ClientCore, coreOf } from './core.js';
-import { DirectWrites } from './direct-writes.js';
 import type { ImportStep } from './import-step.js';
 import { Holdings } from './leases/holdings.js';
 import { listLocks } from './leases/lock-list.js';
@@ -61,6 +52,7 @@ import { type Begun, MessageReads } from './reads/message-reads.js';
 import { refuseRevision } from './results.js';
 import type { ClientSetup } from './setup.js';
 import { WatchIterator } from './watches/watch.js';
+import { CommitSender } from './writes/commit-sender.js';
 
 type BatchCall = CommitCall & Partial<ReadCall> & Begun;
 
@@ -74,7 +66,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   readonly #core: ClientCore;
   readonly #encoder: CommandEncoder;
   readonly #messages: MessageReads;
-  readonly #direct: DirectWrites;
+  readonly #commits: CommitSender;
   readonly #leave: () => Promise<void>;
   readonly #tickets: Tickets;
   readonly #holdings: Holdings;
@@ -95,7 +87,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.#messages = new MessageReads(core, (call, instead) =>
       this.#optionsOf(call, true, instead),
     );
-    this.#direct = new DirectWrites(core, this.#encoder, (call) => this.#optionsOf(call, false));
+    this.#commits = new CommitSender(core, this.#encoder, {
+      optionsOf: (call) => this.#optionsOf(call, false),
+      now: (call) => this.#messages.now({ ...call, consistency: 'linearizable' }),
+    });
+    this.decider = this.#commits;
     const { clock } = this.common;
     const tickets = isHandle ? origin.#tickets : new Tickets(core, clock);
     this.#tickets = tickets;
@@ -239,79 +235,26 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   // ── writes ──
 
+  /** The one short cut: a `set` without options is encoded straight into its batch. */
   override set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
+    if (options !== undefined || !this.common.order.isEmpty) return super.set(key, value, options);
     const { writes } = this.#core;
     try {
       checkValue(value);
-      if (options === undefined && this.common.order.isEmpty) {
-        const own = this.#encoder.value(value);
-        return writes.add(this.#usual(writes), op.set, this.#encoder.key(key), own);
-      }
-      const call = checkOption(this.common.options.set, '', options);
-      if (call.keepTtl || this.#needsPlan(call, key)) return super.set(key, value, options);
-      return this.#direct.set(key, value, call);
+      const own = this.#encoder.value(value);
+      return writes.add(this.#usual(writes), op.set, this.#encoder.key(key), own);
     } catch (error) {
       return rejectSoon(error);
     }
   }
 
-  override async delete(
-    target: Key | KeyRange,
-    options?: api.DeleteOptions,
-  ): Promise<api.DeleteResult> {
-    const call = checkOption(this.common.options.delete, '', options);
-    const needsPlan = this.#needsPlan(call, isRange(target) ? undefined : target);
-    return await (needsPlan ? super.delete(target, options) : this.#direct.delete(target, call));
-  }
-
-  override increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
-    try {
-      const call = checkOption(this.common.options.increment, '', options);
-      if (this.#needsPlan(call, key)) return super.increment(key, by, options);
-      return this.#direct.increment(key, by, call);
-    } catch (error) {
-      return rejectSoon(error);
-    }
-  }
-
-  override async cas(
-    key: Key,
-    expected: Value | undefined,
-    value: Value | undefined,
-    options?: api.WriteOptions & api.ExpiryOptions,
-  ): Promise<api.CasResult> {
-    const call = checkOption(this.common.options.expiring, '', options);
-    if (hasExpiry(call) || this.#needsPlan(call, key))
-      return await super.cas(key, expected, value, options);
-    return await this.#direct.cas(key, { expected, value }, call);
-  }
-
-  override async setMany(
-    entries: Iterable<readonly [key: Key, value: Value]>,
-    options?: api.WriteOptions & api.ExpiryOptions,
-  ): Promise<api.SetResult> {
-    const call = checkOption(this.common.options.expiring, '', options);
-    if (hasExpiry(call) || this.#needsPlan(call)) return await super.setMany(entries, options);
-    const values = lastValues(entries, this.common);
-    return await (values.size === 0
-      ? super.setMany([], options)
-      : this.#direct.setMany(values, call));
-  }
-
-  /** Whether no single command can do a write. `key`: the only one that it changes. */
-  #needsPlan(call: WriteCall, key?: Key): boolean {
-    const { order } = this.common;
-    if (isGuarded(call)) return true;
-    return !order.isEmpty && (key === undefined || order.has(keyBytes(key, this.common)));
-  }
-
+  /** Only plans come here, while the host has an earlier release. */
   protected override async commit(
     operations: readonly StoreOperation[],
     call: CommitCall,
   ): Promise<CommitResult> {
-    if (operations.length > 0) return await this.#direct.commit(operations, call);
-    const { index, revision } = await this.#messages.now({ ...call, consistency: 'linearizable' });
-    return { succeeded: true, revision, index };
+    const method = call.countsDeleted ? 'deleteMany' : 'atomic';
+    return await this.#commits.send({ method, operations, use: undefined }, call);
   }
 
   async compact(revision: number, options?: api.CallOptions): Promise<void> {
@@ -480,7 +423,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     consistency = call.consistency ?? 'linearizable',
   ): BatchOptions {
     if (this.isClosed) throw stopped('rejected');
-    const { timeoutMs, signal, once, sinceMs, countsDeleted: wantsParts } = call;
+    const { timeoutMs, signal, once, sinceMs } = call;
     const route = this.#core.routes.to(call.node, once?.session);
     return {
       route,
@@ -490,7 +433,6 @@ export class EmbeddedClient extends StoreMethods implements Client {
       consistency,
       serial: once?.serial,
       sinceMs,
-      wantsParts,
     };
   }
 }

@@ -45,6 +45,10 @@ export function commandCallOf(call: WriteCall): CommitCall {
   if (lock !== undefined) {
     throw invalidOption('lock', 'is given for a custom machine', 'its token within the command');
   }
+  if (isOnceKey(once) && (once.fingerprint ?? once.onRepeat) !== undefined) {
+    const name = once.fingerprint ? 'fingerprint' : 'onRepeat';
+    throw invalidOption(`once.${name}`, 'is given for a custom machine', 'only a key');
+  }
   return { ...call, once: isOnceKey(once) ? { session: `once/${once.name}`, serial: 1 } : once };
 }
 

@@ -164,8 +164,8 @@ export class EtcdStore extends StoreMethods {
     const own = keyBytes(key, this.common);
     const swap = {
       key: this.#space.inside(own),
-      expected: expected === undefined ? undefined : this.planned.encode(expected),
-      value: value === undefined ? undefined : this.planned.encode(value),
+      expected: expected === undefined ? undefined : this.keyWrites.encode(expected),
+      value: value === undefined ? undefined : this.keyWrites.encode(value),
     };
     const parts = { connection: this.#connection, writer: this.#writer, codec };
     const bytes = (swap.expected?.length ?? 0) + (swap.value?.length ?? 0);

@@ -5,18 +5,33 @@
  * It accepts exactly the bytes that a `BatchReader` can read to the end. It is faster, because it
  * reads two words of each command, keeps no field and throws nothing.
  */
-import { batchAlignment, batchField, batchHeaderBytes, commandFlag, roundUp } from './command.js';
+import {
+  batchAlignment,
+  batchField,
+  batchHeaderBytes,
+  commandFlag,
+  op,
+  roundUp,
+} from './command.js';
 
 const commandHeaderBytes = 8;
 const longHeaderBytes = 12;
 
+/** `copying`: it has `op.expire`, which may store far more bytes than it has. */
+export type BatchKind = 'malformed' | 'usual' | 'copying';
+
 /** Whether exactly one batch fills the memory of `view` from `start` to `end`. */
 export function isOneBatch(view: DataView, start: number, end: number): boolean {
+  return kindOfBatch(view, start, end) !== 'malformed';
+}
+
+export function kindOfBatch(view: DataView, start: number, end: number): BatchKind {
   const byteLength = end - start;
-  if (byteLength < batchHeaderBytes || byteLength % batchAlignment !== 0) return false;
-  if (view.getUint32(start + batchField.byteLength, true) !== byteLength) return false;
+  if (byteLength < batchHeaderBytes || byteLength % batchAlignment !== 0) return 'malformed';
+  if (view.getUint32(start + batchField.byteLength, true) !== byteLength) return 'malformed';
   const count = view.getUint32(start + batchField.count, true);
-  return hasSerials(view, start, count) && hasCommands(view, start + batchHeaderBytes, end, count);
+  if (!hasSerials(view, start, count)) return 'malformed';
+  return kindOfCommands(view, start + batchHeaderBytes, end, count);
 }
 
 function hasSerials(view: DataView, start: number, count: number): boolean {
@@ -32,21 +47,23 @@ function hasSerials(view: DataView, start: number, count: number): boolean {
   );
 }
 
-function hasCommands(view: DataView, start: number, end: number, count: number): boolean {
+function kindOfCommands(view: DataView, start: number, end: number, count: number): BatchKind {
+  let kind: BatchKind = 'usual';
   let at = start;
   for (let left = count; left > 0; left--) {
-    if (at + commandHeaderBytes > end) return false;
+    if (at + commandHeaderBytes > end) return 'malformed';
     const head = view.getUint32(at, true);
     let length = commandHeaderBytes + (head >>> 16) + view.getUint32(at + 4, true);
     if (((head >>> 8) & commandFlag.hasArguments) !== 0) {
-      if (at + longHeaderBytes > end) return false;
+      if (at + longHeaderBytes > end) return 'malformed';
       length += longHeaderBytes - commandHeaderBytes + view.getUint32(at + 8, true);
     }
     // Compared before it is rounded, which would make a length of 2^31 or more negative.
-    if (at + length > end) return false;
+    if (at + length > end) return 'malformed';
+    if ((head & 0xff) === op.expire) kind = 'copying';
     at += roundUp(length, 4);
   }
-  return true;
+  return kind;
 }
 
 function isWholeNumber(value: number): boolean {

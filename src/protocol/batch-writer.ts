@@ -7,7 +7,7 @@
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../errors.js';
 import { checkOption, invalidOption, invalidValue, whole } from '../options/options.js';
-import { copyBytes, viewOf } from './bytes.js';
+import { viewOf } from './bytes.js';
 import {
   type BatchStamp,
   batchField,
@@ -17,7 +17,7 @@ import {
   roundUp,
   stampBatch,
 } from './command.js';
-import { hashOf } from './expected-value.js';
+import { type ExpectedValue, hashOf } from './expected-value.js';
 import { isWellFormed, leastByteLength, writeUtf8 } from './text.js';
 import { EncodedValue, encodeValue, type Value, valueByteLength, valueToBytes } from './value.js';
 
@@ -53,7 +53,15 @@ export interface CasOptions {
   readonly expected: Value;
   /** The new value; `undefined` deletes the key. */
   readonly value: Value;
+  /** Whether `expected` has the codec `balsa`. Default: unless it is an `EncodedValue`. */
+  readonly isOfBalsa?: boolean;
 }
+
+/** An encoded value that a key must have. */
+type Expected = Omit<ExpectedValue, 'isHash'>;
+
+const noBytes = new Uint8Array(0);
+const hashBytes = 32;
 
 export class BatchWriter {
   readonly keyBytesMax: number;
@@ -100,26 +108,6 @@ export class BatchWriter {
     this.#count = 0;
   }
 
-  /** Goes on with the same batch in larger memory. The batch must begin at offset 0. */
-  moveTo(bytes: Buffer): void {
-    const [old, at, count] = [this.#bytes, this.#at, this.#count];
-    this.reset(bytes);
-    old.copy(bytes, 0, 0, at);
-    this.#at = at;
-    this.#count = count;
-  }
-
-  /** Adds all commands that another writer holds; false if they do not fit. */
-  addAll(other: BatchWriter): boolean {
-    const start = other.#start + batchHeaderBytes;
-    const next = this.#at + other.#at - start;
-    if (next > this.#end) return false;
-    copyBytes({ bytes: other.#bytes, start, end: other.#at }, this.#bytes, this.#at);
-    this.#at = next;
-    this.#count += other.#count;
-    return true;
-  }
-
   /**
    * Adds a `set`; false if it does not fit. `args` are those of `op.set`.
    *
@@ -134,13 +122,14 @@ export class BatchWriter {
   }
 
   /** Adds a compare-and-set; false if it does not fit. Throws as `set` does. */
-  cas(key: KeyText, { expected, value }: CasOptions): boolean {
+  cas(key: KeyText, { expected, value, isOfBalsa }: CasOptions): boolean {
     const keyEnd = this.#writeKey(key, this.#at + longHeadBytes);
     const valueEnd = this.#writeValue(value, keyEnd);
     let argumentsEnd = this.#writeValue(expected, valueEnd);
     let flags = value === undefined ? commandFlag.deletes : 0;
     if (expected === undefined) flags |= commandFlag.expectsAbsent;
-    else if (EncodedValue.bytesOf(expected) === undefined) flags |= commandFlag.isOfBalsa;
+    else if (isOfBalsa ?? EncodedValue.bytesOf(expected) === undefined)
+      flags |= commandFlag.isOfBalsa;
     if (argumentsEnd < 0 && valueEnd >= 0) {
       const bytes = valueToBytes(expected, this.valueBytesMax);
       const aloneBytes = batchHeaderBytes + valueEnd - this.#at + bytes.length;
@@ -157,6 +146,39 @@ export class BatchWriter {
       valueEnd,
       argumentsEnd,
     );
+  }
+
+  /**
+   * Adds the guard of a commit that a key has a value. If the commit would not fit into a batch
+   * with its `commitBytes`, the hash of the value stands for it.
+   */
+  checkValue(key: KeyText, expected: Expected | undefined, commitBytes: number): boolean {
+    const keyEnd = this.#writeKey(key, this.#at + longHeadBytes);
+    const { bytes = noBytes, isOfBalsa } = expected ?? {};
+    const isHash = bytes.length > hashBytes && commitBytes > this.#batchBytesMax;
+    const flags =
+      commandFlag.hasArguments |
+      (expected ? 0 : commandFlag.expectsAbsent) |
+      (isOfBalsa ? commandFlag.isOfBalsa : 0) |
+      (isHash ? commandFlag.expectsHash : 0);
+    const end = this.#writeBytes(isHash ? hashOf(bytes) : bytes, keyEnd);
+    return this.#complete(op.checkValue, flags, key, keyEnd, keyEnd, end);
+  }
+
+  /** Adds all commands that `write` adds, or none of them. */
+  together(write: (writer: BatchWriter) => boolean): boolean {
+    const at = this.#at;
+    const count = this.#count;
+    let isWhole = false;
+    try {
+      isWhole = write(this);
+      return isWhole;
+    } finally {
+      if (!isWhole) {
+        this.#at = at;
+        this.#count = count;
+      }
+    }
   }
 
   /** Adds a command with a key. `undefined` stands for no value. */

@@ -59,9 +59,12 @@ export const op = {
   command: 6,
   /** A question to a custom machine, in the same form. Only in batches of reads. */
   query: 7,
-  /** The first command of a batch whose other commands happen together, or not at all. */
+  /**
+   * Begins a commit: guards and operations that happen together, or not at all. Arguments: how many
+   * commands follow. Without them, as before data format 5, it has the rest of the batch.
+   */
   atomic: 8,
-  /** Within an atomic batch. Arguments: the revision that the key must have. */
+  /** Within a commit. Arguments: the revision that the key must have. */
   check: 9,
   /** The value is the number to add. Arguments: `ttlMs` for a key that it creates. */
   increment: 10,
@@ -126,10 +129,22 @@ export const op = {
   full: 30,
   /** Reads the ms until a lease or a deadline ends. Arguments: `leaseId`. */
   timeLeft: 31,
-  /** Within an atomic batch. The key names a lock. Arguments: the token that its holder must have. */
+  /** Within a commit. The key names a lock. Arguments: the token that its holder must have. */
   checkLock: 32,
   /** Leaves revisions out (`store/commands/revision-skip.ts`). Arguments: the one to go on from. */
   skip: 33,
+  /** As `set`, but a key that exists keeps its TTL or its lease. Arguments: `ifRevision`. */
+  update: 34,
+  /** Gives a key that exists another TTL. Arguments: `ttlMs`, or 0 to remove the one that it has. */
+  expire: 35,
+  /** Within a commit. The key must exist. */
+  checkPresent: 36,
+  /** Within a commit. As `cas`, but it only compares. */
+  checkValue: 37,
+  /** Within a commit. Arguments: the newest revision that a key of the span may have, and their count. */
+  checkSpan: 38,
+  /** The last command of a commit that is done once (`once-record.ts`). */
+  once: 39,
 } as const;
 
 /** The argument `ifRevision` of a command for which every revision will do. */
@@ -141,6 +156,7 @@ const opNames = new Map<number, string>(Object.entries(op).map(([name, code]) =>
 export function opName(code: number): string {
   // Programs know the end of a lease or lock by this name.
   if (code === op.release) return 'revoke';
+  if (code === op.update) return 'set';
   return opNames.get(code) ?? `operation ${code}`;
 }
 
@@ -231,6 +247,30 @@ export class BatchReader {
   /** How many commands of the payload come before this one. */
   get position(): number {
     return this.#commandsSoFar - this.#commandsLeft - 1;
+  }
+
+  /** Commands of the batch after this one. */
+  get commandsLeft(): number {
+    return this.#commandsLeft;
+  }
+
+  /** Where the next command begins in its batch. `detach` does not change that. */
+  get place(): number {
+    return this.#at - this.batchStart;
+  }
+
+  /** Of `op.atomic`: how many commands belong to it. */
+  get partCount(): number {
+    const count = this.argument(0);
+    return Number.isInteger(count) && count > 0 && count < this.#commandsLeft
+      ? count
+      : this.#commandsLeft;
+  }
+
+  /** Goes back to where `place` and `commandsLeft` were. */
+  returnTo(place: number, commandsLeft: number): void {
+    this.#at = this.batchStart + place;
+    this.#commandsLeft = commandsLeft;
   }
 
   /** Goes to the beginning of a payload, before its first batch. */
@@ -331,13 +371,13 @@ export class BatchReader {
   }
 
   /**
-   * Whether all further commands of the batch have this `op` and no arguments. The batch must have
+   * Whether the next `count` commands have this `op` and no arguments. The batch must have
    * been read to its end before, because this checks no length.
    */
-  isFollowedOnlyBy(code: number): boolean {
+  isFollowedBy(code: number, count: number): boolean {
     const view = this.view;
     let at = this.#at;
-    for (let left = this.#commandsLeft; left > 0; left--) {
+    for (let left = count; left > 0; left--) {
       const head = view.getUint32(at, true);
       if ((head & (0xff | (commandFlag.hasArguments << 8))) !== code) return false;
       at += roundUp(8 + (head >>> 16) + view.getUint32(at + 4, true), 4);

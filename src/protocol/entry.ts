@@ -35,6 +35,11 @@ export function deadlineOf(leaseId: number): number {
   return leaseId - firstDeadlineId;
 }
 
+/** The id of a lease or a deadline as programs see it. */
+export function leaseName(leaseId: number): string | undefined {
+  return leaseId === 0 ? undefined : leaseId.toString(16);
+}
+
 export interface EntryHead {
   readonly valueBytes: number;
   readonly revision: number;

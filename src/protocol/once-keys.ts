@@ -1,5 +1,5 @@
 /**
- * Where a store keeps the records of the option `once` (`api/writes/once.ts`). No text in UTF-8
+ * Where a store keeps the records of the option `once` (`once-record.ts`). No text in UTF-8
  * begins like these keys. A range leaves them out, unless it begins among them.
  */
 import type { ByteRange } from './bytes.js';
@@ -8,6 +8,11 @@ import type { ByteRange } from './bytes.js';
 export const onceStart: Buffer = Buffer.from('\xff\xff\xffonce/', 'latin1');
 /** The first key behind them. */
 export const onceEnd: Buffer = Buffer.from('\xff\xff\xffonce0', 'latin1');
+
+/** The key of the record of an idempotency key. */
+export function recordKeyOf(name: string): Buffer {
+  return Buffer.concat([onceStart, Buffer.from(name)]);
+}
 
 export function isOnceKey({ bytes, start, end }: ByteRange): boolean {
   const { length } = onceStart;

@@ -1,8 +1,8 @@
 /**
  * How a command ended in the state machine. The numbers are stored and sent: append only.
  *
- * A write that ended `ok` has changed the store and has taken one revision. All other outcomes take
- * none. Of an atomic batch, only the first command can end `ok`.
+ * A write that ended `ok` or `recorded` has changed the store and has taken one revision. All other
+ * outcomes take none. Of a commit, only the first command can end so.
  */
 export const outcome = {
   /** The store was changed, or the key was read. */
@@ -37,6 +37,10 @@ export const outcome = {
   future: 15,
   /** The batch with this serial number was not applied before, and never will be. */
   claimed: 16,
+  /** A guard did not hold, and the record of `once` says so. Nothing else changed. */
+  recorded: 17,
+  /** The key of `once` is used. Nothing changed. The answer to `op.once` has its record. */
+  repeated: 18,
 } as const;
 
 export type Outcome = (typeof outcome)[keyof typeof outcome];

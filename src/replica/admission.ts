@@ -119,22 +119,32 @@ export class Admission {
     const reader = this.#reader;
     reader.reset(batch);
     reader.nextBatch();
-    let adding = 0;
-    let isAtomic = false;
-    let isLastResort = false;
-    while (reader.nextCommand()) {
-      isAtomic ||= reader.op === op.atomic;
-      isLastResort ||= lastResorts.includes(reader.op);
-      if (mayAdd(reader)) adding += 1;
-    }
+    const { calls, adding, isLastResort } = surveyOf(reader);
     const isFull = lack === shortage.disk || lack === shortage.memory;
     const refusal = !isFull ? 'log-full' : lack === shortage.disk ? 'disk-full' : 'memory-full';
-    if (adding > 0 && (!isFull || isAtomic || adding === reader.count)) return refusal;
+    if (adding > 0 && (!isFull || adding === calls)) return refusal;
     reader.rewind();
     const sifted = adding === 0 ? batch : withoutAdditions(reader);
     const hasSpace = isLastResort || this.#space.hasSpaceFor(unstoredBytes + sifted.end, 'free');
     return hasSpace ? sifted : refusal;
   }
+}
+
+/** How many calls the batch at the reader has, and how many of them may add data. */
+function surveyOf(reader: BatchReader): { calls: number; adding: number; isLastResort: boolean } {
+  const survey = { calls: 0, adding: 0, isLastResort: false };
+  while (reader.nextCommand()) {
+    let partsLeft = reader.op === op.atomic ? reader.partCount : 0;
+    let adds = false;
+    do {
+      survey.isLastResort ||= lastResorts.includes(reader.op);
+      adds ||= mayAdd(reader);
+      partsLeft -= 1;
+    } while (partsLeft >= 0 && reader.nextCommand());
+    survey.calls += 1;
+    if (adds) survey.adding += 1;
+  }
+  return survey;
 }
 
 /** A copy of the batch at the reader, with `op.full` in the place of each command that may add. */

@@ -41,7 +41,7 @@ export class Applier {
   readonly #check: DigestCheck;
   #coming: Coming | undefined;
   #lastApplied: number;
-  /** The length of the entry that is being applied. */
+  /** The length of the entry that is being applied. Afterwards, also what it has copied. */
   #entryBytes = 0;
   /** Since this incarnation of the node began. */
   commandsApplied = 0;
@@ -134,6 +134,7 @@ export class Applier {
     if (this.#parts.machine.isBusy) return;
     this.commandsApplied += commands;
     this.#lastApplied += 1;
+    this.#entryBytes += this.#parts.machine.takeCopiedBytes();
     if (this.#pacedUntil === 0) this.#pace.earn(this.#entryBytes);
     else this.#pace.spend(this.#entryBytes, costOf.coldApply);
     this.#checkpoint.note(this.#entryBytes);

@@ -24,6 +24,8 @@ export interface LogTail {
 const keyLengthMax = 40;
 /** Commands are counted in this many batches of an entry, so that a node loses no time. */
 const batchesMax = 1_000;
+/** The commands of a longer batch are counted without a look at each. */
+const shortBatchMax = 16;
 
 /** Works on every storage. Entries that were trimmed are left out. */
 export function tailOf(log: StoredLog, entriesMax: number): LogTail {
@@ -45,15 +47,21 @@ function entryText(payload: StoredPayload, reader: BatchReader): string {
   reader.reset(payload);
   for (let batches = 0; reader.nextBatch(); batches += 1) {
     if (batches === batchesMax) return `more than ${commands} commands`;
-    if (!reader.nextCommand()) continue;
-    // The first command of an atomic batch only says that the others belong together.
-    const isAtomic = reader.op === op.atomic;
-    commands += reader.count - Number(isAtomic);
-    if (commands === 1 && (!isAtomic || reader.nextCommand())) only = commandText(reader);
+    if (reader.count > shortBatchMax) commands += reader.count - Number(beginsCommit(reader));
+    while (reader.count <= shortBatchMax && reader.nextCommand()) {
+      // These only say that the others belong together, and that they are done once.
+      if (reader.op === op.atomic || reader.op === op.once) continue;
+      commands += 1;
+      if (commands === 1) only = commandText(reader);
+    }
   }
   // The leader writes its time, so that leases end.
   if (commands === 0) return 'time';
   return commands === 1 ? only : `${commands} commands`;
+}
+
+function beginsCommit(reader: BatchReader): boolean {
+  return reader.nextCommand() && reader.op === op.atomic;
 }
 
 function commandText(reader: BatchReader): string {

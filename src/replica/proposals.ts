@@ -5,7 +5,7 @@
  *     │ taken, not stored yet │ gathered │ room │
  *     0                    #start      #used
  */
-import { isOneBatch } from '../protocol/batch-check.js';
+import { kindOfBatch } from '../protocol/batch-check.js';
 import { type ByteRange, bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
 import { batchField } from '../protocol/command.js';
 import type { Origin } from './replies.js';
@@ -30,6 +30,8 @@ export class Proposals {
   #view: DataView;
   #start = 0;
   #used = 0;
+  /** Where the last batch ends that copies values. No memory is freed within an entry. */
+  #copyingEnd = 0;
   #origins: Origin[] = [];
   readonly #proposed = new Map<number, Proposed>();
   /** The origins in `#proposed`. */
@@ -52,7 +54,7 @@ export class Proposals {
 
   /** Whether what was gathered should become an entry now. */
   get isFull(): boolean {
-    return this.#used - this.#start >= entryBytesWanted;
+    return this.#used - this.#start >= entryBytesWanted || this.#copyingEnd > this.#start;
   }
 
   /** Bytes that are not in the log yet. */
@@ -74,7 +76,9 @@ export class Proposals {
     const end = this.#used + batch.end - batch.start;
     if (end > this.#payload.length) this.#grow();
     copyBytes(batch, this.#payload, this.#used);
-    if (!isOneBatch(this.#view, this.#used, end)) return false;
+    const kind = kindOfBatch(this.#view, this.#used, end);
+    if (kind === 'malformed') return false;
+    if (kind === 'copying') this.#copyingEnd = end;
     this.#view.setFloat64(this.#used + batchField.timeMs, timeMs, true);
     this.#used = end;
     this.#origins.push(origin);
@@ -105,6 +109,7 @@ export class Proposals {
   release(): void {
     this.#start = 0;
     this.#used = 0;
+    this.#copyingEnd = 0;
   }
 
   expect(index: number, term: number, origins: readonly Origin[]): void {

@@ -246,6 +246,14 @@ export class StateMachine {
     return byteLength;
   }
 
+  /** The bytes of values that entries have stored without having them, since the last call. */
+  takeCopiedBytes(): number {
+    const { contents } = this.#state;
+    const { copiedBytes } = contents;
+    contents.copiedBytes = 0;
+    return copiedBytes;
+  }
+
   /** How many changes the contents have had. */
   get revision(): number {
     return this.#state.contents.records.revision;

@@ -109,5 +109,5 @@ test('bytes that are no answer are refused, wherever they end', (t) => {
 
 test('every outcome has a name', (t) => {
   t.is(outcomeName(outcome.answeredLongAgo), 'answered-long-ago');
-  t.is(outcomeName(17 as Outcome), 'outcome-17');
+  t.is(outcomeName(99 as Outcome), 'outcome-99');
 });

@@ -4,78 +4,124 @@
  */
 import { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
-import { bufferOf } from '../../protocol/bytes.js';
-import { hashOf } from '../../protocol/expected-value.js';
+import {
+  leavesKeyFree,
+  type OnceRecord,
+  printOf,
+  recordIn,
+  valueOfRecord,
+} from '../../protocol/once-record.js';
 import type { OnceKey } from '../call-options.js';
-import { type Codec, codecs } from '../codec.js';
-import type { Transaction, Value } from '../store.js';
+import type { Codec } from '../codec.js';
+import type { StoreEntry, Transaction } from '../store.js';
 import { failureOf } from '../write-outcome.js';
+import type { Effect, Outcome, Write } from './write.js';
 
-/** docs/formats.md describes it. */
-export interface OnceRecord {
-  /** The method that has used the key. */
-  readonly method: string;
-  /** A hash of its arguments. A transaction has none. */
-  readonly print?: Uint8Array;
-  readonly result: Value;
-}
+/** One call under a key of `once`. */
+export class OnceUse {
+  readonly once: OnceKey;
+  /** Whether the result of the call is that of an earlier one. */
+  isRepeat = false;
+  readonly #method: string;
+  readonly #print: Uint8Array | undefined;
 
-const printBytes = 16;
+  /** Without a write, the call is a transaction. */
+  constructor(once: OnceKey, write?: Write) {
+    this.once = once;
+    this.#method = write?.method ?? 'transaction';
+    this.#print = write && printOf(argumentsOf(write));
+  }
 
-/** Tells one write from another. */
-export function printOf(parts: readonly (Uint8Array | number | undefined)[]): Uint8Array {
-  const pieces = parts.flatMap((part) =>
-    part instanceof Uint8Array ? [Buffer.from(`${part.length}:`), part] : Buffer.from(`${part},`),
-  );
-  return new Uint8Array(hashOf(Buffer.concat(pieces)).subarray(0, printBytes));
-}
+  recordOf<Result>(result: Result): OnceRecord<Result> {
+    const method = this.#method;
+    const print = this.#print;
+    const { fingerprint } = this.once;
+    if (fingerprint) return { method, ...(print && { print }), fingerprint, result };
+    return print ? { method, print, result } : { method, result };
+  }
 
-/** A record as a value that the codec accepts. So its result is kept whole under every codec. */
-export function valueOfRecord(record: OnceRecord, codec: Codec, bytesMax: number): Value {
-  const bytes = codecs.balsa.encode(record, bytesMax);
-  return codec === codecs.json ? bufferOf(bytes).toString('base64') : bytes;
-}
+  /** What the first write has come to. Throws if that was another write. */
+  repeatOf(record: StoreEntry): Outcome {
+    const result = this.#resultIn(recordIn(record.value)) as Effect & { revision?: number };
+    const { revision = record.revision } = result;
+    return { ...result, revision, index: revision };
+  }
 
-export function recordIn(value: Value): OnceRecord {
-  const bytes = typeof value === 'string' ? Buffer.from(value, 'base64') : (value as Uint8Array);
-  return codecs.balsa.decode(bytes) as OnceRecord;
-}
-
-export function usedBefore({ name }: OnceKey, first: string, method: string): RaftError {
-  const other = first === method ? `${first} with other arguments` : first;
-  const found = `${JSON.stringify(name)} was used for a call of ${other}`;
-  return invalidOption('once', found, 'a key of its own for each write');
-}
-
-/** Runs the code of a transaction, unless one with this key has committed. */
-export function onceOnly<T>(
-  code: (tx: Transaction) => Promise<T> | T,
-  once: OnceKey,
-  { codec, valueBytesMax }: { readonly codec: Codec; readonly valueBytesMax: number },
-): (tx: Transaction) => Promise<T> {
-  const method = 'transaction';
-  return async (tx) => {
-    const found = await tx.get(once.key);
-    if (found === undefined) {
+  /** Runs the code of a transaction, unless one with this key has committed. */
+  around<Tx extends Transaction, T>(
+    code: (tx: Tx) => Promise<T> | T,
+    { codec, valueBytesMax }: { readonly codec: Codec; readonly valueBytesMax: number },
+  ): (tx: Tx) => Promise<T> {
+    const { key, ttlMs } = this.once;
+    return async (tx) => {
+      const found = await tx.get(key);
+      const first = found === undefined ? undefined : recordIn(found);
+      if (first && !leavesKeyFree(first)) return this.#resultIn(first) as T;
+      this.isRepeat = false;
       const result = await code(tx);
-      const value = valueOfRecord({ method, result }, codec, valueBytesMax);
-      tx.set(once.key, value, { ttlMs: once.ttlMs });
+      tx.set(key, valueOfRecord(this.recordOf(result), codec, valueBytesMax), { ttlMs });
       return result;
-    }
-    const first = recordIn(found);
-    if (first.method !== method) throw usedBefore(once, first.method, method);
-    return first.result as T;
+    };
+  }
+
+  /** For the result of the call, on its way to the caller. */
+  readonly done = <T>(result: T): T => {
+    if (this.isRepeat) this.once.onRepeat?.();
+    return result;
   };
+
+  /** An unknown outcome names its key, because that makes it safe to call again. */
+  readonly failed = (error: unknown): never => {
+    if (!(error instanceof RaftError) || error.details.outcome !== 'unknown') throw error;
+    const { code, message, cause, details } = error;
+    const options = {
+      ...(cause !== undefined && { cause }),
+      details: { ...details, once: this.once.name },
+    };
+    throw failureOf(new RaftError(code, message, options), 'unknown', () => error.settle());
+  };
+
+  #resultIn(first: OnceRecord): unknown {
+    const other = this.#differenceFrom(first);
+    if (other !== undefined) {
+      const found = `${JSON.stringify(this.once.name)} was used for a call of ${first.method}${other}`;
+      throw invalidOption('once', found, 'a key of its own for each write');
+    }
+    this.isRepeat = true;
+    return first.result;
+  }
+
+  /** `undefined` if the first call was the same. Fingerprints decide if both calls have one. */
+  #differenceFrom({ method, print, fingerprint }: OnceRecord): string | undefined {
+    if (method !== this.#method) return '';
+    const own = this.once.fingerprint;
+    if (fingerprint && own)
+      return isSame(fingerprint, own) ? undefined : ' with another fingerprint';
+    // Whoever repeats an atomic write has read its keys again, and so has other checks.
+    if (method === 'atomic' || !print || !this.#print) return undefined;
+    return isSame(print, this.#print) ? undefined : ' with other arguments';
+  }
 }
 
-/** An unknown outcome names its key, because that makes it safe to call again. */
-export function withOnceKey(error: unknown, once: OnceKey | undefined): unknown {
-  const isUnknown = error instanceof RaftError && error.details.outcome === 'unknown';
-  if (once === undefined || !isUnknown) return error;
-  const { code, message, cause, details } = error;
-  const options = {
-    ...(cause !== undefined && { cause }),
-    details: { ...details, once: once.name },
-  };
-  return failureOf(new RaftError(code, message, options), 'unknown', () => error.settle());
+function isSame(a: Uint8Array, b: Uint8Array): boolean {
+  return Buffer.compare(a, b) === 0;
+}
+
+/**
+ * Stored records have the hash of these, so they must not change. TTLs and leases are left out: a
+ * program that has started again has another lease, and less time left.
+ */
+function argumentsOf({ operations }: Write): (Uint8Array | number | undefined)[] {
+  const parts: (Uint8Array | number | undefined)[] = [];
+  for (const one of operations) {
+    if (one.kind === 'check') parts.push(1, one.key, one.revision);
+    else if (one.kind === 'set') parts.push(2, one.key, one.value);
+    else if (one.kind === 'increment') parts.push(3, one.key, one.by);
+    else if (one.kind === 'delete') parts.push(4, one.span.start, one.span.end);
+    else if (one.kind === 'present') parts.push(5, one.key);
+    else if (one.kind === 'expire') parts.push(one.key);
+  }
+  const [first] = operations;
+  if (first?.kind === 'value') parts.push(first.expected);
+  return parts;
 }

@@ -1,123 +1,113 @@
 /**
- * Each write as a plan: what it has to know of its keys, and what it commits then. `commits.ts`
- * carries a plan out on any engine. An engine has quicker ways for writes with the usual options.
+ * A write for an engine that cannot decide all of it: etcd, or a host of an earlier release. The
+ * plan says which keys to read first, and turns what it finds into operations that the engine has.
+ * `commits.ts` carries it out.
  */
+import { RaftError } from '../../errors.js';
 import { numberAt } from '../../protocol/number.js';
 import { isSameValue } from '../../protocol/value.js';
-import type { Expiry } from '../call-options.js';
 import { type Codec, codecs } from '../codec.js';
-import { keyText, spanOfKey } from '../key-range.js';
-import type { KeySpan, RawEntry, StoreOperation } from '../operation.js';
+import { isOneKey, keyText } from '../key-range.js';
+import type { RawEntry, StoreOperation } from '../operation.js';
 import { notANumber } from '../refusal.js';
-import type { StoreEntry } from '../store.js';
 import { decodeAt } from '../stored-value.js';
-
-/** What a write has come to. It is plain data, which the record of `once` keeps. */
-export interface Effect {
-  readonly succeeded: boolean;
-  /** What is there, if a condition did not hold. */
-  readonly entries?: readonly (StoreEntry | undefined)[];
-  readonly deleted?: number;
-  /** The number after an increment. */
-  readonly total?: number;
-}
+import { type Effect, isDeletion, setOf, type Write } from './write.js';
 
 export interface Step {
   readonly operations: readonly StoreOperation[];
   readonly effect: Effect;
 }
 
-export interface Plan extends Pick<Step, 'operations'> {
-  /** The method of the store. */
-  readonly method: string;
-  /** What tells it from other calls of the method, beside its operations and `reads`. */
-  readonly extra?: readonly (Uint8Array | number | undefined)[];
+export interface Plan {
   /** The keys that `decide` gets. The commit requires that they have not changed. */
-  readonly reads?: readonly Uint8Array[];
-  /** Default: the operations as they are. */
-  readonly decide?: (found: readonly (RawEntry | undefined)[]) => Step;
+  readonly reads: readonly Uint8Array[];
+  readonly decide: (found: readonly (RawEntry | undefined)[]) => Step;
 }
 
-const done: Effect = { succeeded: true };
-
-export function setOf(key: Uint8Array, value: Uint8Array, expiry: Expiry): StoreOperation {
-  const { ttlMs, leaseId, keepTtl } = expiry;
-  return { kind: 'set', key, value, ttlMs, leaseId, keepTtl };
+export interface PlanContext {
+  readonly codec: Codec;
+  /** Whether the engine has a guard or an operation. It has at least those of `isBasic`. */
+  readonly has: (operation: StoreOperation) => boolean;
+  /** The client writes a record of `once`, so it must know the result before the commit. */
+  readonly mustKnow: boolean;
 }
 
-export function checkOf(key: Uint8Array, revision: number | undefined): StoreOperation[] {
-  return revision === undefined ? [] : [{ kind: 'check', key, revision }];
+/** What every engine has. */
+export function isBasic(operation: StoreOperation): boolean {
+  const { kind } = operation;
+  if (kind === 'set') return !operation.keepTtl;
+  return kind === 'check' || kind === 'lock' || kind === 'delete' || kind === 'increment';
 }
 
-/** Operations as they are, except that `keepTtl` has to know the lease of its key. */
-export function commitPlan(method: string, operations: readonly StoreOperation[]): Plan {
-  const kept = operations.filter((one) => one.kind === 'set').filter(({ keepTtl }) => keepTtl);
-  if (kept.length === 0) return { method, operations };
+export function planOf({ method, operations }: Write, context: PlanContext): Plan {
+  const reads: Uint8Array[] = [];
+  const isCounted = context.mustKnow && isDeletion(method);
+  const isAdded = context.mustKnow && method === 'increment';
+  const positions = operations.map((one) => {
+    const isKnown = one.kind === 'delete' ? !isCounted : one.kind !== 'increment' || !isAdded;
+    const key = isKnown && context.has(one) ? undefined : keyOf(one);
+    if (key === undefined) return -1;
+    // A guard stands right before the operation of its key.
+    if (reads.at(-1) !== key) reads.push(key);
+    return reads.length - 1;
+  });
   const decide = (found: readonly (RawEntry | undefined)[]): Step => {
-    const leases = new Map(kept.map((one, at) => [one as StoreOperation, found[at]?.leaseId]));
-    const withLease = (one: StoreOperation): StoreOperation =>
-      one.kind === 'set' && one.keepTtl ? { ...one, leaseId: leases.get(one) } : one;
-    return { operations: operations.map(withLease), effect: done };
+    const lowered: StoreOperation[] = [];
+    let effect: Effect = { succeeded: true };
+    if (isCounted) effect = { ...effect, deleted: found.filter(Boolean).length };
+    for (const [at, one] of operations.entries()) {
+      const position = positions[at] ?? -1;
+      const step = position < 0 ? undefined : lower(one, found[position], context.codec);
+      if (step?.effect.succeeded === false) return step;
+      lowered.push(...(step?.operations ?? [one]));
+      if (step?.effect.total !== undefined) effect = step.effect;
+    }
+    return { operations: lowered, effect };
   };
-  return { method, operations, reads: kept.map(({ key }) => key), decide };
+  return { reads, decide };
 }
 
-/** `mustKnow`: the count is needed before the commit. */
-export function deletePlan(
-  method: string,
-  keys: readonly Uint8Array[],
-  {
-    ifRevision,
-    mustKnow,
-  }: { readonly ifRevision?: number | undefined; readonly mustKnow: boolean },
-): Plan {
-  const operations = keys.flatMap((key): StoreOperation[] => [
-    ...checkOf(key, ifRevision),
-    { kind: 'delete', span: spanOfKey(key) },
-  ]);
-  if (!mustKnow) return { method, operations };
-  const decide = (found: readonly (RawEntry | undefined)[]): Step => {
-    return { operations, effect: { ...done, deleted: found.filter(Boolean).length } };
+function keyOf(operation: StoreOperation): Uint8Array | undefined {
+  if (operation.kind === 'range') throw noRanges();
+  if (operation.kind === 'delete')
+    return isOneKey(operation.span) ? operation.span.start : undefined;
+  return 'key' in operation ? operation.key : undefined;
+}
+
+const failed: Step = { operations: [], effect: { succeeded: false } };
+
+/** What stands for a guard or an operation if its key is as in `entry`. */
+function lower(one: StoreOperation, entry: RawEntry | undefined, codec: Codec): Step {
+  const done = (...operations: StoreOperation[]): Step => {
+    return { operations, effect: { succeeded: true } };
   };
-  return { method, operations, reads: keys, decide };
-}
-
-export function rangePlan(span: KeySpan): Plan {
-  return { method: 'delete', operations: [{ kind: 'delete', span }] };
-}
-
-export function incrementPlan(key: Uint8Array, by: number, ttlMs: number | undefined): Plan {
-  const operations = [{ kind: 'increment', key, by, ttlMs }] as const;
-  const decide = ([entry]: readonly (RawEntry | undefined)[]): Step => {
-    const bytes = entry && Buffer.from(entry.value);
-    const total = (bytes ? (numberAt(bytes, 0, bytes.length) ?? Number.NaN) : 0) + by;
-    if (!Number.isFinite(total)) throw notANumber(keyText(key));
-    return { operations, effect: { ...done, total } };
-  };
-  return { method: 'increment', operations, reads: [key], decide };
-}
-
-/** The values are encoded. `undefined` stands for a key that does not exist. */
-export interface Swap {
-  readonly key: Uint8Array;
-  readonly expected: Uint8Array | undefined;
-  readonly value: Uint8Array | undefined;
-}
-
-export function casPlan({ key, expected, value }: Swap, expiry: Expiry, codec: Codec): Plan {
-  const write = value
-    ? setOf(key, value, expiry)
-    : ({ kind: 'delete', span: spanOfKey(key) } as const);
-  const { operations, decide: keep } = commitPlan('cas', [write]);
-  const decide = (found: readonly (RawEntry | undefined)[]): Step => {
-    const [entry] = found;
-    const isExpected =
-      entry && expected ? areEqual(entry.value, expected, codec) : !entry && !expected;
-    if (isExpected) return keep?.(found) ?? { operations, effect: done };
-    const there = entry && { ...entry, value: decodeAt(codec, entry.value, key) };
-    return { operations: [], effect: { succeeded: false, entries: [there] } };
-  };
-  return { method: 'cas', operations, extra: [expected], reads: [key], decide };
+  switch (one.kind) {
+    case 'present':
+      return entry ? done() : failed;
+    case 'value': {
+      const { key, expected } = one;
+      if (entry && expected ? areEqual(entry.value, expected, codec) : !entry && !expected) {
+        return done();
+      }
+      const there = entry && { ...entry, value: decodeAt(codec, entry.value, key) };
+      return { operations: [], effect: { succeeded: false, entries: [there] } };
+    }
+    case 'set':
+      return done({ ...one, keepTtl: false, leaseId: entry?.leaseId });
+    case 'expire': {
+      const { key, ttlMs } = one;
+      if (entry === undefined || (ttlMs ?? entry.leaseId) === undefined) return failed;
+      return done(setOf(key, entry.value, { ttlMs, leaseId: undefined, keepTtl: false }));
+    }
+    case 'increment': {
+      const bytes = entry && Buffer.from(entry.value);
+      const total = (bytes ? (numberAt(bytes, 0, bytes.length) ?? Number.NaN) : 0) + one.by;
+      if (!Number.isFinite(total)) throw notANumber(keyText(one.key));
+      return { operations: [one], effect: { succeeded: true, total } };
+    }
+    default:
+      return done(one);
+  }
 }
 
 /** One value may be stored in more than one encoding. */
@@ -126,14 +116,10 @@ export function areEqual(stored: Uint8Array, expected: Uint8Array, codec: Codec)
   return Buffer.compare(stored, expected) === 0;
 }
 
-/** Sets a key to the bytes that it has, with another end. Without `ttlMs` it has none. */
-export function expiryPlan(key: Uint8Array, ttlMs: number | undefined): Plan {
-  const decide = ([entry]: readonly (RawEntry | undefined)[]): Step => {
-    if (entry === undefined || (ttlMs ?? entry.leaseId) === undefined) {
-      return { operations: [], effect: { succeeded: false } };
-    }
-    const set = setOf(key, entry.value, { ttlMs, leaseId: undefined, keepTtl: false });
-    return { operations: [set], effect: done };
-  };
-  return { method: ttlMs ? 'expire' : 'persist', operations: [], reads: [key], decide };
+/** Single keys cannot stand for a range: nobody knows which ones may appear. */
+function noRanges(): RaftError {
+  const message =
+    'the process that runs the store has a release of balsa before 0.4.0, which cannot commit a ' +
+    'transaction that has read a range; upgrade that process';
+  return new RaftError('RAFT_WRONG_SERVER', message, { details: { outcome: 'rejected' } });
 }

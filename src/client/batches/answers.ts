@@ -1,13 +1,12 @@
 /**
  * From the answer to a batch back to its calls.
  *
- * A `set` and a `get` get their results here. All other calls get a `CommandAnswer`, and know
- * themselves what it means.
+ * A plain `set`, a `get` and a commit get their results here. All other calls get a `CommandAnswer`,
+ * and know themselves what it means.
  */
 
 import { type Codec, codecs } from '../../api/codec.js';
-import { keyTextAt } from '../../api/key-range.js';
-import type { Key, LeaseId, SetResult, StoreEntry } from '../../api/store.js';
+import type { Key, SetResult, StoreEntry } from '../../api/store.js';
 import { unreadableAt } from '../../api/stored-value.js';
 import { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
@@ -21,20 +20,18 @@ import {
   op,
   roundUp,
 } from '../../protocol/command.js';
-import { EntryReader, isLeftOut } from '../../protocol/entry.js';
+import { EntryReader, isLeftOut, leaseName } from '../../protocol/entry.js';
 import { readHeaderBytes } from '../../protocol/frames.js';
+import { keyTextAt } from '../../protocol/key-text.js';
 import { type Outcome, outcome, outcomeName } from '../../protocol/outcome.js';
 import { decodeValue, type Value } from '../../protocol/value.js';
 import { machineThrew, refusedForGood, resultLost, sessionExpired, storeFull } from '../failure.js';
-import type { Batch } from './batch.js';
+import type { Answer, Batch } from './batch.js';
 
-/** How a command ended. */
-export class CommandAnswer {
+export class CommandAnswer implements Answer {
   readonly outcome: Outcome;
   readonly index: number;
-  /** The revision of the store after the command. */
   readonly revision: number;
-  /** What the outcome says besides. Empty if there is nothing. */
   readonly bytes: Buffer;
 
   /** The reader stands at the outcome. */
@@ -60,7 +57,7 @@ export interface WholeRead {
  * Settles the calls of a write. False, with nothing settled, if the session has expired: the
  * commands were not applied.
  */
-export function answerWrites(batch: Batch, reader: AnswerReader, codec: Codec): boolean {
+export function answerWrites(batch: Batch, reader: AnswerReader): boolean {
   if (batch.codes[0] === op.claim) {
     // These are the outcomes of another batch, if that was done.
     if (reader.next()) batch.resolves[0]?.(answersOf(reader));
@@ -75,7 +72,7 @@ export function answerWrites(batch: Batch, reader: AnswerReader, codec: Codec): 
   const { index, isPlain } = reader;
   const { codes, resolves } = batch;
   let { revision } = reader;
-  if (isPlain && !batch.isWhole && batch.isOfSets) {
+  if (isPlain && batch.isOfSets) {
     for (const resolve of resolves) {
       revision += 1;
       resolve({ succeeded: true, revision, index } satisfies SetResult);
@@ -84,21 +81,27 @@ export function answerWrites(batch: Batch, reader: AnswerReader, codec: Codec): 
   }
   reader.next();
   if (reader.outcome === outcome.sessionExpired) return false;
-  if (batch.isWhole) {
-    // The outcomes of the parts matter only if the whole has failed.
-    const isOk = reader.outcome === outcome.ok && !batch.options.wantsParts;
-    const answers = isOk ? [new CommandAnswer(reader, revision + 1)] : answersOf(reader);
-    settle(batch, 0, answers[0], () => answers);
-    return true;
-  }
-  const answers = answersOf(reader);
-  for (const [at, answer] of answers.entries()) {
-    const isResult = answer.outcome === outcome.ok || answer.outcome === outcome.mismatch;
-    settle(batch, at, answer, () =>
-      codes[at] === op.set && isResult ? setResultOf(answer, codec) : answer,
-    );
+  for (let at = 0; at < codes.length; at += 1) {
+    if (takesRevision(reader.outcome)) revision += 1;
+    const commit = batch.commits?.[at];
+    const answer = new CommandAnswer(reader, revision);
+    const answers = [answer];
+    const needsParts = commit?.needsParts || answer.outcome !== outcome.ok;
+    for (let left = (commit?.commands ?? 1) - 1; left > 0; left -= 1) {
+      reader.next();
+      if (needsParts) answers.push(new CommandAnswer(reader, revision));
+    }
+    settle(batch, at, answer, () => {
+      if (commit) return commit.resultOf(answers);
+      return codes[at] === op.set ? { succeeded: true, revision, index } : answer;
+    });
+    reader.next();
   }
   return true;
+}
+
+function takesRevision(code: Outcome): boolean {
+  return code === outcome.ok || code === outcome.recorded;
 }
 
 /** The id of the session that the nodes have opened; 0 if they have no room for its name. */
@@ -171,7 +174,7 @@ export function answersOf(reader: AnswerReader): CommandAnswer[] {
   const answers: CommandAnswer[] = [];
   let { revision } = reader;
   do {
-    if (reader.outcome === outcome.ok) revision += 1;
+    if (takesRevision(reader.outcome)) revision += 1;
     answers.push(new CommandAnswer(reader, revision));
   } while (reader.next());
   return answers;
@@ -190,15 +193,6 @@ function settle(
   } catch (error) {
     batch.rejects[at]?.(error);
   }
-}
-
-/** The result of a `set` or a `cas`. */
-export function setResultOf(answer: CommandAnswer, codec: Codec): SetResult {
-  const { index, revision } = answer;
-  const isDone = answer.outcome === outcome.ok || answer.outcome === outcome.done;
-  if (isDone) return { succeeded: true, revision, index };
-  const entry = entryThere(answer, codec);
-  return { succeeded: false, revision, index, ...(entry && { entry }) };
 }
 
 /** The entry whose revision or value was not as expected; `undefined` if there is none. */
@@ -230,7 +224,7 @@ function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
     case outcome.resultLost:
       return resultLost(`${machineValue(bytes)}`, revision);
     default:
-      if (code >= outcome.ok && code <= outcome.claimed) return undefined;
+      if (code >= outcome.ok && code <= outcome.repeated) return undefined;
       // Nobody knows what this outcome means.
       return new RaftError('RAFT_BROKEN_INVARIANT', `outcome ${outcomeName(code)}`, {
         details: { outcome: batch.failedOutcome },
@@ -290,8 +284,4 @@ export function entryAt(reader: EntryReader, codec: Codec): StoreEntry {
     revision: reader.revision,
     leaseId: leaseName(leaseId),
   };
-}
-
-export function leaseName(leaseId: number): LeaseId | undefined {
-  return leaseId === 0 ? undefined : leaseId.toString(16);
 }

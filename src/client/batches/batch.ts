@@ -13,12 +13,14 @@
  * bytes and the same serial numbers, and is applied once (dissertation §6.3).
  */
 
+import type { WriteResult } from '../../api/store.js';
 import { Attempts } from '../../api/write-outcome.js';
 import type { FailedOutcome } from '../../errors.js';
 import type { Prng } from '../../prng.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { batchHeaderBytes, followsNone, op } from '../../protocol/command.js';
 import type { Consistency, RefusalReason } from '../../protocol/frames.js';
+import type { Outcome } from '../../protocol/outcome.js';
 import type { NodeId } from '../../raft/index.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
 
@@ -37,8 +39,25 @@ export interface BatchOptions {
   readonly serial?: number | undefined;
   /** When the call began, if this batch is one of its parts. `timeoutMs` counts from then. */
   readonly sinceMs?: number | undefined;
-  /** An atomic write that succeeds resolves to the answers of all its commands, too. */
-  readonly wantsParts?: boolean | undefined;
+}
+
+/** How a command ended. */
+export interface Answer {
+  readonly outcome: Outcome;
+  readonly index: number;
+  /** The revision of the store after the command. */
+  readonly revision: number;
+  /** What the outcome says besides. Empty if there is nothing. */
+  readonly bytes: Buffer;
+}
+
+/** A call that changes keys, while it waits for its answer. */
+export interface CommitCallState {
+  readonly commands: number;
+  /** Whether `resultOf` needs the answers after the first one even if the commit has succeeded. */
+  readonly needsParts: boolean;
+  /** Gets the answers of its commands. Throws what the call rejects with. */
+  resultOf(answers: readonly Answer[]): WriteResult;
 }
 
 /** What happened to the batch at one node, for the message of its failure. */
@@ -73,9 +92,13 @@ export class Batch {
   resolves: Resolve[] = [];
   rejects: Reject[] = [];
   readonly codes: number[] = [];
-  /** Whether one call made all commands. */
+  /** By call, for those that are commits. Every other write is one command. */
+  commits: (CommitCallState | undefined)[] | undefined;
+  /** How many stored values its commits may copy, or get in their answers. */
+  values = 0;
+  /** Whether it has the reads of one call. */
   isWhole = false;
-  /** Whether all calls are a `set`. */
+  /** Whether all calls are a `set` without options. */
   isOfSets = true;
   /** The session that this batch opens. Such a batch belongs to no call. */
   registers: ClientSession | undefined;

@@ -21,12 +21,42 @@ import { batchHeaderBytes, op, opName } from '../../protocol/command.js';
 import { commandsMaxOf } from '../../protocol/custom-machine.js';
 import { consistencyCode, readHeaderBytes } from '../../protocol/frames.js';
 import type { Value } from '../../protocol/value.js';
-import { Batch, type BatchOptions, type Reject, type Resolve, unstamped } from './batch.js';
+import {
+  Batch,
+  type BatchOptions,
+  type CommitCallState,
+  type Reject,
+  type Resolve,
+  unstamped,
+} from './batch.js';
 import { pooledBytes } from './batch-pool.js';
 import type { Requests } from './requests.js';
 
 /** With `retry`. It is the largest `outstandingMax`. */
 const waitingMax = 2 ** 20;
+
+/**
+ * What the stored values that one batch copies, or gets in its answer, may take. The nodes leave
+ * further values out of an answer, and free no memory within a batch.
+ */
+const storedBytesMax = 2 ** 24;
+
+/** A call that changes keys. */
+export interface CommitToSend {
+  /** That of its first command. */
+  readonly code: number;
+  /** For traces. Absent if it has several commands. */
+  readonly key?: Key;
+  /** Writes its commands, and returns false if there is no room. */
+  readonly encode: (writer: BatchWriter) => boolean;
+  readonly sent: CommitCallState;
+  /** A batch of only this call is no longer. 0 if that is not known. */
+  readonly byteLength: number;
+  /** How many stored values it may copy, or get in its answer. */
+  readonly values: number;
+  /** It shares its batch with no other call. */
+  readonly isAlone: boolean;
+}
 
 // The executor runs within `new Promise`. One executor for all saves a closure for each call.
 let filling: Batch | undefined;
@@ -52,6 +82,7 @@ export class Batcher {
   readonly #pendingMax: number;
   /** The results of this many commands for a custom machine surely fit into one answer. */
   readonly #commandsMax: number;
+  readonly #valuesMax: number;
   /** Where the batch begins in the body: reads have a header of their own before it. */
   readonly #start: number;
   readonly #bodyBytesMax: number;
@@ -71,6 +102,7 @@ export class Batcher {
     this.#whenTickEnds = whenTickEnds;
     this.#batchMax = batchMax;
     this.#commandsMax = Math.min(batchMax, commandsMaxOf(batchBytesMax));
+    this.#valuesMax = storedBytesMax / requests.limits.valueBytesMax;
     this.#start = options.isRead ? readHeaderBytes : 0;
     this.#bodyBytesMax = this.#start + batchBytesMax;
     this.#writer = new BatchWriter(requests.limits);
@@ -92,7 +124,8 @@ export class Batcher {
     value?: Value,
     numbers?: readonly number[],
   ): Promise<T> {
-    this.#open(options, code);
+    this.#admit(code);
+    this.#open(options);
     this.#isEncoding = true;
     try {
       while (!this.#writer.add(code, key, value, numbers)) this.#grow();
@@ -108,7 +141,8 @@ export class Batcher {
     code: number,
     encode: (writer: BatchWriter) => boolean,
   ): Promise<T> {
-    this.#open(options, code);
+    this.#admit(code);
+    this.#open(options);
     this.#isEncoding = true;
     try {
       while (!encode(this.#writer)) this.#grow();
@@ -118,24 +152,44 @@ export class Batcher {
     return this.#added(code, '');
   }
 
+  /** Adds a call that changes keys to the open batch, if that has the same options. */
+  addCommit<T>(options: BatchOptions, commit: CommitToSend): Promise<T> {
+    const { code, key, encode, sent, byteLength, values, isAlone } = commit;
+    this.#admit(code);
+    const hasRoom =
+      this.#writer.count + sent.commands <= this.#batchMax &&
+      (values === 0 || (this.#batch?.values ?? 0) + values <= this.#valuesMax);
+    if (isAlone || !hasRoom || byteLength > pooledBytes) this.seal();
+    this.#open(options, Math.min(byteLength, this.#bodyBytesMax));
+    this.#isEncoding = true;
+    try {
+      while (!this.#writer.together(encode)) this.#grow();
+    } finally {
+      this.#isEncoding = false;
+    }
+    const batch = this.#batch as Batch;
+    batch.commits ??= [];
+    batch.commits[batch.codes.length] = sent;
+    batch.values += values;
+    batch.isOfSets = false;
+    const promise = this.#added<T>(code, key);
+    if (isAlone) this.seal();
+    return promise;
+  }
+
   /**
-   * Adds one call that is a batch of its own. `encode` writes its commands, and returns false if
-   * there is no room. `byteLength` is that of the batch, if it is known.
+   * Adds a read that is a batch of its own. `encode` writes its commands, and returns false if
+   * there is no room.
    */
-  addWhole<T>(
-    options: BatchOptions,
-    encode: (writer: BatchWriter) => boolean,
-    byteLength = 0,
-  ): Promise<T> {
+  addWhole<T>(options: BatchOptions, encode: (writer: BatchWriter) => boolean): Promise<T> {
     this.#admit(op.atomic);
     this.seal();
-    this.#begin(options, this.#requests.pool.take(byteLength));
+    this.#begin(options, this.#requests.pool.take());
     this.#isEncoding = true;
     try {
       while (!encode(this.#writer)) this.#grow();
       const promise = this.#promise<T>(op.atomic);
-      if (!calls.hasSubscribers) return promise;
-      return traced(promise, options.isRead ? 'getMany' : 'commit');
+      return calls.hasSubscribers ? traced(promise, 'getMany') : promise;
     } finally {
       this.#isEncoding = false;
       if (this.#batch) this.#batch.isWhole = true;
@@ -198,13 +252,12 @@ export class Batcher {
   }
 
   /** Opens a batch that this call may join. */
-  #open(options: BatchOptions, code: number): void {
-    this.#admit(code);
+  #open(options: BatchOptions, byteLength?: number): void {
     const batch = this.#batch;
     if (batch !== undefined && (batch.options === options || areEqual(batch.options, options)))
       return;
     this.seal();
-    this.#begin(options, this.#requests.pool.take());
+    this.#begin(options, this.#requests.pool.take(byteLength));
   }
 
   #begin(options: BatchOptions, memory: Buffer): void {
@@ -229,11 +282,12 @@ export class Batcher {
     this.#begin(batch.options, isEmpty ? Buffer.allocUnsafeSlow(this.#bodyBytesMax) : pool.take());
   }
 
-  #added<T>(code: number, key: Key): Promise<T> {
+  #added<T>(code: number, key: Key | undefined): Promise<T> {
     const promise = this.#promise<T>(code);
     const batchMax = code === op.command ? this.#commandsMax : this.#batchMax;
     if (this.#writer.count >= batchMax) this.seal();
     if (!calls.hasSubscribers) return promise;
+    if (key === undefined) return traced(promise, 'commit');
     return traced(promise, opName(code), typeof key === 'string' ? key : keyText(key));
   }
 
@@ -254,6 +308,7 @@ export class Batcher {
 function mayBeLong(code: number): boolean {
   return (
     code === op.set ||
+    code === op.update ||
     code === op.cas ||
     code === op.atomic ||
     code === op.command ||

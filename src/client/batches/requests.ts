@@ -274,7 +274,7 @@ export class Requests {
         this.#sender.sendRemainder(batch);
         return;
       }
-    } else if (!answerWrites(batch, reader, this.#codec)) {
+    } else if (!answerWrites(batch, reader)) {
       if (!this.#sender.expired(batch)) this.#fail(batch, sessionExpired(batch));
       return;
     }

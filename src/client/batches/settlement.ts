@@ -6,7 +6,7 @@
  */
 
 import { failureOf } from '../../api/write-outcome.js';
-import type { Settled } from '../../errors.js';
+import { orNothing, type Settled } from '../../errors.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { sessionExpired } from '../failure.js';
@@ -26,13 +26,16 @@ export interface ClaimSender {
   readonly dropAnswer: (batch: Batch) => void;
 }
 
-/** The call would have succeeded. A delete that finds no key does, too. */
+/** The call would have succeeded. One that finds nothing to end does, too. */
 const doneOutcomes: ReadonlySet<number | undefined> = new Set([
   outcome.ok,
   outcome.done,
   outcome.absent,
   outcome.resultLost,
 ]);
+
+/** Only the commit knows whether it has succeeded with these. */
+const resultOutcomes: ReadonlySet<number | undefined> = new Set([outcome.absent, outcome.repeated]);
 
 /** What the nodes say when they are asked about a batch again. All its calls share one claim. */
 const claims = new WeakMap<Batch, Promise<readonly CommandAnswer[]>>();
@@ -50,13 +53,28 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
     throw failureOf(error, 'unknown', () => settleCall(sender, batch, at));
   }
   sender.dropAnswer(batch);
-  const answer = answers[batch.isWhole ? 0 : at] ?? answers[0];
+  const first = firstCommandOf(batch, at);
+  const answer = answers[first] ?? answers[0];
   const code = answer?.outcome;
   if (code === outcome.sessionExpired || code === outcome.answeredLongAgo) {
     throw sessionExpired(batch);
   }
+  const commit = batch.commits?.[at];
+  if (commit && answers.length === batch.commands && resultOutcomes.has(code)) {
+    const result = orNothing(() => commit.resultOf(answers.slice(first, first + commit.commands)));
+    return {
+      done: result?.succeeded === true,
+      revision: result?.succeeded ? result.revision : undefined,
+    };
+  }
   const isDone = doneOutcomes.has(code);
   return { done: isDone, revision: isDone ? answer?.revision : undefined };
+}
+
+function firstCommandOf({ commits }: Batch, call: number): number {
+  let first = 0;
+  for (let at = 0; at < call; at += 1) first += commits?.[at]?.commands ?? 1;
+  return first;
 }
 
 function sendClaim(

@@ -6,9 +6,10 @@ import { type Observation, observationOf } from '../../api/key-locks.js';
 import { type KeyOptions, keyBytes, keyText } from '../../api/key-range.js';
 import type { ReadBudget } from '../../api/read-budget.js';
 import type { Key, StoreEntry } from '../../api/store.js';
+import { leaseName } from '../../protocol/entry.js';
 import { writeUtf8 } from '../../protocol/text.js';
 import { isAbsent, isOutdated, isUnreadable, type StoreReader } from '../../store/reader.js';
-import { decode, leaseName } from '../batches/answers.js';
+import { decode } from '../batches/answers.js';
 import { encodableKey } from '../command-encoder.js';
 
 /** What a read returns if the memory of the leader cannot be read now. */

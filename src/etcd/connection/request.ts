@@ -95,9 +95,9 @@ export function transactionOf(
       ...operations.flatMap((one) => (one.kind === 'pieces' ? one.condition : [])),
     ],
     success: operations.flatMap((one): Given<'RequestOp'> | Given<'RequestOp'>[] => {
-      if (one.kind === 'check' || one.kind === 'lock') return [];
       if (one.kind === 'pieces') return one.spans.map((deleteRange) => ({ deleteRange }));
       if (one.kind === 'delete') return { deleteRange: space.span(one.span) };
+      if (one.kind !== 'set' && one.kind !== 'increment') return [];
       const key = space.inside(one.key);
       if (one.kind === 'set') {
         const lease = one.leaseId ?? leases.get(one.ttlMs ?? 0)?.id;

@@ -2,12 +2,19 @@
 
 import type { CheckedCall } from '../../api/call-options.js';
 import type { Codec } from '../../api/codec.js';
-import { areEqual, type Swap } from '../../api/writes/plans.js';
+import { areEqual } from '../../api/writes/plans.js';
 import type { Connection } from '../connection/connection.js';
 import { revisionIs, valueIs } from '../connection/request.js';
 import type { Given, Received } from '../protobuf/messages.js';
 import { withAttempts } from './attempts.js';
 import type { Writer } from './writer.js';
+
+/** The values are encoded. `undefined` stands for a key that does not exist. */
+interface Swap {
+  readonly key: Uint8Array;
+  readonly expected: Uint8Array | undefined;
+  readonly value: Uint8Array | undefined;
+}
 
 /** A longer expected value is compared here. Beside the new one, it may not fit in a request. */
 const comparedBytesMax = 2 ** 14;

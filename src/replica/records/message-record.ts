@@ -119,6 +119,7 @@ function commandRecord(reader: BatchReader): RecordFields {
   const { bytes, keyEnd, valueEnd } = reader;
   switch (reader.op) {
     case op.set:
+    case op.update:
       return { op: 'set', key: reader.key(), value: shownValue(bytes, keyEnd, valueEnd) };
     case op.delete:
       return { op: 'delete', key: reader.key() };

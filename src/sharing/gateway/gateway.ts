@@ -34,7 +34,7 @@ import {
   noticeBytesMax,
   noticeKind,
   notUnderstood,
-  protocolVersion,
+  protocolFor,
   readNotice,
 } from '../socket/notices.js';
 import { PipeGuard } from '../socket/pipe-key.js';
@@ -297,7 +297,7 @@ class Gateway implements Behavior, ConnectionOwner {
     const state = this.#state;
     connection.tell({
       kind: 'welcome',
-      protocol: protocolVersion,
+      protocol: protocolFor(hello),
       clusterId,
       settings,
       state,

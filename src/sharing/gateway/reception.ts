@@ -10,7 +10,7 @@ import {
   checkAgreement,
   type Hello,
   notUnderstood,
-  protocolVersion,
+  protocolFor,
 } from '../socket/notices.js';
 import type { ClientConnection } from './connection.js';
 import type { NodeMemories } from './node-memories.js';
@@ -42,7 +42,7 @@ export class GatewayReception {
     if (notice.kind !== 'hello') throw notUnderstood('no hello');
     const isProgram = notice.isOperator !== true;
     if (isProgram && access !== 'shared') throw notShared(this.#record);
-    checkAgreement({ protocol: protocolVersion, clusterId, settings }, notice);
+    checkAgreement({ protocol: protocolFor(notice), clusterId, settings }, notice);
     const { owner } = notice;
     if (typeof owner !== 'string' || !isPeerOwner(owner))
       throw notUnderstood('a hello without a name');

@@ -24,6 +24,7 @@ import { type Clock, sleep } from '../../time/clock.js';
 import {
   type GatewayNotice,
   type Hello,
+  oldestProtocol,
   protocolVersion,
   type Settings,
   type Welcome,
@@ -94,6 +95,8 @@ export class Peer<Store extends EmbeddedClient> {
   #connection: HostConnection | undefined;
   #guest: { close(): Promise<void> } | undefined;
   #healer: Healer | undefined;
+  /** Of the last host. It never falls: an earlier release does not open data of a later one. */
+  #protocol: number;
   #haveNodesChanged = false;
   #following: Promise<void> = Promise.resolve();
   #yielding: Promise<void> | undefined;
@@ -108,6 +111,7 @@ export class Peer<Store extends EmbeddedClient> {
     const { nodes, codec, machines, tickMs } = settings;
     const { owner } = sign;
     this.#plan = plan;
+    this.#protocol = welcome.protocol;
     this.#sign = sign;
     this.#search = search;
     search.onAsked = () => this.#yield();
@@ -125,7 +129,9 @@ export class Peer<Store extends EmbeddedClient> {
     this.#failures = failures;
     const options = { ...limitsOf(settings), ...plan.options };
     const hasHost = (): boolean => this.#connection !== undefined || actor.isLocal;
-    const peer = { owner, reader: this.#reader, findRevision: this.calls.findRevision, hasHost };
+    const hasOldHost = (): boolean => this.#protocol < protocolVersion;
+    const { findRevision } = this.calls;
+    const peer = { owner, reader: this.#reader, findRevision, hasHost, hasOldHost };
     const leave = (): Promise<void> => this.#leave();
     const setup = { actor, members, failures, options, machines, tickMs, peer, leave };
     this.store = plan.createStore({ ...setup, keepAlive: sign.keepAlive }, this);
@@ -235,6 +241,7 @@ export class Peer<Store extends EmbeddedClient> {
     const kept = this.#sign.keepAlive.add(connection);
     void connection.closed.then(() => kept[Symbol.dispose]());
     this.hostPid = welcome.pid;
+    this.#protocol = welcome.protocol;
     this.#actor.connect(connection, welcome.state);
     this.#noteFailures(welcome.state.failures);
     this.calls.connect(connection);
@@ -354,7 +361,8 @@ export class Peer<Store extends EmbeddedClient> {
 }
 
 function helloOf({ isOperator, settings }: PeerPlan<unknown>, { owner }: Sign): Hello {
-  return { kind: 'hello', protocol: protocolVersion, owner, isOperator, settings };
+  const versions = { protocol: oldestProtocol, newestProtocol: protocolVersion };
+  return { kind: 'hello', ...versions, owner, isOperator, settings };
 }
 
 function limitsOf({

@@ -21,7 +21,9 @@ import type { FrameHead, FrameWriter } from './frames.js';
  * Raise it with every change of a notice, a frame, a command or an answer that the last release
  * would misread. A client ignores notices and fields of the gateway that it does not know.
  */
-export const protocolVersion = 1;
+export const protocolVersion = 2;
+/** That of releases 0.2.0 and 0.3.0. Their nodes decide no `once`, and know one commit in a batch. */
+export const oldestProtocol = 1;
 
 export const noticeKind = 256;
 /** The longest notice of a client. */
@@ -42,7 +44,10 @@ export interface Settings {
 
 export interface Hello {
   readonly kind: 'hello';
+  /** The oldest version that it speaks. A gateway of version 1 refuses any other. */
   readonly protocol: number;
+  /** Default: it speaks only that one. */
+  readonly newestProtocol?: number;
   /** Its leases and locks have this name, and so has its sign of life. */
   readonly owner: string;
   /** An operator may also reach a cluster that is not shared. */
@@ -83,6 +88,7 @@ export interface NodesNotice {
 
 export interface Welcome {
   readonly kind: 'welcome';
+  /** The newest version that both speak. */
   readonly protocol: number;
   readonly clusterId: string;
   readonly settings: Settings;
@@ -137,19 +143,25 @@ export function storeReplaced(): RaftError {
   return new RaftError('RAFT_STORAGE_LOST', message);
 }
 
+/** The version in which a gateway answers. */
+export function protocolFor({ protocol, newestProtocol = protocol }: Hello): number {
+  return newestProtocol === oldestProtocol ? oldestProtocol : protocolVersion;
+}
+
 /**
  * Throws `RAFT_WRONG_SERVER` for another version, `RAFT_STORAGE_LOST` for another cluster, and
  * `RAFT_INVALID_OPTION` for other settings.
  */
 export function checkAgreement(
   host: Pick<Welcome, 'protocol' | 'clusterId' | 'settings'>,
-  guest: Pick<Hello, 'protocol' | 'clusterId' | 'settings'>,
+  guest: Pick<Hello, 'protocol' | 'newestProtocol' | 'clusterId' | 'settings'>,
 ): void {
-  if (host.protocol !== guest.protocol) {
+  const { protocol: oldest, newestProtocol: newest = oldest } = guest;
+  if (!(host.protocol >= oldest && host.protocol <= newest)) {
     throw new RaftError(
       'RAFT_WRONG_SERVER',
       `the process that runs the store speaks version ${host.protocol} of the protocol, and this ` +
-        `one version ${guest.protocol}; run the same release of balsa in all processes`,
+        `one version ${newest}; run the same release of balsa in all processes`,
     );
   }
   if ((guest.clusterId ?? host.clusterId) !== host.clusterId) throw storeReplaced();

@@ -1,7 +1,7 @@
 /**
  * Gives each command to the code that does it.
  *
- * Every command that changes keys takes one revision, however many keys it changes. An atomic batch
+ * Every command that changes keys takes one revision, however many keys it changes. A commit
  * counts as one command.
  */
 
@@ -11,8 +11,8 @@ import { outcome } from '../../protocol/outcome.js';
 import { explain } from '../queries/explain.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
-import { doAtomically } from './atomic-batch.js';
 import { setClock } from './clock-commands.js';
+import { doCommit } from './commit.js';
 import { adoptImport, stagePart } from './import-commands.js';
 import { changeKey, deleteSpan, isForKeys, problemWith } from './key-commands.js';
 import { doForLeases, isForLeases } from './lease-commands.js';
@@ -57,7 +57,7 @@ function doOther(
   answer: AnswerWriter,
 ): Work | undefined {
   if (isForLeases(command)) return doForLeases(state, command, answer);
-  if (command.op === op.atomic) return doAtomically(state, command, answer);
+  if (command.op === op.atomic) return doCommit(state, command, answer);
   if (command.op === op.deleteSpan) return doForSpan(state, command, answer);
   if (command.op === op.clock || command.op === op.calendar)
     return setClock(state, command, answer);

@@ -19,6 +19,8 @@ import type { Budget, Work } from '../work.js';
 
 const keyOps: ReadonlySet<number> = new Set([
   op.set,
+  op.update,
+  op.expire,
   op.cas,
   op.increment,
   op.delete,
@@ -35,9 +37,9 @@ export function isForKeys(command: BatchReader): boolean {
   return keyOps.has(command.op);
 }
 
-/** Whether a command of an atomic batch makes a new key. */
+/** Whether a command of a commit makes a new key. */
 export function isNew(contents: Contents, command: BatchReader): boolean {
-  const isWrite = command.op === op.set || command.op === op.increment;
+  const isWrite = command.op === op.set || command.op === op.update || command.op === op.increment;
   return isWrite && contents.records.newest(contents.keyOf(command)) === 0;
 }
 
@@ -53,6 +55,17 @@ export function problemWith(
       if (!hasRevision(contents, command)) return outcome.mismatch;
       if (!hasLease(contents, command.argument(1))) return outcome.leaseEnded;
       return capacityProblem(contents, command, added);
+    case op.update:
+      if (!hasRevision(contents, command)) return outcome.mismatch;
+      return capacityProblem(contents, command, added);
+    case op.once:
+      return capacityProblem(contents, command, added);
+    case op.expire:
+      return mayExpire(contents, command) ? undefined : outcome.absent;
+    case op.checkPresent:
+      return contents.records.newest(contents.keyOf(command)) === 0 ? outcome.absent : undefined;
+    case op.checkValue:
+      return hasExpectedValue(contents, command) ? undefined : outcome.mismatch;
     case op.cas:
       if (!hasExpectedValue(contents, command)) return outcome.mismatch;
       return command.has(commandFlag.deletes)
@@ -70,6 +83,7 @@ export function problemWith(
       if (command.argument(0) > contents.records.revision) return outcome.future;
       return command.argument(0) > contents.compacted ? undefined : outcome.compacted;
     case op.deleteSpan:
+    case op.checkSpan:
       return undefined;
     default:
       return outcome.refused;
@@ -87,6 +101,10 @@ export function changeKey(contents: Contents, command: BatchReader, time: StoreT
         command,
         leaseFor(contents, command.argument(2), time) || command.argument(1),
       );
+    case op.update:
+      return set(contents, command, presentLease(contents, command));
+    case op.expire:
+      return expire(contents, command, time);
     case op.cas:
       if (!command.has(commandFlag.deletes)) return set(contents, command, 0);
       // It expected no key, and there is none.
@@ -128,6 +146,30 @@ export function* deleteSpan(
   }
   contents.result = numbersAsBytes(count);
   return count > 0 ? outcome.ok : outcome.absent;
+}
+
+/**
+ * Judges `op.checkSpan`. If no key is newer than the revision, each of them was there then. If
+ * they are also as many, none has gone. This needs no history, which differs between replicas.
+ */
+export function* isSpanUnchanged(
+  { records }: Contents,
+  command: BatchReader,
+  budget: Budget,
+): Work<boolean> {
+  const revision = command.argument(0);
+  let missing = command.argument(1);
+  for (const range of records.rangesOf(command)) {
+    for (let key = records.next(range); key !== 0; key = records.next(range)) {
+      const version = records.newest(key);
+      if (version !== 0) {
+        if (revisionOf(records.memory, version) > revision) return false;
+        missing -= 1;
+      }
+      if (budget.spend()) yield;
+    }
+  }
+  return missing === 0;
 }
 
 /** Whether a span ends at the next possible key. Then the hash table is quicker than the order. */
@@ -202,8 +244,34 @@ function set(contents: Contents, command: BatchReader, leaseId: number): Outcome
   return outcome.ok;
 }
 
+function presentLease({ records }: Contents, command: BatchReader): number {
+  const version = records.newest(records.keyOf(command));
+  return version === 0 ? 0 : records.leaseOf(version);
+}
+
+/** Only a key that exists can get a TTL, and only one with a TTL or a lease can lose it. */
+function mayExpire(contents: Contents, command: BatchReader): boolean {
+  if (command.argument(0) === 0) return presentLease(contents, command) !== 0;
+  return contents.records.newest(contents.keyOf(command)) !== 0;
+}
+
+/** A version never changes, so the key gets a new one with a copy of its value. */
+function expire(contents: Contents, command: BatchReader, time: StoreTime): Outcome {
+  const { records } = contents;
+  const key = contents.keyOf(command);
+  const version = records.newest(key);
+  // An earlier command of its commit has deleted the key.
+  if (version === 0) return outcome.absent;
+  const start = valueStartOf(version);
+  const byteLength = valueBytesOf(records.memory, version);
+  const leaseId = leaseFor(contents, command.argument(0), time);
+  records.set(key, records.memory, 0, 0, start, start + byteLength, leaseId);
+  contents.copiedBytes += byteLength;
+  return outcome.ok;
+}
+
 /** 0 for no time limit. A log of data format 2 is replayed with the leases that it opened. */
-function leaseFor(contents: Contents, ttlMs: number, { run, nowMs }: StoreTime): number {
+export function leaseFor(contents: Contents, ttlMs: number, { run, nowMs }: StoreTime): number {
   if (ttlMs === 0) return 0;
   if (run !== undefined) return leaseOfDeadline(nowMs + ttlMs);
   return contents.leases.open(nowMs, { ttlMs, owner: '', isOfWrite: true }).leaseId;

@@ -18,10 +18,16 @@ const shortCommandBytes = 1_024;
 /** What a lease, or a place in the line of a lock, counts. It takes about so much in a snapshot. */
 export const leaseBytes = 128;
 
+/** The commands that have a key and its new value. */
+const valueOps: readonly number[] = [op.set, op.update, op.cas, op.increment, op.once];
+
 /** Whether the command at the reader may make the store larger. A full store accepts all others. */
 export function mayAdd(command: BatchReader): boolean {
   switch (command.op) {
     case op.set:
+    case op.update:
+    case op.once:
+    case op.expire:
     case op.increment:
     case op.lease:
     case op.lock:
@@ -47,7 +53,9 @@ export function exceeds(command: BatchReader, { records, bytesMax }: Contents): 
   }
   const wanted = byteLength + valueEnd - keyStart;
   if (wanted + leaseBytes <= bytesMax || !mayAdd(command)) return false;
-  if (command.op !== op.set && command.op !== op.cas && command.op !== op.increment) return true;
+  // Its copy of the value needs memory, but replaces that value.
+  if (command.op === op.expire) return false;
+  if (!valueOps.includes(command.op)) return true;
   const version = records.newest(records.find(command, keyStart, keyEnd));
   if (version === 0) return wanted + versionHeadBytes > bytesMax;
   const growth = valueEnd - keyEnd - valueBytesOf(records.memory, version);

@@ -3,6 +3,24 @@ import type { SetOptions } from '../../../src/api/store.js';
 import { codeOf, type Fact } from './stage.js';
 
 export function testConditions(fact: Fact): void {
+  fact('a set with ifPresent creates no key, and may keep the TTL', async (t, { store }) => {
+    const update = (value) => store.set('session', value, { ifPresent: true, keepTtl: true });
+    const { revision } = await store.set('other', 1);
+
+    t.like(await update(1), { succeeded: false, revision, entry: undefined });
+    t.false(await store.has('session'));
+    await store.set('session', 1, { ttlMs: 60_000 });
+
+    t.true((await update(2)).succeeded);
+    t.is(await store.get('session'), 2);
+    t.true((await store.ttl('session')) < 70_000);
+    for (const beside of [{ ifAbsent: true }, { ifRevision: revision }]) {
+      await t.throwsAsync(store.set('session', 3, { ifPresent: true, ...beside }), {
+        code: 'RAFT_INVALID_OPTION',
+      });
+    }
+  });
+
   fact('ifAbsent sets only a key that does not exist', async (t, { store }) => {
     const first = await store.set('a', 1, { ifAbsent: true });
     t.like(first, { succeeded: true });

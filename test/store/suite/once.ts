@@ -19,8 +19,12 @@ const writes = {
   expire: (store, once) => store.expire('a', 60_000, { once }),
   persist: (store, once) => store.persist('a', { once }),
   atomic: (store, once) => store.atomic().increment('a').delete('b').commit({ once }),
-  'atomic that fails': (store, once) =>
-    store.atomic().check({ key: 'a' }).set('b', 7).commit({ once }),
+  'set if present': (store, once) => store.set('a', 5, { once, ifPresent: true }),
+  'set if present, which fails': (store, once) => store.set('c', 5, { once, ifPresent: true }),
+  'delete that fails': (store, once) => store.delete('a', { once, ifRevision: 1 }),
+  'cas with a TTL': (store, once) => store.cas('a', 1, 5, { once, ttlMs: 60_000 }),
+  'cas of no key': (store, once) => store.cas('c', 9, 5, { once }),
+  'expire of no key': (store, once) => store.expire('c', 60_000, { once }),
   transaction: (store, once) =>
     store.transaction(
       async (tx) => {
@@ -48,7 +52,10 @@ export function testOnce(fact: Fact): void {
       const state = await store.getMany(['a', 'b']);
       await begin();
 
-      const first = await write(store, name);
+      let repeats = 0;
+      const once = { key: name, onRepeat: () => (repeats += 1) };
+      const first = await write(store, once);
+      t.is(repeats, 0, name);
       t.deepEqual(withoutRevisions(first), withoutRevisions(usual), name);
       t.deepEqual(await store.getMany(['a', 'b']), state, name);
       // Now each write would come to something else.
@@ -56,6 +63,8 @@ export function testOnce(fact: Fact): void {
       const before = await all(store.entries());
 
       t.deepEqual(await write(other, name), first, name);
+      t.deepEqual(await write(other, once), first, name);
+      t.is(repeats, 1, name);
       t.deepEqual(await all(store.entries()), before, name);
     }
   });
@@ -92,6 +101,42 @@ export function testOnce(fact: Fact): void {
     t.is(await store.count(), 1);
     // A program that has started again has another lease, and less time.
     t.true((await store.set('a', 1, { once, ttlMs: 60_000 })).succeeded);
+  });
+
+  fact('another fingerprint under a used key is refused', async (t, { store }) => {
+    const calls = {
+      set: (once, value) => store.set('a', value, { once }),
+      atomic: (once, value) => store.atomic().set('a', value).commit({ once }),
+      transaction: (once, value) => store.transaction((tx) => tx.set('a', value), { once }),
+    };
+    for (const [key, call] of Object.entries(calls)) {
+      const first = await call({ key, fingerprint: { amount: 10 } }, key);
+
+      await t.throwsAsync(call({ key, fingerprint: { amount: 11 } }, key), {
+        code: 'RAFT_INVALID_OPTION',
+        message: /another fingerprint/,
+      });
+      // The fingerprint stands for the arguments, which may have the time in them.
+      t.deepEqual(await call({ key, fingerprint: { amount: 10 } }, 'later'), first);
+      t.deepEqual(await call(key, key), first);
+      t.is(await store.get('a'), key);
+    }
+    await store.increment('n', 1, { once: 'bare' });
+    t.is(await store.increment('n', 1, { once: { key: 'bare', fingerprint: 'any' } }), 1);
+    const other = () => store.increment('n', 2, { once: { key: 'bare', fingerprint: 'any' } });
+    t.is(await codeOf(other), 'RAFT_INVALID_OPTION');
+  });
+
+  fact('the same atomic write goes through once its check holds', async (t, { store }) => {
+    const ship = () =>
+      store.atomic().check({ key: 'hold' }).set('shipped', 1).commit({ once: 's' });
+    const { revision } = await store.set('hold', 1);
+
+    t.like(await ship(), { succeeded: false, revision, entries: [{ key: 'hold' }] });
+    await store.delete('hold');
+
+    t.true((await ship()).succeeded);
+    t.is(await store.get('shipped'), 1);
   });
 
   fact('what has written nothing leaves its key to the next try', async (t, { store }) => {

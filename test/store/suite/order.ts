@@ -41,14 +41,14 @@ export function testOrder(fact: Fact): void {
     },
   );
 
-  fact('a write that gives up while it waits for another is not done', async (t, { store }) => {
+  fact('a write that gives up before it is sent is not done', async (t, { store }) => {
     await store.set('a', 0);
     const controller = new AbortController();
 
     const first = store.set('a', 1, { keepTtl: true });
     const second = store.increment('a', 10, { signal: controller.signal });
-    const third = store.increment('a', 100);
     controller.abort(new Error('enough'));
+    const third = store.increment('a', 100);
 
     await t.throwsAsync(second, { message: 'enough' });
     t.like(await Promise.all([first, third]), [{ succeeded: true }, 101]);

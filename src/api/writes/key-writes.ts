@@ -1,34 +1,29 @@
-/** The writes of a store as plans: from their arguments to their results. */
+/** The methods that change keys: from their arguments to a `Write`, and from its outcome to theirs. */
 import { anyList, checkOption, invalidOption, invalidValue } from '../../options/options.js';
 import { step } from '../atomic.js';
-import {
-  isGuarded,
-  isOnceKey,
-  type MethodOptions,
-  timeToLive,
-  type WriteCall,
-} from '../call-options.js';
+import { isOnceKey, type MethodOptions, timeToLive, type WriteCall } from '../call-options.js';
 import { checkValue } from '../codec.js';
-import { deletedSpanOf, isRange, type KeyOptions, keyBytes } from '../key-range.js';
+import { deletedSpanOf, isRange, type KeyOptions, keyBytes, spanOfKey } from '../key-range.js';
 import { lastValues } from '../last-values.js';
 import type { StoreOperation } from '../operation.js';
 import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
 import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.js';
-import { carryOut, type Outcome, type PlanEngine } from './commits.js';
-import {
-  casPlan,
-  checkOf,
-  commitPlan,
-  deletePlan,
-  expiryPlan,
-  incrementPlan,
-  rangePlan,
-  setOf,
-} from './plans.js';
+import { type CalledWrite, carryOut, type PlanEngine } from './commits.js';
+import { OnceUse } from './once.js';
+import { checkOf, footprintOf, type Outcome, setOf, type WriteMethod } from './write.js';
+
+/** An engine that decides guards, operations and `once` in its log. Its writes keep their order. */
+export interface Decider {
+  /** False if it cannot do so for this write, which then needs a plan. */
+  decides(write: CalledWrite): boolean;
+  /** Sends the write within this call. It may throw. */
+  commit(write: CalledWrite): Promise<Outcome>;
+}
 
 export interface WriteEngine extends PlanEngine, KeyOptions {
   readonly options: MethodOptions;
+  readonly decider: () => Decider | undefined;
   /** The keys of one `setMany` or `deleteMany`. Default: only their bytes limit them. */
   readonly keysMax?: number | undefined;
 }
@@ -36,7 +31,7 @@ export interface WriteEngine extends PlanEngine, KeyOptions {
 const listOfKeys = anyList<unknown>('keys as texts');
 
 /** Each method has encoded its values, and taken its place in the order, when it returns. */
-export class PlannedWrites {
+export class KeyWrites {
   readonly #engine: WriteEngine;
 
   constructor(engine: WriteEngine) {
@@ -48,8 +43,10 @@ export class PlannedWrites {
     checkValue(value);
     const call = checkOption(engine.options.set, '', options);
     const own = keyBytes(key, engine);
-    const operations = [...checkOf(own, call.ifRevision), setOf(own, this.encode(value), call)];
-    return resultOf(await carryOut(engine, commitPlan('set', operations), call));
+    const operations = checkOf(own, call.ifRevision);
+    if (call.ifPresent) operations.push({ kind: 'present', key: own });
+    operations.push(setOf(own, this.encode(value), call));
+    return resultOf(await this.#write('set', operations, call));
   }
 
   async delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
@@ -60,11 +57,9 @@ export class PlannedWrites {
       throw invalidOption('ifRevision', 'is given for a range', 'it for one key only');
     }
     const span = deletedSpanOf(target, engine);
-    const mustKnow = isOnceKey(call.once);
-    const plan = isRange(target)
-      ? rangePlan(span)
-      : deletePlan('delete', [span.start], { ifRevision, mustKnow });
-    return deletionOf(await carryOut(engine, plan, call));
+    const operations = checkOf(span.start, ifRevision);
+    operations.push({ kind: 'delete', span });
+    return deletionOf(await this.#write('delete', operations, call));
   }
 
   async deleteMany(keys: Iterable<string>, options?: api.WriteOptions): Promise<api.DeleteResult> {
@@ -75,15 +70,21 @@ export class PlannedWrites {
       return keyBytes(key, engine);
     });
     checkCount('keys', own.length, engine.keysMax ?? own.length);
-    const plan = deletePlan('deleteMany', own, { mustKnow: isOnceKey(call.once) });
-    return deletionOf(await carryOut(engine, plan, call));
+    const operations = own.map((key) => ({ kind: 'delete', span: spanOfKey(key) }) as const);
+    return deletionOf(await this.#write('deleteMany', operations, call));
   }
 
   async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
     const engine = this.#engine;
     const call = checkOption(engine.options.increment, '', options);
-    const plan = incrementPlan(keyBytes(key, engine), checkOption(step, 'by', by), call.ttlMs);
-    return (await carryOut(engine, plan, call)).total ?? 0;
+    const own = keyBytes(key, engine);
+    const add = {
+      kind: 'increment',
+      key: own,
+      by: checkOption(step, 'by', by),
+      ttlMs: call.ttlMs,
+    } as const;
+    return (await this.#write('increment', [add], call)).total ?? 0;
   }
 
   async cas(
@@ -93,12 +94,18 @@ export class PlannedWrites {
   ): Promise<api.CasResult> {
     const engine = this.#engine;
     const call = checkOption(engine.options.expiring, '', options);
-    const swap = {
-      key: keyBytes(key, engine),
-      expected: expected === undefined ? undefined : this.encode(expected),
-      value: value === undefined ? undefined : this.encode(value),
-    };
-    return resultOf(await carryOut(engine, casPlan(swap, call, engine.codec), call));
+    const own = keyBytes(key, engine);
+    const operations: StoreOperation[] = [
+      {
+        kind: 'value',
+        key: own,
+        expected: expected === undefined ? undefined : this.encode(expected),
+      },
+      value === undefined
+        ? { kind: 'delete', span: spanOfKey(own) }
+        : setOf(own, this.encode(value), call),
+    ];
+    return resultOf(await this.#write('cas', operations, call));
   }
 
   async setMany(
@@ -117,7 +124,7 @@ export class PlannedWrites {
       if (bytes > engine.writeBytesMax) throw tooLarge(engine.writeBytesMax);
       return operation;
     });
-    return resultOf(await carryOut(engine, commitPlan('setMany', operations), call));
+    return resultOf(await this.#write('setMany', operations, call));
   }
 
   async expire(key: Key, ttlMs: number, options?: api.WriteOptions): Promise<boolean> {
@@ -129,13 +136,8 @@ export class PlannedWrites {
   }
 
   /** For `atomic` and `transaction`. */
-  commit(operations: readonly StoreOperation[], call: WriteCall): Promise<api.AtomicResult> {
-    const engine = this.#engine;
-    const isFree = engine.keepsOrder && engine.order.isEmpty && !isGuarded(call);
-    if (isFree && !operations.some((one) => one.kind === 'set' && one.keepTtl)) {
-      return engine.commit(operations, call as WriteCall & { readonly once: undefined });
-    }
-    return carryOut(engine, commitPlan('atomic', operations), call);
+  async commit(operations: readonly StoreOperation[], call: WriteCall): Promise<api.AtomicResult> {
+    return await this.#write('atomic', operations, call);
   }
 
   encode(value: Value): Uint8Array {
@@ -151,7 +153,29 @@ export class PlannedWrites {
   ): Promise<boolean> {
     const engine = this.#engine;
     const call = checkOption(engine.options.write, '', options);
-    return (await carryOut(engine, expiryPlan(keyBytes(key, engine), ttlMs), call)).succeeded;
+    const operation = { kind: 'expire', key: keyBytes(key, engine), ttlMs } as const;
+    return (await this.#write(ttlMs ? 'expire' : 'persist', [operation], call)).succeeded;
+  }
+
+  #write(
+    method: WriteMethod,
+    operations: readonly StoreOperation[],
+    call: WriteCall,
+  ): Promise<Outcome> {
+    const use = isOnceKey(call.once) ? new OnceUse(call.once, { method, operations }) : undefined;
+    const outcome = this.#send({ method, operations, call, use });
+    return use ? outcome.then(use.done, use.failed) : outcome;
+  }
+
+  #send(write: CalledWrite): Promise<Outcome> {
+    const engine = this.#engine;
+    const { order, closing } = engine;
+    const decider = engine.decider();
+    if (!decider?.decides(write)) return carryOut(engine, write);
+    if (order.isEmpty) return decider.commit(write);
+    // It must not overtake a plan for one of its keys.
+    const queued = { ...footprintOf(write), call: write.call, isPipelined: true, closing };
+    return order.run(queued, (call) => decider.commit({ ...write, call }));
   }
 }
 

@@ -1,0 +1,243 @@
+/**
+ * The way of every write of the embedded engine: its guards and operations become commands, which
+ * share a batch with other calls. The state machine decides them together (`store/commands/commit.ts`).
+ *
+ *     op.atomic | locks | other guards | operations | op.once
+ *
+ * A commit of one operation is that command alone, with its guard among its arguments.
+ */
+import { hasExpiry } from '../../api/call-options.js';
+import { codecs } from '../../api/codec.js';
+import { isOneKey } from '../../api/key-range.js';
+import type { CommitCall, StoreOperation } from '../../api/operation.js';
+import { type CalledWrite, fencesOf } from '../../api/writes/commits.js';
+import type { Decider } from '../../api/writes/key-writes.js';
+import type { OnceUse } from '../../api/writes/once.js';
+import { isBasic } from '../../api/writes/plans.js';
+import {
+  isDeletion,
+  type Outcome,
+  recordsFailure,
+  type WriteMethod,
+} from '../../api/writes/write.js';
+import type { BatchWriter } from '../../protocol/batch-writer.js';
+import { anyRevision, batchHeaderBytes, op } from '../../protocol/command.js';
+import { codecNames, onceNotes, storedRecord } from '../../protocol/once-record.js';
+import { EncodedValue } from '../../protocol/value.js';
+import type { BatchOptions } from '../batches/batch.js';
+import type { CommandEncoder } from '../command-encoder.js';
+import type { ClientCore } from '../core.js';
+import { SentCommit } from './sent-commit.js';
+
+/** No command has more bytes beside its key, its value and its expected value. */
+const commandBytesMax = 48;
+
+export interface SendingClient {
+  /** Throws if the client is closed. */
+  readonly optionsOf: (call: CommitCall) => BatchOptions;
+  /** Where log and store are. */
+  readonly now: (call: CommitCall) => Promise<{ index: number; revision: number }>;
+}
+
+export class CommitSender implements Decider {
+  readonly #core: ClientCore;
+  readonly #encoder: CommandEncoder;
+  readonly #client: SendingClient;
+
+  constructor(core: ClientCore, encoder: CommandEncoder, client: SendingClient) {
+    this.#core = core;
+    this.#encoder = encoder;
+    this.#client = client;
+  }
+
+  decides(write: CalledWrite): boolean {
+    if (!this.#core.hasOldHost()) return true;
+    if (write.use) return false;
+    return write.operations.every(isBasic) || codeOfOne(write) === op.cas;
+  }
+
+  commit(write: CalledWrite): Promise<Outcome> {
+    const { method, call, use } = write;
+    const own = (use ? { ...call, once: undefined } : call) as CommitCall;
+    const code = codeOfOne(write);
+    if (code !== undefined) return this.#sendOne(code, write, own);
+    const operations = call.lock ? [...fencesOf(call), ...write.operations] : write.operations;
+    return this.send({ method, operations, use }, own);
+  }
+
+  /** Sends guards and operations as they are. */
+  send(write: Omit<CalledWrite, 'call'>, call: CommitCall): Promise<Outcome> {
+    const { method, operations, use } = write;
+    if (operations.length === 0 && !use) {
+      return this.#client
+        .now(call)
+        .then(({ revision, index }) => ({ ...success, revision, index }));
+    }
+    const { writes, engine, hasOldHost } = this.#core;
+    const options = this.#client.optionsOf(call);
+    const record = use && storedRecord(use.recordOf(success), engine.codec, engine.valueBytesMax);
+    const parts = operations.length + (use ? 1 : 0);
+    let byteLength = batchHeaderBytes + 2 * commandBytesMax;
+    byteLength += (use?.once.key.length ?? 0) + (record?.length ?? 0);
+    let values = 0;
+    for (const one of operations) {
+      byteLength += commandBytesMax + bytesOf(one);
+      if (one.kind === 'check' || one.kind === 'value' || one.kind === 'expire') values += 1;
+    }
+    const encode = (writer: BatchWriter): boolean =>
+      writer.add(op.atomic, '', undefined, [parts]) &&
+      operations.every((one) => this.#add(writer, one, byteLength)) &&
+      (!use || this.#addOnce(writer, use, method, record as Uint8Array));
+    const sent = new SentCommit(write, 1 + parts, engine.codec);
+    const isAlone = hasOldHost();
+    return writes.addCommit(options, {
+      code: op.atomic,
+      encode,
+      sent,
+      byteLength,
+      values,
+      isAlone,
+    });
+  }
+
+  #sendOne(code: number, write: CalledWrite, call: CommitCall): Promise<Outcome> {
+    const { writes, engine } = this.#core;
+    const [first, second] = write.operations as [StoreOperation, StoreOperation?];
+    const operation = second ?? first;
+    const encode = (writer: BatchWriter): boolean => {
+      if (first.kind === 'value') return this.#addSwap(writer, first, operation);
+      const revision = first.kind === 'check' ? first.revision : undefined;
+      if (operation.kind !== 'delete' || code !== op.delete) {
+        return this.#add(writer, operation, 0, revision);
+      }
+      const numbers = revision === undefined ? undefined : [revision];
+      return writer.add(op.delete, operation.span.start, undefined, numbers);
+    };
+    const key = operation.kind === 'delete' ? operation.span.start : (operation as Keyed).key;
+    return writes.addCommit(this.#client.optionsOf(call), {
+      code,
+      key: code === op.cas || code === op.deleteSpan ? '' : key,
+      encode,
+      sent: new SentCommit(write, 1, engine.codec),
+      byteLength: 0,
+      values: code === op.expire ? 1 : 0,
+      isAlone: false,
+    });
+  }
+
+  /** `byteLength` is that of the whole commit, at most. `ifRevision` is only for a `set`. */
+  #add(writer: BatchWriter, one: StoreOperation, byteLength: number, ifRevision?: number): boolean {
+    const encoder = this.#encoder;
+    switch (one.kind) {
+      case 'check':
+        return writer.add(op.check, one.key, undefined, [one.revision]);
+      case 'value': {
+        const isOfBalsa = this.#core.engine.codec === codecs.balsa;
+        return writer.checkValue(
+          one.key,
+          one.expected && { bytes: one.expected, isOfBalsa },
+          byteLength,
+        );
+      }
+      case 'present':
+        return writer.add(op.checkPresent, one.key);
+      case 'range':
+        return writer.addSpan(op.checkSpan, one.span, [one.revision, one.count]);
+      case 'lock':
+        return writer.add(op.checkLock, one.lock.name, undefined, [one.lock.token]);
+      case 'set': {
+        const code = one.keepTtl ? op.update : op.set;
+        return writer.add(
+          code,
+          one.key,
+          new EncodedValue(one.value),
+          this.#setArguments(one, ifRevision),
+        );
+      }
+      case 'delete':
+        return writer.addSpan(op.deleteSpan, one.span);
+      case 'increment':
+        return writer.add(
+          op.increment,
+          one.key,
+          encoder.number(one.by),
+          encoder.ttlArguments(one.ttlMs),
+        );
+      case 'expire':
+        return writer.add(op.expire, one.key, undefined, encoder.ttlArguments(one.ttlMs));
+    }
+  }
+
+  /** Without arguments, more commands fit into an entry. */
+  #setArguments({ leaseId, ttlMs }: OperationOf<'set'>, ifRevision?: number): number[] | undefined {
+    if (ifRevision === undefined && leaseId === undefined && ttlMs === undefined) return undefined;
+    const lease = leaseId === undefined ? 0 : Number.parseInt(leaseId, 16);
+    return [ifRevision ?? anyRevision, lease, this.#encoder.ttlArguments(ttlMs)?.[0] ?? 0];
+  }
+
+  #addSwap(
+    writer: BatchWriter,
+    { key, expected }: OperationOf<'value'>,
+    write: StoreOperation,
+  ): boolean {
+    return writer.cas(key, {
+      expected: expected && new EncodedValue(expected),
+      value: write.kind === 'set' ? new EncodedValue(write.value) : undefined,
+      isOfBalsa: this.#core.engine.codec === codecs.balsa,
+    });
+  }
+
+  #addOnce(
+    writer: BatchWriter,
+    { once }: OnceUse,
+    method: WriteMethod,
+    record: Uint8Array,
+  ): boolean {
+    const { codec, valueBytesMax } = this.#core.requests.limits;
+    const notes =
+      (method === 'increment' ? onceNotes.total : 0) |
+      (isDeletion(method) ? onceNotes.deleted : 0) |
+      (recordsFailure(method) ? onceNotes.failure : 0);
+    const ttlMs = this.#encoder.ttlArguments(once.ttlMs)?.[0] ?? 0;
+    const numbers = [ttlMs, codecNames.indexOf(codec), valueBytesMax, notes];
+    return writer.add(op.once, once.key, new EncodedValue(record), numbers);
+  }
+}
+
+type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
+type Keyed = Extract<StoreOperation, { readonly key: Uint8Array }>;
+
+const success = { succeeded: true } as const;
+
+/**
+ * The command that is the whole of a write, if there is one. A repeat in a named session must have
+ * as many commands as the first call, so this stays as it is for the writes of earlier releases.
+ */
+function codeOfOne({ method, operations, call, use }: CalledWrite): number | undefined {
+  const last = operations.at(-1);
+  if (use || call.lock || last === undefined) return undefined;
+  switch (method) {
+    case 'set':
+      if (operations[0]?.kind === 'present') return undefined;
+      return last.kind === 'set' && last.keepTtl ? op.update : op.set;
+    case 'cas':
+      return last.kind === 'set' && hasExpiry(last) ? undefined : op.cas;
+    case 'delete':
+      return last.kind === 'delete' && isOneKey(last.span) ? op.delete : op.deleteSpan;
+    case 'increment':
+      return op.increment;
+    case 'expire':
+    case 'persist':
+      return op.expire;
+    default:
+      return undefined;
+  }
+}
+
+/** Of its keys and its value. */
+function bytesOf(one: StoreOperation): number {
+  if (one.kind === 'lock') return 3 * one.lock.name.length;
+  if ('span' in one) return one.span.start.length + (one.span.end?.length ?? 0);
+  if (one.kind === 'value') return one.key.length + (one.expected?.length ?? 0);
+  return one.key.length + (one.kind === 'set' ? one.value.length : 0);
+}

@@ -1,0 +1,103 @@
+/** A commit that waits for its answer, and what the answer means. It keeps none of the values. */
+import type { Codec } from '../../api/codec.js';
+import { keyText } from '../../api/key-range.js';
+import type { StoreOperation } from '../../api/operation.js';
+import { leaseEnded, lockNotHeld, notANumber } from '../../api/refusal.js';
+import type { StoreEntry } from '../../api/store.js';
+import type { CalledWrite } from '../../api/writes/commits.js';
+import type { OnceUse } from '../../api/writes/once.js';
+import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.js';
+import type { RaftError } from '../../errors.js';
+import { numberAt } from '../../protocol/number.js';
+import { outcome } from '../../protocol/outcome.js';
+import { type CommandAnswer, entriesOf, entryThere } from '../batches/answers.js';
+import type { CommitCallState } from '../batches/batch.js';
+
+type Refusal = () => RaftError;
+
+export class SentCommit implements CommitCallState {
+  readonly commands: number;
+  readonly needsParts: boolean;
+  readonly #method: WriteMethod;
+  readonly #use: OnceUse | undefined;
+  readonly #codec: Codec;
+  /** By operation: its error, if it is the one that the store refuses. */
+  #refusals: (Refusal | undefined)[] | undefined;
+
+  constructor(write: Omit<CalledWrite, 'call'>, commands: number, codec: Codec) {
+    const { method, operations } = write;
+    this.commands = commands;
+    this.needsParts = method === 'increment' || isDeletion(method);
+    this.#method = method;
+    this.#use = write.use;
+    this.#codec = codec;
+    for (let at = 0; at < operations.length; at += 1) {
+      const refusal = refusalOf(operations[at] as StoreOperation);
+      if (refusal === undefined) continue;
+      this.#refusals ??= [];
+      this.#refusals[at] = refusal;
+    }
+  }
+
+  resultOf(answers: readonly CommandAnswer[]): Outcome {
+    const whole = answers[0] as CommandAnswer;
+    const { outcome: code, revision } = whole;
+    const index = this.#use ? revision : whole.index;
+    const parts = this.commands === 1 ? answers : answers.slice(1);
+    const method = this.#method;
+    // A delete of one key says so if there is none.
+    if (
+      code === outcome.ok ||
+      code === outcome.done ||
+      (code === outcome.absent && method === 'delete')
+    ) {
+      if (method === 'increment')
+        return { succeeded: true, revision, index, total: totalIn(parts) };
+      if (isDeletion(method))
+        return { succeeded: true, revision, index, deleted: deletedIn(parts) };
+      return { succeeded: true, revision, index };
+    }
+    if (code === outcome.repeated && this.#use) {
+      return this.#use.repeatOf(
+        entryThere(parts.at(-1) as CommandAnswer, this.#codec) as StoreEntry,
+      );
+    }
+    if (code === outcome.notNumber || code === outcome.leaseEnded) {
+      const at = this.commands === 1 ? -1 : parts.findIndex((part) => part.outcome === code);
+      const refusal = this.#refusals?.at(at);
+      if (refusal) throw refusal();
+    }
+    const checks = parts.filter((part) => part.outcome === outcome.mismatch);
+    // The many entries of an atomic write may lack their values.
+    const entries = checks.map((check) =>
+      method === 'atomic' ? entriesOf(check.bytes, this.#codec)[0] : entryThere(check, this.#codec),
+    );
+    return { succeeded: false, revision, index, entries };
+  }
+}
+
+function refusalOf(operation: StoreOperation): Refusal | undefined {
+  if (operation.kind === 'lock') return lockNotHeld.bind(undefined, operation.lock.name);
+  if (operation.kind === 'increment') return notANumberAt.bind(undefined, operation.key);
+  if (operation.kind !== 'set' || operation.leaseId === undefined) return undefined;
+  return leaseEnded.bind(undefined, operation.leaseId);
+}
+
+function notANumberAt(key: Uint8Array): RaftError {
+  return notANumber(keyText(key));
+}
+
+/** Of the commands of an `increment`, only its operation has a result. */
+function totalIn(parts: readonly CommandAnswer[]): number {
+  const bytes = parts.find((part) => part.bytes.length > 0)?.bytes;
+  return (bytes && numberAt(bytes, 0, bytes.length)) ?? 0;
+}
+
+/** A span says how many keys it had. */
+function deletedIn(parts: readonly CommandAnswer[]): number {
+  let deleted = 0;
+  for (const { outcome: code, bytes } of parts) {
+    deleted += bytes.length > 0 ? bytes.readDoubleLE() : Number(code === outcome.ok);
+  }
+  return deleted;
+}

@@ -1,0 +1,87 @@
+/**
+ * The record that a key of `once` has in the store (docs/formats.md). The state machine writes it
+ * for the embedded engine, and the client for etcd. Clients of earlier releases read it, too.
+ *
+ * `op.once` has the key of the record, and as its value the record of a success. Its arguments are
+ * `ttlMs`, the position of the codec in `codecNames`, `valueBytesMax`, and the sum of `onceNotes`.
+ */
+import { isRaftError } from '../errors.js';
+import { bufferOf } from './bytes.js';
+import { type Codec, codecs } from './codecs.js';
+import { hashOf } from './expected-value.js';
+import type { Value } from './value.js';
+
+export interface OnceRecord<Result = Value> {
+  /** The method that has used the key. */
+  readonly method: string;
+  /** A hash of its arguments. A transaction has none. */
+  readonly print?: Uint8Array;
+  /** A hash of the `fingerprint` of the caller. */
+  readonly fingerprint?: Uint8Array;
+  readonly result: Result;
+}
+
+/** What a write other than a transaction has come to. */
+export interface RecordedResult {
+  readonly succeeded: boolean;
+  /** What was there, if a condition did not hold. */
+  readonly entries?: readonly ({ readonly value: Value } | undefined)[];
+  readonly deleted?: number;
+  /** The number after an increment. */
+  readonly total?: number;
+  /** Only if the record was changed after the write. */
+  readonly revision?: number;
+}
+
+/** The numbers are stored: append only. */
+export const codecNames = ['balsa', 'json', 'bytes'] as const;
+
+/** What the state machine adds to the record. Without `failure`, a failed guard leaves none. */
+export const onceNotes = { total: 1, deleted: 2, failure: 4 } as const;
+
+const printBytes = 16;
+
+/** Tells one write from another. */
+export function printOf(parts: readonly (Uint8Array | number | undefined)[]): Uint8Array {
+  const pieces = parts.flatMap((part) =>
+    part instanceof Uint8Array ? [Buffer.from(`${part.length}:`), part] : Buffer.from(`${part},`),
+  );
+  return new Uint8Array(hashOf(Buffer.concat(pieces)).subarray(0, printBytes));
+}
+
+/** A record as a value that the codec accepts. So its result is kept whole under every codec. */
+export function valueOfRecord(record: OnceRecord, codec: Codec, bytesMax: number): Value {
+  const bytes = codecs.balsa.encode(record, bytesMax);
+  return codec === codecs.json ? bufferOf(bytes).toString('base64') : bytes;
+}
+
+export function recordIn<Result = Value>(value: Value): OnceRecord<Result> {
+  const bytes = typeof value === 'string' ? Buffer.from(value, 'base64') : (value as Uint8Array);
+  return codecs.balsa.decode(bytes) as OnceRecord<Result>;
+}
+
+/** The bytes that are stored. Entries lose their values if these do not fit. */
+export function storedRecord(
+  record: OnceRecord<RecordedResult>,
+  codec: Codec,
+  bytesMax: number,
+): Uint8Array {
+  try {
+    return codec.encode(valueOfRecord(record, codec, bytesMax), bytesMax);
+  } catch (error) {
+    const { entries = [] } = record.result;
+    const hasValues = entries.some((entry) => entry?.value !== undefined);
+    if (!isRaftError(error) || !hasValues) throw error;
+    const bare = entries.map((entry) => entry && { ...entry, value: undefined });
+    return storedRecord(
+      { ...record, result: { ...record.result, entries: bare } },
+      codec,
+      bytesMax,
+    );
+  }
+}
+
+/** Release 0.3.0 records the failed check of an atomic write. That does not use up the key. */
+export function leavesKeyFree({ method, result }: OnceRecord): boolean {
+  return method === 'atomic' && !(result as RecordedResult).succeeded;
+}

@@ -1,0 +1,232 @@
+/**
+ * A commit: all of its commands are judged first, and then all are done, or none.
+ *
+ *     op.atomic | locks | other guards | operations | op.once
+ *
+ * The loops stand outside the generator, where they run faster. Each returns false if it has to
+ * pause, or has come to a span, and goes on at the reader when it is called again.
+ */
+import type { AnswerWriter } from '../../protocol/answer.js';
+import { type BatchReader, op } from '../../protocol/command.js';
+import { numberAt } from '../../protocol/number.js';
+import { onceNotes } from '../../protocol/once-record.js';
+import { type Outcome, outcome } from '../../protocol/outcome.js';
+import { type Contents, stateBytesMax } from '../contents.js';
+import type { Address } from '../memory/memory.js';
+import { explain } from '../queries/explain.js';
+import type { State } from '../state.js';
+import type { Work } from '../work.js';
+import { changeKey, deleteSpan, isNew, isSpanUnchanged, problemWith } from './key-commands.js';
+import { isUsed, keepRecord, notes, recordOfFailure, recordWith } from './once-command.js';
+import { exceeds, leaseBytes } from './quota.js';
+
+/** What is known of the commands so far. */
+interface Progress {
+  /** The commands of the batch that come after the commit. */
+  readonly othersLeft: number;
+  /** No limit of the store is within the reach of this batch. */
+  readonly hasRoom: boolean;
+  /** New keys. They are counted only if the room may not be enough. */
+  added: number;
+  problem: Outcome | undefined;
+  isLockLost: boolean;
+  /** The key of the first check that has failed. */
+  failedKey: Address;
+  /** The record of that failure. */
+  record: Uint8Array | undefined;
+  isChanged: boolean;
+  deleted: number;
+  /** What the last increment has come to. */
+  total: Buffer | undefined;
+}
+
+/** The reader stands at `op.atomic`, and ends at the last command of the commit. */
+export function* doCommit(state: State, batch: BatchReader, answer: AnswerWriter): Work {
+  const { contents, budget } = state;
+  const { records } = contents;
+  const { place, commandsLeft, partCount } = batch;
+  const hasRoom = hasRoomFor(batch, contents);
+  const progress = progressOf(commandsLeft - partCount, hasRoom);
+  // Only a lack of room can stop a `set` without arguments.
+  if (hasRoom && partCount > 0 && batch.isFollowedBy(op.set, partCount)) {
+    records.revision += 1;
+    while (!setAll(state, batch, progress)) yield;
+    answer.push(outcome.ok);
+    answer.repeat(outcome.done, partCount);
+    return;
+  }
+  while (!judge(state, batch, progress)) {
+    const looks = batch.op === op.checkSpan && progress.problem === undefined;
+    if (looks && !(yield* isSpanUnchanged(contents, batch, budget))) {
+      progress.problem = outcome.mismatch;
+    }
+    if (budget.spend()) yield;
+  }
+  batch.returnTo(place, commandsLeft);
+  if (progress.problem !== undefined) {
+    answer.push(progress.problem);
+    while (!refuse(state, batch, answer, progress)) yield;
+    return;
+  }
+  const whole = answer.reserve();
+  records.revision += 1;
+  while (!change(state, batch, answer, progress)) {
+    if (batch.op === op.deleteSpan) {
+      const code = yield* deleteSpan(contents, batch, budget);
+      progress.deleted += contents.result?.readDoubleLE() ?? 0;
+      answer.push(asPart(code, progress), contents.result);
+    }
+    if (budget.spend()) yield;
+  }
+  if (!progress.isChanged) records.revision -= 1;
+  answer.fill(whole, progress.isChanged ? outcome.ok : outcome.done);
+}
+
+function progressOf(othersLeft: number, hasRoom: boolean): Progress {
+  return {
+    othersLeft,
+    hasRoom,
+    added: 0,
+    problem: undefined,
+    isLockLost: false,
+    failedKey: 0,
+    record: undefined,
+    isChanged: false,
+    deleted: 0,
+    total: undefined,
+  };
+}
+
+function nextPart(batch: BatchReader, { othersLeft }: Progress): boolean {
+  return batch.commandsLeft > othersLeft && batch.nextCommand();
+}
+
+/** In any other place than the last one, `op.once` does nothing. */
+function isOnceOf(batch: BatchReader, { othersLeft }: Progress): boolean {
+  return batch.op === op.once && batch.commandsLeft === othersLeft;
+}
+
+/** Whether the store has room even if each command adds a key, and all bytes are data. */
+function hasRoomFor(batch: BatchReader, { records, keysMax, bytesMax }: Contents): boolean {
+  const wanted = records.byteLength + (batch.batchEnd - batch.batchStart) + leaseBytes;
+  return records.size + batch.count <= keysMax && wanted <= Math.min(bytesMax, stateBytesMax);
+}
+
+function setAll({ contents, budget }: State, batch: BatchReader, progress: Progress): boolean {
+  const { records } = contents;
+  while (nextPart(batch, progress)) {
+    const { keyStart, keyEnd, valueEnd } = batch;
+    records.set(records.keyOf(batch), batch, keyStart, keyEnd, keyEnd, valueEnd, 0);
+    if (budget.spend()) return false;
+  }
+  return true;
+}
+
+function judge({ contents, budget }: State, batch: BatchReader, progress: Progress): boolean {
+  while (nextPart(batch, progress)) {
+    if (batch.op === op.checkSpan) return false;
+    if (isOnceOf(batch, progress)) judgeOnce(contents, batch, progress);
+    // It may stand for `op.once`, so a failed guard is no result either.
+    else if (batch.op === op.full) progress.problem = outcome.full;
+    else if (progress.problem === undefined) judgePart(contents, batch, progress);
+    if (budget.spend()) return false;
+  }
+  return true;
+}
+
+function judgePart(contents: Contents, part: BatchReader, progress: Progress): void {
+  progress.problem = problemWithPart(contents, part, progress.added);
+  if (!progress.hasRoom && isNew(contents, part)) progress.added += 1;
+  if (progress.problem === undefined) return;
+  progress.isLockLost = part.op === op.checkLock;
+  if (isCheck(part)) progress.failedKey = contents.keyOf(part);
+}
+
+/** A repeat gets the first result, whatever has become of the keys since. */
+function judgeOnce(contents: Contents, once: BatchReader, progress: Progress): void {
+  const { problem } = progress;
+  if (progress.isLockLost) return;
+  if (isUsed(contents, once)) progress.problem = outcome.repeated;
+  else if (problem === undefined) judgePart(contents, once, progress);
+  else if (isFailedGuard(problem) && notes(once, onceNotes.failure)) {
+    const record = recordOfFailure(contents, once, progress.failedKey);
+    const wanted = contents.records.byteLength + (record?.length ?? Number.POSITIVE_INFINITY);
+    const fits = wanted <= Math.min(contents.bytesMax, stateBytesMax);
+    progress.problem =
+      problemWithPart(contents, once, 0) ?? (fits ? outcome.recorded : outcome.full);
+    progress.record = record;
+  }
+}
+
+function problemWithPart(
+  contents: Contents,
+  part: BatchReader,
+  added: number,
+): Outcome | undefined {
+  return problemWith(contents, part, added) ?? (exceeds(part, contents) ? outcome.full : undefined);
+}
+
+function isFailedGuard(problem: Outcome): boolean {
+  return problem === outcome.mismatch || problem === outcome.absent;
+}
+
+function isCheck(part: BatchReader): boolean {
+  return part.op === op.check || part.op === op.checkValue;
+}
+
+/** Whoever has failed wants to know what is there now. */
+function refuse(
+  { contents, time, budget }: State,
+  batch: BatchReader,
+  answer: AnswerWriter,
+  progress: Progress,
+): boolean {
+  const isRepeat = progress.problem === outcome.repeated;
+  while (nextPart(batch, progress)) {
+    const isOnce = isOnceOf(batch, progress);
+    if (isRepeat ? isOnce : isCheck(batch)) explain(contents, outcome.mismatch, batch, answer);
+    else answer.push(problemWith(contents, batch) ?? outcome.refused);
+    if (isOnce && progress.problem === outcome.recorded) {
+      contents.records.revision += 1;
+      keepRecord(contents, batch, time, progress.record);
+    }
+    if (budget.spend()) return false;
+  }
+  return true;
+}
+
+function change(
+  state: State,
+  batch: BatchReader,
+  answer: AnswerWriter,
+  progress: Progress,
+): boolean {
+  const { contents, time, budget } = state;
+  while (nextPart(batch, progress)) {
+    if (batch.op === op.deleteSpan) return false;
+    if (isOnceOf(batch, progress)) {
+      keepRecord(contents, batch, time, recordOfSuccess(batch, progress));
+      answer.push(asPart(outcome.ok, progress));
+    } else {
+      const code = changeKey(contents, batch, time);
+      progress.total = contents.result ?? progress.total;
+      answer.push(asPart(code, progress), contents.result);
+    }
+    if (budget.spend()) return false;
+  }
+  return true;
+}
+
+/** `undefined` if the record that the client has sent says all. */
+function recordOfSuccess(once: BatchReader, { deleted, total }: Progress): Uint8Array | undefined {
+  if (notes(once, onceNotes.deleted)) return recordWith(once, { succeeded: true, deleted });
+  if (total === undefined || !notes(once, onceNotes.total)) return undefined;
+  return recordWith(once, { succeeded: true, total: numberAt(total, 0, total.length) ?? 0 });
+}
+
+/** Together the commands take one revision, and only the first outcome says so. */
+function asPart(code: Outcome, progress: Progress): Outcome {
+  if (code !== outcome.ok) return code;
+  progress.isChanged = true;
+  return outcome.done;
+}

@@ -1,0 +1,101 @@
+/**
+ * `op.once`, the last command of a commit: the guard that its key is unused, and the record of what
+ * the commit has come to (`protocol/once-record.ts`).
+ *
+ * An error here would stop every node at the same entry. So bytes that cannot be decoded count as a
+ * record, and a record that cannot be completed is stored as the client has sent it.
+ */
+import { orNothing } from '../../errors.js';
+import { viewOf } from '../../protocol/bytes.js';
+import { type Codec, codecs } from '../../protocol/codecs.js';
+import type { BatchReader } from '../../protocol/command.js';
+import { leaseName } from '../../protocol/entry.js';
+import { keyText } from '../../protocol/key-text.js';
+import {
+  codecNames,
+  leavesKeyFree,
+  type RecordedResult,
+  recordIn,
+  storedRecord,
+} from '../../protocol/once-record.js';
+import type { Contents } from '../contents.js';
+import type { Records } from '../keys/records.js';
+import {
+  createRevisionOf,
+  revisionOf,
+  valueBytesOf,
+  valueStartOf,
+  versionOf,
+} from '../keys/version.js';
+import type { Address } from '../memory/memory.js';
+import type { StoreTime } from '../store-time.js';
+import { leaseFor } from './key-commands.js';
+
+/** Whether the client wants this of `onceNotes` in the record. */
+export function notes(once: BatchReader, note: number): boolean {
+  return (once.argument(3) & note) !== 0;
+}
+
+export function isUsed({ records }: Contents, once: BatchReader): boolean {
+  const version = records.newest(records.keyOf(once));
+  if (version === 0) return false;
+  return !orNothing(() => leavesKeyFree(recordIn(valueIn(records, version, codecOf(once)))));
+}
+
+/** The record with another result. `undefined` if that cannot be encoded. */
+export function recordWith(once: BatchReader, result: RecordedResult): Uint8Array | undefined {
+  const codec = codecOf(once);
+  return orNothing(() => {
+    const sent = recordIn(codec.decode(once.bytes.subarray(once.keyEnd, once.valueEnd)));
+    return storedRecord({ ...sent, result }, codec, once.argument(2));
+  });
+}
+
+/** The record of a failed guard. `key` is the one that the guard has looked at, or 0. */
+export function recordOfFailure(
+  { records }: Contents,
+  once: BatchReader,
+  key: Address,
+): Uint8Array | undefined {
+  const { memory } = records;
+  const version = records.newest(key);
+  if (version === 0) return recordWith(once, { succeeded: false });
+  const entry = {
+    key: keyText(records.textOf(key)),
+    value: orNothing(() => valueIn(records, version, codecOf(once))),
+    version: versionOf(memory, version),
+    createRevision: createRevisionOf(memory, version),
+    revision: revisionOf(memory, version),
+    leaseId: leaseName(records.leaseOf(version)),
+  };
+  return recordWith(once, { succeeded: false, entries: [entry] });
+}
+
+/** Stores a record in the newest revision. Default: the one that the client has sent. */
+export function keepRecord(
+  contents: Contents,
+  once: BatchReader,
+  time: StoreTime,
+  record?: Uint8Array,
+): void {
+  const { records } = contents;
+  const { keyStart, keyEnd, valueEnd } = once;
+  const key = records.keyOf(once);
+  const leaseId = leaseFor(contents, once.argument(0), time);
+  if (record === undefined) {
+    records.set(key, once, keyStart, keyEnd, keyEnd, valueEnd, leaseId);
+    return;
+  }
+  const bytes = Buffer.concat([once.bytes.subarray(keyStart, keyEnd), record]);
+  const at = keyEnd - keyStart;
+  records.set(key, { bytes, view: viewOf(bytes) }, 0, at, at, bytes.length, leaseId);
+}
+
+function codecOf(once: BatchReader): Codec {
+  return codecs[codecNames[once.argument(1)] ?? 'balsa'];
+}
+
+function valueIn({ memory }: Records, version: Address, codec: Codec): unknown {
+  const start = valueStartOf(version);
+  return codec.decode(memory.bytes.subarray(start, start + valueBytesOf(memory, version)));
+}
