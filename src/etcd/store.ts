@@ -5,7 +5,6 @@ import type { Watch as Changes } from '../api/balsa-store.js';
 import {
   type CheckedCall,
   type CheckedLease,
-  hasExpiry,
   isGuarded,
   type ReadCall,
 } from '../api/call-options.js';
@@ -30,7 +29,7 @@ import { limitClock, sleep, systemClock } from '../time/clock.js';
 import { refuseClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
 import { loadGrpc } from './connection/grpc.js';
-import { changeOf, foundEntryOf, type Reading } from './entry.js';
+import { changeOf, type Reading } from './entry.js';
 import { answerIn } from './failure.js';
 import { KeySpace } from './key-space.js';
 import { EtcdLease, grantLease } from './leases/lease.js';
@@ -48,12 +47,13 @@ import { PageReader } from './reads/page-reader.js';
 import { failing, oldestRevision, Watch } from './watches/watch.js';
 import { withAttempts } from './writes/attempts.js';
 import { IdempotencyKeys } from './writes/idempotency-keys.js';
-import { compareAndSwap } from './writes/swap.js';
 import { Writer, type Written } from './writes/writer.js';
 
 /** etcd accepts so many checks, and so many writes, in one transaction. */
 const operationsMax = 128;
 const keyBytesMax = 1_024;
+/** A longer expected value is compared here. Beside the new one, it may not fit in a request. */
+const comparedBytesMax = 2 ** 14;
 /** How long a store that is closed waits for its leases to end. Later they end by themselves. */
 const closingTimeoutMs = 1_000;
 
@@ -113,6 +113,7 @@ export class EtcdStore extends StoreMethods {
       connection,
       space,
       codec: codecs[codec],
+      operationsMax: keysMax,
       idempotencyKeys,
       ttlLeases,
     });
@@ -150,31 +151,6 @@ export class EtcdStore extends StoreMethods {
       return this.#writer.commit([add], left, sum && [{ value: sum.value, revision }]);
     });
     return sums[0]?.total ?? 0;
-  }
-
-  override async cas(
-    key: Key,
-    expected: Value | undefined,
-    value: Value | undefined,
-    options?: api.WriteOptions & api.ExpiryOptions,
-  ): Promise<api.CasResult> {
-    const call = checkOption(this.common.options.expiring, '', options);
-    if (isGuarded(call) || hasExpiry(call)) return await super.cas(key, expected, value, options);
-    const { codec, order, outstanding } = this.common;
-    const own = keyBytes(key, this.common);
-    const swap = {
-      key: this.#space.inside(own),
-      expected: expected === undefined ? undefined : this.keyWrites.encode(expected),
-      value: value === undefined ? undefined : this.keyWrites.encode(value),
-    };
-    const parts = { connection: this.#connection, writer: this.#writer, codec };
-    const bytes = (swap.expected?.length ?? 0) + (swap.value?.length ?? 0);
-    const queued = { call, keys: [own], bytes, closing: this.closing.signal };
-    const { succeeded, revision, found } = await order.run(queued, (left) =>
-      outstanding.during(bytes, () => compareAndSwap(parts, swap, left)),
-    );
-    const entry = found && foundEntryOf(found, this.#reading);
-    return { succeeded, revision, index: revision, ...(entry && { entry }) };
   }
 
   watch<T = Value>(target: Key | KeyRange, options?: api.WatchOptions): Changes<T> {
@@ -263,6 +239,10 @@ export class EtcdStore extends StoreMethods {
     const read = (left: ReadCall): Promise<Page> =>
       this.#past(query.revision, left, () => this.#pages.read(query, left));
     return this.#reads?.run({ call, closing: this.closing.signal }, read) ?? read(call);
+  }
+
+  protected override hasOperation(operation: StoreOperation): boolean {
+    return operation.kind !== 'value' || (operation.expected?.length ?? 0) <= comparedBytesMax;
   }
 
   protected override async commit(

@@ -42,7 +42,7 @@ export function isBasic(operation: StoreOperation): boolean {
 export function planOf({ method, operations }: Write, context: PlanContext): Plan {
   const reads: Uint8Array[] = [];
   const isCounted = context.mustKnow && isDeletion(method);
-  const isAdded = context.mustKnow && method === 'increment';
+  const isAdded = method === 'increment';
   const positions = operations.map((one) => {
     const isKnown = one.kind === 'delete' ? !isCounted : one.kind !== 'increment' || !isAdded;
     const key = isKnown && context.has(one) ? undefined : keyOf(one);

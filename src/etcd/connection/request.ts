@@ -2,8 +2,7 @@
 import type { StoreOperation } from '../../api/operation.js';
 import type { LeaseId } from '../../api/store.js';
 import { numberAt, numberLike } from '../../protocol/number.js';
-import { type EtcdSpan, type KeySpace, nameOf } from '../key-space.js';
-import { keyOfLock } from '../locks/held-lock.js';
+import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { Given } from '../protobuf/messages.js';
 
 /** An operation of the store, or a part that only etcd has. */
@@ -62,6 +61,8 @@ export interface RequestParts {
   readonly sums: readonly Sum[];
   /** The leases of keys that end after a time, by that time in ms. */
   readonly leases: ReadonlyMap<number, { readonly id: LeaseId }>;
+  /** Whether a key of etcd exists if the comparisons hold. */
+  readonly exists: (key: Uint8Array) => boolean;
 }
 
 export interface EtcdTransaction {
@@ -70,45 +71,23 @@ export interface EtcdTransaction {
   readonly failure: readonly Given<'RequestOp'>[];
 }
 
-/**
- * All operations or nothing. If a check fails, a number that is to be incremented has changed, or
- * a lock is lost, the answer has these keys as they are. Each key is compared and read once, since
- * etcd limits both.
- */
-export function transactionOf(
+/** What a transaction does if its comparisons hold. */
+export function writesOf(
   operations: readonly EtcdOperation[],
-  { space, sums, leases }: RequestParts,
-): EtcdTransaction {
-  const checks = operations.filter((one) => one.kind === 'check');
-  const checked = new Map<string, Given<'Compare'>>();
-  for (const { key, revision } of [...checks, ...sums]) {
-    const condition = revisionIs(space.inside(key), revision);
-    const isAgreed = (checked.get(nameOf(key))?.modRevision ?? revision) === revision;
-    checked.set(nameOf(key), isAgreed ? condition : never(space.inside(key)));
-  }
-  const locks = operations.flatMap((one) => (one.kind === 'lock' ? keyOfLock(one.lock) : []));
+  { space, sums, leases, exists }: RequestParts,
+): Given<'RequestOp'>[] {
   const left = [...sums];
-  return {
-    compare: [
-      ...checked.values(),
-      ...locks.map(({ key, createRevision }) => createdAt(key, createRevision)),
-      ...operations.flatMap((one) => (one.kind === 'pieces' ? one.condition : [])),
-    ],
-    success: operations.flatMap((one): Given<'RequestOp'> | Given<'RequestOp'>[] => {
-      if (one.kind === 'pieces') return one.spans.map((deleteRange) => ({ deleteRange }));
-      if (one.kind === 'delete') return { deleteRange: space.span(one.span) };
-      if (one.kind !== 'set' && one.kind !== 'increment') return [];
-      const key = space.inside(one.key);
-      if (one.kind === 'set') {
-        const lease = one.leaseId ?? leases.get(one.ttlMs ?? 0)?.id;
-        return { put: { key, value: one.value, lease } };
-      }
-      const { value, revision } = left.shift() as Sum;
-      if (revision > 0) return { put: { key, value, ignoreLease: true } };
-      return { put: { key, value, lease: leases.get(one.ttlMs ?? 0)?.id } };
-    }),
-    failure: [...checked.values(), ...locks].map(({ key }) => ({ range: { key } })),
-  };
+  return operations.flatMap((one): Given<'RequestOp'> | Given<'RequestOp'>[] => {
+    if (one.kind === 'pieces') return one.spans.map((deleteRange) => ({ deleteRange }));
+    if (one.kind === 'delete') return { deleteRange: space.span(one.span) };
+    if (one.kind !== 'set' && one.kind !== 'increment' && one.kind !== 'expire') return [];
+    const key = space.inside(one.key);
+    const lease = (one.kind === 'set' && one.leaseId) || leases.get(one.ttlMs ?? 0)?.id;
+    if (one.kind === 'expire') return { put: { key, ignoreValue: true, lease } };
+    const { value } = one.kind === 'set' ? one : (left.shift() as Sum);
+    const keepsLease = (one.kind === 'increment' || one.keepTtl) && exists(key);
+    return { put: keepsLease ? { key, value, ignoreLease: true } : { key, value, lease } };
+  });
 }
 
 /** What a comparison looks at. */
@@ -125,8 +104,22 @@ export function createdAt(key: Uint8Array, revision: number): Given<'Compare'> {
   return { target: target.createRevision, key, createRevision: revision };
 }
 
-/** For a key that would have to be at two revisions. No key is at this one. */
-function never(key: Uint8Array): Given<'Compare'> {
+export function exists(key: Uint8Array): Given<'Compare'> {
+  return { ...createdAt(key, 0), result: result.notEqual };
+}
+
+/** Fails if the key does not exist. */
+export function hasLease(key: Uint8Array): Given<'Compare'> {
+  return { target: target.lease, result: result.notEqual, key };
+}
+
+/** Holds if no key of the span was set after the revision. */
+export function setUpTo(span: EtcdSpan, revision: number): Given<'Compare'> {
+  return { ...span, target: target.modRevision, result: result.less, modRevision: revision + 1 };
+}
+
+/** Always fails: no key is at this revision. */
+export function never(key: Uint8Array): Given<'Compare'> {
   return revisionIs(key, Number.MAX_SAFE_INTEGER);
 }
 

@@ -38,7 +38,7 @@ export class WriteLeases {
   /** The leases of an attempt, by `ttlMs`. An increment needs one only for a new key. */
   async take(sums: readonly Sum[]): Promise<ReadonlyMap<number, { readonly id: LeaseId }>> {
     const { space, ttlLeases } = this.#parts;
-    const sets = this.#operations.filter((one) => one.kind === 'set');
+    const sets = this.#operations.filter((one) => one.kind === 'set' || one.kind === 'expire');
     const increments = this.#operations.filter((one) => one.kind === 'increment');
     this.#keys = new Map();
     for (const { key, ttlMs } of [...sets, ...increments.filter((_, at) => !sums[at]?.revision)]) {

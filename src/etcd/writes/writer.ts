@@ -9,24 +9,28 @@ import {
   type Counter,
   type EtcdOperation,
   type EtcdTransaction,
+  never,
   type OperationOf,
   type Sum,
   sumOf,
-  transactionOf,
+  writesOf,
 } from '../connection/request.js';
 import { foundEntryOf } from '../entry.js';
 import { answerIn } from '../failure.js';
 import { nameOf } from '../key-space.js';
 import { keyOfLock } from '../locks/held-lock.js';
-import { partsOf } from '../locks/lock-keys.js';
-import type { Received } from '../protobuf/messages.js';
+import { type KeyValue, partsOf, type RangeReader } from '../locks/lock-keys.js';
 import { type WriteAttempts, withAttempts } from './attempts.js';
+import { allows, Conditions, type Found } from './conditions.js';
 import type { IdempotencyKeys, WriteAnswer } from './idempotency-keys.js';
+import { checkComparisons, type RangeState, stateOf } from './range-guards.js';
 import { type LeaseParts, WriteLeases } from './write-leases.js';
 
 /** What the writer needs of its store. */
 export interface WriterParts extends LeaseParts {
   readonly codec: Codec;
+  /** The most comparisons of one write. */
+  readonly operationsMax: number;
   /** Only for a store that does every write exactly once. */
   readonly idempotencyKeys: IdempotencyKeys | undefined;
 }
@@ -34,7 +38,7 @@ export interface WriterParts extends LeaseParts {
 export interface Written {
   readonly succeeded: boolean;
   readonly revision: number;
-  /** The checked keys as they are, if a check failed. */
+  /** The keys of the guards `check` and `value` as they are, if a guard failed. */
   readonly entries: readonly (StoreEntry | undefined)[];
   /** How many keys were deleted. */
   readonly deleted: number;
@@ -58,7 +62,13 @@ export class Writer {
     const { connection, space, idempotencyKeys } = this.#parts;
     const [only] = operations.length === 1 ? operations : [];
     return withAttempts(async (attempts) => {
-      if (only?.kind === 'set' && !idempotencyKeys && !only.ttlMs && !only.leaseId) {
+      if (
+        only?.kind === 'set' &&
+        !idempotencyKeys &&
+        !only.ttlMs &&
+        !only.leaseId &&
+        !only.keepTtl
+      ) {
         // Most writes are like this. The way below costs the client a third more.
         const put = { key: space.inside(only.key), value: only.value };
         const { header } = await connection.call('put', put, call, attempts);
@@ -149,25 +159,40 @@ export class Writer {
     return { ...answer, revision: header?.revision ?? 0 };
   }
 
-  /** Repeats the write as long as somebody else is faster to change what it increments. */
+  /** Repeats the write as long as its guards hold, and only an assumption was wrong. */
   async #write(
     operations: readonly EtcdOperation[],
     { leases, remaining, known, attempts }: WriteContext,
   ): Promise<Written> {
-    const { space } = this.#parts;
-    const checks = operations.filter((one) => one.kind === 'check');
+    const { space, codec, operationsMax } = this.#parts;
     const increments = operations.filter((one) => one.kind === 'increment');
-    const locks = operations.filter((one) => one.kind === 'lock');
     const keys = increments.map(({ key }) => space.inside(key));
+    const guards = operations.filter((one) => one.kind === 'range');
+    for (const { count } of guards) checkComparisons(count + guards.length, operationsMax);
     let counters =
       known ?? (await Promise.all(keys.map((key) => this.#counterAt(key, remaining()))));
+    let found: Found | undefined;
     for (;;) {
-      const sums = increments.map((one, at) => this.#sum(one, counters[at]));
-      const transaction = transactionOf(operations, {
-        space,
-        sums,
-        leases: await leases.take(sums),
-      });
+      const isText = codec !== codecs.balsa;
+      const totals = increments.map((one, at) => sumOf(one, counters[at] as Counter, isText));
+      const sums = totals.filter((sum) => sum !== undefined);
+      const ranges = guards.length > 0 ? await this.#statesOf(guards, remaining) : [];
+      const conditions = new Conditions(operations, space, { sums, ranges, found });
+      const { compare, failure } = conditions;
+      if (guards.length > 0) checkComparisons(compare.length, operationsMax);
+      const isStale = ranges.length < guards.length;
+      const refused = increments[totals.indexOf(undefined)];
+      // A write that cannot happen still has to say how its guards stand.
+      let transaction: EtcdTransaction = {
+        compare: [never(space.nothing.key)],
+        success: [],
+        failure,
+      };
+      if (!isStale && !refused) {
+        const exists = (key: Uint8Array): boolean => conditions.exists(key);
+        const parts = { space, sums, exists, leases: await leases.take(sums) };
+        transaction = { compare, success: writesOf(operations, parts), failure };
+      }
       const { succeeded, revision, responses } = await this.send(transaction, remaining, attempts);
       if (succeeded) {
         const deleted = responses
@@ -177,29 +202,52 @@ export class Writer {
       }
       const kvs = responses?.flatMap(({ range }) => range?.kvs ?? []);
       const byName = new Map(kvs?.map((kv) => [nameOf(kv.key), kv]));
-      for (const { lock } of locks) this.#checkHeld(lock, byName);
-      const found = checks.map(({ key }) => byName.get(nameOf(space.inside(key))));
-      const hold = checks.every((check, at) => check.revision === (found[at]?.modRevision ?? 0));
-      if (!hold || operations.some(({ kind }) => kind === 'pieces')) {
-        const entries = hold ? [] : found.map((kv) => kv && foundEntryOf(kv, this.#parts));
-        return { succeeded, revision, entries, deleted: 0, sums };
-      }
+      const entries = this.#verdictOn(operations, byName, { isStale });
+      if (entries) return { succeeded, revision, entries, deleted: 0, sums };
+      if (refused) throw notANumber(keyText(refused.key));
       counters = keys.map((key) => counterOf(byName.get(nameOf(key))));
+      found = byName;
     }
   }
 
+  /** The `entries` of a write that has failed for good. `undefined` if its guards hold. */
+  #verdictOn(
+    operations: readonly EtcdOperation[],
+    found: Found,
+    { isStale }: { readonly isStale: boolean },
+  ): Written['entries'] | undefined {
+    const { space, codec } = this.#parts;
+    for (const one of operations) if (one.kind === 'lock') this.#checkHeld(one.lock, found);
+    const kvOf = (key: Uint8Array): KeyValue | undefined => found.get(nameOf(space.inside(key)));
+    if (
+      !isStale &&
+      operations.every((one) => !('key' in one) || allows(one, kvOf(one.key), codec))
+    ) {
+      return operations.some(({ kind }) => kind === 'pieces') ? [] : undefined;
+    }
+    return operations
+      .filter((one) => one.kind === 'check' || one.kind === 'value')
+      .map(({ key }) => kvOf(key))
+      .map((kv) => kv && foundEntryOf(kv, this.#parts));
+  }
+
+  /** Of those guards that hold. */
+  async #statesOf(
+    guards: readonly OperationOf<'range'>[],
+    remaining: () => CheckedCall,
+  ): Promise<RangeState[]> {
+    const { connection, space } = this.#parts;
+    const read: RangeReader = (request) => connection.call('range', request, remaining());
+    const states = await Promise.all(guards.map((guard) => stateOf(guard, space, read)));
+    return states.filter((state) => state !== undefined);
+  }
+
   /** The holder of a lost lock hears of it by its signal, too. */
-  #checkHeld(lock: Lock, found: ReadonlyMap<string, Received<'KeyValue'>>): void {
+  #checkHeld(lock: Lock, found: Found): void {
     const { key } = keyOfLock(lock);
     if (found.get(nameOf(key))?.createRevision === lock.token) return;
     this.#parts.connection.renewals.lose(partsOf(key).last);
     throw lockNotHeld(lock.name);
-  }
-
-  #sum(increment: OperationOf<'increment'>, counter = counterOf(undefined)): Sum {
-    const sum = sumOf(increment, counter, this.#parts.codec !== codecs.balsa);
-    if (sum === undefined) throw notANumber(keyText(increment.key));
-    return sum;
   }
 
   async #counterAt(key: Uint8Array, call: CheckedCall): Promise<Counter> {
@@ -237,6 +285,6 @@ interface WriteContext {
   readonly attempts: WriteAttempts;
 }
 
-function counterOf(kv: Received<'KeyValue'> | undefined): Counter {
+function counterOf(kv: KeyValue | undefined): Counter {
   return { value: kv?.value, revision: kv?.modRevision ?? 0 };
 }

@@ -94,6 +94,12 @@ export function testFences(fact: Fact): void {
     t.is(await store.get('n'), 5);
   });
 
+  fact('an increment under a lock resolves to the new number', async (t, { store }) => {
+    await store.set('n', 2);
+
+    t.is(await store.withLock('l', (locked) => locked.increment('n', 5)), 7);
+  });
+
   fact('a write checks the locks among its options, and refuses others', async (t, { store }) => {
     const [one, two] = [await store.lock('one'), await store.lock('two')];
     const set = (lock) => codeOf(() => store.atomic().set('a', 1).commit({ lock }));
