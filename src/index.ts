@@ -5,7 +5,16 @@
  */
 import './runtime/disposal.js';
 
-export type { BalsaStore, LockedCode, LockedStore, Watch } from './api/balsa-store.js';
+export type {
+  BalsaStore,
+  BalsaTransaction,
+  LockedCode,
+  LockedStore,
+  TransactionCode,
+  TransactionRange,
+  TransactionRangeOptions,
+  Watch,
+} from './api/balsa-store.js';
 export type { CodecName } from './api/codec.js';
 export type {
   Atomic,

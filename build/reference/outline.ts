@@ -48,7 +48,11 @@ const store: PageOutline = {
     section('Reading', 'Store', '.get BalsaStore.has .peek .entry .getMany .entries .keys .count'),
     section('Writing', 'Store', '.set .setMany .delete BalsaStore.deleteMany .increment .cas'),
     section('Expiry', 'BalsaStore', '.ttl .expire .persist'),
-    section('Transactions', 'Store', '.transaction Transaction .atomic Atomic'),
+    section(
+      'Transactions',
+      'Store',
+      '.transaction Transaction BalsaTransaction TransactionCode TransactionRange TransactionRangeOptions .atomic Atomic',
+    ),
     section('Watches and history', 'Store', '.watch Watch RevisionChanges Change .compact'),
     section('Leases', 'Store', '.lease Lease'),
     section(

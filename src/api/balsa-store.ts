@@ -1,12 +1,17 @@
 /** What the stores of balsa offer beside `Store`, which is all that an adapter needs. */
 import type {
   DeleteResult,
+  IncrementOptions,
   Key,
   KeyRange,
   LeaseOptions,
+  RangeOptions,
   ReadOptions,
   RevisionChanges,
   Store,
+  StoreEntry,
+  Transaction,
+  TransactionOptions,
   Value,
   WatchOptions,
   WriteOptions,
@@ -16,6 +21,51 @@ import type {
 export interface Watch<T = Value>
   extends AsyncIterableIterator<RevisionChanges<T>>,
     AsyncDisposable {}
+
+/** The options of a range in a transaction. */
+export type TransactionRangeOptions = Pick<RangeOptions, 'limit' | 'reverse'>;
+
+/** A range to read in a transaction. It may include the options. Those of the call override them. */
+export type TransactionRange = KeyRange & TransactionRangeOptions;
+
+/** What the code of a transaction gets from a store that balsa has opened. */
+export interface BalsaTransaction<V = Value> extends Transaction<V> {
+  /**
+   * Reads a range in the order of its keys, at the revision of the run. The code runs again if a
+   * key appears, changes or is deleted in the part that it has read.
+   *
+   * It sees the writes that the run had made when the loop began. Their entries have `revision` 0.
+   * On etcd, a transaction that writes may read about 125 keys in ranges (`RAFT_INVALID_OPTION`).
+   *
+   * @example
+   * for await (const { key } of tx.entries({ prefix: 'job/', limit: 1 })) tx.delete(key);
+   */
+  entries<T = V>(
+    range?: TransactionRange,
+    options?: TransactionRangeOptions,
+  ): AsyncIterableIterator<StoreEntry<T>>;
+
+  /** Reads the keys of a range, as `entries` does, without their values. */
+  keys(range?: TransactionRange, options?: TransactionRangeOptions): AsyncIterableIterator<string>;
+
+  /** Counts the keys that `keys` would give, and guards them in the same way. */
+  count(range?: TransactionRange, options?: TransactionRangeOptions): Promise<number>;
+
+  /**
+   * Adds `by` (default 1) to the number at a key when the transaction commits. It does not read the
+   * key, so it causes no conflict. `ttlMs` applies if it creates the key. If the key has another
+   * value than a number, the transaction rejects with `RAFT_NOT_A_NUMBER`.
+   */
+  increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): void;
+}
+
+// The type of a method, within an intersection, is compared bivariantly even as a callback. So a
+// wrapper whose `transaction` is typed with `Transaction` is still a `BalsaStore`.
+/** The code of a transaction: `(tx: BalsaTransaction<V>) => Promise<T> | T`. */
+export type TransactionCode<T, V = Value> = {
+  run(tx: BalsaTransaction<V>): Promise<T> | T;
+}['run'] &
+  object;
 
 /**
  * A store that balsa has opened: embedded, shared or on etcd. `V` is the type of its values, which
@@ -45,6 +95,9 @@ export interface BalsaStore<V = Value> extends Store<V> {
 
   /** Removes the TTL or the lease of a key. Resolves to false if it had neither. */
   persist(key: Key, options?: WriteOptions): Promise<boolean>;
+
+  /** As `Store.transaction`, but `tx` can also read ranges, and increment. */
+  transaction<T>(run: TransactionCode<T, V>, options?: TransactionOptions): Promise<T>;
 
   /** As `Store.watch`, but the iterator also works with `await using`. */
   watch<T = V>(target: Key | KeyRange, options?: WatchOptions): Watch<T>;

@@ -7,7 +7,8 @@
  *
  * The locks only save repeats: whatever a transaction has read is checked when it commits. So
  * nobody waits for long, and who would wait in a circle goes on at once. With a lock, the next
- * transaction gets what the last one knows of the key, and need not ask the store.
+ * transaction gets what the last one knows of the key, and need not ask the store. A range is
+ * locked under a name that no key has (`transaction-range.ts`).
  */
 import type { Clock, Timer } from '../time/clock.js';
 
@@ -110,6 +111,11 @@ export class KeyLocker {
   /** What others have told of the key since then. */
   latest(key: string): Observation | undefined {
     return this.#locks.byKey.get(key)?.observation;
+  }
+
+  /** What those have told whose locks it took over, also of other keys. */
+  get heard(): Iterable<readonly [key: string, observation: Observation]> {
+    return this.#heard ?? [];
   }
 
   /** Tells the others who wait for the key, or will lock it after this one. */

@@ -35,7 +35,7 @@ export async function* pagesOf(
   readPage: ReadPage,
   span: KeySpan,
   call: CheckedRange,
-  what: 'entries' | 'keys',
+  what: PageQuery['what'],
   holder?: Holder,
 ): AsyncGenerator<Page> {
   const isReverse = call.reverse;

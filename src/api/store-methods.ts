@@ -14,7 +14,7 @@ import { onAbort } from '../time/call-deadline.js';
 import { cleanUp } from '../time/clean-up.js';
 import type { Clock } from '../time/clock.js';
 import { AtomicWrite } from './atomic.js';
-import type { BalsaStore, LockedCode, Watch } from './balsa-store.js';
+import type { BalsaStore, BalsaTransaction, LockedCode, Watch } from './balsa-store.js';
 import {
   type CheckedCall,
   type CheckedLease,
@@ -290,7 +290,7 @@ export abstract class StoreMethods implements BalsaStore {
   }
 
   transaction<T>(
-    run: (tx: api.Transaction) => Promise<T> | T,
+    run: (tx: BalsaTransaction) => Promise<T> | T,
     options?: api.TransactionOptions,
   ): Promise<T> {
     return runTransaction(this.#engine, run, options);

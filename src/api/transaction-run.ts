@@ -7,21 +7,26 @@
  *     ann        |--------------------|
  *     bob   |-------------|
  *     run        |--------|            carl is read at the end of this time
+ *
+ * Nobody knows since when a range was as it is, so a range leaves the run one revision.
  */
 
 import { isRaftError, type RaftError } from '../errors.js';
 import { anyList, checkOption, invalidOption, refuseExtra } from '../options/options.js';
-import type { CheckedCall, MethodOptions } from './call-options.js';
+import { step } from './atomic.js';
+import type { BalsaTransaction, TransactionRange, TransactionRangeOptions } from './balsa-store.js';
+import type { CheckedCall, MethodOptions, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
-import { keyBytes, keyText, spanOfKey } from './key-range.js';
-import type { StoreOperation } from './operation.js';
-import { type Hold, type Holder, oneEntry, type ReadPage } from './pages.js';
+import { isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
+import type { Page, PageQuery, RawEntry } from './operation.js';
+import { type Hold, type Holder, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
-import type { ExpiryOptions, Key, Transaction, Value } from './store.js';
+import type { ExpiryOptions, IncrementOptions, Key, StoreEntry, Value } from './store.js';
 import { decodeAt } from './stored-value.js';
+import { type Found, lockOfRange, RangeRead, rangeQueryOf } from './transaction-range.js';
+import { folded, valueAfter, type Write } from './transaction-writes.js';
 import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
-import { setOf } from './writes/write.js';
 
 /** What a run needs of its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
@@ -45,15 +50,18 @@ export interface Known {
 
 const limitCodes: readonly string[] = ['RAFT_VALUE_TOO_LARGE', 'RAFT_OVERLOADED'];
 
-export class TransactionRun implements Transaction {
+export class TransactionRun implements BalsaTransaction {
   readonly reads: Map<string, Observation> = new Map();
-  readonly writes: Map<string, StoreOperation> = new Map();
+  readonly ranges: RangeRead[] = [];
+  readonly writes: Map<string, Write> = new Map();
   /** The store itself has answered since the transaction began, and not only a key lock. */
   isProven = true;
   /** The history that the run needs is forgotten. */
   isOutdated = false;
   /** A limit has refused a write. The others must not commit, even if the code catches this. */
   refusal: RaftError | undefined;
+  /** It has to call `resolveTtls` before it commits. */
+  hasOpenTtls = false;
   /** Of `writes`. They count as outstanding until `release`. */
   #bytes = 0;
   #isOver = false;
@@ -78,18 +86,18 @@ export class TransactionRun implements Transaction {
     const bytes = this.#keyOf(key);
     const name = nameOf(key, bytes);
     const written = this.writes.get(name);
-    const { readBudget } = this.#engine;
-    if (!written) this.#hold ??= this.#engine.hold(0);
+    const { readBudget, codec } = this.#engine;
+    const needsStore = written === undefined || written.kind === 'increment';
+    if (needsStore) this.#hold ??= this.#engine.hold(0);
     if (readBudget?.isSpent()) await readBudget.wait();
-    if (written) return this.#decode(name, written.kind === 'set' ? written.value : undefined);
-    if (!this.reads.has(name)) {
+    if (needsStore && !this.reads.has(name)) {
       const observation = this.#lookAtOnce(name) ?? (await this.#look(name, bytes));
       // Another `get` of the same key may have been faster.
       if (!this.reads.has(name)) this.reads.set(name, observation);
       // All that have waited for one key go on together.
       if (readBudget?.isSpent()) await readBudget.wait();
     }
-    return this.#decode(name, this.reads.get(name)?.value);
+    return this.#decode(name, valueAfter(written, this.reads.get(name)?.value, codec));
   }
 
   async getMany<T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]> {
@@ -97,14 +105,46 @@ export class TransactionRun implements Transaction {
     return await Promise.all(list.map((key) => this.get<T>(key)));
   }
 
+  async *entries<T = Value>(
+    range?: TransactionRange,
+    options?: TransactionRangeOptions,
+  ): AsyncIterableIterator<StoreEntry<T>> {
+    const read = this.#beginRange(range, options);
+    for await (const found of read.merge(this.#pages(read, 'entries'))) {
+      yield this.#entryOf<T>(found);
+      this.#checkOpen();
+    }
+  }
+
+  async *keys(
+    range?: TransactionRange,
+    options?: TransactionRangeOptions,
+  ): AsyncIterableIterator<string> {
+    const read = this.#beginRange(range, options);
+    for await (const { key } of read.merge(this.#pages(read, 'keys'))) {
+      yield key;
+      this.#checkOpen();
+    }
+  }
+
+  async count(range?: TransactionRange, options?: TransactionRangeOptions): Promise<number> {
+    const read = this.#beginRange(range, options);
+    let count = 0;
+    if (read.isPlain)
+      for await (const page of this.#pages(read, 'count')) count = read.counted(page);
+    else for await (const _ of read.merge(this.#pages(read, 'keys'))) count += 1;
+    return count;
+  }
+
   set(key: Key, value: Value, options?: ExpiryOptions): void {
     const bytes = this.#keyOf(key);
     checkValue(value);
-    const expiry = checkOption(this.#engine.options.expiry, '', options);
+    const { ttlMs, leaseId, keepTtl } = checkOption(this.#engine.options.expiry, '', options);
     const { codec, valueBytesMax, outstanding } = this.#engine;
     this.#write(nameOf(key, bytes), () => {
       outstanding.admit(this.#bytes);
-      return setOf(bytes, codec.encode(value, valueBytesMax), expiry);
+      const encoded = codec.encode(value, valueBytesMax);
+      return { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId, keepTtl };
     });
   }
 
@@ -112,6 +152,31 @@ export class TransactionRun implements Transaction {
     refuseExtra(extra, 'only a key; for a condition, read the key first');
     const bytes = this.#keyOf(key);
     this.#write(nameOf(key, bytes), () => ({ kind: 'delete', span: spanOfKey(bytes) }));
+  }
+
+  increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): void {
+    const bytes = this.#keyOf(key);
+    const { ttlMs } = checkOption(this.#engine.options.ttl, '', options);
+    const write = {
+      kind: 'increment',
+      key: bytes,
+      by: checkOption(step, 'by', by),
+      ttlMs,
+    } as const;
+    this.#write(nameOf(key, bytes), () => write);
+  }
+
+  /** Reads the keys whose TTL depends on whether they exist (see `Write`). */
+  async resolveTtls(): Promise<void> {
+    for (const [name, write] of this.writes) {
+      if (write.kind !== 'set' || !write.keepTtl || write.ttlMs === undefined) continue;
+      this.#hold ??= this.#engine.hold(0);
+      const observation = this.reads.get(name) ?? (await this.#look(name, write.key));
+      this.#checkOpen();
+      this.reads.set(name, observation);
+      const expiry = observation.value ? { ttlMs: undefined } : { keepTtl: false };
+      this.writes.set(name, { ...write, ...expiry });
+    }
   }
 
   /** The code has ended, and may make no further call. */
@@ -126,19 +191,21 @@ export class TransactionRun implements Transaction {
     this.#bytes = 0;
   }
 
-  #write(name: string, operationOf: () => StoreOperation): void {
-    const { writeBytesMax, operationsMax, outstanding } = this.#engine;
+  #write(name: string, writeOf: () => Write): void {
+    const { writeBytesMax, operationsMax, outstanding, codec } = this.#engine;
     if (this.writes.size >= operationsMax && !this.writes.has(name)) {
-      this.refusal ??= tooManyKeys('writes', `more than ${operationsMax}`, operationsMax);
+      this.refusal ??= tooMany('writes', `more than ${operationsMax} keys`, operationsMax);
     }
     if (this.refusal) throw this.refusal;
     try {
-      const operation = operationOf();
-      const change = bytesOfWrite(operation) - bytesOfWrite(this.writes.get(name));
+      const earlier = this.writes.get(name);
+      const operation = folded(earlier, writeOf(), codec);
+      const change = bytesOfWrite(operation) - bytesOfWrite(earlier);
       if (this.#bytes + change > writeBytesMax) throw tooLarge(writeBytesMax);
       this.#bytes += change;
       outstanding.count(change);
       this.writes.set(name, operation);
+      this.hasOpenTtls ||= earlier?.kind === 'increment' && operation.kind === 'set';
     } catch (error) {
       if (isRaftError(error) && limitCodes.includes(error.code)) this.refusal = error;
       throw error;
@@ -150,11 +217,50 @@ export class TransactionRun implements Transaction {
     return Number.isFinite(this.#to) ? this.#to : 0;
   }
 
+  #checkOpen(): void {
+    if (!this.#isOver) return;
+    throw invalidOption('tx', 'is used after its transaction', 'only calls that the code awaits');
+  }
+
   #keyOf(key: Key): Uint8Array {
-    if (this.#isOver) {
-      throw invalidOption('tx', 'is used after its transaction', 'only calls that the code awaits');
-    }
+    this.#checkOpen();
     return keyBytes(key, this.#engine);
+  }
+
+  #beginRange(range: unknown, options: TransactionRangeOptions | undefined): RangeRead {
+    this.#checkOpen();
+    const read = new RangeRead(rangeQueryOf(range, options, this.#engine), this.writes);
+    if (!isEmptySpan(read.query.span)) this.ranges.push(read);
+    return read;
+  }
+
+  /** The pages of the store at the revision of the run. A count has one. */
+  async *#pages(read: RangeRead, what: PageQuery['what']): AsyncGenerator<Page> {
+    const { span, reverse } = read.query;
+    if (isEmptySpan(span)) return;
+    this.#hold ??= this.#engine.hold(0);
+    await this.#locker.take(lockOfRange(span));
+    const readPage: ReadPage = (query, call) => this.#readPage({ ...query, isRaw: true }, call);
+    const order = { consistency: 'linearizable', limit: read.storedMax, reverse } as const;
+    for (let agrees = false; !agrees; ) {
+      this.#checkOpen();
+      const call = { ...this.#call, ...order, revision: this.#revision };
+      for await (const page of pagesOf(readPage, span, call, what)) {
+        // Only the first page can disagree: another read has chosen the revision meanwhile.
+        agrees = this.#agrees({ since: page.revision, seenAt: page.revision });
+        if (!agrees) break;
+        yield page;
+      }
+    }
+  }
+
+  /** A write of the run has no revision yet. */
+  #entryOf<T>({ key, stored, write }: Found): StoreEntry<T> {
+    const value = this.#decode<T>(key, valueAfter(write, stored?.value, this.#engine.codec)) as T;
+    if (write === undefined) return { ...(stored as StoreEntry), value };
+    const { version = 0, createRevision = 0, leaseId: kept } = stored ?? {};
+    const leaseId = write.kind === 'set' && !write.keepTtl ? write.leaseId : kept;
+    return { key, value, version: version + 1, createRevision, revision: 0, leaseId };
   }
 
   #decode<T>(name: string, value: Uint8Array | undefined): T | undefined {
@@ -188,7 +294,7 @@ export class TransactionRun implements Transaction {
   }
 
   /** Whether it was so at a time of this run; then the run keeps to the time in common. */
-  #agrees({ since, seenAt }: Observation): boolean {
+  #agrees({ since, seenAt }: Pick<Observation, 'since' | 'seenAt'>): boolean {
     if (since > this.#to || seenAt < this.#from) return false;
     this.#from = Math.max(this.#from, since);
     this.#to = Math.min(this.#to, seenAt);
@@ -197,11 +303,15 @@ export class TransactionRun implements Transaction {
 
   async #ask(key: Uint8Array, revision: number): Promise<Observation> {
     const call = { ...this.#call, consistency: 'linearizable' } as const;
+    const query = { ...oneEntry(spanOfKey(key), revision), isRaw: true };
+    const page = await this.#readPage(query, call);
+    const entry = page.entries[0] as RawEntry | undefined;
+    return observationOf(entry?.value, entry?.revision ?? 0, revision || page.revision);
+  }
+
+  async #readPage(query: PageQuery, call: ReadCall): Promise<Page> {
     try {
-      const page = await this.#engine.readPage(oneEntry(spanOfKey(key), revision), call);
-      const [entry] = page.entries;
-      const value = entry && this.#engine.codec.encode(entry.value);
-      return observationOf(value, entry?.revision ?? 0, revision || page.revision);
+      return await this.#engine.readPage(query, call);
     } catch (error) {
       if (isRaftError(error, 'RAFT_COMPACTED')) this.isOutdated = true;
       throw error;
@@ -209,9 +319,9 @@ export class TransactionRun implements Transaction {
   }
 }
 
-export function tooManyKeys(what: 'reads' | 'writes', count: string, most: number): RaftError {
+export function tooMany(what: 'reads' | 'writes', count: string, most: number): RaftError {
   const expected = `at most ${most} in one transaction of this store`;
-  return invalidOption(what, `are ${count} keys`, expected);
+  return invalidOption(what, `are ${count}`, expected);
 }
 
 /** A key may be given as text and as bytes. */

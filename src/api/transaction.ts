@@ -8,14 +8,17 @@
 import { RaftError, type Settled } from '../errors.js';
 import { callback, checkOption, invalidOption } from '../options/options.js';
 import { CallDeadline } from '../time/call-deadline.js';
+import type { BalsaTransaction } from './balsa-store.js';
 import type { CheckedCall, WriteCall } from './call-options.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
-import { keyBytes } from './key-range.js';
+import { anyKey, keyBytes } from './key-range.js';
 import type { Nesting } from './nesting.js';
 import type { CommitResult, StoreOperation } from './operation.js';
-import type { Transaction, TransactionOptions } from './store.js';
+import type { TransactionOptions } from './store.js';
 import type { TimeLimits } from './time-limits.js';
-import { type Known, type RunEngine, TransactionRun, tooManyKeys } from './transaction-run.js';
+import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
+import { type Known, type RunEngine, TransactionRun, tooMany } from './transaction-run.js';
+import { keyOfWrite, valueAfter } from './transaction-writes.js';
 import { failureOf, outcomeSaidBy } from './write-outcome.js';
 import { OnceUse } from './writes/once.js';
 
@@ -30,7 +33,7 @@ export interface TransactionEngine extends RunEngine {
   readonly write: (operations: readonly StoreOperation[], call: WriteCall) => Promise<CommitResult>;
 }
 
-type Code<T> = (tx: Transaction) => Promise<T> | T;
+type Code<T> = (tx: BalsaTransaction) => Promise<T> | T;
 
 export async function runTransaction<T>(
   engine: TransactionEngine,
@@ -63,6 +66,7 @@ export async function runTransaction<T>(
 }
 
 const nothing: Known = { observations: new Map(), from: 0, isAlone: false };
+const alone: Known = { ...nothing, isAlone: true };
 
 class Runs<T> {
   readonly #engine: TransactionEngine;
@@ -102,6 +106,7 @@ class Runs<T> {
       try {
         const value = await this.#engine.nesting.run(() => this.#code(run), this.#deadline);
         if (run.refusal) throw run.refusal;
+        if (run.hasOpenTtls) await this.#deadline.race(run.resolveTtls());
         result = { status: 'fulfilled', value };
       } catch (reason) {
         result = { status: 'rejected', reason };
@@ -137,29 +142,59 @@ class Runs<T> {
 
   /** Commits the run, or resolves to what the next one should know. */
   async #finish(run: TransactionRun): Promise<Known | undefined> {
-    const { reads, writes } = run;
-    if (run.isOutdated) return nothing;
-    for (const [key, observation] of reads) {
-      this.#locker.tell(key, observation);
-      if (!writes.has(key)) this.#locker.share(key);
-    }
-    const lacking: string[] = [];
-    for (const key of writes.keys()) if (!this.#locker.holds(key)) lacking.push(key);
-    if (lacking.length > 1) lacking.sort();
-    for (const key of lacking) await this.#locker.take(key);
+    const { reads, ranges, writes } = run;
+    // What a key lock has told may be what has led the run into the past.
+    if (run.isOutdated) return alone;
+    for (const name of this.#lackingLocks(run)) await this.#locker.take(name);
     // The caller may have heard meanwhile that nothing is done.
     this.#deadline.throwIfReached();
-    const newer: Observation[] = [];
+    // A run that writes nothing has its place in the order at the revision that it has read.
+    const guards = writes.size > 0 && ranges.length > 0 ? guardsOf(ranges) : [];
+    const newer = this.#newerIn(guards);
     for (const [key, observation] of reads) {
       const latest = this.#newerThan(key, observation);
       if (latest) newer.push(latest);
     }
     if (newer.length > 0) return { ...nothing, from: latestOf(newer) };
     if (writes.size === 0 && run.isProven && this.#call.lock === undefined) return undefined;
-    if (reads.size > this.#engine.operationsMax && writes.size === 0) {
-      return { ...nothing, isAlone: true };
+    if (writes.size === 0 && !run.isProven && ranges.length > 0) return alone;
+    if (reads.size > this.#engine.operationsMax && writes.size === 0) return alone;
+    return await this.#commit(run, guards);
+  }
+
+  /** Gives up the locks of what the run has only read. Returns those that it has yet to take. */
+  #lackingLocks({ reads, ranges, writes }: TransactionRun): string[] {
+    const locker = this.#locker;
+    for (const [key, observation] of reads) {
+      locker.tell(key, observation);
+      if (!writes.has(key)) locker.share(key);
     }
-    return await this.#commit(run);
+    const lacking: string[] = [];
+    for (const [key, { kind }] of writes) {
+      if (!locker.holds(key) && (kind !== 'increment' || reads.has(key))) lacking.push(key);
+    }
+    if (lacking.length > 1) lacking.sort();
+    if (ranges.length === 0) return lacking;
+    const written = Array.from(writes.values(), keyOfWrite);
+    const ofRanges: string[] = [];
+    for (const lock of new Set(ranges.map(({ query }) => lockOfRange(query.span)))) {
+      if (!written.some((key) => isUnder(lock, key))) locker.share(lock);
+      else if (!locker.holds(lock)) ofRanges.push(lock);
+    }
+    return [...ofRanges.sort(), ...lacking];
+  }
+
+  /** What the transactions before it in a line have set in these ranges after they were read. */
+  #newerIn(guards: readonly RangeGuard[]): Observation[] {
+    const newer: Observation[] = [];
+    const [first] = guards;
+    if (first === undefined) return newer;
+    for (const [name, observation] of this.#locker.heard) {
+      if (observation.revision <= first.revision) continue;
+      const key = keyBytes(name, anyKey);
+      if (guards.some(({ span }) => isIn(span, key))) newer.push(observation);
+    }
+    return newer;
   }
 
   /** What another transaction of this client has seen or done in the meantime. */
@@ -168,17 +203,24 @@ class Runs<T> {
     return latest && latest.seenAt > seenAt && latest.revision !== revision ? latest : undefined;
   }
 
-  async #commit({ reads, writes }: TransactionRun): Promise<Known | undefined> {
+  async #commit(
+    { reads, writes }: TransactionRun,
+    guards: readonly RangeGuard[],
+  ): Promise<Known | undefined> {
     const { codec, write: commit, operationsMax } = this.#engine;
     // The caller has been told that nothing was written.
     this.#deadline.throwIfReached();
-    if (reads.size > operationsMax) throw tooManyKeys('reads', `${reads.size}`, operationsMax);
+    if (reads.size + guards.length > operationsMax) {
+      const what = guards.length > 0 ? 'keys and ranges' : 'keys';
+      throw tooMany('reads', `${reads.size + guards.length} ${what}`, operationsMax);
+    }
     const operations: StoreOperation[] = [];
     for (const [name, { revision }] of reads) {
       const write = writes.get(name);
       const key = write?.kind === 'set' ? write.key : keyBytes(name, this.#engine);
       operations.push({ kind: 'check', key, revision });
     }
+    for (const guard of guards) operations.push(guard);
     for (const write of writes.values()) operations.push(write);
     this.#run?.release();
     const request = commit(operations, this.#call);
@@ -195,12 +237,16 @@ class Runs<T> {
     this.#progress.isCommitting = false;
     if (succeeded) {
       for (const [key, write] of writes) {
-        const value = write.kind === 'set' ? write.value : undefined;
+        const read = reads.get(key);
+        // Only the store knows the sum.
+        if (write.kind === 'increment' && read === undefined) continue;
+        const value = valueAfter(write, read?.value, codec);
         this.#locker.tell(key, observationOf(value, value ? revision : 0, revision));
       }
       return undefined;
     }
     this.#write = undefined;
+    if (entries.length < reads.size) return { ...alone, from: revision };
     const observations = new Map<string, Observation>();
     for (const [at, key] of [...reads.keys()].entries()) {
       const entry = entries[at];
@@ -215,7 +261,8 @@ class Runs<T> {
       this.#locker.tell(key, observation);
     }
     const isAlone = observations.size < reads.size;
-    return { observations, from: latestOf([...observations.values()]), isAlone };
+    const from = guards.length > 0 ? revision : latestOf([...observations.values()]);
+    return { observations, from, isAlone };
   }
 }
 

@@ -1,4 +1,4 @@
-/** A program for the first release still compiles against the types of the package. */
+/** Programs for earlier releases still compile against the types of the package. */
 import { join } from 'node:path';
 import test from 'ava';
 import { link, root, run, unpacked } from '../package/project.js';
@@ -38,11 +38,37 @@ const program = `
   [heartbeat, append, read] satisfies raft.Message[];
 `;
 
-test('the types accept what a program for the first release wrote', async (t) => {
-  const cwd = await unpacked(t, { 'app.mts': program });
+const wrappers = `
+  import type { BalsaStore, LockedStore, Store, Transaction, TransactionOptions } from 'balsa';
+
+  declare const store: BalsaStore;
+  const tx: Transaction = {
+    get: async () => undefined,
+    getMany: async () => [],
+    set: () => {},
+    delete: () => {},
+  };
+  const own: Store = { ...store, transaction: async (run) => await run(tx) };
+  ({ ...store, transaction: (run, options) => store.transaction(run, options) }) satisfies BalsaStore;
+  ({
+    ...store,
+    transaction<T>(run: (tx: Transaction) => Promise<T> | T, options?: TransactionOptions) {
+      return store.transaction(run, options);
+    },
+  }) satisfies BalsaStore;
+  own satisfies Pick<LockedStore, 'transaction'>;
+
+  await store.transaction((given: Transaction) => given.get('a'));
+  await (own as Store | BalsaStore).transaction((given) => given.get('a'));
+  (await store.transaction((given) => given.count())) satisfies number;
+`;
+
+test('the types accept what programs for earlier releases wrote', async (t) => {
+  const cwd = await unpacked(t, { 'app.mts': program, 'wrappers.mts': wrappers });
   link(cwd, '@types/node');
   const compiler = join(root, 'node_modules/typescript/bin/tsc');
-  const words = '--noEmit --strict --target es2022 --types node --module nodenext app.mts';
+  const words =
+    '--noEmit --strict --target es2022 --types node --module nodenext app.mts wrappers.mts';
 
   await t.notThrowsAsync(run(cwd, process.execPath, compiler, ...words.split(' ')));
 });

@@ -23,6 +23,8 @@ import { testOnce } from './suite/once.js';
 import { testOrder } from './suite/order.js';
 import { testRanges } from './suite/ranges.js';
 import type { Fact, Supports } from './suite/stage.js';
+import { testTransactionRanges } from './suite/transaction-ranges.js';
+import { testTransactionWrites } from './suite/transaction-writes.js';
 import { testTransactions } from './suite/transactions.js';
 import { testWatches } from './suite/watches.js';
 
@@ -73,6 +75,8 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testRanges(fact, longFact);
   testAtomic(fact);
   testTransactions(fact, longFact);
+  testTransactionRanges(fact, longFact);
+  testTransactionWrites(fact);
   testWatches(fact, longFact);
   testLeases(fact);
   testExpiry(fact);

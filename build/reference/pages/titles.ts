@@ -19,6 +19,7 @@ export interface Item {
 const receivers: Readonly<Record<string, string>> = {
   BalsaStore: 'store',
   Transaction: 'tx',
+  BalsaTransaction: 'tx',
   RaftError: 'error',
   MachineClient: 'machineClient',
   ActorContext: 'context',

@@ -46,6 +46,15 @@ export async function all<T>(iterable: AsyncIterable<T>): Promise<T[]> {
   return found;
 }
 
+/** A promise with the function that resolves it. */
+export function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
+  let open = (): void => undefined;
+  const opened = new Promise<void>((resolve) => {
+    open = resolve;
+  });
+  return { opened, open };
+}
+
 /** The next revisions of a watch, up to and with the one that changes `key`. */
 export async function until(
   watch: AsyncIterator<RevisionChanges>,

@@ -1,0 +1,60 @@
+/** A run commits one operation for each key. This folds its writes of a key into that one. */
+import { bufferOf } from '../protocol/bytes.js';
+import { numberAt } from '../protocol/number.js';
+import { type Codec, codecs } from './codec.js';
+import { keyText } from './key-range.js';
+import type { StoreOperation } from './operation.js';
+import { notANumber } from './refusal.js';
+
+type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
+
+/**
+ * A `set` may have both `keepTtl` and `ttlMs`: the key keeps its TTL if it exists, and gets this one
+ * otherwise. No engine knows that form, so the run resolves it before it commits.
+ */
+export type Write = OperationOf<'set' | 'delete' | 'increment'>;
+
+export function keyOfWrite(write: Write): Uint8Array {
+  return write.kind === 'delete' ? write.span.start : write.key;
+}
+
+/** What two writes of one key come to. Throws `RAFT_NOT_A_NUMBER`. */
+export function folded(earlier: Write | undefined, write: Write, codec: Codec): Write {
+  if (earlier === undefined || write.kind === 'delete') return write;
+  if (write.kind === 'set') {
+    if (!write.keepTtl) return write;
+    if (earlier.kind === 'set') return { ...earlier, value: write.value };
+    if (earlier.kind === 'delete') return { ...write, keepTtl: false };
+    return { ...write, ttlMs: earlier.ttlMs };
+  }
+  if (earlier.kind === 'increment') return { ...earlier, by: sumOf(earlier.by, write) };
+  if (earlier.kind === 'set') return { ...earlier, value: added(earlier.value, write, codec) };
+  const { key, ttlMs } = write;
+  return { kind: 'set', key, value: added(undefined, write, codec), ttlMs, leaseId: undefined };
+}
+
+/** The encoded value of a key after a write. Throws `RAFT_NOT_A_NUMBER`. */
+export function valueAfter(
+  write: Write | undefined,
+  stored: Uint8Array | undefined,
+  codec: Codec,
+): Uint8Array | undefined {
+  if (write === undefined) return stored;
+  if (write.kind === 'increment') return added(stored, write, codec);
+  return write.kind === 'set' ? write.value : undefined;
+}
+
+function added(
+  value: Uint8Array | undefined,
+  increment: OperationOf<'increment'>,
+  codec: Codec,
+): Uint8Array {
+  const total = sumOf(value ? numberAt(bufferOf(value), 0, value.length) : 0, increment);
+  // With the other codecs, numbers are text.
+  return codec === codecs.balsa ? codec.encode(total) : Buffer.from(`${total}`);
+}
+
+function sumOf(number: number | undefined, { key, by }: OperationOf<'increment'>): number {
+  if (number === undefined || !Number.isFinite(number + by)) throw notANumber(keyText(key));
+  return number + by;
+}

@@ -1,0 +1,144 @@
+/** What etcd can decide takes one request. A range takes a comparison for each of its keys. */
+import { openEtcdStore } from '../../src/etcd/store.js';
+import { codeOf } from '../store/suite/stage.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
+import { Relay } from './relay.js';
+
+const etcd = etcdOfFile(quickEtcd);
+const long = { ttlMs: 600_000 };
+const large = 'x'.repeat(4_000);
+
+async function open(t, options = {}, url?: string) {
+  const all = { requestTimeoutMs: 60_000, prefix: `${t.title}/`, ...options };
+  const store = await openEtcdStore(url ?? urlOf(await etcd()), all);
+  t.teardown(() => store.close());
+  return store;
+}
+
+async function behindRelay(t, options = {}) {
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  return { relay, store: await open(t, options, relay.url) };
+}
+
+/** Each succeeds if `a` is `large` and has a TTL. The key then has a TTL or not. */
+const writes = {
+  expire: [(store, options) => store.expire('a', long.ttlMs, options), true],
+  persist: [(store, options) => store.persist('a', options), false],
+  keepTtl: [(store, options) => store.set('a', large, { ...options, keepTtl: true }), true],
+  ifPresent: [(store, options) => store.set('a', large, { ...options, ifPresent: true }), false],
+  cas: [(store, options) => store.cas('a', large, large, { ...options, ...long }), true],
+  casKeeps: [(store, options) => store.cas('a', large, large, { ...options, keepTtl: true }), true],
+} as const;
+
+for (const exactlyOnce of [false, true]) {
+  const register = exactlyOnce ? soakWithEtcd : withEtcd;
+  register(`a guarded write reads nothing first (exactlyOnce: ${exactlyOnce})`, async (t) => {
+    const { relay, store } = await behindRelay(t, { exactlyOnce });
+
+    for (const [name, [write, hasTtl]] of Object.entries(writes)) {
+      for (const options of [{}, { once: name }]) {
+        const { revision } = await store.set('a', large, long);
+        const [{ length }, bytes] = [relay.methods, relay.answerBytes];
+
+        const result = await write(store, options);
+
+        const methods = relay.methods.slice(length).filter((one) => !one.startsWith('Lease'));
+        t.deepEqual([result.succeeded ?? result, methods], [true, ['Txn']], name);
+        t.true(relay.answerBytes - bytes < large.length);
+        const entry = await store.entry('a');
+        t.deepEqual([entry.value, entry.revision], [large, revision + 1], name);
+        t.is(entry.leaseId !== undefined, hasTtl, name);
+      }
+    }
+  });
+}
+
+withEtcd('keepTtl holds if a key goes and comes between the attempts of a write', async (t) => {
+  const [{ relay, store }, other] = [await behindRelay(t), await open(t)];
+  await other.set('old', 0, long);
+  void relay.next(/Txn/, (exchange) => exchange.pass());
+  void relay.next(/Txn/, async (exchange) => {
+    const pass = await exchange.delay();
+    await other.atomic().delete('old').set('new', 0, long).commit();
+    pass();
+  });
+
+  await store.setMany(Object.entries({ old: 1, new: 1 }), { keepTtl: true });
+
+  t.deepEqual(await store.getMany(['old', 'new']), [1, 1]);
+  t.is(await store.ttl('old'), Infinity);
+  t.true((await store.ttl('new')) < Infinity);
+});
+
+soakWithEtcd('a guarded write that a proxy sends twice is done once', async (t) => {
+  const { relay, store } = await behindRelay(t, { exactlyOnce: true });
+
+  for (const [name, [write]] of Object.entries(writes)) {
+    const { revision } = await store.set('a', large, long);
+    void relay.next(/Txn/, (exchange) => exchange.passTwice());
+
+    const result = await write(store, {});
+
+    t.true(result.succeeded ?? result, name);
+    t.is((await store.entry('a')).revision, revision + 1, name);
+  }
+});
+
+const meanwhile = {
+  'a new key': [(other) => other.set('k/c', 1), 2],
+  'a changed key': [(other) => other.set('k/a', 2), 2],
+  'a deleted key': [(other) => other.delete('k/a'), 2],
+  'a new lock': [(other) => other.lock('k'), 1],
+  'a key of another prefix': [(_, neighbour) => neighbour.set('k/c', 1), 1],
+} as const;
+
+withEtcd('etcd itself checks a range, after the commit has read it', async (t) => {
+  const [{ relay, store }, other] = [await behindRelay(t), await open(t)];
+  const neighbour = await open(t, { prefix: `${t.title}0` });
+
+  for (const [name, [change, expected]] of Object.entries(meanwhile)) {
+    await store.setMany(Object.entries({ 'k/a': 1, 'k/b': 1 }));
+    void relay.next(/Txn/, async (exchange) => {
+      const pass = await exchange.delay();
+      await change(other, neighbour);
+      pass();
+    });
+    let runs = 0;
+
+    await store.transaction(async (tx) => {
+      runs += 1;
+      tx.set('count', await tx.count({ gte: 'k' }));
+    });
+
+    t.deepEqual(
+      [runs, await store.get('count')],
+      [expected, await store.count({ gte: 'k' })],
+      name,
+    );
+  }
+});
+
+soakWithEtcd('a transaction that writes may read 127 keys in a range', async (t) => {
+  const [{ relay, store }, patient] = [await behindRelay(t), await open(t, { retry: true })];
+  const keys = Array.from({ length: 128 }, (_, at) => `k${at}`);
+  await store.setMany(keys.map((key) => [key, 0]));
+  await store.lock('k1');
+  const add = (limit: number) => async (tx) => {
+    for await (const key of tx.keys({ prefix: 'k', limit })) tx.set(key, (await tx.get(key)) + 1);
+  };
+  const { length } = relay.methods;
+  const count = async (tx) => tx.set('count', await tx.count({ prefix: 'k' }));
+
+  await t.throwsAsync(store.transaction(count), {
+    code: 'RAFT_INVALID_OPTION',
+    message: /at least 129 checks on etcd.*at most 128/,
+  });
+
+  t.false(relay.methods.slice(length).includes('Txn'));
+  t.is(await codeOf(() => store.transaction(add(128))), 'RAFT_INVALID_OPTION');
+  t.is(await codeOf(() => store.transaction(add(127))), 'done');
+  t.is(await codeOf(() => patient.transaction(add(126), { once: 'a' })), 'RAFT_INVALID_OPTION');
+  t.is(await codeOf(() => patient.transaction(add(125), { once: 'a' })), 'done');
+  t.is(await store.transaction((tx) => tx.count()), 128);
+  t.is(await store.get('k0'), 2);
+});
