@@ -32,7 +32,7 @@ export async function ready(options?: FakeClusterOptions): Promise<FakeCluster> 
   const cluster = new FakeCluster(options);
   cluster.node('n1').hint('n1', 1);
   await cluster.settle();
-  void cluster.client.set('first', 0);
+  void cluster.client.set('first', options?.client?.codec === 'bytes' ? new Uint8Array(1) : 0);
   await cluster.settle();
   cluster.requests.length = 0;
   return cluster;

@@ -37,6 +37,7 @@ import {
   refusalCode,
 } from '../../src/protocol/frames.js';
 import type { StoreOptions } from '../../src/replica/boot.js';
+import { StoreReader } from '../../src/store/reader.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 import { ManualClock } from './manual-clock.js';
 
@@ -72,6 +73,8 @@ export interface FakeClusterOptions {
   readonly isRouted?: boolean;
   /** Bytes of the largest piece of a read's answer. */
   readonly fragmentBytesMax?: number;
+  /** Whether the client takes the nodes for those of an earlier release. */
+  readonly hasOldHost?: () => boolean;
 }
 
 const clientActor: ActorId = 20;
@@ -138,6 +141,13 @@ export class FakeCluster implements AsyncDisposable {
       options: options.client ?? {},
       clock: this.clock,
       failures: this.failures,
+      peer: options.hasOldHost && {
+        owner: 'guest',
+        reader: new StoreReader([]),
+        hasHost: () => true,
+        hasOldHost: options.hasOldHost,
+        findRevision: (onFound) => onFound(0),
+      },
       leave: () => {
         this.hasLeft = true;
       },

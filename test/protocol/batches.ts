@@ -28,7 +28,7 @@ export type Command =
   | { readonly kind: 'cas'; readonly key: string; readonly expected: Value; readonly value: Value }
   | SpanCommand;
 
-type SpanKind = 'deleteSpan' | 'page';
+type SpanKind = 'deleteSpan' | 'checkSpan' | 'page';
 
 export interface SpanCommand {
   readonly kind: SpanKind;

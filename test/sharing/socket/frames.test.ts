@@ -4,7 +4,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../../src/errors.js';
 import { FrameReader, FrameWriter, headerBytes } from '../../../src/sharing/socket/frames.js';
-import { checkAgreement, readNotice } from '../../../src/sharing/socket/notices.js';
+import { checkAgreement, protocolFor, readNotice } from '../../../src/sharing/socket/notices.js';
 
 const runs = { seed: 25, numRuns: 500 };
 const anyFrame = fc.record({
@@ -124,5 +124,11 @@ test('a notice is an object with a kind, and another version or cluster is refus
   const meet = (guest) => () => checkAgreement(host, { ...host, ...guest });
   t.notThrows(meet({ clusterId: undefined, settings: { nodes: ['n2', 'n1'] } }));
   t.throws(meet({ protocol: 2 }), { code: 'RAFT_WRONG_SERVER', message: /version 1 .* version 2/ });
+  t.notThrows(meet({ newestProtocol: 2 }));
+  const spoken = [{}, { newestProtocol: 2 }, { newestProtocol: 3 }];
+  t.deepEqual(
+    spoken.map((hello) => protocolFor({ protocol: 1, ...hello })),
+    [1, 2, 2],
+  );
   t.throws(meet({ clusterId: 'b' }), { code: 'RAFT_STORAGE_LOST' });
 });

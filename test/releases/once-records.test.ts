@@ -1,0 +1,45 @@
+/** Records of `once` are the same bytes as in release 0.3.0, so each release finds its repeats. */
+import { readFileSync } from 'node:fs';
+import test from 'ava';
+import { createCluster } from '../../src/index.js';
+import { recordKeyOf } from '../../src/protocol/once-keys.js';
+
+/** What 0.3.0 has stored for the calls below, in base64. */
+const records = JSON.parse(readFileSync('test/releases/fixtures/once-records.json', 'utf8'));
+
+const calls = {
+  set: (store, once) => store.set('a', 1, { once, ifRevision: 2 }),
+  'set that fails': (store, once) => store.set('a', 1, { once, ifAbsent: true }),
+  setMany: (store, once) => store.setMany(Object.entries({ c: 3, d: 4 }), { once }),
+  cas: (store, once) => store.cas('a', 1, 2, { once }),
+  'cas that deletes': (store, once) => store.cas('d', 4, undefined, { once }),
+  increment: (store, once) => store.increment('a', 0.5, { once }),
+  expire: (store, once) => store.expire('a', 60_000, { once }),
+  persist: (store, once) => store.persist('a', { once }),
+  delete: (store, once) => store.delete('b', { once }),
+  'range delete': (store, once) => store.delete({ gte: 'c' }, { once }),
+  deleteMany: (store, once) => store.deleteMany(['a', 'b'], { once }),
+  atomic: (store, once) => store.atomic().check({ key: 'a' }).set('a', 1).commit({ once }),
+  transaction: (store, once) => store.transaction(() => 'paid', { once }),
+};
+
+test('each write leaves the record that release 0.3.0 leaves', async (t) => {
+  await using store = await createCluster({ threads: 0 });
+  await store.setMany(Object.entries({ a: 1, b: 2 }));
+
+  for (const [name, call] of Object.entries(calls)) {
+    await call(store, name);
+    t.is(Buffer.from(await store.get(recordKeyOf(name))).toString('base64'), records[name], name);
+  }
+});
+
+test('the record of an atomic write that has failed in 0.3.0 leaves its key free', async (t) => {
+  await using store = await createCluster({ threads: 0 });
+  const record = Buffer.from(records['atomic that fails'], 'base64');
+  await store.setMany(['one', 'two'].map((name) => [recordKeyOf(name), record]));
+
+  const write = store.atomic().check({ key: 'a' }).set('z', 1);
+
+  t.true((await write.commit({ once: 'one' })).succeeded);
+  t.is(await store.transaction((tx) => tx.get('z'), { once: 'two' }), 1);
+});
