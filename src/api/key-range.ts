@@ -12,7 +12,7 @@ import { RaftError } from '../errors.js';
 import { copyFields, fieldNames, isPlain, isRecord, isValueObject } from '../options/fields.js';
 import { checkOption, invalidOption, invalidValue, type Option } from '../options/options.js';
 import { keyText } from '../protocol/key-text.js';
-import { isWellFormed, leastByteLength } from '../protocol/text.js';
+import { isWellFormed, leastByteLength, utf8Of } from '../protocol/text.js';
 import { mainProcess } from '../time/clock.js';
 import type { KeySpan } from './operation.js';
 import type { Key, KeyRange } from './store.js';
@@ -146,8 +146,10 @@ export function watchedSpanOf(target: Key | KeyRange, options: KeyOptions = {}):
 
 /** Whether no other key than the first one can be in the span. */
 export function isOneKey({ start, end }: KeySpan): boolean {
-  const isNext = end?.length === start.length + 1 && end.at(-1) === 0;
-  return isNext && Buffer.compare(start, end.subarray(0, -1)) === 0;
+  const { length } = start;
+  if (end?.length !== length + 1 || end[length] !== 0) return false;
+  for (let at = 0; at < length; at += 1) if (start[at] !== end[at]) return false;
+  return true;
 }
 
 /** Whether no key can be in the span. */
@@ -214,7 +216,7 @@ function bytesOf(key: unknown, { name = 'key', keyBytesMax }: KeyOptions): Uint8
 }
 
 function bytesOfText(text: string): Uint8Array | undefined {
-  if (isWellFormed(text)) return Buffer.from(text);
+  if (isWellFormed(text)) return utf8Of(text);
   const parts = text.split(/([\udc80-\udcff]+)/u);
   const bytes = Buffer.concat(
     parts.map((part, at) => (at % 2 === 0 ? Buffer.from(part) : Buffer.from(part, 'latin1'))),

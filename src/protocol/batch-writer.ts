@@ -62,6 +62,8 @@ type Expected = Omit<ExpectedValue, 'isHash'>;
 
 const noBytes = new Uint8Array(0);
 const hashBytes = 32;
+/** Up to this length a loop is faster than a call into the runtime. */
+const loopBytesMax = 24;
 
 export class BatchWriter {
   readonly keyBytesMax: number;
@@ -191,6 +193,14 @@ export class BatchWriter {
     return this.#complete(code, commandFlag.hasArguments, key, keyEnd, valueEnd, argumentsEnd);
   }
 
+  /** The same for a key and a value that are encoded, and within their limits. */
+  addBytes(code: number, key: Uint8Array, value: Uint8Array, args?: readonly number[]): boolean {
+    const keyEnd = this.#writeBytes(key, this.#at + (args ? longHeadBytes : headBytes));
+    const valueEnd = this.#writeBytes(value, keyEnd);
+    const end = args ? this.#writeNumbers(args, valueEnd) : valueEnd;
+    return this.#complete(code, args ? commandFlag.hasArguments : 0, key, keyEnd, valueEnd, end);
+  }
+
   /** Adds a command for a span of keys. */
   addSpan(code: number, { start, end }: KeySpan, args: readonly number[] = [], flags = 0): boolean {
     const keyEnd = this.#writeBytes(start, this.#at + longHeadBytes);
@@ -256,7 +266,10 @@ export class BatchWriter {
 
   #writeBytes(bytes: Uint8Array, at: number): number {
     if (at < 0 || at + bytes.length > this.#end) return -1;
-    this.#bytes.set(bytes, at);
+    const target = this.#bytes;
+    if (bytes.length > loopBytesMax) target.set(bytes, at);
+    else
+      for (let from = 0; from < bytes.length; from += 1) target[at + from] = bytes[from] as number;
     return at + bytes.length;
   }
 

@@ -23,5 +23,7 @@ export function isExpected(stored: Uint8Array, expected: ExpectedValue): boolean
 
 export function hashOf(bytes: Uint8Array): Buffer {
   // An import would load the module at the start of every thread, and few of them need it.
-  return process.getBuiltinModule('node:crypto').createHash('sha256').update(bytes).digest();
+  const { hash, createHash } = process.getBuiltinModule('node:crypto');
+  // `hash` takes half the time. Older versions of Bun and Deno lack it.
+  return hash?.('sha256', bytes, 'buffer') ?? createHash('sha256').update(bytes).digest();
 }

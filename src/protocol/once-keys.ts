@@ -3,6 +3,7 @@
  * begins like these keys. A range leaves them out, unless it begins among them.
  */
 import type { ByteRange } from './bytes.js';
+import { utf8Of } from './text.js';
 
 /** All of them begin with it. */
 export const onceStart: Buffer = Buffer.from('\xff\xff\xffonce/', 'latin1');
@@ -11,7 +12,9 @@ export const onceEnd: Buffer = Buffer.from('\xff\xff\xffonce0', 'latin1');
 
 /** The key of the record of an idempotency key. */
 export function recordKeyOf(name: string): Buffer {
-  return Buffer.concat([onceStart, Buffer.from(name)]);
+  const key = utf8Of(name, onceStart.length);
+  key.set(onceStart);
+  return key;
 }
 
 export function isOnceKey({ bytes, start, end }: ByteRange): boolean {

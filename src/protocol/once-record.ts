@@ -6,9 +6,10 @@
  * `ttlMs`, the position of the codec in `codecNames`, `valueBytesMax`, and the sum of `onceNotes`.
  */
 import { isRaftError } from '../errors.js';
-import { bufferOf } from './bytes.js';
+import { bufferOf, bytesIn, copyOf } from './bytes.js';
 import { type Codec, codecs } from './codecs.js';
 import { hashOf } from './expected-value.js';
+import { writeUtf8 } from './text.js';
 import type { Value } from './value.js';
 
 export interface OnceRecord<Result = Value> {
@@ -40,13 +41,28 @@ export const codecNames = ['balsa', 'json', 'bytes'] as const;
 export const onceNotes = { total: 1, deleted: 2, failure: 4 } as const;
 
 const printBytes = 16;
+/** No number has a longer text. */
+const numberCharsMax = 32;
 
 /** Tells one write from another. */
 export function printOf(parts: readonly (Uint8Array | number | undefined)[]): Uint8Array {
-  const pieces = parts.flatMap((part) =>
-    part instanceof Uint8Array ? [Buffer.from(`${part.length}:`), part] : Buffer.from(`${part},`),
-  );
-  return new Uint8Array(hashOf(Buffer.concat(pieces)).subarray(0, printBytes));
+  let lengthMax = 0;
+  for (const part of parts)
+    lengthMax += numberCharsMax + (typeof part === 'object' ? part.length : 0);
+  const bytes = Buffer.allocUnsafe(lengthMax);
+  let at = 0;
+  for (const part of parts) {
+    const isBytes = typeof part === 'object';
+    at = writeUtf8(isBytes ? `${part.length}:` : `${part},`, bytes, at, lengthMax);
+    if (!isBytes) continue;
+    bytes.set(part, at);
+    at += part.length;
+  }
+  return copyOf({
+    bytes: hashOf(bytesIn({ bytes, start: 0, end: at })),
+    start: 0,
+    end: printBytes,
+  });
 }
 
 /** A record as a value that the codec accepts. So its result is kept whole under every codec. */

@@ -56,6 +56,17 @@ export function writeUtf8(text: string, target: Buffer, at: number, end: number)
   return at + raw(target).utf8Write(text, at, end - at);
 }
 
+/** As `Buffer.from`, behind `before` bytes that the caller fills. The text must be well-formed. */
+export function utf8Of(text: string, before = 0): Buffer {
+  if (text.length <= loopCharsMax) {
+    const ascii = Buffer.allocUnsafe(before + text.length);
+    if (writeUtf8(text, ascii, before, ascii.length) === ascii.length) return ascii;
+  }
+  const bytes = Buffer.allocUnsafe(before + Buffer.byteLength(text));
+  raw(bytes).utf8Write(text, before, bytes.length - before);
+  return bytes;
+}
+
 /**
  * Writes `text` as UTF-8 and returns the offset after it, or -1 if a surrogate stands alone. The
  * caller has made room for it.

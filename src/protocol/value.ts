@@ -56,6 +56,8 @@ const tagPlain = 5;
 const tagV8 = 6;
 const tagStructured = 7;
 
+const shortCharsMax = 256;
+
 /** Whether a value of balsa can begin with this byte. */
 export function isValueTag(byte = 0): boolean {
   return byte >= tagAscii && byte <= tagStructured;
@@ -112,6 +114,11 @@ export function valueByteLength(value: Value, valueBytesMax: number = Infinity):
 
 /** The bytes of a value, which belong to the caller. Throws as `valueByteLength` does. */
 export function valueToBytes(value: Value, valueBytesMax: number = Infinity): Buffer {
+  if (typeof value === 'string' && value.length < Math.min(shortCharsMax, valueBytesMax)) {
+    // Most are ASCII, and then their length is known.
+    const ascii = Buffer.allocUnsafe(1 + value.length);
+    if (encodeValue(value, ascii, 0) === ascii.length) return ascii;
+  }
   if (typeof value === 'string' || isUint8Array(value) || EncodedValue.bytesOf(value)) {
     const bytes = Buffer.allocUnsafe(valueByteLength(value, valueBytesMax));
     encodeValue(value, bytes, 0);

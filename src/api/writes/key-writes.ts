@@ -117,12 +117,13 @@ export class KeyWrites {
     const call = checkOption(engine.options.expiring, '', options);
     checkCount('writes', values.size, engine.keysMax ?? values.size);
     let bytes = 0;
-    const operations = Array.from(values, ([key, value]) => {
+    const operations: StoreOperation[] = [];
+    values.forEach((value, key) => {
       checkValue(value);
       const operation = setOf(keyBytes(key, engine), this.encode(value), call);
       bytes += bytesOfWrite(operation);
       if (bytes > engine.writeBytesMax) throw tooLarge(engine.writeBytesMax);
-      return operation;
+      operations.push(operation);
     });
     return resultOf(await this.#write('setMany', operations, call));
   }
@@ -180,11 +181,14 @@ export class KeyWrites {
 }
 
 /** The result for one key instead of several. */
-function resultOf({ succeeded, revision, index, entries: [entry] = [] }: Outcome): api.SetResult {
+function resultOf({ succeeded, revision, index, entries }: Outcome): api.SetResult {
+  const entry = entries?.[0];
   return entry ? { succeeded, revision, index, entry } : { succeeded, revision, index };
 }
 
 function deletionOf(outcome: Outcome): api.DeleteResult {
-  const { deleted = 0 } = outcome;
-  return { ...resultOf(outcome), deleted, existed: deleted > 0 };
+  const { succeeded, revision, index, deleted = 0, entries } = outcome;
+  const result = { succeeded, revision, index, deleted, existed: deleted > 0 };
+  const entry = entries?.[0];
+  return entry ? { ...result, entry } : result;
 }

@@ -147,12 +147,7 @@ export class CommitSender implements Decider {
         return writer.add(op.checkLock, one.lock.name, undefined, [one.lock.token]);
       case 'set': {
         const code = one.keepTtl ? op.update : op.set;
-        return writer.add(
-          code,
-          one.key,
-          new EncodedValue(one.value),
-          this.#setArguments(one, ifRevision),
-        );
+        return writer.addBytes(code, one.key, one.value, this.#setArguments(one, ifRevision));
       }
       case 'delete':
         return writer.addSpan(op.deleteSpan, one.span);
@@ -200,7 +195,7 @@ export class CommitSender implements Decider {
       (recordsFailure(method) ? onceNotes.failure : 0);
     const ttlMs = this.#encoder.ttlArguments(once.ttlMs)?.[0] ?? 0;
     const numbers = [ttlMs, codecNames.indexOf(codec), valueBytesMax, notes];
-    return writer.add(op.once, once.key, new EncodedValue(record), numbers);
+    return writer.addBytes(op.once, once.key, record, numbers);
   }
 }
 
@@ -237,7 +232,8 @@ function codeOfOne({ method, operations, call, use }: CalledWrite): number | und
 /** Of its keys and its value. */
 function bytesOf(one: StoreOperation): number {
   if (one.kind === 'lock') return 3 * one.lock.name.length;
-  if ('span' in one) return one.span.start.length + (one.span.end?.length ?? 0);
+  if (one.kind === 'delete' || one.kind === 'range')
+    return one.span.start.length + (one.span.end?.length ?? 0);
   if (one.kind === 'value') return one.key.length + (one.expected?.length ?? 0);
   return one.key.length + (one.kind === 'set' ? one.value.length : 0);
 }
