@@ -209,7 +209,8 @@ export interface Store<V = Value> extends AsyncDisposable {
    * Reads a key at once, from any thread, without a promise. Linearizable, as `get` is.
    *
    * It never blocks, and never returns an old value. Throws `RAFT_TRY_GET` if it cannot answer now:
-   * `get` will. An etcd in other processes cannot be read this way: there it always throws.
+   * `get` will. An etcd in other processes cannot be read this way: there it always throws. It may
+   * return an expired key until that is deleted, for at most half a second.
    */
   peek<T = V>(key: Key): T | undefined;
 

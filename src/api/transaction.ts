@@ -8,6 +8,7 @@
 import { RaftError, type Settled } from '../errors.js';
 import { callback, checkOption, invalidOption } from '../options/options.js';
 import { CallDeadline } from '../time/call-deadline.js';
+import type { Clock } from '../time/clock.js';
 import type { BalsaTransaction } from './balsa-store.js';
 import type { CheckedCall, WriteCall } from './call-options.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
@@ -24,6 +25,7 @@ import { OnceUse } from './writes/once.js';
 
 /** What a transaction needs of its store. */
 export interface TransactionEngine extends RunEngine {
+  readonly clock: Pick<Clock, 'nowMs'>;
   readonly limits: TimeLimits;
   /** Aborted when the store is closed. */
   readonly closing: AbortSignal;
@@ -31,6 +33,15 @@ export interface TransactionEngine extends RunEngine {
   readonly nesting: Nesting;
   /** Commits in its turn, if the locks of the call are held. */
   readonly write: (operations: readonly StoreOperation[], call: WriteCall) => Promise<CommitResult>;
+}
+
+/** What the reads of a transaction carry, beside its options. */
+export interface InTransaction {
+  /**
+   * When it was called. A read of an earlier revision rejects with `RAFT_COMPACTED` if it finds a
+   * key whose time was over by then. The next run gets a revision without that key.
+   */
+  readonly beganMs?: number;
 }
 
 type Code<T> = (tx: BalsaTransaction) => Promise<T> | T;
@@ -71,6 +82,7 @@ const alone: Known = { ...nothing, isAlone: true };
 class Runs<T> {
   readonly #engine: TransactionEngine;
   readonly #call: WriteCall;
+  readonly #readCall: WriteCall & InTransaction;
   readonly #code: Code<T>;
   readonly #locker: KeyLocker;
   readonly #progress: Progress = { runs: 0, isCommitting: false };
@@ -84,6 +96,7 @@ class Runs<T> {
   constructor(engine: TransactionEngine, call: WriteCall, code: Code<T>) {
     this.#engine = engine;
     this.#call = call;
+    this.#readCall = { ...call, beganMs: engine.clock.nowMs() };
     this.#code = code;
     this.#locker = new KeyLocker(engine.keyLocks);
     this.#deadline = new CallDeadline({
@@ -98,7 +111,7 @@ class Runs<T> {
     let known = nothing;
     for (;;) {
       this.#deadline.throwIfReached();
-      const run = new TransactionRun(this.#engine, this.#call, this.#locker, known);
+      const run = new TransactionRun(this.#engine, this.#readCall, this.#locker, known);
       this.#run?.release();
       this.#run = run;
       this.#progress.runs += 1;

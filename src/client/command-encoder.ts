@@ -18,14 +18,17 @@ export class CommandEncoder {
   readonly #codec: Codec;
   readonly #keys: KeyOptions;
   readonly #valueBytesMax: number;
-  readonly #tickMs: number;
+  readonly #ttlSlackMs: () => number;
 
-  /** The time of the store goes on in steps of `tickMs`. */
-  constructor(options: KeyOptions & Pick<WriteLimits, 'codec' | 'valueBytesMax'>, tickMs: number) {
+  /** See `ClientCore.ttlSlackMs`. */
+  constructor(
+    options: KeyOptions & Pick<WriteLimits, 'codec' | 'valueBytesMax'>,
+    ttlSlackMs: () => number,
+  ) {
     this.#codec = options.codec;
     this.#keys = options;
     this.#valueBytesMax = options.valueBytesMax;
-    this.#tickMs = tickMs;
+    this.#ttlSlackMs = ttlSlackMs;
   }
 
   key(key: Key): Key {
@@ -44,8 +47,7 @@ export class CommandEncoder {
     return this.#codec === codecs.balsa ? by : new EncodedValue(Buffer.from(`${by}`));
   }
 
-  /** A tick is added, because the write may come just before the store's time goes on. */
   ttlArguments(ttlMs: number | undefined): readonly number[] | undefined {
-    return ttlMs === undefined ? undefined : [ttlMs + this.#tickMs];
+    return ttlMs === undefined ? undefined : [ttlMs + this.#ttlSlackMs()];
   }
 }

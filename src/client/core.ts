@@ -30,8 +30,11 @@ export interface ClientCore {
   readonly machines: readonly string[];
   /** Names the thread of this client for leases that depend on it. */
   readonly owner: string;
-  /** The time of the store goes on in steps of this length. */
-  readonly tickMs: number;
+  /**
+   * What is added to each TTL. A host of an earlier release counts whole ticks, and a write may come
+   * just before its time goes on.
+   */
+  readonly ttlSlackMs: () => number;
   /** False while most nodes are down, or have failed and are about to stop. */
   readonly hasMajority: () => boolean;
   /** See `PeerSetup.hasOldHost`. */
@@ -73,7 +76,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
     lapses: new Lapses(silence, requests.clock),
     machines,
     owner: peer?.owner ?? ownerName(setup.run ?? '', actor.id, actor.space.incarnation(actor.id)),
-    tickMs: setup.tickMs ?? 0,
+    ttlSlackMs: () => (peer?.hasOldHost() ? (setup.tickMs ?? 0) : 0),
     hasMajority: () => requests.routing.hasLivingMajority && !failures?.lostMajority(),
     hasOldHost: peer?.hasOldHost ?? (() => false),
     isStopped: false,

@@ -83,7 +83,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.owner = core.owner;
     this.#core = core;
     this.#keepAlive = isHandle ? undefined : origin.keepAlive;
-    this.#encoder = new CommandEncoder(core.engine, core.tickMs);
+    this.#encoder = new CommandEncoder(core.engine, core.ttlSlackMs);
     this.#messages = new MessageReads(core, (call, instead) =>
       this.#optionsOf(call, true, instead),
     );
@@ -145,7 +145,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   peek<T = Value>(key: Key): T | undefined {
     if (this.isClosed) throw stopped('rejected');
-    const value = this.#core.memory.value(key);
+    const value = this.#core.memory.peek(key);
     if (value !== unreadable) return value as T | undefined;
     throw tryGet(this.#core.memory.obstacle);
   }

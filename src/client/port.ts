@@ -12,7 +12,7 @@ import { FailureBoard } from './routing/failure-board.js';
 import type { ClientSetup } from './setup.js';
 
 /** Plain data: any thread of the process may open clients with it, as many as it likes. */
-export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run' | 'tickMs'> {
+export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run'> {
   readonly guest: GuestPort;
   /** The memory of the `MemberTable`. */
   readonly members: SharedArrayBuffer;
@@ -52,7 +52,7 @@ async function openOnce(
   clientPort: ClientPort,
   { id, retry, keepAlive }: OwnSetup,
 ): Promise<EmbeddedClient> {
-  const { guest: port, failures, options, machines, run, tickMs } = clientPort;
+  const { guest: port, failures, options, machines, run } = clientPort;
   const members = new MemberTable(clientPort.members);
   let client: EmbeddedClient | undefined;
   const guest = await openGuest({ ...port, guestName: id }, (context) => {
@@ -69,7 +69,6 @@ async function openOnce(
       stores: feed ?? fixed,
       machines,
       run,
-      tickMs,
       calendar: calendarMs,
       leave: () => guest.close(),
     });

@@ -44,7 +44,7 @@ export interface ClientSetup {
   readonly machines?: readonly string[] | undefined;
   /** Names the run of the cluster, for leases. */
   readonly run?: string | undefined;
-  /** The time of the store goes on in steps of this length. Default: evenly. */
+  /** The time of a host of an earlier release goes on in steps of this length. */
   readonly tickMs?: number | undefined;
   /** Reads the calendar, in ms since 1970. Default: the store hears of no jump. */
   readonly calendar?: () => number;

@@ -419,7 +419,6 @@ export class Assembly implements AsyncDisposable {
       failures,
       machines: Object.keys(this.options.machines),
       run: this.options.newClusterId,
-      tickMs: this.options.tickMs,
       options: {
         requestTimeoutMs: this.options.requestTimeoutMs,
         retry: this.options.retry,

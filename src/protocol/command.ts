@@ -82,7 +82,10 @@ export const op = {
   compact: 15,
   /** Takes the serial number of another batch. If that was not applied yet, it never will be. */
   claim: 16,
-  /** Reads a page of a span. Arguments: the most entries, the revision. */
+  /**
+   * Reads a page of a span. Arguments: the most entries, the revision. A transaction adds 1 and its
+   * age in ms. If the page has a key that was due at its start, the outcome is `compacted`.
+   */
   page: 17,
   /**
    * A part of an import, which the key names. Arguments: its offset, the bytes of all parts, the

@@ -23,7 +23,7 @@ export const firstDeadlineId: number = 2 ** 32;
 /** Bytes of such an id. */
 export const deadlineBytes = 8;
 
-/** A key that is still there so long after its deadline is not read any more. */
+/** A key that is still there so long after its deadline is _overdue_: `peek` throws. */
 export const overdueMs = 500;
 
 /** The lease of all keys that end at this time of the store. */
@@ -38,6 +38,11 @@ export function deadlineOf(leaseId: number): number {
 /** The id of a lease or a deadline as programs see it. */
 export function leaseName(leaseId: number): string | undefined {
   return leaseId === 0 ? undefined : leaseId.toString(16);
+}
+
+/** Whether a lease is a deadline that has passed at this time of the store. */
+export function isDueLease(leaseId: number, nowMs: number): boolean {
+  return leaseId >= firstDeadlineId && deadlineOf(leaseId) <= nowMs;
 }
 
 export interface EntryHead {

@@ -9,6 +9,7 @@ import type { StateMachine } from '../store/state-machine.js';
 import type { Exchange } from './channel.js';
 import type { DigestReport } from './corruption/digest-tally.js';
 import type { LeaseExpiryOptions } from './leases/lease-expiry.js';
+import type { NodeClockOptions } from './node-clock.js';
 import type { UsageOptions } from './usage-warning.js';
 
 export interface ReplicaLimits {
@@ -55,7 +56,7 @@ export interface ReplicaOptions extends ReplicaParts {
   /** The actor through which other processes come. Default: there is none. */
   readonly gateway?: ActorId | undefined;
   readonly usage?: UsageOptions;
-  readonly clock: Omit<LeaseExpiryOptions, 'machine' | 'peers'>;
+  readonly clock: Omit<LeaseExpiryOptions, 'machine' | 'peers' | 'clock'> & NodeClockOptions;
   /** Called when role, leader or term changed. */
   readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
   /** Called when this leader has made a change of members, or taken it a step further. */

@@ -31,6 +31,8 @@ export class Proposer {
   proposed = 0;
   /** Whether a batch of the leader itself found no room in this term. */
   wasRefused = false;
+  /** The tick since which the log has had no room for any entry; Infinity if it has room. */
+  fullSinceTick: number = Number.POSITIVE_INFINITY;
   /** The cluster closes. Clients of other processes repeat their writes at the next host. */
   isSealed = false;
   readonly #parts: ProposerParts;
@@ -71,12 +73,12 @@ export class Proposer {
   }
 
   #add(batch: ByteRange, origin: Origin): void {
-    const { proposals, replies, expiry, raft } = this.#parts;
+    const { proposals, replies, expiry } = this.#parts;
     if (!this.#hasClock) this.#addClock();
     const refusal = this.#makeSpace(batch.end - batch.start);
     if (refusal !== undefined && !this.#hasClock) this.#refuse([origin], refusal);
     else if (!this.#order.take(batch)) replies.refuse(origin, 'out-of-order');
-    else if (!proposals.add(batch, origin, expiry.timeMs(raft.ticks))) {
+    else if (!proposals.add(batch, origin, expiry.timeMs)) {
       replies.refuse(origin, 'malformed');
     }
   }
@@ -100,7 +102,11 @@ export class Proposer {
     const { proposals, space, raft } = this.#parts;
     if (proposals.isEmpty) return undefined;
     const { payload, origins, unstoredBytes } = proposals.takePayload();
-    if (!space.hasSpaceFor(unstoredBytes, 'propose')) return this.#refuse(origins, 'log-full');
+    if (!space.hasSpaceFor(unstoredBytes, 'propose')) {
+      this.fullSinceTick = Math.min(this.fullSinceTick, raft.ticks);
+      return this.#refuse(origins, 'log-full');
+    }
+    this.fullSinceTick = Number.POSITIVE_INFINITY;
     const result = raft.propose(payload);
     if (!result.accepted) {
       const { reason } = result;
@@ -113,8 +119,8 @@ export class Proposer {
 
   /** Nothing is gathered at this point: the term is new, or the last entry was refused. */
   #addClock(): void {
-    const { proposals, expiry, raft, settings } = this.#parts;
-    const batch = expiry.clockBatch(raft.ticks, settings);
+    const { proposals, expiry, settings } = this.#parts;
+    const batch = expiry.clockBatch(settings);
     this.#makeSpace(batch.end - batch.start);
     this.#hasClock = proposals.add(batch, nobody, 0);
     this.#parts.admission.forgetLimit();

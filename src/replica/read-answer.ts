@@ -5,6 +5,7 @@
 import { isRaftError } from '../errors.js';
 import type { ByteRange } from '../protocol/bytes.js';
 import type { RefusalReason } from '../protocol/frames.js';
+import type { ReadTime } from '../store/queries/query.js';
 import type { StateMachine } from '../store/state-machine.js';
 import type { Origin, Replies } from './replies.js';
 
@@ -22,18 +23,18 @@ export interface ReadAnswerOptions {
   /** The longest payload of an entry, for which every ring has room. */
   readonly entryBytesMax: number;
   /** See `StateMachine.query`. */
-  readonly clockMs?: number | undefined;
+  readonly clock?: ReadTime | undefined;
 }
 
 /** Reads from the state and sends the values, or refuses the request. Returns the bytes sent. */
 export function answerRead(
   machine: StateMachine,
   request: ReadRequest,
-  { index, entryBytesMax, clockMs }: ReadAnswerOptions,
+  { index, entryBytesMax, clock }: ReadAnswerOptions,
   replies: Replies,
 ): number {
   const bytesWanted = Math.min(answerBytesWanted, 2 * entryBytesMax);
-  const answer = query(() => machine.query(request.batch, index, bytesWanted, clockMs));
+  const answer = query(() => machine.query(request.batch, index, bytesWanted, clock));
   if (typeof answer === 'string') {
     replies.refuse(request, answer);
     return 0;

@@ -15,7 +15,7 @@ export type ReadStage = 'following' | 'elected' | 'caught-up' | 'readable';
 
 interface GateParts extends ReplicaParts {
   readonly expiry: LeaseExpiry;
-  readonly proposer: Pick<Proposer, 'wasRefused'>;
+  readonly proposer: Pick<Proposer, 'wasRefused' | 'fullSinceTick'>;
   /** Called just before other threads may read. */
   readonly onReadable: () => void;
 }
@@ -47,6 +47,12 @@ export class ReadGate {
   /** Whether only the leader can tell if this state may be read. */
   get isUnsure(): boolean {
     return this.stage === 'following' && this.#parts.expiry.isBehind;
+  }
+
+  /** Whether a read may wait for the delete of a key. A log that stays full must not end reads. */
+  get canExpire(): boolean {
+    const { raft, proposer, limits } = this.#parts;
+    return this.stage === 'following' || raft.ticks - proposer.fullSinceTick < limits.patienceTicks;
   }
 
   /** Role, term or leader have changed. */

@@ -4,12 +4,16 @@
  *
  *     asked ──> the leader is confirmed ──> that much is applied ──> answered
  *        └────────── lease, stale ──────────────┘
+ *
+ * Unless it is stale, a read that touches a key whose time is over also waits for the delete.
  */
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
 import { looksMax, pageLooks } from '../store/queries/range-read.js';
+import type { NodeClock } from './node-clock.js';
 import type { ReplicaOptions } from './parts.js';
 import { answerRead, type ReadRequest } from './read-answer.js';
+import type { ReadGate } from './read-gate.js';
 import type { Origin, Replies } from './replies.js';
 
 interface Read extends ReadRequest {
@@ -17,6 +21,8 @@ interface Read extends ReadRequest {
   readonly consistency: number;
   /** Whether its client may ask the leader instead. */
   readonly mayMove: boolean;
+  /** When it came, if the node knows the exact time. */
+  readonly askedMs: number | undefined;
 }
 
 /** Bytes of answers after which further reads wait for the next turn. */
@@ -25,6 +31,7 @@ const answerBytesMax = 2 ** 22;
 export class Reads {
   readonly #parts: ReplicaOptions;
   readonly #replies: Replies;
+  readonly #clock: NodeClock;
   #asked: Read[] = [];
   /** Reads that wait for the leader to be confirmed, by the number that the core gave them. */
   readonly #unconfirmed = new Map<
@@ -36,7 +43,8 @@ export class Reads {
   /** Read frames answered. */
   served = 0;
 
-  constructor(parts: ReplicaOptions, replies: Replies) {
+  constructor(parts: ReplicaOptions, replies: Replies, clock: NodeClock) {
+    this.#clock = clock;
     this.#parts = parts;
     this.#replies = replies;
   }
@@ -62,7 +70,8 @@ export class Reads {
     const batch = { bytes: copy, start: 0, end: copy.length };
     const consistency = bytes.readUInt32LE(start);
     const mayMove = consistency !== consistencyCode.stale && bytes.readUInt32LE(start + 4) === 0;
-    this.#asked.push({ ...origin, consistency, mayMove, batch });
+    const askedMs = this.#clock.restMs === undefined ? undefined : this.#clock.nowMs;
+    this.#asked.push({ ...origin, consistency, mayMove, askedMs, batch });
   }
 
   /** Asks the core about all reads of a drain that need it. */
@@ -101,29 +110,37 @@ export class Reads {
 
   /**
    * Answers reads whose index is applied, as many as fit into a turn. True if more are due.
-   * `isUnsure`: only the leader can tell whether this state may be read, so clients should ask it.
    */
-  serve(lastApplied: number, isUnsure: boolean): boolean {
+  serve(lastApplied: number, gate: Pick<ReadGate, 'isUnsure' | 'canExpire'>): boolean {
     if (this.#confirmed.length === 0) return false;
-    const { machine, limits, clock, raft } = this.#parts;
-    const { run, startedAtMs, tickMs } = clock;
+    const { machine, limits, clock } = this.#parts;
+    const { entryBytesMax, patienceTicks } = limits;
+    const { nowMs } = this.#clock;
     // The clock of another run says nothing about the time of the store.
-    const clockMs = machine.time.run === run ? startedAtMs + raft.ticks * tickMs : undefined;
-    const options = { index: lastApplied, entryBytesMax: limits.entryBytesMax, clockMs };
+    const hasClock = machine.time.run === clock.run;
     const lastLook = pageLooks() + looksMax;
     let bytesLeft = answerBytesMax;
-    const due = this.#confirmed.splice(0);
-    for (const one of due) {
+    let hasMore = false;
+    for (const one of this.#confirmed.splice(0)) {
+      const { read } = one;
+      const askedMs = hasClock && gate.canExpire ? read.askedMs : undefined;
       if (one.index > lastApplied || bytesLeft <= 0 || pageLooks() >= lastLook) {
         this.#confirmed.push(one);
-      } else if (isUnsure && one.read.mayMove) {
-        this.#replies.refuse(one.read, 'read-aborted');
+        hasMore ||= one.index <= lastApplied;
+      } else if (gate.isUnsure && read.mayMove) {
+        this.#replies.refuse(read, 'read-aborted');
+      } else if (askedMs !== undefined && this.#mustWait(read, askedMs)) {
+        // This node may be cut off, and another one may have the delete.
+        if (nowMs - askedMs < patienceTicks * clock.tickMs) this.#confirmed.push(one);
+        else this.#replies.refuse(read, 'read-aborted');
       } else {
-        bytesLeft -= answerRead(machine, one.read, options, this.#replies);
+        const time = hasClock ? { nowMs, askedMs } : undefined;
+        const options = { index: lastApplied, entryBytesMax, clock: time };
+        bytesLeft -= answerRead(machine, read, options, this.#replies);
         this.served += 1;
       }
     }
-    return this.#confirmed.some(({ index }) => index <= lastApplied);
+    return hasMore;
   }
 
   /** The node is about to stop. */
@@ -134,6 +151,10 @@ export class Reads {
       ...[...this.#unconfirmed.keys()].flatMap((readId) => this.#take(readId)),
     ];
     this.#replies.refuseAll(reads, 'stopping');
+  }
+
+  #mustWait({ consistency, batch }: Read, askedMs: number): boolean {
+    return consistency !== consistencyCode.stale && this.#parts.machine.mustWait(batch, askedMs);
   }
 
   /** From where on such a read may see the state; undefined if the core has to be asked. */

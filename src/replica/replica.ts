@@ -35,6 +35,7 @@ import { LeaseExpiry } from './leases/lease-expiry.js';
 import { LockNotifier } from './leases/lock-notifier.js';
 import { PeerOwners } from './leases/peer-owners.js';
 import { LeaderChanges } from './membership/leader-changes.js';
+import { NodeClock } from './node-clock.js';
 import type { ReplicaOptions } from './parts.js';
 import { PeerSender } from './peer-sender.js';
 import { Proposals } from './proposals.js';
@@ -70,6 +71,7 @@ export class Replica {
   readonly #requests = new DuplicateFilter();
   readonly #replies: Replies;
   readonly #reads: Reads;
+  readonly clock: NodeClock;
   readonly watches: Watches;
   readonly changes: LeaderChanges;
   readonly #wakes: Wakes;
@@ -113,7 +115,9 @@ export class Replica {
     );
     const { forwardsMax } = limits;
     this.#forwards = new Forwards({ exchange, replies: this.#replies, forwardsMax });
-    this.#reads = new Reads(options, this.#replies);
+    const clock = new NodeClock(options.clock, raft);
+    this.clock = clock;
+    this.#reads = new Reads(options, this.#replies, clock);
     this.watches = new Watches(options, this.#replies);
     this.#wakes = new Wakes(options);
     const [space, pace] = [new LogSpace(options), new Pace(options.clock.tickMs)];
@@ -126,7 +130,7 @@ export class Replica {
     const parts = { ...options, proposals: this.#proposals, replies: this.#replies };
     this.#applier = new Applier({ ...parts, checkpoint, pace });
     this.#peers = gateway === undefined ? undefined : new PeerOwners(this.#replies, gateway);
-    this.#leases = new LeaseExpiry({ ...options.clock, machine, peers: this.#peers });
+    this.#leases = new LeaseExpiry({ ...options.clock, clock, machine, peers: this.#peers });
     const [expiry, admission] = [this.#leases, new Admission(options, this.#usage, space)];
     this.#proposer = new Proposer({ ...parts, space, expiry, admission, pump: () => this.#pump() });
     const onReadable = (): void => this.changes.publish();
@@ -140,8 +144,8 @@ export class Replica {
 
   /**
    * Handles one frame, and keeps views of it until the next `flush` returns. `lateTicks` is the
-   * number of ticks since the last `tick`. Without it, a stall could cause a stale lease read or
-   * expire a key early.
+   * number of ticks since the last `tick`. Without it and `clock.restMs`, a stall could cause a
+   * stale lease read or expire a key early.
    */
   readonly receive = (frame: Frame, lateTicks = 0): void => {
     if (lateTicks > this.#lateTicks) {
@@ -251,7 +255,6 @@ export class Replica {
   }
 
   get gauges(): Gauges {
-    const { usage } = this.#storage;
     return {
       role: this.#raft.role,
       currentTerm: this.#raft.currentTerm,
@@ -263,7 +266,7 @@ export class Replica {
       lastLogTerm: this.#raft.lastLogTerm,
       firstLogIndex: this.#storage.log.firstIndex,
       replicatedByAll: this.#raft.replicatedByAll,
-      logBytes: usage.logBytes,
+      logBytes: this.#storage.usage.logBytes,
       storeBytes: this.#usage.storeBytes,
       usedRatio: this.#usage.usedRatio,
       commandsApplied: this.#applier.commandsApplied,
@@ -304,12 +307,8 @@ export class Replica {
     this.#replies.refuseAll(this.#proposals.takeAll(), 'in-doubt');
     this.#forwards.giveUpOthers(undefined);
     this.#reads.close();
-    this.#checkpoint.cancelExports(
-      new RaftError(
-        'RAFT_NODE_DOWN',
-        `${this.#options.self.id} stopped while it exported a snapshot`,
-      ),
-    );
+    const message = `${this.#options.self.id} stopped while it exported a snapshot`;
+    this.#checkpoint.cancelExports(new RaftError('RAFT_NODE_DOWN', message));
     this.#replies.flush();
     try {
       if (this.#storedByAll !== undefined) this.#space.shrink(this.#storedByAll);
@@ -336,7 +335,7 @@ export class Replica {
     const gate = this.#gate;
     const hasCaughtUp = hasChores && gate.advance(lastApplied);
     const isSaving = this.#checkpoint.hasWork && this.#checkpoint.step(lastApplied);
-    const hasReads = hasChores && !gate.isHeld && this.#reads.serve(lastApplied, gate.isUnsure);
+    const hasReads = hasChores && !gate.isHeld && this.#reads.serve(lastApplied, gate);
     this.#lockNotifier.send();
     return isSaving || hasReads || hasCaughtUp;
   }
@@ -348,7 +347,7 @@ export class Replica {
     this.#forwards.giveUpOlderThan(oldest);
     this.#reads.giveUpOlderThan(oldest);
     this.watches.askAgain(this.#raft.ticks);
-    const pace = this.pace;
+    const { pace } = this;
     pace.tick(this.#raft, this.#waitsForBudget);
     pace.spend(this.#storage.disk?.free(pace.leftBytes / costOf.freeing) ?? 0, costOf.freeing);
     this.#sender.sendParts();

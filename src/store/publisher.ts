@@ -2,7 +2,7 @@
  * Lets readers in other threads see each batch once it is whole, and frees the history that nobody
  * needs any more.
  */
-import { publishBounds } from './memory/published.js';
+import { publishCompacted, publishDeadline } from './memory/published.js';
 import type { State } from './state.js';
 import type { Work } from './work.js';
 
@@ -28,8 +28,7 @@ export class Publisher {
     const { unpublished } = records;
     const { left } = this.#state.budget;
     if (unpublished > publishedPerStep * Math.max(left, forgottenMin)) return this.#publishSlowly();
-    publishBounds(records.memory, compacted, records.leased);
-    records.publish();
+    this.#show();
     this.#unforgotten += Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
     // Mostly the answers leave first, and `tidy` follows. A long entry cannot wait for that.
     const hasBudget = left < Number.POSITIVE_INFINITY;
@@ -54,8 +53,15 @@ export class Publisher {
       records.prepublish(Math.min(records.unpublished, publishedPerStep));
       if (this.#state.budget.spend()) yield;
     }
-    publishBounds(records.memory, compacted, records.leased);
-    records.publish();
+    this.#show();
     records.forget(compacted, forgottenMin);
+  }
+
+  /** The deadline comes last: a reader that finds no key due must see the revision without it. */
+  #show(): void {
+    const { records, compacted } = this.#state.contents;
+    publishCompacted(records.memory, compacted);
+    records.publish();
+    publishDeadline(records.memory, records.leased.nextDeadlineMs);
   }
 }

@@ -18,10 +18,11 @@
  * back to the revision, no key was moved in this part of the table, and the node has not started
  * again. Until then nothing that was read counts, not even a length.
  *
- * Only a majority can delete a key at its deadline. If that is overdue, the reader gives no answer.
+ * Only a majority can delete a key at its deadline. From then until the delete, the reader gives no
+ * answer for that key (`queries/expired-keys.ts` says why).
  */
 import { isSequenceKept } from '../memory/fences.js';
-import { deadlineOf, firstDeadlineId, overdueMs } from '../protocol/entry.js';
+import { deadlineOf, firstDeadlineId } from '../protocol/entry.js';
 import { type ByteSource, findKey, hashOf, partOf } from './keys/key-table.js';
 import {
   beforeOf,
@@ -89,6 +90,12 @@ export class StoreReader {
   revision = 0;
   /** The revision that `begin` has proven to be the present. */
   present = 0;
+  /** How long after its deadline a key is still read. */
+  graceMs = 0;
+  /** Whether an earlier revision stands for the present, so that deadlines count in it too. */
+  isForPresent = false;
+  /** Whether the last `begin` has named a revision. */
+  #isPast = false;
   #source: MemorySource | undefined;
   /** The version of the source that `#nodes` has. */
   #version = 0;
@@ -149,10 +156,10 @@ export class StoreReader {
     this.bytes = Buffer.alloc(0);
   }
 
-  /** Whether any key of the store is overdue. Ask after `begin`. */
-  get hasOverdueKey(): boolean {
+  /** Whether any key is due. Ask after `begin`. If none is, the next `begin` sees them deleted. */
+  get hasDueKey(): boolean {
     const leader = this.#leader;
-    return leader === undefined || this.#isOverdue(leader, firstDeadlineOf(leader));
+    return leader === undefined || this.#isDue(leader, firstDeadlineOf(leader));
   }
 
   /** `begin` and `copy` for one key. Returns its length, `isAbsent` or `isUnreadable`. */
@@ -182,6 +189,7 @@ export class StoreReader {
         this.#term = term;
         this.present = present;
         this.revision = past || present;
+        this.#isPast = past !== 0;
         return past === 0 || hasPast(leader, past, present);
       }
     }
@@ -247,16 +255,17 @@ export class StoreReader {
     return length;
   }
 
-  /** Whether the value that was copied is overdue. What was so in the past never is. */
+  /** Whether the value that was copied is past its deadline. What was so in the past never is. */
   #hasEnded(leader: MemoryView, length: number): boolean {
     const { leaseId } = this.head;
-    if (length < 0 || leaseId < firstDeadlineId || this.revision < this.present) return false;
-    return this.#isOverdue(leader, deadlineOf(leaseId));
+    if (length < 0 || leaseId < firstDeadlineId) return false;
+    if (this.#isPast && !this.isForPresent) return false;
+    return this.#isDue(leader, deadlineOf(leaseId) + this.graceMs);
   }
 
-  #isOverdue(leader: MemoryView, deadlineMs: number): boolean {
+  #isDue(leader: MemoryView, deadlineMs: number): boolean {
     if (this.#clock === undefined || deadlineMs === Number.POSITIVE_INFINITY) return false;
-    return this.#clock.nowMs() + shiftOf(leader) > deadlineMs + overdueMs;
+    return this.#clock.nowMs() + shiftOf(leader) >= deadlineMs;
   }
 
   /** Whether any node has a newer state. */

@@ -28,15 +28,16 @@ import type { LeaseTable } from './leases/lease-table.js';
 import type { Machines } from './machine-host.js';
 import { Pages, reserveStoreMemory } from './memory/memory.js';
 import {
-  publishBounds,
+  publishCompacted,
   publishConfiguration,
+  publishDeadline,
   publishPromise,
   publishShift,
   publishTerm,
 } from './memory/published.js';
 import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
-import { Queries } from './queries/query.js';
+import { Queries, type ReadTime } from './queries/query.js';
 import { SessionTable } from './sessions/session.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
 import { entriesInPiecesOf } from './snapshot/contents-snapshot.js';
@@ -128,11 +129,16 @@ export class StateMachine {
   /**
    * Answers one batch of reads from the state at `index`. The answer is valid until the next call.
    * Unless the batch is atomic, it leaves out the reads that come after `bytesWanted` bytes. Throws
-   * `RAFT_VALUE_TOO_LARGE` if the answer is too long. `clockMs` is the clock of the leaders now.
-   * Default: as in the last entry.
+   * `RAFT_VALUE_TOO_LARGE` if the answer is too long. Without `clock`, it is the time of the last
+   * entry.
    */
-  query(request: ByteRange, index: number, bytesWanted?: number, clockMs?: number): ByteRange {
-    return this.#queries.answer(request, index, bytesWanted, clockMs);
+  query(request: ByteRange, index: number, bytesWanted?: number, clock?: ReadTime): ByteRange {
+    return this.#queries.answer(request, index, bytesWanted, clock);
+  }
+
+  /** Whether a batch of reads touches a key that was due at `clockMs`, and is not deleted yet. */
+  mustWait(request: ByteRange, clockMs: number): boolean {
+    return this.#queries.mustWait(request, clockMs);
   }
 
   /**
@@ -279,7 +285,10 @@ export class StateMachine {
   set readableTerm(term: number | undefined) {
     publishShift(this.#memory, this.time.shiftMs);
     const { records, compacted } = this.#state.contents;
-    if (term !== undefined) publishBounds(this.#memory, compacted, records.leased);
+    if (term !== undefined) {
+      publishCompacted(this.#memory, compacted);
+      publishDeadline(this.#memory, records.leased.nextDeadlineMs);
+    }
     publishTerm(this.#memory, term);
   }
 

@@ -14,7 +14,12 @@ function open(): { readonly expiry: LeaseExpiry; readonly revoked: (ticks: numbe
   const machine = new StateMachine();
   const lease = { kind: 'lease', key: owner, args: [10_000] } as const;
   apply(machine, 1, { commands: [clock('run'), lease] });
-  const expiry = new LeaseExpiry({ machine, run: 'run', startedAtMs: 0, tickMs: 10 });
+  const expiry = new LeaseExpiry({
+    machine,
+    run: 'run',
+    clock: { nowMs: 0, tickedMs: 0 },
+    tickMs: 10,
+  });
   const revoked = (ticks: number): string[] => {
     const batch = expiry.batch(ticks);
     if (batch === undefined) return [];

@@ -14,7 +14,7 @@ function stall({ space, members }: Fleet, self: FleetNode): void {
   const time = new Timekeeper({ replica, clock, tickMs: 1, space, self, members });
   time.turn(() => {
     nowMs += stallMs;
-    mailbox.drain((frame) => replica.receive(frame, time.lateTicks));
+    mailbox.drain((frame) => replica.receive(frame, time.readClock()));
   });
   time.turn(() => {});
 }

@@ -7,12 +7,11 @@ import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
 
 export async function readTimeLeft(
-  { reads, tickMs }: ClientCore,
+  { reads, ttlSlackMs }: ClientCore,
   options: BatchOptions,
   leaseId: LeaseId,
 ): Promise<number> {
   const id = Number.parseInt(leaseId, 16);
   const { bytes } = await reads.add<CommandAnswer>(options, op.timeLeft, '', undefined, [id]);
-  // A deadline has a tick more than its `ttlMs` (`CommandEncoder.ttlArguments`).
-  return Math.max(0, bytes.readDoubleLE() - (id >= firstDeadlineId ? tickMs : 0));
+  return Math.max(0, bytes.readDoubleLE() - (id >= firstDeadlineId ? ttlSlackMs() : 0));
 }

@@ -6,7 +6,7 @@ import { type Observation, observationOf } from '../../api/key-locks.js';
 import { type KeyOptions, keyBytes, keyText } from '../../api/key-range.js';
 import type { ReadBudget } from '../../api/read-budget.js';
 import type { Key, StoreEntry } from '../../api/store.js';
-import { leaseName } from '../../protocol/entry.js';
+import { leaseName, overdueMs } from '../../protocol/entry.js';
 import { writeUtf8 } from '../../protocol/text.js';
 import { isAbsent, isOutdated, isUnreadable, type StoreReader } from '../../store/reader.js';
 import { decode } from '../batches/answers.js';
@@ -76,12 +76,24 @@ export class MemoryReads {
       const isEarly = mustWait && !(found instanceof Promise);
       return unlessAborted(isEarly ? this.#budget.wait(found) : found, signal);
     }
-    const past = revision || (this.provenRevision(0) ?? 0);
+    const past = revision || (this.#reader?.begin() ? this.#reader.present : 0);
     return this.#later(signal, () => {
-      let found = look(past);
+      let found = revision === 0 ? this.#forPresent(look, past) : look(past);
       if (found === unreadable && past !== revision) found = look(revision);
       return found === unreadable ? ask() : found;
     });
+  }
+
+  /** Looks at a revision that was the present during the call. It shows no key that is due. */
+  #forPresent<T>(look: (past: number) => T, past: number): T {
+    const reader = this.#reader;
+    if (reader === undefined) return look(past);
+    reader.isForPresent = true;
+    try {
+      return look(past);
+    } finally {
+      reader.isForPresent = false;
+    }
   }
 
   /** Why a read has returned `unreadable`. */
@@ -96,6 +108,17 @@ export class MemoryReads {
     const reader = this.#reader;
     if (reader === undefined) return unreadable;
     const length = reader.read(this.#probe, 0, this.#write(key), past);
+    return length === isUnreadable ? unreadable : this.#decode(reader, key, length);
+  }
+
+  /** The same for a caller that cannot wait for the delete of a key: it gets a grace. */
+  peek(key: Key): unknown {
+    const reader = this.#reader;
+    if (reader === undefined) return unreadable;
+    const keyEnd = this.#write(key);
+    reader.graceMs = overdueMs;
+    const length = reader.read(this.#probe, 0, keyEnd);
+    reader.graceMs = 0;
     return length === isUnreadable ? unreadable : this.#decode(reader, key, length);
   }
 
@@ -118,8 +141,12 @@ export class MemoryReads {
   /** The same for a transaction, which keeps the bytes; `undefined` if it cannot be read now. */
   observe(key: Key, past: number): Observation | undefined {
     const reader = this.#reader;
-    const length = reader?.read(this.#probe, 0, this.#write(key), past) ?? isUnreadable;
-    if (reader === undefined || length === isUnreadable) return undefined;
+    if (reader === undefined) return undefined;
+    const keyEnd = this.#write(key);
+    reader.isForPresent = true;
+    const length = reader.read(this.#probe, 0, keyEnd, past);
+    reader.isForPresent = false;
+    if (length === isUnreadable) return undefined;
     if (length === isAbsent) return observationOf(undefined, 0, reader.revision);
     const value = Buffer.allocUnsafe(length);
     reader.bytes.copy(value, 0, 0, length);
@@ -168,10 +195,10 @@ export class MemoryReads {
       if (values.length === keys.length) return values;
       // Revision 0 cannot be named later.
     } while (revision === 0 || !this.mustWait());
-    // As a part of the past, such a key would count as alive.
-    if (reader.hasOverdueKey) return unreadable;
     return this.#later(call.signal, () => {
-      const all = reader.begin(revision) ? this.#fill(reader, list, values) : undefined;
+      const rest = (past: number): ReturnType<Look<unknown[]>> | undefined =>
+        reader.begin(past) ? this.#fill(reader, list, values) : undefined;
+      const all = call.revision === 0 ? this.#forPresent(rest, revision) : rest(revision);
       return all === undefined || all === unreadable ? ask() : all;
     });
   }
@@ -191,11 +218,15 @@ export class MemoryReads {
 
   /**
    * The present revision, if shared memory proves it, and if a node that has reached it may answer
-   * a read of `past` (0: the present) without asking anybody.
+   * a read of `past` (0: the present) without asking anybody. Not while a key is due: only a read
+   * that is not `stale` waits for its delete.
    */
   provenRevision(past: number): number | undefined {
     const reader = this.#reader;
-    return reader?.begin(past) && !reader.hasOverdueKey ? reader.present : undefined;
+    if (reader === undefined) return undefined;
+    // The second look finds a revision that is no older than the deadline that was read.
+    const isProven = reader.begin(past) && !reader.hasDueKey && reader.begin(past);
+    return isProven ? reader.present : undefined;
   }
 
   /** The reads that wait are answered first. */

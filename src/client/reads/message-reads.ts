@@ -6,6 +6,7 @@ import { anyKey, keyBytes, spanOf, spanOfKey } from '../../api/key-range.js';
 import type { Page, PageQuery } from '../../api/operation.js';
 import { oneEntry } from '../../api/pages.js';
 import type { Consistency, Key, StoreEntry } from '../../api/store.js';
+import type { InTransaction } from '../../api/transaction.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { commandFlag, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -75,7 +76,7 @@ export class MessageReads {
     return this.#core.reads.addWhole(this.#optionsOf(call), () => true);
   }
 
-  async readPage(query: PageQuery, call: ReadCall): Promise<Page> {
+  async readPage(query: PageQuery, call: ReadCall & InTransaction): Promise<Page> {
     // A count may take many parts. A scan of entries has a hold already.
     using _hold =
       query.what === 'count' ? this.#core.watches.holds.take(query.revision) : undefined;
@@ -89,8 +90,12 @@ export class MessageReads {
     let count = 0;
     for (;;) {
       const limit = isCount ? Number.MAX_SAFE_INTEGER : query.limit;
+      const numbers = [limit, revision];
+      if (revision !== 0 && call.beganMs !== undefined) {
+        numbers.push(1, this.#core.requests.clock.nowMs() - call.beganMs);
+      }
       const encode = (writer: BatchWriter): boolean =>
-        writer.addSpan(op.page, { start, end }, [limit, revision], flags);
+        writer.addSpan(op.page, { start, end }, numbers, flags);
       const answer = await this.#askForPart(call, revision, (batchOptions) =>
         this.#core.reads.addBy<CommandAnswer>(batchOptions, op.page, encode),
       );

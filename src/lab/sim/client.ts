@@ -138,7 +138,6 @@ export class SimClient {
       ...(newestRevision && { newestRevision }),
       machines: [...(setup.machines?.keys() ?? [])],
       run: world.host.run,
-      tickMs: setup.options.tickMs,
       options: {
         requestTimeoutMs: setup.options.requestTimeoutMs,
         batchBytesMax: setup.options.entryBytesMax,

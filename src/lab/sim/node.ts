@@ -281,7 +281,7 @@ export class SimNode {
 
   #run({ replica }: BootedReplica, time: Timekeeper): void {
     const { hasMore } = time.turn(() => {
-      this.#inbox.drain((frame) => replica.receive(frame, time.lateTicks));
+      this.#inbox.drain((frame) => replica.receive(frame, time.readClock()));
       this.#world.gateway?.drained(this);
     });
     this.#world.turned(this);

@@ -185,7 +185,11 @@ class Player {
     this.#channel.script(attempts);
     if (time.ticks > 0) replica.tick(time.ticks, time);
     const received = frames.map((frame) => this.#frameOf(frame));
-    for (const frame of received) replica.receive(frame, frame.lateTicks);
+    for (const frame of received) {
+      replica.clock.restMs = frame.restMs;
+      replica.receive(frame, frame.lateTicks);
+    }
+    replica.clock.restMs = time.restMs;
     replica.flush(time.silences);
     this.#channel.isSpent();
     this.#watch();
@@ -231,7 +235,7 @@ class Player {
     return storage;
   }
 
-  #frameOf({ body, ...frame }: LoggedFrame): Frame & Pick<LoggedFrame, 'lateTicks'> {
+  #frameOf({ body, ...frame }: LoggedFrame): Frame & Pick<LoggedFrame, 'lateTicks' | 'restMs'> {
     // Its own buffer, aligned as a ring is: the replica keeps views of it until the flush.
     const length = Buffer.byteLength(body, 'base64');
     const bytes = Buffer.from(new ArrayBuffer((length + 7) & ~7));

@@ -40,6 +40,8 @@ export interface LoggedFrame {
   readonly correlationId: number;
   readonly body: string;
   readonly lateTicks: number;
+  /** See `NodeClock.restMs`. */
+  readonly restMs?: number | undefined;
 }
 
 /** What was asked of a node between two turns. */
@@ -60,7 +62,7 @@ export type SendAttempts = string;
 export type InputRecord =
   | {
       readonly kind: 'begin';
-      readonly format: typeof inputLogFormat;
+      readonly format: number;
       /** Names the run of the cluster: input logs of two runs do not fit together. */
       readonly run: string;
       readonly atMs: number;
@@ -84,8 +86,9 @@ export type InputRecord =
     }
   | { readonly kind: 'end'; readonly atMs: number };
 
-/** The format of the records. Input logs of another format are refused. */
-export const inputLogFormat = 6;
+/** The format of the records. Format 6 has no `restMs`. Input logs of other formats are refused. */
+export const inputLogFormat = 7;
+export const inputLogFormatMin = 6;
 
 export type BeginRecord = Extract<InputRecord, { kind: 'begin' }>;
 
@@ -144,10 +147,10 @@ export class InputLog {
   }
 
   /** A frame that the node is about to receive. */
-  frame(frame: Frame, lateTicks: number): void {
+  frame(frame: Frame, time: Pick<LoggedFrame, 'lateTicks' | 'restMs'>): void {
     const { source, sourceIncarnation, kind, lane, correlationId, bytes, start, end } = frame;
     const body = bytes.toString('base64', start, end);
-    this.#frames.push({ source, sourceIncarnation, kind, lane, correlationId, body, lateTicks });
+    this.#frames.push({ source, sourceIncarnation, kind, lane, correlationId, body, ...time });
   }
 
   /** The node has done what it was asked to do between two turns. */

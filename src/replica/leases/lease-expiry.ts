@@ -18,6 +18,7 @@ import { isPeerOwner, ownerOf, ownerState } from '../../protocol/frames.js';
 import { valueByteLength } from '../../protocol/value.js';
 import type { StoreSettings } from '../../store/settings.js';
 import type { StateMachine } from '../../store/state-machine.js';
+import type { NodeClock } from '../node-clock.js';
 import type { PeerOwners } from './peer-owners.js';
 import { SilentLeases } from './silent-leases.js';
 
@@ -32,11 +33,7 @@ export interface LeaseExpiryOptions {
   readonly machine: StateMachine;
   /** Names this run of the cluster. Threads of other runs are gone. */
   readonly run: string;
-  /**
-   * When this incarnation of the node began, on the monotonic clock that all nodes of the run
-   * share.
-   */
-  readonly startedAtMs: number;
+  readonly clock: Pick<NodeClock, 'nowMs' | 'tickedMs'>;
   /** The calendar minus that clock when the run began. Default 0. */
   readonly calendarOffsetMs?: number;
   readonly tickMs: number;
@@ -73,9 +70,9 @@ export class LeaseExpiry {
     this.silent = new SilentLeases(options.machine, options.run);
   }
 
-  /** The time that the leader writes into the log, `ticks` after its incarnation began. */
-  timeMs(ticks: number): number {
-    return this.#options.startedAtMs + ticks * this.#options.tickMs;
+  /** The time that the leader writes into the log. */
+  get timeMs(): number {
+    return this.#options.clock.nowMs;
   }
 
   /** The store has not counted the time in which it was closed, and something may have ended. */
@@ -99,11 +96,11 @@ export class LeaseExpiry {
   }
 
   /** What has to come before all other batches of a leader. */
-  clockBatch(ticks: number, settings: StoreSettings): ByteRange {
+  clockBatch(settings: StoreSettings): ByteRange {
     const { run, calendarOffsetMs = 0 } = this.#options;
     const bytes = Buffer.alloc(commandBytes + Buffer.byteLength(run) + valueByteLength(settings));
     this.#writer.reset(bytes);
-    this.#writer.add(op.clock, run, settings, [this.timeMs(ticks), calendarOffsetMs]);
+    this.#writer.add(op.clock, run, settings, [this.timeMs, calendarOffsetMs]);
     return this.#finish(bytes);
   }
 
@@ -147,7 +144,8 @@ export class LeaseExpiry {
     const lookTicks = Math.min(this.#nextLook - ticks, silentTicks);
     const { nextEndMs, time } = this.#options.machine;
     if (nextEndMs <= this.#calledMs || this.isBehind) return lookTicks;
-    const endTicks = Math.ceil((nextEndMs - time.at(this.timeMs(ticks))) / this.#options.tickMs);
+    const { clock, tickMs } = this.#options;
+    const endTicks = Math.ceil((nextEndMs - time.at(clock.tickedMs)) / tickMs);
     return Math.max(1, Math.min(endTicks, lookTicks));
   }
 
@@ -159,7 +157,7 @@ export class LeaseExpiry {
       this.#mayBeOrphaned = false;
       return isFirst ? this.#batchOf(op.leave, []) : undefined;
     }
-    const nowMs = nextEndMs === Infinity ? 0 : time.at(this.timeMs(ticks));
+    const nowMs = nextEndMs === Infinity ? 0 : time.at(this.timeMs);
     const isOver = nextEndMs > this.#calledMs && nextEndMs <= nowMs;
     if (isOver) this.#calledMs = nowMs;
     if (isOver && nextEndMs + overdueMs < nowMs && !this.isLate) this.#awaitedMs = nowMs;

@@ -245,9 +245,10 @@ class Node implements Behavior {
 
   readonly #receive = (frame: Frame): void => {
     if (this.#context.messenger.accept(frame)) return;
-    const { lateTicks } = this.#time;
-    this.#booted.inputLog?.frame(frame, lateTicks);
-    this.#booted.replica.receive(frame, lateTicks);
+    const { inputLog, replica } = this.#booted;
+    const lateTicks = this.#time.readClock();
+    inputLog?.frame(frame, { lateTicks, restMs: replica.clock.restMs });
+    replica.receive(frame, lateTicks);
   };
 
   readonly control: NodeCalls & Record<string, (...args: never[]) => unknown> = {

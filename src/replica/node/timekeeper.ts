@@ -26,6 +26,8 @@ export interface TimekeeperOptions {
 /** What a turn knew about time: see `Replica.tick`. */
 export interface TurnTime {
   readonly ticks: number;
+  /** `NodeClock.restMs` at its end. */
+  readonly restMs?: number | undefined;
   readonly isAwaited: boolean;
   /** Absent unless a fault concerns the leases of a client. */
   readonly silences?: readonly ClientSilence[] | undefined;
@@ -45,21 +47,30 @@ export class Timekeeper {
 
   /**
    * Does a turn: the clock first, then the mail, then what is due. So a heartbeat in the mail
-   * prevents a timeout in the same turn. `drain` must pass `lateTicks` with each frame.
+   * prevents a timeout in the same turn. `drain` must pass `readClock()` with each frame.
    */
   turn(drain: () => unknown): TurnTime {
     const { replica, clock, space, self, members } = this.#options;
-    const ticks = this.#ticks.take(clock.nowMs());
+    const nowMs = clock.nowMs();
+    const ticks = this.#ticks.take(nowMs);
+    replica.clock.restMs = this.#ticks.restMs(nowMs);
     const isAwaited = ticks > 0 && space.isAwaited(self.actor, members.actors);
     if (ticks > 0) replica.tick(ticks, { isAwaited });
     drain();
     const silences = space.silences.list(space);
-    return { ticks, isAwaited, silences, hasMore: replica.flush(silences) };
+    const { restMs } = replica.clock;
+    return { ticks, restMs, isAwaited, silences, hasMore: replica.flush(silences) };
   }
 
-  /** The ticks that have passed since this turn began. A thread can stall at any point. */
-  get lateTicks(): number {
-    return this.#ticks.passed(this.#options.clock.nowMs());
+  /**
+   * Sets the clock of the replica, and returns the ticks that have passed since this turn began. A
+   * thread can stall at any point.
+   */
+  readClock(): number {
+    const { replica, clock } = this.#options;
+    const nowMs = clock.nowMs();
+    replica.clock.restMs = this.#ticks.restMs(nowMs);
+    return this.#ticks.passed(nowMs);
   }
 
   /**
@@ -94,7 +105,12 @@ export class TickCounter {
     return Math.max(0, Math.floor((nowMs - this.#tickedMs) / this.#tickMs));
   }
 
-  /** Returns the same, and starts to count again from there. */
+  /** The time since the last of these. */
+  restMs(nowMs: number): number {
+    return Math.max(0, nowMs - this.dueMs(this.passed(nowMs)));
+  }
+
+  /** Returns `passed`, and starts to count again from there. */
   take(nowMs: number): number {
     const elapsedTicks = this.passed(nowMs);
     this.#tickedMs += elapsedTicks * this.#tickMs;

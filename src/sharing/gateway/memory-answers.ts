@@ -61,6 +61,7 @@ export class MemoryAnswers {
       if (first === undefined && !(past >= 0 && this.#reader.begin(past))) return false;
       first ??= past;
       if (past !== first) return false;
+      this.#reader.isForPresent = isPage && questions.argument(2) !== 0;
       const length = this.#reader.copy(questions, questions.keyStart, questions.keyEnd);
       if (length < isAbsent) return false;
       if (isPage) this.#addPage(length);

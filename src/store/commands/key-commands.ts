@@ -173,7 +173,7 @@ export function* isSpanUnchanged(
 }
 
 /** Whether a span ends at the next possible key. Then the hash table is quicker than the order. */
-function isOfOneKey(span: BatchReader): boolean {
+export function isOfOneKey(span: BatchReader): boolean {
   const { bytes, keyStart, keyEnd, valueEnd } = span;
   const length = keyEnd - keyStart;
   if (span.has(commandFlag.isOpen) || valueEnd - keyEnd !== length + 1) return false;

@@ -4,7 +4,7 @@
  * A deadline counts as a lease whose id says when it ends (`protocol/entry.ts`). So the keys that
  * are due come first among those with a deadline. A key takes 8 to 32 bytes here.
  */
-import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
+import { deadlineOf, firstDeadlineId, isDueLease } from '../../protocol/entry.js';
 import { compareKeys, KeyOrder } from '../keys/key-order.js';
 import { leaseOf } from '../keys/version.js';
 import type { Address, MemoryView } from '../memory/memory.js';
@@ -53,6 +53,15 @@ export class LeasedKeys {
   /** The first key of this lease or of a higher one, or 0. */
   firstFrom(leaseId: number): Address {
     return this.#order.next(this.#order.seekBy((key) => this.#leaseOf(key) < leaseId));
+  }
+
+  /** The keys whose deadline has passed at this time. */
+  *dueAt(nowMs: number): Generator<Address> {
+    const position = this.#order.seekBy((key) => this.#leaseOf(key) < firstDeadlineId);
+    let key = this.#order.next(position);
+    for (; key !== 0 && isDueLease(this.#leaseOf(key), nowMs); key = this.#order.next(position)) {
+      yield key;
+    }
   }
 
   /** The lowest lease from this one on that has a key; Infinity if there is none. */

@@ -160,13 +160,13 @@ export function shiftOf({ floats }: MemoryView): number {
 }
 
 /** Call this before the revision of a batch is published, and before a term is. */
-export function publishBounds({ floats }: MemoryView, compacted: number, keys: Deadlines): void {
+export function publishCompacted({ floats }: MemoryView, compacted: number): void {
   floats[compactedFloat] = compacted;
-  floats[deadlineFloat] = keys.nextDeadlineMs;
 }
 
-interface Deadlines {
-  readonly nextDeadlineMs: number;
+/** When the next key is due. Call it after the revision is published. */
+export function publishDeadline({ floats }: MemoryView, deadlineMs: number): void {
+  floats[deadlineFloat] = deadlineMs;
 }
 
 export function compactedOf({ floats }: MemoryView): number {

@@ -40,7 +40,7 @@ export function readTickets(leases: LeaseTable, question: BatchReader, answer: A
   answer.push(outcome.ok, writeTicketUpdates(updates));
 }
 
-/** Answers `op.timeLeft` at a time of the store. It is 0 for a lease that has ended. */
+/** Answers `op.timeLeft` at a time of the store. It is 0 only for a lease that has ended. */
 export function readTimeLeft(
   leases: LeaseTable,
   nowMs: number,
@@ -51,7 +51,7 @@ export function readTimeLeft(
   const lease = id < firstDeadlineId ? leases.get(id) : undefined;
   const endsAtMs = id < firstDeadlineId ? (lease?.endsAtMs ?? 0) : deadlineOf(id);
   const leftMs = Math.min(lease?.ttlMs ?? Number.POSITIVE_INFINITY, endsAtMs - nowMs);
-  answer.push(outcome.ok, numbersAsBytes(Math.max(0, Math.floor(leftMs))));
+  answer.push(outcome.ok, numbersAsBytes(leftMs > 0 ? Math.max(1, Math.floor(leftMs)) : 0));
 }
 
 /**

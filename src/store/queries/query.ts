@@ -4,19 +4,28 @@
  */
 import { RaftError } from '../../errors.js';
 import { AnswerWriter } from '../../protocol/answer.js';
-import type { ByteRange } from '../../protocol/bytes.js';
+import { isOneBatch } from '../../protocol/batch-check.js';
+import { type ByteRange, viewOf } from '../../protocol/bytes.js';
 import { BatchReader, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import type { Contents } from '../contents.js';
 import { firstRevision } from '../keys/records.js';
 import { valueBytesOf, valueStartOf } from '../keys/version.js';
 import type { State } from '../state.js';
+import { beginOf, touchesDueKey } from './expired-keys.js';
 import { explain } from './explain.js';
 import { readLocks, readTickets, readTimeLeft } from './lease-queries.js';
 import { readPage } from './range-read.js';
 
 /** A client that asks for more than this at once is refused. */
 const readBytesMax = 2 ** 28;
+
+/** Two times on the clock of the leaders. */
+export interface ReadTime {
+  readonly nowMs: number;
+  /** When the node received the read. Absent: the read may show keys whose time is over. */
+  readonly askedMs?: number | undefined;
+}
 
 export class Queries {
   readonly #state: State;
@@ -27,12 +36,26 @@ export class Queries {
     this.#state = state;
   }
 
+  /** See `StateMachine.mustWait`. */
+  mustWait(request: ByteRange, clockMs: number): boolean {
+    const { contents, time } = this.#state;
+    const askedMs = clockMs + time.shiftMs;
+    if (contents.records.leased.nextDeadlineMs > askedMs) return false;
+    // `answer` refuses what is malformed.
+    if (!isOneBatch(viewOf(request.bytes), request.start, request.end)) return false;
+    const reader = this.#questions;
+    reader.reset(request);
+    reader.nextBatch();
+    while (reader.nextCommand()) if (touchesDueKey(contents, reader, askedMs)) return true;
+    return false;
+  }
+
   /** See `StateMachine.query`. */
   answer(
     request: ByteRange,
     index: number,
     bytesWanted: number = readBytesMax,
-    clockMs?: number,
+    clock?: ReadTime,
   ): ByteRange {
     const reader = this.#questions;
     reader.reset(request);
@@ -42,7 +65,7 @@ export class Queries {
     while ((isAtomic || this.#answer.byteLength < bytesWanted) && reader.nextCommand()) {
       isAtomic ||= reader.op === op.atomic;
       if (reader.op === op.atomic) this.#answer.push(outcome.done);
-      else read(this.#state, reader, this.#answer, clockMs);
+      else read(this.#state, reader, this.#answer, clock);
     }
     return this.#answer.finish(index, this.#state.contents.records.revision);
   }
@@ -52,9 +75,9 @@ function read(
   { contents, machines, time }: State,
   question: BatchReader,
   answer: AnswerWriter,
-  clockMs: number | undefined,
+  clock: ReadTime | undefined,
 ): void {
-  const { records, leases } = contents;
+  const { leases } = contents;
   if (question.op === op.query) {
     const machine = machines.get(question.key());
     if (machine === undefined) answer.push(outcome.refused);
@@ -62,7 +85,7 @@ function read(
     return;
   }
   if (question.op === op.timeLeft) {
-    readTimeLeft(leases, clockMs === undefined ? time.nowMs : time.at(clockMs), question, answer);
+    readTimeLeft(leases, clock ? time.at(clock.nowMs) : time.nowMs, question, answer);
     return;
   }
   if (question.op === op.locks || question.op === op.tickets) {
@@ -71,10 +94,23 @@ function read(
     return;
   }
   const problem = problemWithRevision(contents, question);
+  const askedMs = (clock?.askedMs ?? -Infinity) + time.shiftMs;
   if (problem !== undefined) explain(contents, problem, question, answer);
-  else if (question.op === op.page) readPage(question, records, answer);
+  else if (question.op === op.page) page(contents, question, answer, askedMs);
   else if (question.op === op.get) get(contents, question, answer);
   else answer.push(outcome.refused);
+}
+
+/** The revision of a transaction is of no use if it has a key that was due when that began. */
+function page(
+  contents: Contents,
+  question: BatchReader,
+  answer: AnswerWriter,
+  askedMs: number,
+): void {
+  const beganMs = question.argument(1) === 0 ? -Infinity : beginOf(question, askedMs);
+  if (readPage(question, contents.records, answer, beganMs)) return;
+  explain(contents, outcome.compacted, question, answer);
 }
 
 function get(contents: Contents, question: BatchReader, answer: AnswerWriter): void {

@@ -4,7 +4,7 @@
  */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag } from '../../protocol/command.js';
-import { entryBytes, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.js';
+import { entryBytes, isDueLease, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
 import { copyEntry } from '../keys/entry-copy.js';
@@ -71,9 +71,15 @@ export function addEntry(
 
 /**
  * Answers `op.page` with entries. If there is more, the outcome is `done`, and a last entry without
- * a value has the key after which the next page begins.
+ * a value has the key after which the next page begins. Returns false, and answers nothing, if the
+ * page has a key that was due at `beganMs`.
  */
-export function readPage(question: BatchReader, records: Records, answer: AnswerWriter): void {
+export function readPage(
+  question: BatchReader,
+  records: Records,
+  answer: AnswerWriter,
+  beganMs: number,
+): boolean {
   const limit = question.argument(0);
   const revision = question.argument(1) || records.revision;
   const isReverse = question.has(commandFlag.isReverse);
@@ -93,11 +99,12 @@ export function readPage(question: BatchReader, records: Records, answer: Answer
     if (key === 0) {
       if (isCount) answer.push(outcome.ok, numbersAsBytes(found));
       else answer.push(outcome.ok, page.bytes, 0, page.at);
-      return;
+      return true;
     }
     last = key;
     const version = records.at(key, revision);
     if (version === 0) continue;
+    if (isDueLease(records.leaseOf(version), beganMs)) return false;
     found += 1;
     if (!isCount) addEntry(page, records, key, version, hasValues);
   }
@@ -108,4 +115,5 @@ export function readPage(question: BatchReader, records: Records, answer: Answer
   }
   addEntry(page, records, last, 0);
   answer.push(outcome.done, page.bytes, 0, page.at);
+  return true;
 }

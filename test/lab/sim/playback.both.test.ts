@@ -30,6 +30,9 @@ async function record(directory: string): Promise<void> {
       const writes = [1, 2, 3].map((n) => cluster.set(`k${(at * n) % 7}`, `${round} ${at} ${n}`));
       await Promise.all([...writes, cluster.get(`k${at % 7}`)]);
     }
+    // The last of these reads waits for the delete.
+    await cluster.set('brief', 1, { ttlMs: 2 });
+    while (await cluster.has('brief', { node: await cluster.waitForLeader() }));
     if (round === 0) {
       const restarted = cluster.once('node-started');
       await cluster.crash(await cluster.waitForLeader(), { restart: true });

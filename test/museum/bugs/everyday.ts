@@ -110,6 +110,28 @@ export const everyday: readonly Exhibit[] = [
     ],
   },
   {
+    id: 'expired-until-swept',
+    pitfall: 53,
+    title: 'a node shows an expired key until its delete is applied',
+    seen: 'redis/redis #187; denoland/denokv #79',
+    scenario: running('deadlines'),
+    edits: [
+      {
+        file: 'replica/reads.js',
+        find: 'this.#parts.machine.mustWait(batch, askedMs)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    id: 'expired-in-memory',
+    pitfall: 53,
+    title: 'a reader of shared memory shows a key after its deadline',
+    seen: 'balsa, release 30e91bd; jaredwray/keyv #949',
+    scenario: running('deadlines'),
+    edits: [{ file: 'store/reader.js', find: '+ this.graceMs', replace: '+ 500' }],
+  },
+  {
     id: 'deadline-follows-calendar',
     pitfall: 54,
     title: 'a correction of the calendar ends keys early',
@@ -194,7 +216,8 @@ export const everyday: readonly Exhibit[] = [
         file: 'replica/replica.js',
         find: 'const hasStateWork = !isBusy &&',
         replace:
-          'if (isBusy) this.#reads.serve(this.lastApplied); ' + 'const hasStateWork = !isBusy &&',
+          'if (isBusy) this.#reads.serve(this.lastApplied, {}); ' +
+          'const hasStateWork = !isBusy &&',
       },
     ],
   },

@@ -23,9 +23,9 @@ export const store: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #2660; Redis keys after a failover',
     edits: [
       {
-        file: 'replica/leases/lease-expiry.js',
-        find: 'return this.#options.startedAtMs + ticks',
-        replace: 'return ticks',
+        file: 'replica/node-clock.js',
+        find: 'return this.#options.startedAtMs + this.#core.ticks',
+        replace: 'return this.#core.ticks',
       },
     ],
   },

@@ -88,6 +88,24 @@ export function testExpiry(fact: Fact): void {
     );
   });
 
+  fact('ttl, has and get agree on when a key is gone', async (t, { store, supports }) => {
+    const { clock, ttlMsMin: ttlMs } = supports;
+    const finds = [
+      async () => (await store.ttl('a')) !== undefined,
+      () => store.has('a'),
+      async () => (await store.get('a')) !== undefined,
+    ];
+    await store.set('a', 1, { ttlMs });
+    await new Promise((resolve) => clock.setTimer(ttlMs + 2, resolve));
+
+    const seen = [];
+    while (seen.at(-3) !== false) for (const find of finds) seen.push(await find());
+
+    t.deepEqual(seen, seen.toSorted().reverse());
+    // etcd counts in seconds, and deletes the key later.
+    if (ttlMs < 1_000) t.false(seen[0]);
+  });
+
   fact('has tells whether a key exists, whatever its value', async (t, { store }) => {
     const { revision } = await store.setMany(Object.entries({ a: null, b: false }));
     await store.delete('b');

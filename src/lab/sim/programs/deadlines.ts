@@ -1,7 +1,7 @@
 /**
  * Many keys with deadlines, judged by true time.
  *
- *     call ── answer ─────────── call + ttlMs ── answer + ttlMs ── slack ──>
+ *     call ── answer ─────────── call + ttlMs ── answer + ttlMs ── 1 ms ───>
  *             the key is there                                             it is gone
  *
  * Only a change of the calendar between two runs may move a deadline, and only by its size.
@@ -10,6 +10,7 @@
 import type { RevisionChanges, StoreEntry } from '../../../api/store.js';
 import type { Client } from '../../../client/client.js';
 import { isRaftError } from '../../../errors.js';
+import type { SimClient } from '../client.js';
 import { listOf, markOf, type Program, patient } from './program.js';
 import { Watcher } from './watcher.js';
 
@@ -24,8 +25,8 @@ interface Write {
 const never = Number.POSITIVE_INFINITY;
 const shortMsMax = 2_000;
 const hourMs = 3_600_000;
-/** Leaders count whole ticks. */
-const slackTicks = 5;
+/** A deadline is rounded up to whole ms. */
+const slackMs = 1.001;
 /** At rest nobody writes. The leader has to commit an entry of its own. */
 const restSlackMs = 300;
 /** The main thread looks at the calendar so often. */
@@ -44,7 +45,8 @@ export async function deadlines(program: Program): Promise<void> {
       const length = program.prng.int(1, plan.count);
       return Promise.all(Array.from({ length }, () => judge.write(store)));
     }),
-    // A leader that is cut off cannot end keys. One that has just committed a write could.
+    // A read waits for the delete of a key, even if nobody else writes.
+    program.repeat(plan.pauseMs / 4, (store, thread) => judge.read(store, thread)),
     program.repeat(plan.pauseMs, async (store) => {
       const calledMs = program.nowMs;
       if (isRaftError(await program.attempt('probe', store.set('probe', 0)))) return;
@@ -111,6 +113,26 @@ class DeadlineJudge {
     await program.attempt(what, store.increment(key, 0, { ttlMs: hourMs }));
   }
 
+  /** Reads the key that is due next, just when its time is over. */
+  async read(store: Client, thread: SimClient): Promise<void> {
+    const program = this.#program;
+    const endOf = (write?: Write): number => (write ? write.doneMs + write.ttlMs : never);
+    const [next] = [...this.#watched].sort(([, one], [, other]) => endOf(one) - endOf(other));
+    if (next === undefined) return;
+    // A leader whose disk stays full cannot delete the key, and shows it.
+    if (program.world.setup.options.disk !== undefined) return;
+    const [key, write] = next;
+    const waitMs = endOf(write) + 2 * slackMs - program.nowMs;
+    if (waitMs > program.plan.pauseMs) return;
+    await program.sleep(thread, Math.max(0, waitMs));
+    const calledMs = program.nowMs;
+    const read = program.prng.chance(0.5)
+      ? listOf(store.entries({ prefix }))
+      : store.entry(key).then((entry) => (entry ? [entry] : []));
+    const entries = await program.attempt(`read ${key}`, read);
+    if (!isRaftError(entries)) this.found(entries, calledMs);
+  }
+
   changed({ changes }: RevisionChanges): void {
     const { nowMs } = this.#program;
     for (const { type, key, value } of changes) {
@@ -127,7 +149,6 @@ class DeadlineJudge {
 
   /** These entries were there at `atMs` or later. */
   found(entries: readonly StoreEntry[], atMs: number): void {
-    const slackMs = slackTicks * this.#program.world.setup.options.tickMs;
     for (const { key, value } of entries) {
       const write = this.#done(value);
       const livedMs = atMs - write.doneMs;
