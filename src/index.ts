@@ -16,6 +16,7 @@ export type {
   Watch,
 } from './api/balsa-store.js';
 export type { CodecName } from './api/codec.js';
+export { onceRange } from './api/once-records.js';
 export type {
   Atomic,
   AtomicResult,

@@ -60,7 +60,7 @@ const store: PageOutline = {
       'Store',
       'BalsaStore.withLock LockedCode LockedStore .lock Lock .locks LockInfo .breakLock',
     ),
-    section('Keys and values', '', 'Key KeyRange ReadRange Value StoreEntry'),
+    section('Keys and values', '', 'Key KeyRange ReadRange onceRange Value StoreEntry'),
     section('Results', '', 'WriteResult SetResult CasResult DeleteResult AtomicResult'),
     section('Errors', '', 'RaftError ErrorDetails Settled ErrorCode errorCodes'),
   ],

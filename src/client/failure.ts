@@ -18,9 +18,12 @@ const reasons: Readonly<Record<LastWord['reason'] | NoSpace, readonly [ErrorCode
   'log-full': ['RAFT_LOG_FULL', 'has no room in its log'],
   'disk-full': [
     'RAFT_OVERLOADED',
-    'has no room on the disk; delete a range of keys, or free the disk',
+    'has no room on the disk; delete a range of keys or the records of once, or free the disk',
   ],
-  'memory-full': ['RAFT_OVERLOADED', 'has no room in its memory; delete keys'],
+  'memory-full': [
+    'RAFT_OVERLOADED',
+    'has no room in its memory; delete keys, or the records of once',
+  ],
   'out-of-order': ['RAFT_NO_QUORUM', 'has not got an earlier write of this client yet'],
   'in-doubt': ['RAFT_NO_QUORUM', 'took it and could not tell whether a quorum has it'],
   'read-aborted': ['RAFT_NO_LEADER', 'lost its leader, or its leadership, during the read'],
@@ -149,16 +152,28 @@ export function noSpace(
   });
 }
 
-/** The state machine has refused a command that adds data. */
-export function storeFull(): RaftError {
+/** The state machine has refused a command that adds data. `usage` is the value of its answer. */
+export function storeFull(usage: Buffer): RaftError {
+  const advice =
+    usage.length < 32
+      ? "delete keys, or raise storeBytesMax, whose default follows a container's memory limit"
+      : adviceOnRecords(usage);
   return new RaftError(
     'RAFT_OVERLOADED',
-    'the store holds as much as it may (storeBytesMax, the number of keys, or its disk); ' +
-      "delete keys, or raise storeBytesMax, whose default follows a container's memory limit",
+    `the store holds as much as it may (storeBytesMax, the number of keys, or its disk); ${advice}`,
     { details: { outcome: 'rejected', resource: 'store' } },
   );
 }
 
+function adviceOnRecords(usage: Buffer): string {
+  const [records, keys, recordBytes, bytes] = [0, 8, 16, 24].map((at) => usage.readDoubleLE(at));
+  return (
+    `the records of once are ${records} of its ${keys} keys, and ${recordBytes} of its ${bytes} ` +
+    'bytes. They stay until they expire, so give new writes a shorter once.ttlMs. To free their ' +
+    'room now, call store.delete(onceRange) or run "balsa delete --once-records"; a repeat of an ' +
+    'earlier write is then done again. Or delete keys, or raise storeBytesMax'
+  );
+}
 /** A custom machine threw, and so has changed nothing; see `machine.ts`. */
 export function machineThrew(message: string): RaftError {
   return new RaftError('RAFT_MACHINE_FAILED', `the state machine threw: ${message}`, {

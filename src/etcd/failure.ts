@@ -87,8 +87,9 @@ const answers: Readonly<Record<EtcdAnswer, Row>> = {
     text: /^mvcc: database space exceeded$/,
     code: 'RAFT_OVERLOADED',
     advice:
-      'reads, compact() and delete() without a condition still work: delete what can go, compact ' +
-      'to the newest revision, run "etcdctl defrag --cluster", and then "etcdctl alarm disarm"',
+      'reads, compact() and delete() without a condition still work: delete what can go (other ' +
+      'ranges leave out the records of once, which are onceRange), compact to the newest ' +
+      'revision, run "etcdctl defrag --cluster", and then "etcdctl alarm disarm"',
   },
   corrupt: {
     text: /^corrupt cluster$/,

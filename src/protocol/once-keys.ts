@@ -22,3 +22,8 @@ export function isOnceKey({ bytes, start, end }: ByteRange): boolean {
   if (bytes[start] !== 0xff || end - start < length) return false;
   return onceStart.compare(bytes, start, start + length) === 0;
 }
+
+/** Whether the records are enough of the keys, or of the bytes, to be named when a store is full. */
+export function isOnceShare(ofRecords: number, ofStore: number): boolean {
+  return ofRecords > 0 && 10 * ofRecords >= ofStore;
+}

@@ -13,7 +13,10 @@ export const outcome = {
   mismatch: 3,
   /** The session is open. The answer has the id of the client, and its highest serial number. */
   registered: 4,
-  /** More keys, bytes or names of sessions than the store may have. Nothing changed. */
+  /**
+   * More keys, bytes or names of sessions than the store may have. Nothing changed. The answer may
+   * have the number of the records of `once` and of all keys, and then the bytes of both.
+   */
   full: 5,
   /** The machine does not know the command, or not in this kind of batch. Nothing changed. */
   refused: 6,

@@ -59,6 +59,10 @@ export interface Gauges extends Readonly<typeof counts> {
   readonly leaderId: NodeId | undefined;
   /** Whom it has voted for in its term. */
   readonly votedFor: NodeId | undefined;
+  /** How many records of `once` the store has. Absent if the host is of release 0.3.0 or earlier. */
+  readonly onceRecords?: number;
+  /** Their part of `storeBytes`. Absent as `onceRecords` is. */
+  readonly onceBytes?: number;
 }
 
 const fields = Object.keys(counts) as readonly (keyof typeof counts)[];
@@ -68,7 +72,8 @@ const f64 = 8;
 const roleAt = fields.length;
 const leaderAt = fields.length + 1;
 const votedForAt = fields.length + 2;
-const copyLength = fields.length + 3;
+const onceAt = fields.length + 3;
+const copyLength = fields.length + 5;
 
 export function allocateGauges(): SharedArrayBuffer {
   return new SharedArrayBuffer(sequenceBytes + 2 * copyLength * f64);
@@ -118,6 +123,8 @@ export class GaugeBoard {
     values[15] = gauges.pending;
     values[16] = gauges.storeBytes;
     values[17] = gauges.usedRatio;
+    values[onceAt] = gauges.onceRecords ?? 0;
+    values[onceAt + 1] = gauges.onceBytes ?? 0;
     values[roleAt] = roles.indexOf(gauges.role);
     const leader = this.#numberOf(gauges.leaderId);
     values[leaderAt] = leader;
@@ -146,6 +153,8 @@ export class GaugeBoard {
     for (const [at, field] of fields.entries()) copy[field] = values[at] ?? 0;
     return {
       ...copy,
+      onceRecords: values[onceAt] ?? 0,
+      onceBytes: values[onceAt + 1] ?? 0,
       role: roles[values[roleAt] ?? 0] ?? 'follower',
       leaderId: this.#memberOf(values[leaderAt]),
       votedFor: this.#memberOf(values[votedForAt]),

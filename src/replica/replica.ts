@@ -268,6 +268,8 @@ export class Replica {
       replicatedByAll: this.#raft.replicatedByAll,
       logBytes: this.#storage.usage.logBytes,
       storeBytes: this.#usage.storeBytes,
+      onceRecords: this.#usage.onceRecords,
+      onceBytes: this.#usage.onceBytes,
       usedRatio: this.#usage.usedRatio,
       commandsApplied: this.#applier.commandsApplied,
       entriesProposed: this.#proposer.proposed,

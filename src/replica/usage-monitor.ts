@@ -31,6 +31,9 @@ export class UsageMonitor {
   /** The bytes of the store, and the highest ratio of all resources, at the last look. */
   storeBytes = 0;
   usedRatio = 0;
+  /** The records of `once` at the same look. */
+  onceRecords = 0;
+  onceBytes = 0;
   readonly #options: ReplicaOptions;
   readonly #checkpoint: Checkpoint;
   readonly #shortages: Int32Array;
@@ -81,6 +84,8 @@ export class UsageMonitor {
     const memory = this.#memoryRatio();
     const disk = storage.disk === undefined ? 0 : this.#diskRatio(storage.disk);
     this.storeBytes = machine.byteLength;
+    this.onceRecords = machine.records.once.count;
+    this.onceBytes = machine.records.once.byteLength;
     const bytes = this.storeBytes / this.storeBytesMax;
     const keys = machine.size / machine.settings.keysMax;
     this.usedRatio = Math.max(memory, disk, bytes, keys);

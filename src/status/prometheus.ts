@@ -20,6 +20,8 @@ const nodeFigures: readonly Figure<Node>[] = [
   ['applied_index', 'Last log index that the node has applied.', (node) => node.lastApplied],
   ['log_bytes', 'Size of the log.', (node) => node.logBytes],
   ['store_bytes', 'Size of the store.', (node) => node.storeBytes],
+  ['once_records', 'Records of idempotency keys in the store.', (node) => node.onceRecords],
+  ['once_bytes', 'Their part of the size of the store.', (node) => node.onceBytes],
   ['used_ratio', 'Use of the fullest resource; 1 refuses new data.', (node) => node.usedRatio],
   ['nearly_full', 'Whether that use is 0.8 or more.', (node) => Number(node.usedRatio >= 0.8)],
   ['commands_applied_total', 'Commands applied.', (node) => node.commandsApplied],

@@ -41,7 +41,7 @@ export interface StoreSettings extends StoreLimits {
  * Raise it, with the data format, when a command gets another result. Entries of earlier rules must
  * keep theirs, as `test/store/rules.test.ts` checks.
  */
-export const presentRules = 4;
+export const presentRules = 5;
 
 /** Logs before data format 4 were written with these defaults, so they must never change. */
 const limits = {

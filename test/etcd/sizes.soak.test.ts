@@ -1,6 +1,8 @@
 /** A store on etcd with bursts, large values, a full etcd, and many things that have ended. */
+
 import { setImmediate } from 'node:timers/promises';
 import { queryObjects } from 'node:v8';
+import { onceRange } from '../../src/api/once-records.js';
 import type { RevisionChanges } from '../../src/api/store.js';
 import { EtcdLease } from '../../src/etcd/leases/lease.js';
 import { LockLine } from '../../src/etcd/locks/line.js';
@@ -51,7 +53,7 @@ withEtcd('an etcd that is full can be emptied, as its error says', async (t) => 
   const members = await small();
   await using store = await openEtcdStore(urlOf(members), patient);
   const [kept] = [await store.lock('a', { ttlMs: 600_000 }), await store.lock('b')];
-  await store.set('0', 1);
+  await store.set('0', 1, { once: 'first' });
   let error: RaftError | undefined;
   for (let at = 0; error === undefined; at += 1) {
     await store.set(`big/${at}`, new Uint8Array(20_000)).catch((one) => {
@@ -59,10 +61,12 @@ withEtcd('an etcd that is full can be emptied, as its error says', async (t) => 
     });
   }
 
-  t.regex(error.message, /delete .* compact .* defrag .* disarm/);
+  t.regex(error.message, /delete .*onceRange.* compact .* defrag .* disarm/);
   await using other = await openEtcdStore(urlOf(members), patient);
   const count = await other.count();
   t.true(await other.breakLock('b'));
+  t.is(await other.count(onceRange), 1);
+  t.like(await other.delete(onceRange), { deleted: 1 });
   const { deleted, revision } = await other.delete({ prefix: '' });
   await other.compact(revision);
   await ask(members, 'maintenance/defragment', {});

@@ -211,7 +211,7 @@ function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
   const { outcome: code, bytes, revision } = answer;
   switch (code) {
     case outcome.full:
-      return storeFull();
+      return storeFull(bytes);
     case outcome.answeredLongAgo:
     case outcome.sessionExpired:
       return sessionExpired(batch);

@@ -18,7 +18,7 @@ import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { changeKey, deleteSpan, isNew, isSpanUnchanged, problemWith } from './key-commands.js';
 import { isUsed, keepRecord, notes, recordOfFailure, recordWith } from './once-command.js';
-import { exceeds, leaseBytes } from './quota.js';
+import { answerFull, exceeds, leaseBytes } from './quota.js';
 
 /** What is known of the commands so far. */
 interface Progress {
@@ -64,7 +64,8 @@ export function* doCommit(state: State, batch: BatchReader, answer: AnswerWriter
   }
   batch.returnTo(place, commandsLeft);
   if (progress.problem !== undefined) {
-    answer.push(progress.problem);
+    if (progress.problem === outcome.full) answerFull(state, answer);
+    else answer.push(progress.problem);
     while (!refuse(state, batch, answer, progress)) yield;
     return;
   }

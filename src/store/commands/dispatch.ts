@@ -17,7 +17,7 @@ import { adoptImport, stagePart } from './import-commands.js';
 import { changeKey, deleteSpan, isForKeys, problemWith } from './key-commands.js';
 import { doForLeases, isForLeases } from './lease-commands.js';
 import { loggedMachine } from './logged-machine.js';
-import { exceeds } from './quota.js';
+import { answerFull, exceeds } from './quota.js';
 import { skipRevisions } from './revision-skip.js';
 
 /**
@@ -32,16 +32,18 @@ export function doCommand(
 ): Work | undefined {
   const { contents } = state;
   const mayExceed = contents.bytesMax < Number.POSITIVE_INFINITY || command.op === op.full;
-  if (mayExceed && exceeds(command, contents)) answer.push(outcome.full);
+  if (mayExceed && exceeds(command, contents)) answerFull(state, answer);
   else if (command.op === op.set || isForKeys(command)) doForKey(state, command, answer);
   else return doOther(state, command, index, answer);
   return undefined;
 }
 
-function doForKey({ contents, time }: State, command: BatchReader, answer: AnswerWriter): void {
+function doForKey(state: State, command: BatchReader, answer: AnswerWriter): void {
+  const { contents, time } = state;
   const problem = problemWith(contents, command);
   if (problem !== undefined) {
-    explain(contents, problem, command, answer);
+    if (problem === outcome.full) answerFull(state, answer);
+    else explain(contents, problem, command, answer);
     return;
   }
   contents.records.revision += 1;

@@ -5,9 +5,13 @@
  * the state machine never sees the option. The leader writes the limit into the log, where it holds
  * until the next one, or until the `clock` command with which each leader begins.
  */
+import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import { isOnceShare } from '../../protocol/once-keys.js';
+import { outcome } from '../../protocol/outcome.js';
 import type { Contents } from '../contents.js';
 import { valueBytesOf, versionHeadBytes } from '../keys/version.js';
+import type { State } from '../state.js';
 
 /**
  * Nobody knows whether a command of a custom machine adds data or removes some. One that removes
@@ -60,4 +64,15 @@ export function exceeds(command: BatchReader, { records, bytesMax }: Contents): 
   if (version === 0) return wanted + versionHeadBytes > bytesMax;
   const growth = valueEnd - keyEnd - valueBytesOf(records.memory, version);
   return growth > 0 && byteLength + growth > bytesMax;
+}
+
+/**
+ * Adds `outcome.full` to an answer, with the share of the records of `once` if they are a cause.
+ * Sessions keep answers, so an entry of the rules before 5 must get the answer that it got then.
+ */
+export function answerFull({ contents, settings }: State, answer: AnswerWriter): void {
+  const { once, size, byteLength } = contents.records;
+  const isCause = isOnceShare(once.count, size) || isOnceShare(once.byteLength, byteLength);
+  if (!isCause || (settings.rules ?? 0) < 5) answer.push(outcome.full);
+  else answer.push(outcome.full, numbersAsBytes(once.count, size, once.byteLength, byteLength));
 }

@@ -28,7 +28,9 @@ import { type ChangeNumber, column, History, type RowVisitor, rowWords } from '.
 import { ByteOrdering, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
 import { type ByteSource, findKey, hashOf, isKey, KeyTable, partOf } from './key-table.js';
 import { KeyView, keyHeadBytes } from './key-view.js';
+import { isRecordKey, OnceUsage } from './once-usage.js';
 import {
+  beforeOf,
   createRevisionOf,
   deadlineAt,
   deleted,
@@ -59,6 +61,7 @@ export class Records extends KeyView<Pages> {
   size = 0;
   /** Bytes of all keys and their newest values, each with what a snapshot adds. */
   byteLength = 0;
+  readonly once: OnceUsage = new OnceUsage();
   /** The keys of the entry that is applied, probably; none once a key was removed. */
   readonly #prefetched = new Int32Array(prefetchedMax);
   #prefetchedCount = 0;
@@ -386,11 +389,21 @@ export class Records extends KeyView<Pages> {
       memory.floats[version + 2] = -createRevisionOf(memory, version);
     }
     this.byteLength += versionBytes(0, leaseId) - versionBytes(0, leaseBefore);
+    if (isRecordKey(memory, key)) {
+      const bytesBefore = this.#leasedBytes(key, beforeOf(memory, version), leaseBefore);
+      this.once.note(bytesBefore, this.#leasedBytes(key, version, leaseId));
+    }
     const hasLeft = leaseBefore !== 0 && leaseBefore !== leaseId;
     if (hasLeft) leased.remove(key, leaseBefore);
     memory.words[2 * key] = version;
     if (leaseId !== 0 && leaseId !== leaseBefore) leased.add(key, leaseId);
     if (hasLeft) this.#onLeft(leaseBefore);
+  }
+
+  /** What a version adds to `byteLength`; 0 if it has no lease. */
+  #leasedBytes(key: Address, version: Address, leaseId: number): number {
+    if (leaseId === 0) return 0;
+    return this.keyBytes(key) + versionBytes(valueBytesOf(this.memory, version), leaseId);
   }
 
   #seek(bytes: Buffer, start: number, end: number): KeyPosition {

@@ -2,9 +2,10 @@
 import { join } from 'node:path';
 import { sayOutcome } from '../../../src/cli/commands/store/write-outcome.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
-import { createCluster, RaftError } from '../../../src/index.js';
+import { createCluster, onceRange, RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
 import { soak, test } from '../../soak.js';
+import { until } from '../../until.js';
 import { balsa, lineWith, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 import { closedPlace, newPlace } from './stores.js';
@@ -36,6 +37,7 @@ test.serial('a command line that names no store, or all keys to delete, is refus
     [['delete', '--gt', '', '--data-dir', 'a'], /--gt/],
     [['delete', '--gte', '""', '--quoted', '--data-dir', 'a'], /not empty/],
     [['delete', 'a', '--lt', 'b', '--data-dir', 'a'], /--lt is given beside a key/],
+    [['delete', 'a', '--once-records', '--data-dir', 'a'], /--once-records is given beside/],
     [['get', 'a\ufffd', '--data-dir', 'a'], /expected UTF-8/],
     [['get', '-\u001b[2J'], /unknown option '-\\u001b\[2J'/],
   ] as const;
@@ -72,6 +74,23 @@ soak('bounds narrow the prefix of keys, delete and watch', async (t) => {
   t.is(await printed('delete --prefix b/ --lt b/3'), '2\n');
   const watched = await printed('watch --prefix b/ --lte b/1 --since 2 --limit 1');
   t.is(watched, '{"type":"delete","key":"b/1","revision":3}\n');
+});
+
+soak('status names the records that fill a store, and its advice frees them', async (t) => {
+  const place = newPlace(t, { storeBytesMax: 2 ** 15 });
+  await using cluster = await place.open();
+  const write = (at: number) => cluster.set('key', 1, { once: `${at}` });
+  await Promise.allSettled(Array.from({ length: 400 }, (_, at) => write(at)));
+  const count = await cluster.count(onceRange);
+  await until(() => cluster.status().nodes[0].onceRecords === count);
+
+  const { stdout } = await place.run('status');
+  t.regex(stdout, /once records +once bytes/);
+  t.regex(stdout, new RegExp(`${count} records of once .* "balsa delete --once-records"`));
+  t.regex((await place.run('set', 'new', 'x'.repeat(500))).stderr, /--once-records/);
+  t.is((await place.run('delete', '--once-records')).stdout, `${count}\n`);
+  t.like(await write(400), { succeeded: true });
+  t.is(await cluster.count(), 1);
 });
 
 soak('conditions, deadlines, ranges and the past do what their options do', async (t) => {

@@ -4,10 +4,12 @@ import {
   type Cluster,
   type ClusterEvent,
   createCluster,
+  onceRange,
   type RaftError,
 } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
 import { soak, test } from '../../soak.js';
+import { until } from '../../until.js';
 
 const storeBytesMax = 2 ** 20;
 const small = { threads: 0, storeBytesMax, entryBytesMax: 2 ** 16, logBytesMax: 2 ** 21 } as const;
@@ -64,6 +66,39 @@ test.serial('a full store refuses every call that adds data', async (t) => {
 
   t.is(await cluster.count({}), count);
   t.deepEqual(await cluster.get('file/0'), value);
+});
+
+test.serial('a store that is full of records of once says so, and can be emptied', async (t) => {
+  await using cluster = await createCluster({ ...small, size: 1, storeBytesMax: 2 ** 13 });
+  const write = (at: number) => cluster.set('key', 1, { once: `${at}`.padEnd(500, '.') });
+  const count = await untilFull(write);
+  await cluster.delete({ prefix: '' });
+
+  for (const call of [() => cluster.set('new', new Uint8Array(1_000)), () => write(count)]) {
+    const message = new RegExp(`records of once are ${count} of its ${count} keys.*onceRange`);
+    const { details } = await t.throwsAsync(call, { ...full, message });
+    t.is(details.resource, 'store');
+  }
+  await until(() => cluster.status().nodes.every((node) => node.onceBytes === node.storeBytes));
+  t.like(cluster.status().nodes[0], { onceRecords: count });
+  t.regex(
+    await cluster.prometheus(),
+    new RegExp(`^balsa_node_once_records\\{.*\\} ${count}$`, 'm'),
+  );
+  t.like(await cluster.delete(onceRange), { deleted: count });
+  t.like(await write(count), { succeeded: true });
+});
+
+soak('records of once that expire leave the status', async (t) => {
+  await using cluster = await createCluster(small);
+  const recordsOfNodes = () => cluster.status().nodes.map((node) => node.onceRecords);
+
+  await cluster.set('key', 1, { once: { key: 'brief', ttlMs: 1 } });
+  await cluster.set('key', 2, { once: 'lasting' });
+
+  await until(async () => (await cluster.count(onceRange)) === 1);
+  await cluster.waitForConverged();
+  await t.notThrowsAsync(until(() => recordsOfNodes().join() === '1,1,1'));
 });
 
 soak('a full store still releases, compacts, exports and deletes', async (t) => {

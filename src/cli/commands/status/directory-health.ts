@@ -2,7 +2,8 @@
 
 import type { Operator } from '../../../cluster/shared/operator.js';
 import { isRaftError } from '../../../errors.js';
-import { percent } from '../../../format/figures.js';
+import { count, percent } from '../../../format/figures.js';
+import { isOnceShare } from '../../../protocol/once-keys.js';
 import { callGateway } from '../../../sharing/socket/operator-messages.js';
 import type { NodeStatus } from '../../../status/status.js';
 import { openDirectory } from '../../open-directory.js';
@@ -91,10 +92,15 @@ function disputeOf({ id, isDiverged }: NodeStatus): Problem | undefined {
   return { code: 'RAFT_STORAGE_CORRUPT', message };
 }
 
-function fullnessOf({ id, usedRatio }: NodeStatus): Problem | undefined {
+function fullnessOf(node: NodeStatus): Problem | undefined {
+  const { id, usedRatio, storeBytes, onceRecords = 0, onceBytes = 0 } = node;
   if (usedRatio < fullRatio) return undefined;
   const message = `${id} is ${percent(usedRatio)} full; new data is refused if it does not fit`;
-  return { code: 'RAFT_OVERLOADED', message };
+  const records =
+    `. ${count(onceRecords)} records of once are ${percent(onceBytes / storeBytes)} of its bytes. ` +
+    '"balsa delete --once-records" frees them; a repeat of an earlier write is then done again';
+  const isOfRecords = isOnceShare(onceBytes, storeBytes);
+  return { code: 'RAFT_OVERLOADED', message: isOfRecords ? message + records : message };
 }
 
 function rowOf(node: NodeStatus, problem: Problem | undefined): NodeHealth {
@@ -103,7 +109,10 @@ function rowOf(node: NodeStatus, problem: Problem | undefined): NodeHealth {
   if (state === 'down' || state === 'starting') {
     return nodeHealth({ id, state: 'down' }, { problem: problem ?? null });
   }
-  const { storeBytes, usedRatio } = node;
+  const { storeBytes, usedRatio, onceRecords = null, onceBytes = null } = node;
   const figures = { role, term, lastLogIndex, commitIndex, lastApplied, storeBytes, usedRatio };
-  return nodeHealth({ id, state }, { ...figures, problem: problem ?? null });
+  return nodeHealth(
+    { id, state },
+    { ...figures, onceRecords, onceBytes, problem: problem ?? null },
+  );
 }

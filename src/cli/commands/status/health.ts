@@ -18,6 +18,9 @@ export interface NodeHealth {
   readonly commitIndex: number | null;
   readonly lastApplied: number | null;
   readonly storeBytes: number | null;
+  /** The records of `once`, and their part of `storeBytes`. */
+  readonly onceRecords: number | null;
+  readonly onceBytes: number | null;
   /** At 1, new data is refused. */
   readonly usedRatio: number | null;
   readonly problem: Problem | null;
@@ -38,7 +41,7 @@ export function nodeHealth(
   known: Partial<NodeHealth>,
 ): NodeHealth {
   const indexes = { lastLogIndex: null, commitIndex: null, lastApplied: null };
-  const usage = { storeBytes: null, usedRatio: null };
+  const usage = { storeBytes: null, onceRecords: null, onceBytes: null, usedRatio: null };
   return { id, state, role: null, term: null, ...indexes, ...usage, problem: null, ...known };
 }
 
@@ -65,11 +68,16 @@ export function healthLines(place: string, health: Health): string[] {
   const { nodes, problems } = health;
   const number = (value: number | null): string => (value === null ? '' : count(value));
   const table = withoutEmpty({
-    head: ['node', 'state', 'role', 'term', 'log', 'commit', 'applied', 'bytes', 'full', 'problem'],
+    head: [
+      ...['node', 'state', 'role', 'term', 'log', 'commit', 'applied', 'bytes'],
+      ...['once records', 'once bytes', 'full', 'problem'],
+    ],
     rows: nodes.map((node) => [
       ...[node.id, node.state, node.role ?? ''],
       ...[node.term, node.lastLogIndex, node.commitIndex, node.lastApplied].map(number),
       number(node.storeBytes),
+      // A store without records gets no columns for them.
+      ...[node.onceRecords || null, node.onceBytes || null].map(number),
       node.usedRatio === null ? '' : percent(node.usedRatio),
       node.problem?.code ?? '',
     ]),

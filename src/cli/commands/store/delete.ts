@@ -1,5 +1,6 @@
 /** `balsa delete`: deletes a key, or a range of keys. */
-import { invalidOption, optional, text, whole } from '../../../options/options.js';
+import { onceRange } from '../../../api/once-records.js';
+import { flag, invalidOption, optional, text, whole } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -20,6 +21,10 @@ export const deleteCommand: CommandMaker = define({
     upgrade: upgradeFlag,
     prefix: setting('delete all keys that begin with this', optional(text('a string, not empty'))),
     ...boundFlags,
+    onceRecords: setting(
+      'delete all records of idempotency keys; a repeat of an earlier write is then done again',
+      flag(false),
+    ),
     ifRevision: setting('only if the key has this revision', optional(whole({ min: 0 }))),
   },
   examples: `
@@ -27,7 +32,11 @@ Examples:
   balsa delete user/7 --data-dir data
   balsa delete --prefix session/ --data-dir data`,
   run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
-    const keys = keysOfWords(word, flags);
+    const named = keysOfWords(word, flags);
+    if (flags.onceRecords && named !== undefined) {
+      throw invalidOption('--once-records', 'is given beside a key or a range', 'one of them');
+    }
+    const keys = flags.onceRecords ? onceRange : named;
     // A variable that is not set must not delete the whole store.
     if (keys === undefined || (typeof keys === 'object' && Object.values(keys).includes(''))) {
       throw invalidOption(

@@ -1,0 +1,10 @@
+/** The public name of the keys that `protocol/once-keys.ts` describes. */
+import { onceStart } from '../protocol/once-keys.js';
+import { keyText } from './key-range.js';
+
+/**
+ * The range of the records of `once`, which other ranges leave out. `store.count(onceRange)` counts
+ * them, and `store.delete(onceRange)` frees their room, also in a full store. After that, a repeat
+ * of an earlier write is done again.
+ */
+export const onceRange: { readonly prefix: string } = Object.freeze({ prefix: keyText(onceStart) });
