@@ -112,6 +112,7 @@ test('the examples in TypeScript, typed values and a store of 0.2.0 compile unde
 /** What the examples of the reference leave to the program, with the types that it would have. */
 const given = `
   declare const store: import('balsa').BalsaStore, cluster: import('balsa').Cluster;
+  declare const tx: import('balsa').BalsaTransaction;
   declare const app: import('express').Express, secret: string;
   declare const session: typeof import('express-session');
   declare const rateLimit: typeof import('express-rate-limit').rateLimit;

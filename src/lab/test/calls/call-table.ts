@@ -1,9 +1,11 @@
 /** The table of the store's methods, with the calls of the objects that a store returns. */
+
+import type { BalsaTransaction } from '../../../api/balsa-store.js';
 import { type MethodRow, methodTable, type Role } from '../../../api/method-table.js';
-import type { Atomic, Transaction } from '../../../api/store.js';
+import type { Atomic } from '../../../api/store.js';
 import type { MachineClient } from '../../../client/client.js';
 
-type Name = keyof Atomic | keyof Transaction | keyof MachineClient | 'release' | 'readIndex';
+type Name = keyof Atomic | keyof BalsaTransaction | keyof MachineClient | 'release' | 'readIndex';
 
 const request = { effect: 'request', on: 'store', returns: 'promise' } as const;
 
