@@ -380,12 +380,8 @@ export class Replica {
     const message = decodeMessage(frame, from, this.#options.self.id);
     if (message === undefined) return;
     // What cannot be stored is not heard: the leader probes again later, when there is room.
-    if (
-      message.kind === 'append-entries' &&
-      !this.#space.hasSpaceFor(frame.end - frame.start, 'store')
-    ) {
-      return;
-    }
+    const isAppend = message.kind === 'append-entries';
+    if (isAppend && !this.#space.hasSpaceFor(frame.end - frame.start, 'store')) return;
     if (this.#isLeader && isResponse(message)) this.#wakes.answered(frame.source);
     this.#raft.step(message);
   }
