@@ -74,6 +74,8 @@ export class KeyLocker {
   /** What it has told, and what it was told by those whose locks it took over. */
   readonly #told = new Map<string, Observation>();
   #heard: Map<string, Observation> | undefined;
+  /** The keys that it has waited for in order to write them. */
+  #wanted: Set<string> | undefined;
   isOver = false;
 
   constructor(locks: KeyLocks) {
@@ -93,6 +95,13 @@ export class KeyLocker {
       await this.#wait;
     }
     return newest(this.latest(key), this.#heard?.get(key));
+  }
+
+  /** As `take`. From now on it keeps its place in the line of the key when others `share` it. */
+  async takeToWrite(key: string): Promise<void> {
+    this.#wanted ??= new Set();
+    this.#wanted.add(key);
+    await this.take(key);
   }
 
   /** Takes the key if nobody holds it. True if so, and if `take` would know nothing of it. */
@@ -125,13 +134,18 @@ export class KeyLocker {
     if (lock) lock.observation = newest(lock.observation, observation);
   }
 
-  /** It did not and will not change the key: all who wait for it may go on together. */
+  /**
+   * It did not and will not change the key: all who wait to read it may go on together. Writers
+   * would only make each other run again, once for each reader among them.
+   */
   share(key: string): void {
     const lock = this.#release(key);
     if (lock === undefined) return;
-    this.#locks.byKey.delete(key);
-    lock.timer?.[Symbol.dispose]();
-    for (const waiting of lock.waiting) this.#letGo(waiting);
+    for (const waiting of lock.waiting.splice(0)) {
+      if (waiting.locker.#wanted?.has(key)) lock.waiting.push(waiting);
+      else this.#letGo(waiting);
+    }
+    this.#pass(lock);
   }
 
   /** Releases all its locks. */

@@ -158,7 +158,7 @@ class Runs<T> {
     const { reads, ranges, writes } = run;
     // What a key lock has told may be what has led the run into the past.
     if (run.isOutdated) return alone;
-    for (const name of this.#lackingLocks(run)) await this.#locker.take(name);
+    for (const name of this.#lackingLocks(run)) await this.#locker.takeToWrite(name);
     // The caller may have heard meanwhile that nothing is done.
     this.#deadline.throwIfReached();
     // A run that writes nothing has its place in the order at the revision that it has read.

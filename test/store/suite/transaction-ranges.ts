@@ -336,6 +336,31 @@ function testCrowds(fact: Fact, longFact: Fact): void {
       });
     }
   }
+
+  const guestsOf = {
+    range: async (tx: BalsaTransaction) =>
+      (await all(tx.entries({ prefix }))).map(({ value }) => value),
+    key: async (tx: BalsaTransaction) => (await tx.get<number[]>('guests')) ?? [],
+  };
+  for (const [what, read] of Object.entries(guestsOf)) {
+    fact(`callers that write nothing do not dissolve the line for a ${what}`, async (t, stage) => {
+      const { store } = stage;
+      let runs = 0;
+      const book = (at: number) => async (tx: BalsaTransaction) => {
+        const guest = at >> 1;
+        runs += 1;
+        const guests = await read(tx);
+        if (guests.includes(guest)) return;
+        tx.set(prefix + at, guest);
+        if (what === 'key') tx.set('guests', [...guests, guest]);
+      };
+
+      await Promise.all(Array.from({ length: 40 }, (_, at) => store.transaction(book(at))));
+
+      t.is(await store.count({ prefix }), 20);
+      t.true(runs <= 80, `${runs} runs`);
+    });
+  }
 }
 
 function testLimits(fact: Fact, longFact: Fact): void {
