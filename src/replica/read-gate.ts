@@ -44,9 +44,9 @@ export class ReadGate {
     return mayWait && (expiry.isBehind || expiry.hasDoubtfulPeers);
   }
 
-  /** Whether only the leader can tell if this state may be read. */
+  /** Whether only a leader that has caught up can tell if this state may be read. */
   get isUnsure(): boolean {
-    return this.stage === 'following' && this.#parts.expiry.isBehind;
+    return !this.hasCaughtUp && this.#parts.expiry.isBehind;
   }
 
   /** Whether a read may wait for the delete of a key. A log that stays full must not end reads. */
