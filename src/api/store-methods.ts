@@ -26,6 +26,7 @@ import {
   remainderOf,
 } from './call-options.js';
 import { CallQueue } from './call-queue.js';
+import { Contention } from './contention.js';
 import { KeyLocks, type Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import { Nesting } from './nesting.js';
@@ -71,6 +72,7 @@ interface Common extends EngineOptions {
   /** Checks the options of each method. */
   readonly options: MethodOptions;
   readonly keyLocks: KeyLocks;
+  readonly contention: Contention;
   readonly nesting: Nesting;
   /** The writes that others of their keys have to wait for. */
   readonly order: CallQueue;
@@ -103,6 +105,7 @@ export abstract class StoreMethods implements BalsaStore {
             ...origin,
             options: methodOptions(origin),
             keyLocks: new KeyLocks(origin.clock),
+            contention: new Contention(origin.clock),
             nesting: new Nesting(),
             order: new CallQueue({ ...origin, clock: origin.limitClock ?? origin.clock }),
           };

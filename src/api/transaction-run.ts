@@ -302,11 +302,7 @@ export class TransactionRun implements BalsaTransaction {
   }
 
   async #ask(key: Uint8Array, revision: number): Promise<Observation> {
-    const call = { ...this.#call, consistency: 'linearizable' } as const;
-    const query = { ...oneEntry(spanOfKey(key), revision), isRaw: true };
-    const page = await this.#readPage(query, call);
-    const entry = page.entries[0] as RawEntry | undefined;
-    return observationOf(entry?.value, entry?.revision ?? 0, revision || page.revision);
+    return await ask((query, call) => this.#readPage(query, call), key, revision, this.#call);
   }
 
   async #readPage(query: PageQuery, call: ReadCall): Promise<Page> {
@@ -317,6 +313,29 @@ export class TransactionRun implements BalsaTransaction {
       throw error;
     }
   }
+}
+
+/** What a key is at present, outside of any run. */
+export async function lookAt(
+  engine: RunEngine,
+  key: string,
+  call: CheckedCall,
+): Promise<Observation> {
+  return (
+    engine.observe(key, 0, call) ?? (await ask(engine.readPage, keyBytes(key, engine), 0, call))
+  );
+}
+
+async function ask(
+  readPage: ReadPage,
+  key: Uint8Array,
+  revision: number,
+  call: CheckedCall,
+): Promise<Observation> {
+  const query = { ...oneEntry(spanOfKey(key), revision), isRaw: true };
+  const page = await readPage(query, { ...call, consistency: 'linearizable' });
+  const entry = page.entries[0] as RawEntry | undefined;
+  return observationOf(entry?.value, entry?.revision ?? 0, revision || page.revision);
 }
 
 export function tooMany(what: 'reads' | 'writes', count: string, most: number): RaftError {

@@ -11,6 +11,7 @@ import { CallDeadline } from '../time/call-deadline.js';
 import type { Clock } from '../time/clock.js';
 import type { BalsaTransaction } from './balsa-store.js';
 import type { CheckedCall, WriteCall } from './call-options.js';
+import { Contender, type Contention } from './contention.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
 import { anyKey, keyBytes } from './key-range.js';
 import type { Nesting } from './nesting.js';
@@ -18,7 +19,7 @@ import type { CommitResult, StoreOperation } from './operation.js';
 import type { TransactionOptions } from './store.js';
 import type { TimeLimits } from './time-limits.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
-import { type Known, type RunEngine, TransactionRun, tooMany } from './transaction-run.js';
+import { type Known, lookAt, type RunEngine, TransactionRun, tooMany } from './transaction-run.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
 import { failureOf, outcomeSaidBy } from './write-outcome.js';
 import { OnceUse } from './writes/once.js';
@@ -30,6 +31,7 @@ export interface TransactionEngine extends RunEngine {
   /** Aborted when the store is closed. */
   readonly closing: AbortSignal;
   readonly keyLocks: KeyLocks;
+  readonly contention: Contention;
   readonly nesting: Nesting;
   /** Commits in its turn, if the locks of the call are held. */
   readonly write: (operations: readonly StoreOperation[], call: WriteCall) => Promise<CommitResult>;
@@ -85,6 +87,7 @@ class Runs<T> {
   readonly #readCall: WriteCall & InTransaction;
   readonly #code: Code<T>;
   readonly #locker: KeyLocker;
+  readonly #contender: Contender;
   readonly #progress: Progress = { runs: 0, isCommitting: false };
   readonly #deadline: CallDeadline;
   #run: TransactionRun | undefined;
@@ -99,6 +102,7 @@ class Runs<T> {
     this.#readCall = { ...call, beganMs: engine.clock.nowMs() };
     this.#code = code;
     this.#locker = new KeyLocker(engine.keyLocks);
+    this.#contender = new Contender(engine.contention, call);
     this.#deadline = new CallDeadline({
       clock: engine.limits,
       signals: [call.signal, engine.closing],
@@ -172,7 +176,25 @@ class Runs<T> {
     if (writes.size === 0 && run.isProven && this.#call.lock === undefined) return undefined;
     if (writes.size === 0 && !run.isProven && ranges.length > 0) return alone;
     if (reads.size > this.#engine.operationsMax && writes.size === 0) return alone;
+    for (const [key, { revision }] of reads) {
+      const mustWait = writes.has(key) && this.#contender.mustWait(key);
+      const next = mustWait ? await this.#waitFor(key, revision) : undefined;
+      if (next) return next;
+    }
     return await this.#commit(run, guards);
+  }
+
+  /** Leaves a key to other clients. If they have changed it, resolves to what is known of it then. */
+  async #waitFor(key: string, revision: number): Promise<Known | undefined> {
+    let seen = observationOf(undefined, 0, 0);
+    const look = async (): Promise<number> => {
+      this.#deadline.throwIfReached();
+      seen = await lookAt(this.#engine, key, this.#call);
+      return seen.revision;
+    };
+    if (!(await this.#contender.wait(key, revision, look))) return undefined;
+    this.#locker.tell(key, seen);
+    return { observations: new Map([[key, seen]]), from: seen.since, isAlone: true };
   }
 
   /** Gives up the locks of what the run has only read. Returns those that it has yet to take. */
@@ -236,6 +258,7 @@ class Runs<T> {
     for (const guard of guards) operations.push(guard);
     for (const write of writes.values()) operations.push(write);
     this.#run?.release();
+    this.#contender.sent();
     const request = commit(operations, this.#call);
     if (writes.size > 0) this.#write = request;
     this.#progress.isCommitting = true;
@@ -249,6 +272,7 @@ class Runs<T> {
     const { succeeded, revision, entries = [] } = result;
     this.#progress.isCommitting = false;
     if (succeeded) {
+      this.#contender.won([...writes.keys()].filter((key) => reads.has(key)));
       for (const [key, write] of writes) {
         const read = reads.get(key);
         // Only the store knows the sum.
@@ -275,7 +299,10 @@ class Runs<T> {
     }
     const isAlone = observations.size < reads.size;
     const from = guards.length > 0 ? revision : latestOf([...observations.values()]);
-    return { observations, from, isAlone };
+    const [key, { revision: now = 0 } = {}] =
+      [...observations].find(([name, one]) => one.revision !== reads.get(name)?.revision) ?? [];
+    const mustWait = key !== undefined && writes.size > 0 && this.#contender.lost(key);
+    return (mustWait && (await this.#waitFor(key, now))) || { observations, from, isAlone };
   }
 }
 

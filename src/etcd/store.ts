@@ -114,6 +114,7 @@ export class EtcdStore extends StoreMethods {
       space,
       codec: codecs[codec],
       operationsMax: keysMax,
+      contention: this.common.contention,
       idempotencyKeys,
       ttlLeases,
     });

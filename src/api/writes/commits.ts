@@ -15,7 +15,8 @@ import {
 import type { Clock } from '../../time/clock.js';
 import { isOnceKey, remainderOf, type WriteCall } from '../call-options.js';
 import type { CallQueue } from '../call-queue.js';
-import { spanOfKey } from '../key-range.js';
+import { Contender, type Contention } from '../contention.js';
+import { keyText, spanOfKey } from '../key-range.js';
 import type { CommitCall, CommitResult, KeySpan, RawEntry, StoreOperation } from '../operation.js';
 import { oneEntry, type ReadPage } from '../pages.js';
 import { lockNotHeld } from '../refusal.js';
@@ -39,6 +40,7 @@ import {
 export interface PlanEngine extends WriteLimits {
   readonly clock: Clock;
   readonly order: CallQueue;
+  readonly contention: Contention;
   /** Whether commits happen in the order in which they are made. */
   readonly keepsOrder?: boolean | undefined;
   readonly closing: AbortSignal;
@@ -88,6 +90,7 @@ class Commits {
   readonly #plan: Plan;
   readonly #range: KeySpan | undefined;
   readonly #remainder: () => WriteCall;
+  readonly #contender: Contender;
   #isFirst = true;
   /** The revision of a record that this write may replace. */
   #replaced = 0;
@@ -97,6 +100,7 @@ class Commits {
     this.#write = write;
     this.#plan = plan;
     this.#range = range;
+    this.#contender = new Contender(engine.contention, write.call);
     this.#remainder = remainderOf(write.call, engine.clock);
   }
 
@@ -105,6 +109,8 @@ class Commits {
     const { reads, decide } = this.#plan;
     for (;;) {
       const found = reads.length > 0 ? await Promise.all(reads.map((key) => this.#read(key))) : [];
+      const busy = reads.findIndex((key) => this.#contender.mustWait(keyText(key)));
+      if (busy >= 0 && (await this.#waitFor(busy, found[busy]))) continue;
       let step: Step;
       try {
         step = decide(found);
@@ -134,9 +140,11 @@ class Commits {
       ...found.flatMap((entry, at) => checkOf(reads[at] as Uint8Array, entry?.revision ?? 0)),
     ];
     const record = use && refusal === undefined ? [this.#recordOf(use, effect)] : [];
+    this.#contender.sent();
     const result = await this.#commit([...guards, ...operations, ...record], effect);
     const { succeeded, revision, entries = [], deleted } = result;
     const index = once ? revision : result.index;
+    if (succeeded && operations.length > 0) this.#contender.won(reads.map(keyText));
     if (succeeded && refusal !== undefined) throw refusal;
     if (succeeded && (deleted === undefined || !effect.succeeded))
       return { ...effect, revision, index };
@@ -145,10 +153,22 @@ class Commits {
     const [first] = entries;
     if (use && (first?.revision ?? 0) !== this.#replaced) return this.#repeated(use, first);
     const seen = entries.slice(once ? 1 : 0);
-    if (found.some((entry, at) => entry?.revision !== seen[at]?.revision)) return undefined;
+    const changed = found.findIndex((entry, at) => entry?.revision !== seen[at]?.revision);
+    if (changed >= 0) {
+      const mustWait = this.#contender.lost(keyText(reads[changed] as Uint8Array));
+      if (mustWait) await this.#waitFor(changed, seen[changed]);
+      return undefined;
+    }
     const failed = { succeeded: false, entries: entries.slice(guards.length) };
     if (once === undefined || !recordsFailure(method)) return { ...failed, revision, index };
     return await this.#try({ operations: [], effect: failed }, []);
+  }
+
+  /** Leaves a key of `reads`, which is as in `entry`, to other clients. True if they have changed it. */
+  #waitFor(at: number, entry: StoreEntry | undefined): Promise<boolean> {
+    const key = this.#plan.reads[at] as Uint8Array;
+    const look = async (): Promise<number> => (await this.#read(key))?.revision ?? 0;
+    return this.#contender.wait(keyText(key), entry?.revision ?? 0, look);
   }
 
   async #commit(operations: readonly StoreOperation[], effect: Effect): Promise<CommitResult> {

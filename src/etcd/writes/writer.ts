@@ -22,12 +22,13 @@ import { keyOfLock } from '../locks/held-lock.js';
 import { type KeyValue, partsOf, type RangeReader } from '../locks/lock-keys.js';
 import { type WriteAttempts, withAttempts } from './attempts.js';
 import { allows, Conditions, type Found } from './conditions.js';
+import { type CounterParts, Counters } from './counters.js';
 import type { IdempotencyKeys, WriteAnswer } from './idempotency-keys.js';
 import { checkComparisons, type RangeState, stateOf } from './range-guards.js';
 import { type LeaseParts, WriteLeases } from './write-leases.js';
 
 /** What the writer needs of its store. */
-export interface WriterParts extends LeaseParts {
+export interface WriterParts extends LeaseParts, CounterParts {
   readonly codec: Codec;
   /** The most comparisons of one write. */
   readonly operationsMax: number;
@@ -165,16 +166,15 @@ export class Writer {
     { leases, remaining, known, attempts }: WriteContext,
   ): Promise<Written> {
     const { space, codec, operationsMax } = this.#parts;
-    const increments = operations.filter((one) => one.kind === 'increment');
-    const keys = increments.map(({ key }) => space.inside(key));
+    const counters = new Counters(this.#parts, operations, remaining);
+    const { increments } = counters;
     const guards = operations.filter((one) => one.kind === 'range');
     for (const { count } of guards) checkComparisons(count + guards.length, operationsMax);
-    let counters =
-      known ?? (await Promise.all(keys.map((key) => this.#counterAt(key, remaining()))));
+    if (increments.length > 0) await counters.begin(known);
     let found: Found | undefined;
     for (;;) {
       const isText = codec !== codecs.balsa;
-      const totals = increments.map((one, at) => sumOf(one, counters[at] as Counter, isText));
+      const totals = increments.map((one, at) => sumOf(one, counters.known[at] as Counter, isText));
       const sums = totals.filter((sum) => sum !== undefined);
       const ranges = guards.length > 0 ? await this.#statesOf(guards, remaining) : [];
       const conditions = new Conditions(operations, space, { sums, ranges, found });
@@ -193,8 +193,10 @@ export class Writer {
         const parts = { space, sums, exists, leases: await leases.take(sums) };
         transaction = { compare, success: writesOf(operations, parts), failure };
       }
+      counters.sent();
       const { succeeded, revision, responses } = await this.send(transaction, remaining, attempts);
       if (succeeded) {
+        counters.won();
         const deleted = responses
           ? responses.reduce((sum, { deleteRange }) => sum + (deleteRange?.deleted ?? 0), 0)
           : await this.#countBefore(revision, transaction, remaining());
@@ -205,7 +207,7 @@ export class Writer {
       const entries = this.#verdictOn(operations, byName, { isStale });
       if (entries) return { succeeded, revision, entries, deleted: 0, sums };
       if (refused) throw notANumber(keyText(refused.key));
-      counters = keys.map((key) => counterOf(byName.get(nameOf(key))));
+      await counters.lost(byName);
       found = byName;
     }
   }
@@ -250,11 +252,6 @@ export class Writer {
     throw lockNotHeld(lock.name);
   }
 
-  async #counterAt(key: Uint8Array, call: CheckedCall): Promise<Counter> {
-    const { kvs } = await this.#parts.connection.call('range', { key }, call);
-    return counterOf(kvs[0]);
-  }
-
   /** How many keys a write has deleted whose answer was lost. */
   async #countBefore(
     after: number,
@@ -283,8 +280,4 @@ interface WriteContext {
   readonly remaining: () => CheckedCall;
   readonly known: readonly Counter[] | undefined;
   readonly attempts: WriteAttempts;
-}
-
-function counterOf(kv: KeyValue | undefined): Counter {
-  return { value: kv?.value, revision: kv?.modRevision ?? 0 };
 }

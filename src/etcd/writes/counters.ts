@@ -1,0 +1,97 @@
+/**
+ * The keys that one write increments. etcd cannot add, so the write needs their numbers, and fails
+ * if another client is faster. Then the clients take turns (`api/contention.ts`).
+ */
+import type { CheckedCall } from '../../api/call-options.js';
+import { Contender, type Contention } from '../../api/contention.js';
+import { keyText } from '../../api/key-range.js';
+import type { Connection } from '../connection/connection.js';
+import type { Counter, EtcdOperation, OperationOf } from '../connection/request.js';
+import { type KeySpace, nameOf } from '../key-space.js';
+import type { KeyValue } from '../locks/lock-keys.js';
+import type { Found } from './conditions.js';
+
+export interface CounterParts {
+  readonly connection: Connection;
+  readonly space: KeySpace;
+  readonly contention: Contention;
+}
+
+export class Counters {
+  readonly increments: readonly OperationOf<'increment'>[];
+  /** By increment. */
+  #known: Counter[] = [];
+  /** By increment. Absent if a guard has the key, because then its caller takes the turns. */
+  readonly #names: readonly (string | undefined)[];
+  readonly #parts: CounterParts;
+  readonly #remaining: () => CheckedCall;
+  readonly #contender: Contender;
+
+  constructor(
+    parts: CounterParts,
+    operations: readonly EtcdOperation[],
+    remaining: () => CheckedCall,
+  ) {
+    this.increments = operations.filter((one) => one.kind === 'increment');
+    const checks =
+      this.increments.length > 0 ? operations.filter((one) => one.kind === 'check') : [];
+    const checked = checks.map(({ key }) => keyText(key));
+    this.#names = this.increments
+      .map(({ key }) => keyText(key))
+      .map((name) => (checked.includes(name) ? undefined : name));
+    this.#parts = parts;
+    this.#remaining = remaining;
+    this.#contender = new Contender(parts.contention, remaining());
+  }
+
+  get known(): readonly Counter[] {
+    return this.#known;
+  }
+
+  /** Reads the numbers, unless the caller has a guess. */
+  async begin(guessed: readonly Counter[] | undefined): Promise<void> {
+    this.#known = [
+      ...(guessed ?? (await Promise.all(this.increments.map((_, at) => this.#read(at))))),
+    ];
+    const busy = this.#names.findIndex(
+      (name) => name !== undefined && this.#contender.mustWait(name),
+    );
+    if (busy >= 0) await this.#waitFor(busy);
+  }
+
+  sent(): void {
+    this.#contender.sent();
+  }
+
+  won(): void {
+    this.#contender.won(this.#names.filter((name) => name !== undefined));
+  }
+
+  /** Takes the numbers from the answer to a write that has failed. */
+  async lost(found: Found): Promise<void> {
+    const { space } = this.#parts;
+    const before = this.#known;
+    this.#known = this.increments.map(({ key }) => counterOf(found.get(nameOf(space.inside(key)))));
+    const at = this.#known.findIndex(({ revision }, each) => revision !== before[each]?.revision);
+    const name = this.#names[at];
+    if (name !== undefined && this.#contender.lost(name)) await this.#waitFor(at);
+  }
+
+  async #waitFor(at: number): Promise<void> {
+    const known = this.#known;
+    await this.#contender.wait(this.#names[at] as string, known[at]?.revision ?? 0, async () => {
+      known[at] = await this.#read(at);
+      return known[at].revision;
+    });
+  }
+
+  async #read(at: number): Promise<Counter> {
+    const { connection, space } = this.#parts;
+    const key = space.inside((this.increments[at] as OperationOf<'increment'>).key);
+    return counterOf((await connection.call('range', { key }, this.#remaining())).kvs[0]);
+  }
+}
+
+function counterOf(kv: KeyValue | undefined): Counter {
+  return { value: kv?.value, revision: kv?.modRevision ?? 0 };
+}

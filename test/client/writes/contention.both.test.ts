@@ -1,0 +1,54 @@
+/** Clients that all read and write one key take turns, however quick each of them is. */
+import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
+import { soak, test } from '../../soak.js';
+import { usualOptions } from '../simulated.js';
+
+/** The commits of each client in this time. The code of the `slow` one takes a round trip. */
+async function commitsOf(clients: number, inFlight: number, ms: number, slow = -1) {
+  const options = { ...usualOptions, latencyMs: { minMs: 0.2, maxMs: 0.5 } };
+  const cluster = new SimulatedCluster({ seed: 1, nodes: ['n1'], clients, options });
+  for (const node of cluster.nodes) node.start();
+  const { time } = cluster;
+  const counts = Array(clients).fill(0);
+  const seen: number[] = [];
+  let running = 0;
+  for (const [at, { store }] of cluster.clients.entries()) {
+    const add = async (tx) => {
+      const count = (await tx.get('n')) ?? 0;
+      if (at === slow) await store.readIndex();
+      tx.set('n', count + 1);
+      return count;
+    };
+    const work = async () => {
+      await store.set(`ready/${at}`, true);
+      const endMs = time.nowMs() + ms;
+      while (time.nowMs() < endMs) {
+        seen.push(await store.transaction(add));
+        if (time.nowMs() < endMs) counts[at] += 1;
+      }
+      running -= 1;
+    };
+    for (let call = 0; call < inFlight; call += 1, running += 1) void work();
+  }
+  cluster.stir();
+  while (running > 0 && (await cluster.step()));
+  cluster.discard();
+  return { counts, isExact: seen.sort((a, b) => a - b).every((count, at) => count === at) };
+}
+
+test('a slow client gets its turn beside one that never pauses between transactions', async (t) => {
+  const { counts, isExact } = await commitsOf(2, 2, 300, 1);
+
+  t.true(isExact);
+  t.true(Math.min(...counts) >= 16, `${counts}`);
+});
+
+soak('four clients share a key, and waste little, even if one is slow', async (t) => {
+  const [alone] = (await commitsOf(1, 1, 2_000)).counts;
+
+  const { counts, isExact } = await commitsOf(4, 8, 2_000, 3);
+
+  t.true(isExact);
+  t.true(Math.min(...counts) >= 0.3 * Math.max(...counts), `${counts}`);
+  t.true(counts.reduce((a, b) => a + b) >= 0.7 * alone, `${counts} against ${alone}`);
+});

@@ -1,0 +1,38 @@
+/** No caller of etcd starves beside one that keeps a key busy. */
+import { openEtcdStore } from '../../src/etcd/store.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from './members.js';
+
+const etcd = etcdOfFile(quickEtcd);
+let serial = 0;
+const calls = {
+  increment: (store) => store.increment('n'),
+  'increment with once': (store) => store.increment('n', 1, { once: `${serial++}` }),
+  transaction: (store) => store.transaction(async (tx) => tx.set('n', (await tx.get('n')) + 1)),
+  expire: (store) => store.expire('n', 600_000),
+  'increment in a transaction': (store) => store.transaction((tx) => tx.increment('n')),
+};
+
+for (const [name, call] of Object.entries(calls)) {
+  soakWithEtcd(`${name} ends beside a client that increments without a pause`, async (t) => {
+    const options = { prefix: name, requestTimeoutMs: 30_000 };
+    const url = urlOf(await etcd());
+    await using busy = await openEtcdStore(url, options);
+    await using other = await openEtcdStore(url, options);
+    let count = await busy.increment('n');
+    let isOver = false;
+    const load = Array.from({ length: 8 }, async () => {
+      for (; !isOver; count += 1) await busy.increment('n');
+    });
+
+    try {
+      for (let at = 0; at < 20; at += 1) await call(other);
+      // The busy client pauses after a streak of at most 160 commits, and then after shorter ones.
+      t.true(count < 20 * 160, `${count} increments of the busy client`);
+    } finally {
+      isOver = true;
+      await Promise.all(load);
+    }
+
+    t.is(await other.get('n'), count + (name === 'expire' ? 0 : 20));
+  });
+}
