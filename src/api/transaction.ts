@@ -297,7 +297,8 @@ class Runs<T> {
       observations.set(key, observation);
       this.#locker.tell(key, observation);
     }
-    const isAlone = observations.size < reads.size;
+    // A run that only checks could lose to the next writer in line again and again.
+    const isAlone = observations.size < reads.size || writes.size === 0;
     const from = guards.length > 0 ? revision : latestOf([...observations.values()]);
     const [key, { revision: now = 0 } = {}] =
       [...observations].find(([name, one]) => one.revision !== reads.get(name)?.revision) ?? [];

@@ -148,6 +148,23 @@ test('faults hit a store that is used after its run', async (t) => {
   t.true(Number(faults['lost-reply']) > 0);
 });
 
+soak('a transaction under faults has its ranges and increments', async (t) => {
+  const book = (guest: string) => (store: Client) => {
+    const code = async (tx) => {
+      if ((await tx.count({ prefix: 'seat/' })) < 2) tx.set(`seat/${guest}`, true);
+      tx.increment('requests');
+    };
+    return persist(() => store.transaction(code, { once: guest }));
+  };
+
+  await simulate({ seeds: 3, faults: ['lost-reply'] }, async ({ run }) => {
+    await Promise.all(['a', 'b', 'c'].map((guest) => run(guest, book(guest))));
+
+    const look = (tx) => Promise.all([tx.count({ prefix: 'seat/' }), tx.get('requests')]);
+    t.deepEqual(await run('d', (store) => persist(() => store.transaction(look))), [2, 3]);
+  });
+});
+
 test('drawn faults leave a node alone that the test has crashed or paused', async (t) => {
   for (const [kind, state] of [
     ['crash', 'down'],

@@ -358,7 +358,7 @@ function testCrowds(fact: Fact, longFact: Fact): void {
       await Promise.all(Array.from({ length: 40 }, (_, at) => store.transaction(book(at))));
 
       t.is(await store.count({ prefix }), 20);
-      t.true(runs <= 80, `${runs} runs`);
+      t.true(runs <= 3 * 40, `${runs} runs`);
     });
   }
 }
