@@ -1,0 +1,49 @@
+/** What a leader does with batches that have several commits. */
+import test from 'ava';
+import { AnswerReader } from '../../src/protocol/answer.js';
+import { outcomeName } from '../../src/protocol/outcome.js';
+import { Admission } from '../../src/replica/admission.js';
+import { Proposals } from '../../src/replica/proposals.js';
+import { nobody } from '../../src/replica/replies.js';
+import { shortage } from '../../src/replica/usage-monitor.js';
+import { StateMachine } from '../../src/store/state-machine.js';
+import { apply, del, payloadOf, set } from '../protocol/batches.js';
+
+const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
+
+test('with a full memory, a commit that only deletes passes, and no part of one that adds', (t) => {
+  const machine = new StateMachine();
+  apply(machine, 1, { commands: [set('a', 1), set('b', 1)] });
+  const usage = { look() {}, storeBytesMax: 2 ** 30, shortageOf: () => shortage.memory };
+  const options = { machine, raft: { heardPeers: [] }, self: { id: 'n1' } };
+  const admission = new Admission(options, usage, { hasSpaceFor: () => true });
+  const adding = commit(del('a'), set('c', 1));
+  const outcomes = [];
+
+  t.is(admission.admit(payloadOf([{ commands: [...adding, set('d', 1)] }]), 0), 'memory-full');
+  const admitted = admission.admit(payloadOf([{ commands: [...adding, ...commit(del('b'))] }]), 0);
+  machine.apply(admitted, { index: 2, term: 1 }, (answer) => {
+    const reader = new AnswerReader();
+    reader.reset({ bytes: Buffer.from(answer), start: 0, end: answer.length });
+    while (reader.next()) outcomes.push(outcomeName(reader.outcome));
+  });
+
+  t.deepEqual([outcomes[0], outcomes[3]], ['full', 'ok']);
+  t.deepEqual([...machine.entries().keys()], ['a']);
+});
+
+test('an entry ends with a batch that copies stored values, and the copies are counted', (t) => {
+  const proposals = new Proposals(2 ** 20);
+  const machine = new StateMachine();
+  const expire = { kind: 'expire', key: 'a', args: [1_000] };
+
+  proposals.add(payloadOf([{ commands: [set('a', 'x'.repeat(999))] }]), nobody, 0);
+  t.false(proposals.isFull);
+  proposals.add(payloadOf([{ commands: [expire, expire] }]), nobody, 0);
+  t.true(proposals.isFull);
+  const bytes = Buffer.from(proposals.takePayload().payload);
+  t.false(proposals.isFull);
+
+  machine.apply({ bytes, start: 0, end: bytes.length }, { index: 1, term: 1 });
+  t.deepEqual([machine.takeCopiedBytes(), machine.takeCopiedBytes()], [2_000, 0]);
+});
