@@ -2,15 +2,16 @@
  * The record that a key of `once` has in the store (docs/formats.md). The state machine writes it
  * for the embedded engine, and the client for etcd. Clients of earlier releases read it, too.
  *
- * `op.once` has the key of the record, and as its value the record of a success. Its arguments are
+ * `op.once` has the key of the record, and as its value the record of a success. If that is to have a
+ * `total` or a count of `deleted` keys, it ends with that member, which is 0. The arguments are
  * `ttlMs`, the position of the codec in `codecNames`, `valueBytesMax`, and the sum of `onceNotes`.
  */
 import { isRaftError } from '../errors.js';
-import { bufferOf, bytesIn, copyOf } from './bytes.js';
+import { bufferOf, bytesIn, copyBytes, copyOf } from './bytes.js';
 import { type Codec, codecs } from './codecs.js';
 import { hashOf } from './expected-value.js';
 import { writeUtf8 } from './text.js';
-import type { Value } from './value.js';
+import { type Value, valueToBytes } from './value.js';
 
 export interface OnceRecord<Result = Value> {
   /** The method that has used the key. */
@@ -95,6 +96,21 @@ export function storedRecord(
       bytesMax,
     );
   }
+}
+
+/**
+ * Puts a number in the place of the 0 that a stored record ends with. In MessagePack that is the last
+ * byte, and no length counts it. Decoding and encoding would take longer than the rest of the write.
+ */
+export function endingWith(stored: Uint8Array, codec: Codec, number: number): Uint8Array {
+  const isText = codec === codecs.json;
+  const sent = isText ? Buffer.from(codec.decode(stored) as string, 'base64') : stored;
+  // It begins with a tag.
+  const encoded = valueToBytes(number);
+  const bytes = Buffer.allocUnsafe(sent.length + encoded.length - 2);
+  bytes.set(sent);
+  copyBytes({ bytes: encoded, start: 1, end: encoded.length }, bytes, sent.length - 1);
+  return isText ? codec.encode(bytes.toString('base64')) : bytes;
 }
 
 /** Release 0.3.0 records the failed check of an atomic write. That does not use up the key. */

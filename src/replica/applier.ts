@@ -17,6 +17,8 @@ import { readerForInstall } from './snapshots/snapshot-reader.js';
 
 /** The keys of so many steps take 1 to 4 ms. */
 const stepsMax = 2_048;
+/** A start copies so many bytes of values in the time in which it replays one of the log. */
+const copiesPerLogByte = 16;
 
 /** A snapshot that is coming in: it is stored, and becomes the state. */
 interface Coming {
@@ -41,7 +43,7 @@ export class Applier {
   readonly #check: DigestCheck;
   #coming: Coming | undefined;
   #lastApplied: number;
-  /** The length of the entry that is being applied. Afterwards, also what it has copied. */
+  /** The length of the entry that is being applied. */
   #entryBytes = 0;
   /** Since this incarnation of the node began. */
   commandsApplied = 0;
@@ -134,10 +136,10 @@ export class Applier {
     if (this.#parts.machine.isBusy) return;
     this.commandsApplied += commands;
     this.#lastApplied += 1;
-    this.#entryBytes += this.#parts.machine.takeCopiedBytes();
-    if (this.#pacedUntil === 0) this.#pace.earn(this.#entryBytes);
+    const copiedBytes = this.#parts.machine.takeCopiedBytes();
+    if (this.#pacedUntil === 0) this.#pace.earn(this.#entryBytes + copiedBytes);
     else this.#pace.spend(this.#entryBytes, costOf.coldApply);
-    this.#checkpoint.note(this.#entryBytes);
+    this.#checkpoint.note(this.#entryBytes + Math.floor(copiedBytes / copiesPerLogByte));
     this.#check.applied(this.#lastApplied);
   }
 

@@ -15,6 +15,7 @@ import type { Decider } from '../../api/writes/key-writes.js';
 import type { OnceUse } from '../../api/writes/once.js';
 import { isBasic } from '../../api/writes/plans.js';
 import {
+  type Effect,
   isDeletion,
   type Outcome,
   recordsFailure,
@@ -71,11 +72,12 @@ export class CommitSender implements Decider {
     if (operations.length === 0 && !use) {
       return this.#client
         .now(call)
-        .then(({ revision, index }) => ({ ...success, revision, index }));
+        .then(({ revision, index }) => ({ succeeded: true, revision, index }));
     }
     const { writes, engine, hasOldHost } = this.#core;
     const options = this.#client.optionsOf(call);
-    const record = use && storedRecord(use.recordOf(success), engine.codec, engine.valueBytesMax);
+    const record =
+      use && storedRecord(use.recordOf(successOf(method)), engine.codec, engine.valueBytesMax);
     const parts = operations.length + (use ? 1 : 0);
     let byteLength = batchHeaderBytes + 2 * commandBytesMax;
     byteLength += (use?.once.key.length ?? 0) + (record?.length ?? 0);
@@ -202,7 +204,11 @@ export class CommitSender implements Decider {
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
 type Keyed = Extract<StoreOperation, { readonly key: Uint8Array }>;
 
-const success = { succeeded: true } as const;
+/** The state machine fills the number in. */
+function successOf(method: WriteMethod): Effect {
+  if (method === 'increment') return { succeeded: true, total: 0 };
+  return isDeletion(method) ? { succeeded: true, deleted: 0 } : { succeeded: true };
+}
 
 /**
  * The command that is the whole of a write, if there is one. A repeat in a named session must have

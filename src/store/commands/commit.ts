@@ -17,7 +17,7 @@ import { explain } from '../queries/explain.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { changeKey, deleteSpan, isNew, isSpanUnchanged, problemWith } from './key-commands.js';
-import { isUsed, keepRecord, notes, recordOfFailure, recordWith } from './once-command.js';
+import { isUsed, keepRecord, notes, recordOfFailure, recordOfSuccess } from './once-command.js';
 import { answerFull, exceeds, leaseBytes } from './quota.js';
 
 /** What is known of the commands so far. */
@@ -206,7 +206,7 @@ function change(
   while (nextPart(batch, progress)) {
     if (batch.op === op.deleteSpan) return false;
     if (isOnceOf(batch, progress)) {
-      keepRecord(contents, batch, time, recordOfSuccess(batch, progress));
+      keepRecord(contents, batch, time, completed(batch, progress));
       answer.push(asPart(outcome.ok, progress));
     } else {
       const code = changeKey(contents, batch, time);
@@ -219,10 +219,10 @@ function change(
 }
 
 /** `undefined` if the record that the client has sent says all. */
-function recordOfSuccess(once: BatchReader, { deleted, total }: Progress): Uint8Array | undefined {
-  if (notes(once, onceNotes.deleted)) return recordWith(once, { succeeded: true, deleted });
+function completed(once: BatchReader, { deleted, total }: Progress): Uint8Array | undefined {
+  if (notes(once, onceNotes.deleted)) return recordOfSuccess(once, deleted);
   if (total === undefined || !notes(once, onceNotes.total)) return undefined;
-  return recordWith(once, { succeeded: true, total: numberAt(total, 0, total.length) ?? 0 });
+  return recordOfSuccess(once, numberAt(total, 0, total.length) ?? 0);
 }
 
 /** Together the commands take one revision, and only the first outcome says so. */

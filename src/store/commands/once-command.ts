@@ -6,19 +6,21 @@
  * record, and a record that cannot be completed is stored as the client has sent it.
  */
 import { orNothing } from '../../errors.js';
-import { viewOf } from '../../protocol/bytes.js';
+import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
 import { type Codec, codecs } from '../../protocol/codecs.js';
 import type { BatchReader } from '../../protocol/command.js';
 import { leaseName } from '../../protocol/entry.js';
 import { keyText } from '../../protocol/key-text.js';
 import {
   codecNames,
+  endingWith,
   leavesKeyFree,
   type RecordedResult,
   recordIn,
   storedRecord,
 } from '../../protocol/once-record.js';
 import type { Contents } from '../contents.js';
+import type { ByteSource } from '../keys/key-table.js';
 import type { Records } from '../keys/records.js';
 import {
   createRevisionOf,
@@ -31,6 +33,9 @@ import type { Address } from '../memory/memory.js';
 import type { StoreTime } from '../store-time.js';
 import { leaseFor } from './key-commands.js';
 
+/** Where a key and its record are put together, unless they are longer. */
+const short = sourceOf(2 ** 11);
+
 /** Whether the client wants this of `onceNotes` in the record. */
 export function notes(once: BatchReader, note: number): boolean {
   return (once.argument(3) & note) !== 0;
@@ -42,8 +47,14 @@ export function isUsed({ records }: Contents, once: BatchReader): boolean {
   return !orNothing(() => leavesKeyFree(recordIn(valueIn(records, version, codecOf(once)))));
 }
 
+/** The record of a success with its `total`, or its count of `deleted` keys. */
+export function recordOfSuccess(once: BatchReader, number: number): Uint8Array | undefined {
+  const sent = bytesIn({ bytes: once.bytes, start: once.keyEnd, end: once.valueEnd });
+  return orNothing(() => endingWith(sent, codecOf(once), number));
+}
+
 /** The record with another result. `undefined` if that cannot be encoded. */
-export function recordWith(once: BatchReader, result: RecordedResult): Uint8Array | undefined {
+function recordWith(once: BatchReader, result: RecordedResult): Uint8Array | undefined {
   const codec = codecOf(once);
   return orNothing(() => {
     const sent = recordIn(codec.decode(once.bytes.subarray(once.keyEnd, once.valueEnd)));
@@ -86,9 +97,17 @@ export function keepRecord(
     records.set(key, once, keyStart, keyEnd, keyEnd, valueEnd, leaseId);
     return;
   }
-  const bytes = Buffer.concat([once.bytes.subarray(keyStart, keyEnd), record]);
   const at = keyEnd - keyStart;
-  records.set(key, { bytes, view: viewOf(bytes) }, 0, at, at, bytes.length, leaseId);
+  const end = at + record.length;
+  const pair = end <= short.bytes.length ? short : sourceOf(end);
+  copyBytes({ bytes: once.bytes, start: keyStart, end: keyEnd }, pair.bytes, 0);
+  pair.bytes.set(record, at);
+  records.set(key, pair, 0, at, at, end, leaseId);
+}
+
+function sourceOf(byteLength: number): ByteSource {
+  const bytes = Buffer.allocUnsafeSlow(byteLength);
+  return { bytes, view: viewOf(bytes) };
 }
 
 function codecOf(once: BatchReader): Codec {
