@@ -36,3 +36,32 @@ for (const [name, call] of Object.entries(calls)) {
     t.is(await other.get('n'), count + (name === 'expire' ? 0 : 20));
   });
 }
+
+const large = 'x'.repeat(20_000);
+const readers = {
+  'delete with once': (store) => store.delete('k', { once: `${serial++}` }),
+  'delete with once that fails': (store) =>
+    store.delete('k', { once: `${serial++}`, ifRevision: 1 }),
+  'cas of a large value that fails': (store) => store.cas('k', large, 1),
+};
+
+for (const [name, call] of Object.entries(readers)) {
+  soakWithEtcd(`${name} ends though its key is set again before each commit`, async (t) => {
+    const url = urlOf(await etcd());
+    await using busy = await openEtcdStore(url, { prefix: name });
+    await using store = await openEtcdStore(url, { prefix: name });
+    const { commit } = store;
+    let commits = 0;
+    store.commit = async (...args) => {
+      commits += 1;
+      if (commits < 10) await busy.set('k', commits);
+      return await commit.apply(store, args);
+    };
+    await busy.set('k', 0);
+
+    const { succeeded, deleted = 0 } = await call(store);
+
+    t.deepEqual([succeeded, deleted], name.endsWith('fails') ? [false, 0] : [true, 1]);
+    t.true(commits <= 2, `${commits} commits`);
+  });
+}

@@ -129,15 +129,19 @@ class Commits {
   /** `undefined`: something has changed, and the plan has to look again. */
   async #try(
     { operations, effect }: Step,
-    found: readonly (RawEntry | undefined)[],
+    read: readonly (RawEntry | undefined)[],
     refusal?: unknown,
   ): Promise<Outcome | undefined> {
     const { method, use } = this.#write;
     const once = use?.once;
-    const { reads } = this.#plan;
+    const { reads, isByPresence } = this.#plan;
+    // A failure holds at the time of its read, unless an earlier write may still be on its way.
+    const found = effect.succeeded || this.#engine.keepsOrder ? read : [];
+    const guardOf = (entry: RawEntry | undefined, key: Uint8Array): StoreOperation[] =>
+      entry && isByPresence ? [{ kind: 'present', key }] : checkOf(key, entry?.revision ?? 0);
     const guards = [
       ...(once ? checkOf(once.key, this.#replaced) : []),
-      ...found.flatMap((entry, at) => checkOf(reads[at] as Uint8Array, entry?.revision ?? 0)),
+      ...found.flatMap((entry, at) => guardOf(entry, reads[at] as Uint8Array)),
     ];
     const record = use && refusal === undefined ? [this.#recordOf(use, effect)] : [];
     this.#contender.sent();
@@ -152,6 +156,7 @@ class Commits {
       return await this.#counted(effect, { ...effect, deleted, revision, index } as Outcome);
     const [first] = entries;
     if (use && (first?.revision ?? 0) !== this.#replaced) return this.#repeated(use, first);
+    if (isByPresence) return undefined;
     const seen = entries.slice(once ? 1 : 0);
     const changed = found.findIndex((entry, at) => entry?.revision !== seen[at]?.revision);
     if (changed >= 0) {

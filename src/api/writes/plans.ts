@@ -21,6 +21,8 @@ export interface Step {
 export interface Plan {
   /** The keys that `decide` gets. The commit requires that they have not changed. */
   readonly reads: readonly Uint8Array[];
+  /** The commit requires only that they still exist, or still do not. It has no other guard. */
+  readonly isByPresence: boolean;
   readonly decide: (found: readonly (RawEntry | undefined)[]) => Step;
 }
 
@@ -41,7 +43,11 @@ export function isBasic(operation: StoreOperation): boolean {
 
 export function planOf({ method, operations }: Write, context: PlanContext): Plan {
   const reads: Uint8Array[] = [];
-  const isCounted = context.mustKnow && isDeletion(method);
+  const [first] = operations;
+  const isDeleting = context.mustKnow && isDeletion(method);
+  // A check says whether its key exists.
+  const checked = first?.kind === 'check' ? Math.min(first.revision, 1) : undefined;
+  const isCounted = isDeleting && checked === undefined;
   const isAdded = method === 'increment';
   const positions = operations.map((one) => {
     const isKnown = one.kind === 'delete' ? !isCounted : one.kind !== 'increment' || !isAdded;
@@ -54,7 +60,7 @@ export function planOf({ method, operations }: Write, context: PlanContext): Pla
   const decide = (found: readonly (RawEntry | undefined)[]): Step => {
     const lowered: StoreOperation[] = [];
     let effect: Effect = { succeeded: true };
-    if (isCounted) effect = { ...effect, deleted: found.filter(Boolean).length };
+    if (isDeleting) effect = { ...effect, deleted: checked ?? found.filter(Boolean).length };
     for (const [at, one] of operations.entries()) {
       const position = positions[at] ?? -1;
       const step = position < 0 ? undefined : lower(one, found[position], context.codec);
@@ -64,7 +70,8 @@ export function planOf({ method, operations }: Write, context: PlanContext): Pla
     }
     return { operations: lowered, effect };
   };
-  return { reads, decide };
+  const isByPresence = isCounted && reads.some((key) => context.has({ kind: 'present', key }));
+  return { reads, isByPresence, decide };
 }
 
 function keyOf(operation: StoreOperation): Uint8Array | undefined {
