@@ -17,7 +17,15 @@ import { isOnceKey, remainderOf, type WriteCall } from '../call-options.js';
 import type { CallQueue } from '../call-queue.js';
 import { Contender, type Contention } from '../contention.js';
 import { keyText, spanOfKey } from '../key-range.js';
-import type { CommitCall, CommitResult, KeySpan, RawEntry, StoreOperation } from '../operation.js';
+import type {
+  CommitCall,
+  CommitResult,
+  KeySpan,
+  Page,
+  PageQuery,
+  RawEntry,
+  StoreOperation,
+} from '../operation.js';
 import { oneEntry, type ReadPage } from '../pages.js';
 import { lockNotHeld } from '../refusal.js';
 import type { StoreEntry } from '../store.js';
@@ -205,7 +213,7 @@ class Commits {
   /** Such a commit cannot require that a range is unchanged. So its count is only a forecast. */
   async #withCount(step: Step, span: KeySpan): Promise<Step> {
     const query = { ...oneEntry(span, 0), what: 'count' } as const;
-    const { count } = await this.#engine.readPage(query, this.#asRead());
+    const { count } = await this.#page(query);
     return { ...step, effect: { ...step.effect, deleted: count } };
   }
 
@@ -221,12 +229,18 @@ class Commits {
 
   async #read(key: Uint8Array): Promise<RawEntry | undefined> {
     const query = { ...oneEntry(spanOfKey(key), 0), isRaw: true };
-    const { entries } = await this.#engine.readPage(query, this.#asRead());
+    const { entries } = await this.#page(query);
     return entries[0] as RawEntry | undefined;
   }
 
-  #asRead(): WriteCall & { readonly consistency: 'linearizable' } {
-    return { ...this.#left(), once: undefined, consistency: 'linearizable' };
+  /** No commit is under way meanwhile, whatever the reason of an abort claims. */
+  async #page(query: PageQuery): Promise<Page> {
+    const call = { ...this.#left(), once: undefined, consistency: 'linearizable' } as const;
+    try {
+      return await this.#engine.readPage(query, call);
+    } catch (error) {
+      throw failureOf(error, 'rejected');
+    }
   }
 
   /** The first request keeps its time limit, so that it can share a batch with others. */

@@ -1,6 +1,8 @@
 /** What all calls have in common: their options, their outcomes, and the end of the store. */
+
 import type { CallOptions, Store } from '../../../src/api/store.js';
 import { isRaftError } from '../../../src/errors.js';
+import { errorFor } from '../../../src/lab/faults/early-end.js';
 import { all, codeOf, type Fact } from './stage.js';
 
 const writes: readonly ((store: Store, options?: CallOptions) => Promise<unknown>)[] = [
@@ -82,6 +84,20 @@ export function testCalls(fact: Fact): void {
     }
     t.is(await store.count(), 0);
   });
+
+  fact(
+    'a write that is aborted before its commit does not claim the outcome of the reason',
+    async (t, { store }) => {
+      const abort = new AbortController();
+      await store.set('a', 'no number');
+
+      const call = store.increment('a', 1, { once: 'sum', signal: abort.signal });
+      abort.abort(errorFor('done'));
+
+      const error = await t.throwsAsync(call);
+      t.false((await error.settle()).done);
+    },
+  );
 
   fact('a weaker read sees what this client has written, from any node', async (t, { store }) => {
     await store.set('a', 1);
