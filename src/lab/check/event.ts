@@ -35,6 +35,9 @@ export const operationNames = [
   'revoke',
   'lock',
   'unlock',
+  'expire',
+  'persist',
+  'ttl',
 ] as const;
 /** The operations that a history can have. */
 export type OperationName = (typeof operationNames)[number];
@@ -47,6 +50,9 @@ export type Nanoseconds = number | bigint;
 
 /** The error of an operation that did nothing because its condition did not hold. */
 export const precondition = 'precondition';
+
+/** The error of a write that was refused because another write has used its `onceKey`. */
+export const keyUsed = 'key used';
 
 /** One line of a history. */
 export interface HistoryEvent extends StoreFields {
@@ -65,7 +71,7 @@ export interface HistoryEvent extends StoreFields {
   readonly key: string;
   /**
    * Of the invocation of set (not null), cas and increment, and of the ok of get (null = absent),
-   * increment, count and lock.
+   * increment, count, lock and ttl (null = absent, -1 = it has no TTL).
    */
   readonly value?: Json;
   /** Of the invocation of cas; null = absent. */
@@ -163,6 +169,7 @@ const neededFields: { readonly [event: string]: readonly string[] } = {
   'entries invoke': ['range'],
   'entries ok': ['entries'],
   'count invoke': ['range'],
+  'expire invoke': ['ttlMs'],
   'transaction invoke': ['steps'],
   'watch invoke': ['range'],
   'watch ok': ['revision', 'entries'],
@@ -187,6 +194,9 @@ function checkValues(fields: { readonly [name: string]: Json }, line: number): v
   } else if (type === 'ok') {
     if ((op === 'count' || op === 'lock') && !Number.isSafeInteger(value)) {
       throw wrong(line, `value of a ${op}`, value, 'a whole number');
+    }
+    if (op === 'ttl' && value !== null && typeof value !== 'number') {
+      throw wrong(line, 'value of a ttl', value, 'the ms that are left, -1 for none, or null');
     }
     if (op === 'get' && value === undefined) {
       throw wrong(line, 'value of a get', value, 'what was read, or null for absent');

@@ -45,10 +45,22 @@ export type SeenStep =
       readonly value: Json;
       readonly leaseId?: string | null | undefined;
       readonly ttlMs?: number | null | undefined;
+      readonly keepTtl?: boolean | null | undefined;
+    }
+  | {
+      readonly op: 'entries' | 'keys' | 'count';
+      readonly range: SeenRange;
+      readonly limit?: number | null | undefined;
+      readonly reverse?: boolean | null | undefined;
     }
   | { readonly op: 'delete'; readonly key: string }
   | { readonly op: 'delete'; readonly range: SeenRange }
   | { readonly op: 'increment'; readonly key: string; readonly value: number };
+
+/** Whether a step returns what it finds, and changes nothing. */
+export function isRead({ op }: SeenStep): boolean {
+  return op === 'get' || op === 'entries' || op === 'keys' || op === 'count';
+}
 
 /** The fields of an event beside those that every operation may have. */
 export interface StoreFields {
@@ -61,8 +73,12 @@ export interface StoreFields {
   readonly ifRevision?: number;
   /** Of the invocation of set: the key is deleted when this lease ends. */
   readonly leaseId?: string | null;
-  /** Of the invocation of set: the key may be deleted after this time. */
+  /** Of the invocation of set, cas and expire: the key may be deleted after this time. */
   readonly ttlMs?: number;
+  /** Of the invocation of set and cas: the key keeps its TTL or lease. */
+  readonly keepTtl?: boolean;
+  /** Of the invocation of set: the key has to exist. */
+  readonly ifPresent?: boolean;
   /** Of the invocation of entries, count and watch. */
   readonly range?: SeenRange;
   /** Of the invocation of a read of a range: the most entries. */
@@ -73,6 +89,8 @@ export interface StoreFields {
   readonly since?: number;
   /** Of the invocation of transaction. */
   readonly steps?: readonly SeenStep[];
+  /** Of the invocation of transaction: all its writes of one key are one change. */
+  readonly isInteractive?: boolean;
   /** Of the ok of transaction: what each step returned, or null. */
   readonly results?: readonly Json[];
   /**
@@ -84,6 +102,16 @@ export interface StoreFields {
   readonly peek?: boolean;
   /** Of the invocation of a write: all calls with this name are one write, and its repeats. */
   readonly writeName?: string;
+  /** Of the invocation of a write: its idempotency key. Only one write under it takes effect. */
+  readonly onceKey?: string;
+  /** Beside `onceKey`: a call with another fingerprint is another write. */
+  readonly onceFingerprint?: string;
+  /** Of an answer to a call with `onceKey`: whether the store has called it a repeat. */
+  readonly isRepeat?: boolean;
+  /** Of the invocation of a write: it takes effect only while this lock has this token. */
+  readonly fencedBy?: { readonly name: string; readonly token: number };
+  /** Of the invocation of unlock: it breaks the lock, which its holder may also release. */
+  readonly isForced?: boolean;
   /** Of ok and fail: the outcome of the call was unknown, and this is what `settle()` said. */
   readonly isSettled?: boolean;
 }
@@ -115,7 +143,8 @@ const entries: Field = {
 };
 
 const steps: Field = {
-  expected: 'a list of check, get, set, delete and increment with what they need',
+  expected:
+    'a list of check, get, entries, keys, count, set, delete and increment with what they need',
   accepts: (value) => Array.isArray(value) && value.every(isStep),
 };
 
@@ -127,15 +156,27 @@ const fields: { readonly [name in keyof StoreFields]-?: Field } = {
     expected: 'a number of ms > 0',
     accepts: (value) => typeof value === 'number' && value > 0,
   },
+  keepTtl: flag,
+  ifPresent: flag,
   range,
   limit: whole,
   reverse: flag,
   since: whole,
   steps,
+  isInteractive: flag,
   results: { expected: 'a list', accepts: (value) => Array.isArray(value) },
   entries,
   peek: flag,
   writeName: text,
+  onceKey: text,
+  onceFingerprint: text,
+  isRepeat: flag,
+  fencedBy: {
+    expected: 'an object with the name and the token of a lock',
+    accepts: (value) =>
+      isRecord(value) && typeof value['name'] === 'string' && whole.accepts(value['token'] ?? null),
+  },
+  isForced: flag,
   isSettled: flag,
 };
 
@@ -165,7 +206,7 @@ function isRecord(value: Json | undefined): value is { readonly [name: string]: 
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-function isEntry(entry: Json): boolean {
+export function isEntry(entry: Json): boolean {
   return (
     isRecord(entry) &&
     typeof entry['key'] === 'string' &&
@@ -179,6 +220,13 @@ function isStep(step: Json): boolean {
   const { op, key, value, revision } = step;
   if (op === 'delete' && key === undefined)
     return isRecord(step['range']) && range.accepts(step['range']);
+  if (op === 'entries' || op === 'keys' || op === 'count') {
+    return (
+      range.accepts(step['range'] ?? null) &&
+      isMissingOr(whole, step['limit']) &&
+      isMissingOr(flag, step['reverse'])
+    );
+  }
   if (typeof key !== 'string') return false;
   switch (op) {
     case 'get':
@@ -193,6 +241,7 @@ function isStep(step: Json): boolean {
         value !== undefined &&
         value !== null &&
         isMissingOr(text, step['leaseId']) &&
+        isMissingOr(flag, step['keepTtl']) &&
         isMissingOr(fields.ttlMs, step['ttlMs'])
       );
     default:

@@ -1,6 +1,6 @@
 /** Operations in words. */
 import { shown } from './event.js';
-import type { SeenStep } from './fields.js';
+import { isRead, type SeenStep } from './fields.js';
 import type { Operation } from './operation.js';
 
 /** An operation among others of its key: `cas 1 → 2`, `get = "a"`. */
@@ -36,8 +36,12 @@ function callText(operation: Operation, key: string): string {
   switch (op) {
     case 'get':
       return `${invocation.peek ? 'peek' : op}${key}${answer}`;
+    case 'ttl':
+      return `ttl${key}${answer}`;
+    case 'expire':
+      return `expire${key} in ${invocation.ttlMs} ms${ended}`;
     case 'set':
-      return `set${key} ${shown(value)}${ended}`;
+      return `set${key} ${shown(value)}${invocation.ifPresent ? ' if present' : ''}${ended}`;
     case 'cas':
       return `cas${key}${key && ':'} ${shown(expected)} → ${shown(value)}${ended}`;
     case 'delete':
@@ -59,11 +63,12 @@ function callText(operation: Operation, key: string): string {
     case 'transaction': {
       const results = completion?.results ?? [];
       const steps = (invocation.steps ?? []).map((step, at) => {
-        const isTold = step.op === 'get' && results[at] !== undefined;
+        const isTold = isRead(step) && results[at] !== undefined;
         return `${stepText(step)}${isTold ? ` = ${shown(results[at])}` : ''}`;
       });
       return `transaction (${steps.join(', ')})${ended}`;
     }
+    case 'persist':
     case 'revoke':
     case 'unlock':
       return `${op}${key}${ended}`;
@@ -80,6 +85,10 @@ function stepText(step: SeenStep): string {
       return `add ${step.value} to ${step.key}`;
     case 'get':
       return `get ${step.key}`;
+    case 'entries':
+    case 'keys':
+    case 'count':
+      return `${step.op} ${shown({ ...step.range })}`;
     case 'delete':
       return `delete ${'key' in step ? step.key : shown({ ...step.range })}`;
   }

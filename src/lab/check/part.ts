@@ -55,9 +55,19 @@ export function checkPart(problem: PartProblem, limits: SearchLimits): PartResul
   return 'required' in problem ? checkRegister(problem, limits) : checkStore(problem, limits);
 }
 
+const storeFields = [
+  'revision',
+  'ifRevision',
+  'ifPresent',
+  'leaseId',
+  'ttlMs',
+  'writeName',
+  'onceKey',
+  'fencedBy',
+] as const;
+
 /** Whether an operation is more than one of a register, or tells its revision. */
 function isOfStore({ op, invocation, completion }: Operation): boolean {
-  const { revision, ifRevision, leaseId, ttlMs, writeName } = invocation;
-  const fields = [revision, ifRevision, leaseId, ttlMs, writeName, completion?.revision];
+  const fields = [...storeFields.map((name) => invocation[name]), completion?.revision];
   return !['get', 'set', 'cas', 'delete'].includes(op) || fields.some((field) => field != null);
 }

@@ -22,7 +22,9 @@ export interface Contradiction {
 }
 
 /** The operations for the search, each with the call of the history that stands for it. */
-export function joinRepeats(operations: readonly Operation[]): Map<Operation, Operation> {
+export type Searched = ReadonlyMap<Operation, Operation>;
+
+export function joinRepeats(operations: readonly Operation[]): Searched {
   const writes = writesOf(operations);
   return new Map(
     operations.flatMap((operation): [Operation, Operation][] => {
@@ -41,7 +43,7 @@ export function joinRepeats(operations: readonly Operation[]): Map<Operation, Op
   );
 }
 
-export function findContradiction(operations: readonly Operation[]): Contradiction | undefined {
+export function findWrongRepeat(operations: readonly Operation[]): Contradiction | undefined {
   for (const calls of writesOf(operations).values()) {
     const answers = calls.filter(hasAnswer).sort(byCompletion);
     for (const call of calls) {
@@ -63,11 +65,11 @@ function writesOf(operations: readonly Operation[]): Map<string | undefined, Ope
 }
 
 /** Whether the store has carried the write out, or has found its condition false. */
-function hasAnswer({ outcome, error }: Operation): boolean {
+export function hasAnswer({ outcome, error }: Operation): boolean {
   return outcome === 'ok' || (outcome === 'fail' && error === precondition);
 }
 
-function byCompletion(one: Operation, other: Operation): number {
+export function byCompletion(one: Operation, other: Operation): number {
   return compare(one.completedAt ?? 0, other.completedAt ?? 0);
 }
 
@@ -77,25 +79,30 @@ function isDenied({ outcome, completion }: Operation): boolean {
 }
 
 /** Whether a call ended in a way that an answer rules out. Of two answers the later one does. */
-function contradicts(call: Operation, answer: Operation): boolean {
+export function contradicts(call: Operation, answer: Operation): boolean {
   if (!hasAnswer(call)) return isDenied(call) && answer.outcome === 'ok';
   if (byCompletion(answer, call) > 0) return false;
   if (call.outcome !== answer.outcome) return true;
-  return (['revision', 'value'] as const).some((name) => {
+  return (['revision', 'value', 'results'] as const).some((name) => {
     const [one, other] = [call.completion?.[name], answer.completion?.[name]];
     return one != null && other != null && canonicalJson(one) !== canonicalJson(other);
   });
 }
 
 /** From the first invocation to the first answer, with all that any answer tells. */
-function joined(first: Operation, answers: readonly Operation[]): Operation {
+export function joined(first: Operation, answers: readonly Operation[]): Operation {
   const [earliest] = answers;
   if (earliest?.completion === undefined) return first;
   const revision = answers.find((one) => one.completion?.revision != null)?.completion?.revision;
+  const results = answers.find((one) => one.completion?.results != null)?.completion?.results;
   return {
     ...earliest,
     invokedAt: first.invokedAt,
     result: answers.find(({ result }) => result != null)?.result,
-    completion: { ...earliest.completion, ...(revision !== undefined && { revision }) },
+    completion: {
+      ...earliest.completion,
+      ...(revision !== undefined && { revision }),
+      ...(results && { results }),
+    },
   };
 }

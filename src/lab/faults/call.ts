@@ -1,31 +1,26 @@
 /** Calls of a store as a history tells of them: what was asked, and what came of it. */
+import type { BalsaStore } from '../../api/balsa-store.js';
 import type {
   CallOptions,
   Change,
+  ExpiryOptions,
   Lease,
   Lock,
   ReadOptions,
   RevisionChanges,
   Store,
-  StoreEntry,
   WriteOptions,
-  WriteResult,
 } from '../../api/store.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import type { Clock } from '../../time/clock.js';
-import { precondition } from '../check/event.js';
-import type { SeenEntry, SeenStep } from '../check/fields.js';
+import { keyUsed, precondition } from '../check/event.js';
+import { isRead, type SeenEntry } from '../check/fields.js';
 import type { Json } from '../check/json.js';
 import { type EarlyEnd, errorFor, Interrupted, interrupted } from './early-end.js';
 import type { Answer, Request } from './request.js';
+import { type Run, transact } from './transaction.js';
 import { UnknownOutcome } from './unknown-outcome.js';
-
-/** What a store has resolved to. */
-interface Done {
-  readonly answer: Answer;
-  /** The index of a write in the log. */
-  readonly index?: number;
-}
+import { type Done, expiryOf, seenEntry, writtenBy } from './written.js';
 
 /**
  * How a call has ended. If its outcome is unknown, `settle()` may still find out a better answer.
@@ -34,20 +29,14 @@ interface Ended extends Done {
   readonly outcome?: UnknownOutcome;
 }
 
-/** What the code of a transaction does besides its steps, and what its last run has read. */
-interface Run {
-  readonly throws: Error | undefined;
-  results?: readonly Json[];
-}
-
-const reads: ReadonlySet<string> = new Set(['get', 'entries', 'count', 'watch']);
+const reads: ReadonlySet<string> = new Set(['get', 'entries', 'count', 'ttl', 'watch']);
 
 /** How long a lease may outlive its thread. No thread ends while it is used. */
 const leaseMs = 3_000;
 
 /** One client, with the leases and locks that it holds and the watch that it reads. */
 export class Caller {
-  readonly #store: Store;
+  readonly #store: BalsaStore;
   readonly #clock: Clock;
   /** By the names that the history gives them. */
   readonly #leases = new Map<string, Lease>();
@@ -55,23 +44,37 @@ export class Caller {
   #watch: { seen: number; readonly changes: AsyncIterator<RevisionChanges> } | undefined;
 
   constructor(store: Store, clock: Clock) {
-    this.#store = store;
+    // Only the workloads that need more than a `Store` call more.
+    this.#store = store as BalsaStore;
     this.#clock = clock;
   }
 
   /** Makes a call. Rejects only with what is an error neither of the store nor of the program. */
   async ask(request: Request, options: ReadOptions, earlyEnd?: EarlyEnd): Promise<Ended> {
-    const { writeName, revision } = request;
-    const name = writeName && { once: { session: writeName, serial: 1 } };
-    const call = { ...options, ...name, ...(revision && { revision }) };
+    const { onceKey, revision } = request;
+    let isRepeat = false;
+    const guards = this.#guardsOf(request, () => {
+      isRepeat = true;
+    });
+    const call = { ...options, ...guards, ...(revision && { revision }) };
     using _timer = earlyEnd && this.#interrupt(call, earlyEnd);
-    const throws = earlyEnd?.kind === 'throw' ? errorFor(earlyEnd.reason) : undefined;
-    const run: Run = { throws };
+    const run: Run = { error: earlyEnd?.kind === 'throw' ? errorFor(earlyEnd.reason) : undefined };
     try {
-      return await this.#ask(request, call, run);
+      const done = await this.#ask(request, call, run);
+      return onceKey === undefined ? done : keyed(request, { ...done.answer, isRepeat });
     } catch (error) {
       return failureOf(request, error, run);
     }
+  }
+
+  #guardsOf(request: Request, onRepeat: () => void): Pick<WriteOptions, 'once' | 'lock'> {
+    const { writeName, onceKey: key, onceFingerprint: fingerprint, fencedBy } = request;
+    const lock = fencedBy && this.#locks.get(`${fencedBy.name} ${fencedBy.token}`);
+    return {
+      ...(writeName && { once: { session: writeName, serial: 1 } }),
+      ...(key && { once: { key, onRepeat, ...(fingerprint && { fingerprint }) } }),
+      ...(lock && { lock }),
+    };
   }
 
   /** Gives the call its time limit or its signal. */
@@ -99,8 +102,18 @@ export class Caller {
       }
       case 'set':
         return await this.#set(request, options);
-      case 'cas':
-        return writtenBy(await store.cas(key, expected ?? undefined, value ?? undefined, options));
+      case 'cas': {
+        const all = { ...options, ...expiryOf(request) };
+        return writtenBy(await store.cas(key, expected ?? undefined, value ?? undefined, all));
+      }
+      case 'expire':
+        return doneIf(await store.expire(key, request.ttlMs ?? 0, options));
+      case 'persist':
+        return doneIf(await store.persist(key, options));
+      case 'ttl': {
+        const leftMs = (await store.ttl(key, options)) ?? null;
+        return { answer: { type: 'ok', value: leftMs === Number.POSITIVE_INFINITY ? -1 : leftMs } };
+      }
       case 'delete': {
         const result = await store.delete(key, options);
         const { answer, index } = writtenBy(result);
@@ -119,7 +132,7 @@ export class Caller {
       case 'count':
         return { answer: { type: 'ok', value: await store.count(range, options) } };
       case 'transaction':
-        return await this.#transact(request.steps ?? [], options, run);
+        return await transact(store, request, options, run);
       case 'watch':
         return { answer: await this.#next(request, options) };
       case 'revoke':
@@ -131,7 +144,8 @@ export class Caller {
         return { answer: { type: 'ok', value: lock.token } };
       }
       case 'unlock':
-        await this.#locks.get(`${key} ${value}`)?.release();
+        if (request.isForced) await store.breakLock(key, { ...options, token: Number(value) });
+        else await this.#locks.get(`${key} ${value}`)?.release();
         return { answer: { type: 'ok' } };
     }
   }
@@ -143,63 +157,18 @@ export class Caller {
     });
     // Whatever became of the lease, the set was never sent.
     if (isRaftError(expiry)) return { answer: { type: 'fail', error: expiry.code } };
-    const { key, value = null } = request;
-    return writtenBy(await this.#store.set(key, value, { ...options, ...expiry }));
+    const { key, value = null, ifPresent } = request;
+    const all = { ...options, ...expiry, ...(ifPresent && { ifPresent }) };
+    return writtenBy(await this.#store.set(key, value, all));
   }
 
   /** Opens a lease when it is named for the first time. */
-  async #expiry({ leaseId, ttlMs }: Request): Promise<{ leaseId?: string; ttlMs?: number }> {
-    if (!leaseId) return ttlMs ? { ttlMs } : {};
+  async #expiry(request: Request): Promise<ExpiryOptions> {
+    const { leaseId } = request;
+    if (!leaseId) return expiryOf(request);
     const lease = this.#leases.get(leaseId) ?? (await this.#store.lease({ ttlMs: leaseMs }));
     this.#leases.set(leaseId, lease);
     return { leaseId: lease.id };
-  }
-
-  async #transact(steps: readonly SeenStep[], options: CallOptions, run: Run): Promise<Done> {
-    const [first] = steps;
-    // The store deletes a range only by itself.
-    if (steps.length === 1 && first?.op === 'delete' && 'range' in first) {
-      const result = await this.#store.delete(first.range, options);
-      const { answer, index } = writtenBy(result);
-      return { answer: { ...answer, results: [result.deleted] }, index };
-    }
-    if (steps.every(isGet)) {
-      const keys = steps.map(({ key }) => key);
-      const values = await this.#store.getMany(keys, options);
-      return { answer: { type: 'ok', results: values.map((value) => (value ?? null) as Json) } };
-    }
-    if (steps.some(({ op }) => op === 'check')) {
-      const write = this.#store.atomic();
-      for (const step of steps) {
-        if (step.op === 'check') write.check(step);
-        else if (step.op === 'set') write.set(step.key, step.value);
-        else if (step.op === 'increment') write.increment(step.key, step.value);
-        else if (step.op === 'delete' && 'key' in step) write.delete(step.key);
-        else throw new RangeError(`a transaction with checks cannot '${step.op}'`);
-      }
-      return writtenBy(await write.commit(options));
-    }
-    const pairs = steps.flatMap((step) => {
-      return step.op === 'set' && !step.ttlMs ? [[step.key, step.value] as const] : [];
-    });
-    if (pairs.length === steps.length && pairs[0] !== undefined && !run.throws) {
-      // The first key comes twice, and nobody may ever see its first value.
-      return writtenBy(await this.#store.setMany([[pairs[0][0], 'replaced'], ...pairs], options));
-    }
-    const results = await this.#store.transaction(async (tx) => {
-      const found: Json[] = [];
-      for (const step of steps) {
-        if (step.op === 'get') found.push(((await tx.get(step.key)) ?? null) as Json);
-        else found.push(null);
-        if (step.op === 'set')
-          tx.set(step.key, step.value, step.ttlMs ? { ttlMs: step.ttlMs } : {});
-        if (step.op === 'delete' && 'key' in step) tx.delete(step.key);
-      }
-      if (run.throws) throw run.throws;
-      run.results = found;
-      return found;
-    }, options);
-    return { answer: { type: 'ok', results } };
   }
 
   /** Goes on with the watch if the request begins where it stands, and else begins another one. */
@@ -229,21 +198,20 @@ export class Caller {
   }
 }
 
-/** A transaction of nothing else is a `getMany`. */
-function isGet(step: SeenStep): step is Extract<SeenStep, { op: 'get' }> {
-  return step.op === 'get';
+/**
+ * What all engines promise of an answer under an idempotency key. Its `index` is no index. etcd
+ * records a failed condition, and the count of a range delete, in a later revision.
+ */
+function keyed({ steps = [], isInteractive }: Request, answer: Answer): Done {
+  const { revision: _revision, ...undated } = answer;
+  if (answer.type === 'fail') return { answer: undated };
+  const { results: _results, ...uncounted } = answer;
+  const isRangeDelete = !isInteractive && steps.some((step) => 'range' in step);
+  return { answer: isRangeDelete && answer.isRepeat ? uncounted : answer };
 }
 
-function writtenBy(result: WriteResult & { readonly entry?: StoreEntry }): Required<Done> {
-  const { succeeded, revision, index, entry } = result;
-  if (succeeded) return { answer: { type: 'ok', revision }, index };
-  const entries = entry === undefined ? {} : { entries: [seenEntry(entry)] };
-  return { answer: { type: 'fail', error: precondition, revision, ...entries }, index };
-}
-
-/** Leases have other names in the history. */
-function seenEntry({ leaseId: _lease, value, ...rest }: StoreEntry): SeenEntry {
-  return { ...rest, value: value as Json };
+function doneIf(isDone: boolean): Done {
+  return { answer: isDone ? { type: 'ok' } : { type: 'fail', error: precondition } };
 }
 
 function seenChange(change: Change): SeenEntry {
@@ -254,16 +222,21 @@ function seenChange(change: Change): SeenEntry {
 
 /** A read that failed has done nothing; a write has, unless the store is sure that it has not. */
 function failureOf(request: Request, error: unknown, { throws, results }: Run): Ended {
-  const { op, steps } = request;
-  const isRead = reads.has(op) || steps?.every(isGet);
+  const { op, steps, onceKey } = request;
+  const onlyReads = reads.has(op) || steps?.every(isRead);
   // A transaction that throws must write nothing, whatever its error says.
-  const type = isRead || throws ? 'fail' : 'info';
+  const type = onlyReads || throws ? 'fail' : 'info';
   if (error instanceof Interrupted) return { answer: { type, error: interrupted } };
   if (!isRaftError(error)) throw error;
   const answer = { type, error: error.code } as const;
-  if (isRead) return { answer };
+  if (onlyReads) return { answer };
+  if (onceKey && error.code === 'RAFT_INVALID_OPTION') {
+    return { answer: { type: 'fail', error: keyUsed } };
+  }
   if (error.details.outcome !== 'rejected') {
-    return { answer, outcome: new UnknownOutcome(request, error, answer, results) };
+    // The commit of a repeat gets the first result, whatever its own code has read.
+    const told = onceKey ? undefined : results;
+    return { answer, outcome: new UnknownOutcome(request, error, answer, told) };
   }
   // The client goes on until the lease has ended.
   const isEnd = op === 'revoke' || op === 'unlock';

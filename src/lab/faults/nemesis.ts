@@ -51,6 +51,8 @@ export interface ClusterMethods {
 
 /** What a nemesis acts on. */
 export interface FaultTarget extends ClusterMethods {
+  /** Those that a `link` fault may name. Default: none. */
+  readonly clients?: readonly { readonly id: string }[];
   transferLeadership(to: string): unknown;
   /** `{}` also starts the nodes that stopped because of their disks. */
   disk(ids: readonly string[], faults: DiskFaults): unknown;
@@ -214,8 +216,9 @@ export class Nemesis {
       prng: prng.fork(`${at} ${fault.kind}`),
     };
     if (fault.kind === 'link') {
+      const clients = target.clients?.map(({ id }) => id);
+      const links = linksOf(fault.options, context.nodes, clients);
       const changed = target.link(fault.options);
-      const links = linksOf(fault.options, context.nodes);
       return { victims: { nodes: [], links }, undo: () => changed.release() };
     }
     if (fault.kind === 'partition') {

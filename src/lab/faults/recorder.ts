@@ -154,7 +154,7 @@ export class HistoryRecorder {
     while (clock.nowMs() < this.#options.endMs && !signal.aborted) {
       const { value: request } = doing.next(answer);
       answer = await this.#ask(caller, { process, client }, request);
-      if (request.op === 'unlock') unlock = undefined;
+      if (request.op === 'unlock' && !request.isForced) unlock = undefined;
       if (request.op === 'lock' && answer.type === 'ok') {
         unlock = { op: 'unlock', key: request.key, value: answer.value ?? null };
       }
@@ -167,14 +167,14 @@ export class HistoryRecorder {
   }
 
   async #ask(caller: Caller, { process, client }: Who, call: WorkloadCall): Promise<Answer> {
-    const { earlyEnd, ...request } = call;
+    const { earlyEnd, isPatient, ...request } = call;
     const { onEvent, timeoutMs = standardTimeoutMs } = this.#options;
     for (const part of [request, ...(request.steps ?? [])]) {
       if ('key' in part && part.key !== '' && part.key < keysEnd) this.#use(part.key);
     }
     onEvent({ process, client, type: 'invoke', ...request, time: this.#time(Math.floor) });
     const { op, key } = request;
-    const { answer, outcome } = await caller.ask(request, { timeoutMs }, earlyEnd);
+    const { answer, outcome } = await caller.ask(request, isPatient ? {} : { timeoutMs }, earlyEnd);
     const end = (last: Answer): void => {
       onEvent({ process, op, key, ...last, time: this.#time(Math.ceil) });
     };

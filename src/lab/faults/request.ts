@@ -7,7 +7,7 @@ export type Request = Omit<HistoryEvent, 'process' | 'type' | 'time' | 'error'>;
 /** The fields of the event that ends the operation. */
 export type Answer = Pick<
   HistoryEvent,
-  'value' | 'revision' | 'entries' | 'results' | 'error' | 'isSettled'
+  'value' | 'revision' | 'entries' | 'results' | 'error' | 'isSettled' | 'isRepeat'
 > & {
   readonly type: 'ok' | 'fail' | 'info';
 };

@@ -74,8 +74,12 @@ export function faultSentence(fault: FaultSpec, { nodes, links, leaderId }: Vict
 }
 
 /** The links between these nodes that a `link` fault changes. */
-export function linksOf(options: LinkOptions, nodes: readonly string[]): Link[] {
-  const [rule] = checkLink(options, { nodes: new Set(nodes), clients: new Set() });
+export function linksOf(
+  options: LinkOptions,
+  nodes: readonly string[],
+  clients: readonly string[] = [],
+): Link[] {
+  const [rule] = checkLink(options, { nodes: new Set(nodes), clients: new Set(clients) });
   const all = nodes.flatMap((source) => nodes.map((destination) => ({ source, destination })));
   return all.filter(({ source, destination }) => {
     return source !== destination && rule?.covers(source, destination);

@@ -9,14 +9,22 @@ import type { Prng } from '../../prng.js';
 import type { Json } from '../check/json.js';
 import { drawEarlyEnd, type EarlyEnd } from './early-end.js';
 import type { Answer, Request } from './request.js';
+import { breakOf, type Fence, fenced, SafeCalls } from './safe-calls.js';
 
 /** A request, and how the program ends it early. The history tells only of the request. */
-export type WorkloadCall = Request & { readonly earlyEnd?: EarlyEnd };
+export type WorkloadCall = Request & {
+  readonly earlyEnd?: EarlyEnd;
+  /** It has no time limit but that of its store. */
+  readonly isPatient?: boolean;
+};
 
 export type Requester = Generator<WorkloadCall, never, Answer>;
 
 /** What all processes of a run share. */
 export class SharedState {
+  readonly safeCalls: SafeCalls = new SafeCalls(() => this.unique());
+  /** The lock that was taken last. */
+  lastLock: Fence | undefined;
   #value: number;
   #requests = 0;
   readonly #perKey: number;
@@ -71,11 +79,12 @@ export interface WorkloadNeeds {
   /** So many processes share a client. Only transactions of one client take turns. */
   readonly processesPerClient: number;
   /** Options of the cluster. */
-  readonly cluster: { readonly sessionsMax?: number };
+  readonly cluster: { readonly sessionsMax?: number; readonly retry?: boolean };
 }
 
 export function needsOf(workload: WorkloadName): WorkloadNeeds {
-  if (workload === 'outcomes') return { processesPerClient: 4, cluster: { sessionsMax: 16 } };
+  if (workload === 'outcomes')
+    return { processesPerClient: 4, cluster: { sessionsMax: 16, retry: true } };
   return { processesPerClient: 1, cluster: {} };
 }
 
@@ -292,11 +301,32 @@ function* bursts(prng: Prng, shared: SharedState): Requester {
 /** A process repeats one of its last named writes. All processes together outrun `sessionsMax`. */
 const namedMax = 8;
 
-/** Calls that throw, time out or are aborted, and named writes that are repeated. */
+/** A call without a time limit is aborted after this time, so that a run always ends. */
+const givingUp: EarlyEnd = { kind: 'abort', reason: 'plain', afterMs: 30_000 };
+
+/** A few safe calls, sometimes under a lock. Now and then it breaks the lock of another process. */
+function* safeRound(prng: Prng, shared: SharedState): Generator<WorkloadCall, void, Answer> {
+  const name = `${keysEnd}1`;
+  if (shared.lastLock && prng.chance(0.3)) yield breakOf(shared.lastLock);
+  const taken = prng.chance(0.3) ? yield { op: 'lock', key: name } : undefined;
+  const fence = taken?.type === 'ok' ? { name, token: Number(taken.value) } : undefined;
+  shared.lastLock = fence ?? shared.lastLock;
+  for (let left = prng.int(1, 4); left > 0; left -= 1) {
+    for (const drawn of shared.safeCalls.draw(prng)) {
+      const request = fenced(drawn, fence);
+      if (prng.chance(0.2)) yield { ...request, isPatient: true, earlyEnd: givingUp };
+      else yield interrupt(request, prng, 0.3);
+    }
+  }
+  if (fence) yield { op: 'unlock', key: name, value: fence.token };
+}
+
+/** Calls that throw, time out or are aborted, writes that are repeated, and fenced writes. */
 function* outcomes(prng: Prng, shared: SharedState): Requester {
   const named: Request[] = [];
   const lock = { op: 'lock', key: `${keysEnd}0` } as const;
   for (;;) {
+    if (prng.chance(0.3)) yield* safeRound(prng, shared);
     const [key = '', other = ''] = prng.shuffle(['o0', 'o1', 'o2']);
     const value = shared.unique();
     const write = prng.pick<Request>([

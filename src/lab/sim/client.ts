@@ -140,6 +140,7 @@ export class SimClient {
       run: world.host.run,
       options: {
         requestTimeoutMs: setup.options.requestTimeoutMs,
+        ...(setup.options.retry && { retry: true }),
         batchBytesMax: setup.options.entryBytesMax,
         serialWindowMax: setup.options.serialWindowMax,
         seed: setup.seed % 2 ** 32,

@@ -1,16 +1,22 @@
 /** The processes of a run: each makes its planned calls, one after the other. */
 import type { ReadOptions } from '../../api/store.js';
-import { type HistoryEvent, precondition } from '../check/event.js';
+import { type HistoryEvent, keyUsed, precondition } from '../check/event.js';
 import type { Json } from '../check/json.js';
 import { Caller } from '../faults/call.js';
 import { interrupted } from '../faults/early-end.js';
 import type { Answer, Request } from '../faults/request.js';
+import { breakOf, type Fence, fenced } from '../faults/safe-calls.js';
 import type { UnknownOutcome } from '../faults/unknown-outcome.js';
 import { keysEnd } from '../faults/workload.js';
 import { UnsettledCalls } from './checks/unsettled-calls.js';
 import type { SimClient } from './client.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
 import type { World } from './world.js';
+
+const ownErrors: readonly string[] = [precondition, keyUsed, interrupted];
+
+/** With `retry`, a call without a limit of its own waits these out. */
+const passingErrors = /^RAFT_(?:TIMEOUT|NO_LEADER|NODE_DOWN|LOG_FULL)$/;
 
 /** What all processes of a run asked and were told. */
 export class HistoryWriter {
@@ -21,6 +27,8 @@ export class HistoryWriter {
   readonly unsettled: UnsettledCalls;
   /** The first request of each named write. A repeat has to be the same request. */
   readonly named: Map<string, Request> = new Map();
+  /** The lock that was taken last. */
+  lastLock: Fence | undefined;
   readonly #isObserved: boolean;
   #processes = 0;
   /** The time of the last event, in ns. */
@@ -57,7 +65,7 @@ export class HistoryWriter {
     if (event.type !== 'invoke') this.ended[event.type] += 1;
     world.note(JSON.stringify(event));
     const { error = precondition } = event;
-    if (error === precondition || error === interrupted || /^RAFT_(?!BROKEN)/.test(error)) return;
+    if (ownErrors.includes(error) || /^RAFT_(?!BROKEN|INVALID)/.test(error)) return;
     world.report('client and nodes understand each other', error);
   }
 
@@ -83,7 +91,7 @@ export class Process {
   #since: number | undefined;
   /** The revision that any answer has told last. */
   #revision: number | undefined;
-  #lock: { readonly key: string; readonly value: Json } | undefined;
+  #lock: Fence | undefined;
   readonly #name: string;
   #number: number;
   #lastError: string | undefined;
@@ -118,7 +126,7 @@ export class Process {
 
   /** The name of the lock that it holds. */
   get heldLock(): string | undefined {
-    return this.#lock?.key;
+    return this.#lock?.name;
   }
 
   /** Sets the timer for the next call. */
@@ -137,7 +145,9 @@ export class Process {
   }
 
   call(operation: PlannedOperation): void {
-    const request = this.#named(this.#requestOf(operation), operation);
+    const request = operation.request
+      ? fenced(operation.request, this.#lock)
+      : this.#named(this.#requestOf(operation), operation);
     if (request === undefined) {
       this.goOn();
       return;
@@ -146,7 +156,7 @@ export class Process {
     const { op, key } = request;
     const { consistency, earlyEnd } = operation;
     const node = this.#nodeOf(operation);
-    const { requestTimeoutMs } = writer.world.setup.options;
+    const { requestTimeoutMs, retry } = writer.world.setup.options;
     // Both would wait for ever if nobody else does anything.
     const timeoutMs = op === 'watch' || op === 'lock' ? requestTimeoutMs : undefined;
     const options: ReadOptions = {
@@ -161,6 +171,9 @@ export class Process {
     const end = (answer: Answer, outcome?: UnknownOutcome): void => {
       this.#learn(request, answer);
       this.#lastError = answer.error;
+      if (retry && !timeoutMs && !earlyEnd && !node && passingErrors.test(answer.error ?? '')) {
+        writer.world.report('with retry a call outlasts faults', `${op}: ${answer.error}`);
+      }
       if (outcome) writer.unsettled.add({ outcome, client: this.#client, end: record });
       else record(answer);
       // A process that does not know the outcome of its call ends. A new one goes on.
@@ -207,6 +220,7 @@ export class Process {
     peek,
     isReadOnly,
     isPast,
+    isForced,
   }: PlannedOperation): Request | undefined {
     const keys = [...new Set([key, other])];
     const past = isPast && this.#revision !== undefined && { revision: this.#revision };
@@ -230,9 +244,10 @@ export class Process {
       case 'lock':
         return this.#lock === undefined ? { op, key: keysEnd + key } : undefined;
       case 'unlock': {
+        if (isForced) return this.#writer.lastLock && breakOf(this.#writer.lastLock);
         const lock = this.#lock;
         this.#lock = undefined;
-        return lock && { op, ...lock };
+        return lock && { op, key: lock.name, value: lock.token };
       }
       default:
         return { op, key, ...(peek ? { peek } : past) };
@@ -240,13 +255,19 @@ export class Process {
   }
 
   /** What later requests depend on. */
-  #learn({ op, key, value = null }: Request, answer: Answer): void {
+  #learn({ op, key, value = null, fencedBy }: Request, answer: Answer): void {
+    const { world } = this.#writer;
+    if (answer.isRepeat) world.reach('idempotency key repeated');
+    if (answer.error === keyUsed) world.reach('idempotency key refused');
+    if (fencedBy && answer.error === 'RAFT_LEASE_ENDED') world.reach('fenced write refused');
     if (answer.type !== 'ok' && answer.error !== precondition) return;
     const isOk = answer.type === 'ok';
     this.#revision = answer.revision ?? this.#revision;
     if (op === 'watch' && isOk) this.#since = answer.revision;
-    else if (op === 'lock' && isOk) this.#lock = { key, value: answer.value ?? null };
-    else if (op === 'get' && isOk) this.#seen.set(key, answer.value ?? null);
+    else if (op === 'lock' && isOk) {
+      this.#lock = { name: key, token: Number(answer.value) };
+      this.#writer.lastLock = this.#lock;
+    } else if (op === 'get' && isOk) this.#seen.set(key, answer.value ?? null);
     else this.#seen.set(key, isOk && (op === 'set' || op === 'cas') ? value : null);
   }
 }

@@ -9,6 +9,7 @@ import { snapshotBytesFor } from '../../store/capacity.js';
 import type { OperationName } from '../check/event.js';
 import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';
+import type { Request } from '../faults/request.js';
 import type { PlannedOrder } from './coordinator/order.js';
 import type { DiskSizes } from './disk/disk.js';
 import type { End } from './wire.js';
@@ -78,6 +79,8 @@ export interface ScenarioOptions {
   readonly corruptionCheckMs?: number;
   readonly forwardsMax: number;
   readonly requestTimeoutMs: number;
+  /** The option of all clients. Default false. */
+  readonly retry?: boolean;
   /** Bytes under way on one link, in either lane, and in the control lane to a client. */
   readonly controlBytes: number;
   readonly bulkBytes: number;
@@ -106,7 +109,7 @@ export interface PlannedOperation {
   readonly process: number;
   readonly at: number;
   /** `watch` waits for the next change of any key, `entries` reads all keys. */
-  readonly op: Exclude<OperationName, 'count' | 'revoke'>;
+  readonly op: Exclude<OperationName, 'revoke'>;
   readonly key: string;
   /** A transaction also reads and writes this key. */
   readonly other?: string;
@@ -125,6 +128,10 @@ export interface PlannedOperation {
   readonly consistency?: Consistency;
   /** Of a write: its session. A later operation with the same name repeats the request. */
   readonly writeName?: string;
+  /** The whole request. If it is a write and the process holds a lock, that lock fences it. */
+  readonly request?: Request;
+  /** Of an unlock: it breaks the lock that any process has taken last. */
+  readonly isForced?: boolean;
   /** How the program ends the call early. */
   readonly earlyEnd?: EarlyEnd;
 }
@@ -146,6 +153,8 @@ export interface PlannedProgram {
   readonly valueBytes: number;
   /** The longest pause between two rounds. */
   readonly pauseMs: number;
+  /** Of `payments`: they have idempotency keys. Default: sessions. */
+  readonly hasKeys?: boolean;
 }
 
 /** The smallest log has this many rows. The replica keeps 2,048 of them in reserve. */

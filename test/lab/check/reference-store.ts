@@ -66,7 +66,10 @@ export class ReferenceStore {
     };
     const results = steps.map((step): Json => {
       if (step.op === 'get') return this.entry(step.key)?.value ?? null;
-      if (step.op === 'set') put(step.key, step.value, step.leaseId ?? null);
+      if (step.op === 'set') {
+        const { leaseId = null } = (step.keepTtl ? this.entry(step.key) : step) ?? {};
+        put(step.key, step.value, leaseId);
+      }
       if (step.op === 'increment') {
         const { value = 0, leaseId = null } = this.entry(step.key) ?? {};
         put(step.key, Number(value) + step.value, leaseId);

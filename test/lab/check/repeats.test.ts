@@ -1,23 +1,8 @@
 /** What the check makes of named writes, and of the claims of `settle()`. */
 import test from 'ava';
-import type { HistoryEvent } from '../../../src/lab/check/event.js';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
-
-type Fields = Partial<HistoryEvent>;
-
-/** A request and its answer. Each call begins after the one before it has ended. */
-type Call = readonly [Fields, Fields];
-
-function historyOf(calls: readonly Call[]): HistoryEvent[] {
-  return calls.flatMap(([request, answer], process): HistoryEvent[] => {
-    const { op = 'get', key = 'x' } = request;
-    return [
-      { process, type: 'invoke', op, key, ...request, time: 10 * process },
-      { process, type: 'ok', op, key, time: 10 * process + 5, ...answer },
-    ];
-  });
-}
+import { type Call, type Fields, historyOf } from './calls.js';
 
 const pay = { op: 'increment', value: 1, writeName: 'order 1' } as const;
 const swap = { op: 'cas', expected: 1, value: 2, writeName: 'order 1' } as const;

@@ -1,10 +1,12 @@
 /** A store in the memory of one thread that is right, or wrong in one way. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type {
   Atomic,
   CallOptions,
   DeleteResult,
   KeyRange,
+  RangeOptions,
   ReadOptions,
   RevisionChanges,
   SetOptions,
@@ -39,6 +41,14 @@ export const defects = [
   'commit of a transaction that threw',
   'outcome of an abort reason',
   'named write done again',
+  'idempotency key forgotten',
+  'another write under a used key',
+  'fence ignored',
+  'phantom',
+  'own write unseen',
+  'TTL not kept',
+  'absent key set',
+  'prefix ignored beside bounds',
 ] as const;
 export type Defect = (typeof defects)[number];
 
@@ -63,9 +73,12 @@ class FaultyStore {
   readonly #unknownRate: number;
   readonly #entries = new ReferenceStore(true);
   readonly #formers = new Map<string, Json>();
-  readonly #held = new Set<string>();
-  /** The first answer to each named write. */
-  readonly #answers = new Map<string, unknown>();
+  /** The token of each lock that is held. */
+  readonly #held = new Map<string, number>();
+  /** When each TTL ends, by its lease. */
+  readonly #ends = new Map<string, number>();
+  /** The first answer to each named write, and what the write was. */
+  readonly #answers = new Map<string, { write: string; result: unknown }>();
   /** Woken after each change. */
   #watchers: (() => void)[] = [];
   #names = 0;
@@ -87,17 +100,33 @@ class FaultyStore {
   }
 
   set(key: string, value: Json, options: SetOptions = {}): Promise<WriteResult> {
-    const { ttlMs, leaseId } = options;
-    this.#names += 1;
-    const own = ttlMs === undefined ? leaseId : `ttl ${this.#names}`;
+    const write = () => {
+      const isRefused = options.ifPresent && !this.#entries.entry(key);
+      if (isRefused && !this.#shows('absent key set', 0.5)) return this.#refusal();
+      return this.#write([{ op: 'set', key, value, ...options }]);
+    };
+    return this.#around(write, options, ['set', key, value]);
+  }
+
+  async expire(key: string, ttlMs: number | undefined, options: WriteOptions): Promise<boolean> {
+    const write = () => {
+      const { value, leaseId } = this.#entries.entry(key) ?? {};
+      if (value === undefined || !(ttlMs ?? leaseId)) return this.#refusal();
+      return this.#write([{ op: 'set', key, value, ttlMs }]);
+    };
+    return (await this.#around(write, options, ['expire', key])).succeeded;
+  }
+
+  persist(key: string, options: WriteOptions): Promise<boolean> {
+    return this.expire(key, undefined, options);
+  }
+
+  ttl(key: string): Promise<number | undefined> {
     return this.#around(() => {
-      const result = this.#write([{ op: 'set', key, value, leaseId: own }]);
-      if (ttlMs !== undefined && own !== undefined) {
-        const isEarly = this.#shows('early end of a key');
-        void this.#clock.after(isEarly ? 0 : ttlMs + 10).then(() => this.#revoke(own));
-      }
-      return result;
-    }, options);
+      const entry = this.#entries.entry(key);
+      const endMs = this.#ends.get(entry?.leaseId) ?? Number.POSITIVE_INFINITY;
+      return entry && Math.max(0, endMs - this.#clock.nowMs());
+    });
   }
 
   setMany(entries: [string, Json][], options: WriteOptions): Promise<WriteResult> {
@@ -106,17 +135,19 @@ class FaultyStore {
   }
 
   delete(target: string | SeenRange, options: WriteOptions): Promise<DeleteResult> {
-    const range = typeof target === 'string' ? { gte: target, lte: target } : target;
-    return this.#around(() => {
-      const steps = this.#entries.list(range).map(({ key }) => ({ op: 'delete', key }) as const);
-      const deleted = steps.length;
-      if (deleted > 1 && this.#shows('half a range delete')) this.#again(5, steps.splice(1));
-      return { ...this.#write(steps), deleted, existed: deleted > 0 };
-    }, options);
+    if (typeof target === 'string') return this.deleteMany([target], options);
+    return this.#around(() => this.#remove(this.#list(target).map(({ key }) => key)), options);
+  }
+
+  deleteMany(keys: string[], options: WriteOptions): Promise<DeleteResult> {
+    return this.#around(
+      () => this.#remove(keys.filter((key) => this.#entries.entry(key))),
+      options,
+    );
   }
 
   count(range: SeenRange): Promise<number> {
-    return this.#around(() => this.#entries.list(range).length);
+    return this.#around(() => this.#list(range).length);
   }
 
   cas(
@@ -128,8 +159,10 @@ class FaultyStore {
     return this.#around(() => {
       const found = this.#entries.entry(key)?.value;
       const isMatch = JSON.stringify(found) === JSON.stringify(expected);
-      if (!isMatch && !this.#shows('dirty cas')) return { ...this.#write([]), succeeded: false };
-      return this.#write([value === undefined ? { op: 'delete', key } : { op: 'set', key, value }]);
+      if (!isMatch && !this.#shows('dirty cas')) return this.#refusal();
+      return this.#write([
+        value === undefined ? { op: 'delete', key } : { op: 'set', key, value, ...options },
+      ]);
     }, options);
   }
 
@@ -142,7 +175,7 @@ class FaultyStore {
   }
 
   async *entries(range: SeenRange, { revision }: ReadOptions = {}): AsyncGenerator<StoreEntry> {
-    const entries = await this.#around(() => this.#entries.list(range, revision));
+    const entries = await this.#around(() => this.#list(range, revision));
     yield* entries as unknown as StoreEntry[];
   }
 
@@ -157,10 +190,15 @@ class FaultyStore {
     const write = {
       check: ({ key, revision = 0 }: { key: string; revision?: number }) =>
         add('check', { key, revision }),
-      set: (key: string, value: Json) => add('set', { key, value }),
+      set: (key: string, value: Json, expiry: object) => add('set', { key, value, ...expiry }),
       delete: (key: string) => add('delete', { key }),
       increment: (key: string, value = 1) => add('increment', { key, value }),
-      commit: () => this.#around(() => this.#write(steps)),
+      commit: (options: WriteOptions) => {
+        return this.#around(() => {
+          const result = this.#write(steps);
+          return { ...result, leavesKey: !result.succeeded };
+        }, options);
+      },
     };
     const add = (op: SeenStep['op'], fields: object): typeof write => {
       steps.push({ op, ...fields } as SeenStep);
@@ -169,22 +207,55 @@ class FaultyStore {
     return write as unknown as Atomic;
   }
 
+  /** The code works on a copy of the store, and commits if no key has changed meanwhile. */
   async transaction<T>(run: (tx: Transaction) => Promise<T>, options: CallOptions): Promise<T> {
     for (;;) {
-      const steps: SeenStep[] = [];
-      const result = await run({
-        get: async (key: string) => {
-          const { value, revision = 0 } = this.#entries.entry(key) ?? {};
-          steps.push({ op: 'check', key, revision });
-          return value;
-        },
-        set: (key: string, value: Json) => steps.push({ op: 'set', key, value }),
-        delete: (key: string) => steps.push({ op: 'delete', key }),
+      const all = this.#entries.list({});
+      const copy = new ReferenceStore(false);
+      copy.commit(all.map((entry) => ({ op: 'set', ...entry })));
+      const written = new Set<string>();
+      const write = (step: SeenStep & { key: string }): void => {
+        written.add(step.key);
+        copy.commit([this.#leased(step)]);
+      };
+      const read: SeenRange[] = [];
+      const list = ({ limit, reverse, ...range }: SeenRange & RangeOptions) => {
+        read.push(range);
+        const found = (this.#shows('own write unseen', 0.5) ? this.#entries : copy).list(range);
+        return (reverse ? found.reverse() : found).slice(0, limit);
+      };
+      const stepsOf = (): SeenStep[] =>
+        Array.from(written, (key) => ({
+          op: copy.entry(key) ? 'set' : 'delete',
+          key,
+          ...copy.entry(key),
+        }));
+      const results = await run({
+        get: async (key: string) => list({ gte: key, lte: key })[0]?.value,
+        entries: list,
+        keys: (range: SeenRange) => list(range).map(({ key }) => key),
+        count: async (range: SeenRange) => list(range).length,
+        set: (key: string, value: Json, expiry: object) =>
+          write({ op: 'set', key, value, ...expiry }),
+        increment: (key: string, value: number) => write({ op: 'increment', key, value }),
+        delete: (key: string) => write({ op: 'delete', key }),
       } as unknown as Transaction).catch((error: unknown) => {
-        if (this.#shows('commit of a transaction that threw')) this.#write(steps);
+        if (this.#shows('commit of a transaction that threw')) this.#write(stepsOf());
         throw isRaftError(error) ? failed('rejected') : error;
       });
-      if ((await this.#around(() => this.#write(steps), options)).succeeded) return result;
+      const isUsed = ({ key }: SeenEntry) =>
+        written.has(key) || read.some((range) => isIn(range, key));
+      const commit = () => {
+        const isOld = ({ key }: SeenEntry) =>
+          written.has(key) || all.some((one) => one.key === key);
+        const now = this.#entries
+          .list({})
+          .filter((one) => this.#defect !== 'phantom' || isOld(one));
+        if (!isDeepStrictEqual(now.filter(isUsed), all.filter(isUsed))) return this.#refusal(true);
+        return { ...this.#write(stepsOf()), results };
+      };
+      const done = await this.#around(commit, options);
+      if (done.succeeded) return done.results;
     }
   }
 
@@ -229,13 +300,50 @@ class FaultyStore {
       await this.#clock.after(1);
       if (this.#clock.nowMs() > endMs) throw failed('rejected');
     }
-    this.#held.add(name);
     this.#names += 1;
-    return { token: this.#names, release: async () => this.#held.delete(name) };
+    const token = this.#names;
+    this.#held.set(name, token);
+    return { name, token, release: () => this.breakLock(name, { token }) };
   }
 
-  #shows(name: Defect): boolean {
-    return name === this.#defect && this.#prng.chance(0.05);
+  async breakLock(name: string, { token }: { readonly token: number }): Promise<boolean> {
+    return this.#held.get(name) === token && this.#held.delete(name);
+  }
+
+  #shows(name: Defect, rate = 0.05): boolean {
+    return name === this.#defect && this.#prng.chance(rate);
+  }
+
+  #list({ prefix, ...bounds }: SeenRange, revision?: number): SeenEntry[] {
+    const isIgnored =
+      Object.keys(bounds).length > 0 && this.#shows('prefix ignored beside bounds', 1);
+    return this.#entries.list(isIgnored ? bounds : { prefix, ...bounds }, revision);
+  }
+
+  #remove(keys: readonly string[]): DeleteResult {
+    const steps = keys.map((key) => ({ op: 'delete', key }) as const);
+    const deleted = steps.length;
+    if (deleted > 1 && this.#shows('half a range delete')) this.#again(5, steps.splice(1));
+    return { ...this.#write(steps), deleted, existed: deleted > 0 };
+  }
+
+  /** `leavesKey`: the next call under its idempotency key is no repeat. */
+  #refusal(leavesKey = false): WriteResult {
+    return { ...this.#write([]), succeeded: false, leavesKey };
+  }
+
+  /** A TTL is a lease that ends by itself. */
+  #leased(step: SeenStep): SeenStep {
+    if (step.op !== 'set') return step;
+    if (step.keepTtl && this.#shows('TTL not kept', 1)) return { ...step, keepTtl: false };
+    if (!step.ttlMs) return step;
+    this.#names += 1;
+    const leaseId = `ttl ${this.#names}`;
+    const lastsMs = this.#shows('early end of a key') ? 0 : step.ttlMs + 10;
+    this.#ends.set(leaseId, this.#clock.nowMs() + lastsMs);
+    // A later end would move the clock after the run.
+    if (lastsMs < 1_000) void this.#clock.after(lastsMs).then(() => this.#revoke(leaseId));
+    return { ...step, leaseId };
   }
 
   #valueOf(key: string): Value | undefined {
@@ -243,7 +351,8 @@ class FaultyStore {
     return this.#shows('stale read') ? this.#formers.get(key) : value;
   }
 
-  #write(steps: readonly SeenStep[]): WriteResult {
+  #write(asked: readonly SeenStep[]): WriteResult {
+    const steps = asked.map((step) => this.#leased(step));
     const writes = steps.filter(({ op }) => op !== 'check');
     for (const step of writes) {
       if ('key' in step) this.#formers.set(step.key, this.#entries.entry(step.key)?.value ?? null);
@@ -275,8 +384,12 @@ class FaultyStore {
   }
 
   /** Before and after the moment at which a call takes effect. */
-  async #around<T>(effect: () => T, { once, signal }: WriteOptions = {}): Promise<T> {
-    const name = once?.session;
+  async #around<T>(
+    effect: () => T,
+    { once, lock, signal }: WriteOptions = {},
+    args: Json = null,
+  ): Promise<T> {
+    const name = once?.session ?? once?.key;
     await this.#clock.after(this.#prng.next() * 5);
     const isUnknown = this.#prng.chance(this.#unknownRate);
     if (isUnknown && this.#prng.chance(0.5)) throw this.#inDoubt(name, undefined);
@@ -284,10 +397,21 @@ class FaultyStore {
       if (this.#defect?.startsWith('ghost') && this.#prng.chance(0.5)) effect();
       throw failed('rejected');
     }
-    const isKnown =
-      name !== undefined && this.#answers.has(name) && !this.#shows('named write done again');
-    const result = isKnown ? (this.#answers.get(name) as T) : effect();
-    if (name !== undefined) this.#answers.set(name, result);
+    if (lock && this.#held.get(lock.name) !== lock.token && this.#defect !== 'fence ignored') {
+      throw new RaftError('RAFT_LEASE_ENDED', 'lost', { details: { outcome: 'rejected' } });
+    }
+    const forgets = once?.key
+      ? this.#shows('idempotency key forgotten', 0.5)
+      : this.#shows('named write done again');
+    const first = forgets ? undefined : this.#answers.get(name);
+    const write = JSON.stringify([args, once?.fingerprint]);
+    if (first && first.write !== write && this.#defect !== 'another write under a used key') {
+      throw new RaftError('RAFT_INVALID_OPTION', 'used', { details: { outcome: 'rejected' } });
+    }
+    const isKnown = first !== undefined;
+    if (isKnown) once.onRepeat?.();
+    const result = isKnown ? (first.result as T) : effect();
+    if (name && !isKnown && !Object(result).leavesKey) this.#answers.set(name, { write, result });
     // An increment does not answer with its revision.
     const { succeeded = true, revision = isKnown ? undefined : this.#entries.revision } =
       Object(result);

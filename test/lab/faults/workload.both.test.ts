@@ -72,6 +72,14 @@ const workloadsOf: { readonly [name in Defect]: readonly WorkloadName[] } = {
   'commit of a transaction that threw': ['transactions', 'outcomes'],
   'outcome of an abort reason': ['outcomes'],
   'named write done again': ['outcomes'],
+  'idempotency key forgotten': ['outcomes'],
+  'another write under a used key': ['outcomes'],
+  'fence ignored': ['outcomes'],
+  phantom: ['outcomes'],
+  'own write unseen': ['outcomes'],
+  'TTL not kept': ['outcomes'],
+  'absent key set': ['outcomes'],
+  'prefix ignored beside bounds': ['outcomes'],
 };
 
 for (const defect of defects) {

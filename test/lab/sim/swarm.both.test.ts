@@ -10,6 +10,9 @@ soak('nothing breaks in the first seeds, and they come to every kind of trouble'
   const missing = new Set([
     'fault: clock-jump',
     'fault: disk',
+    'fenced write refused',
+    'idempotency key refused',
+    'idempotency key repeated',
     'late news of a death',
     'log trimmed',
     'named write repeated',
@@ -84,8 +87,8 @@ test('the swarm draws every kind of fault, size and option', (t) => {
   t.deepEqual(
     distinct(({ operations }) => operations.map(({ op }) => op)),
     [
-      ...['cas', 'delete', 'entries', 'get', 'increment', 'lock'],
-      ...['set', 'transaction', 'unlock', 'watch'],
+      ...['cas', 'count', 'delete', 'entries', 'expire', 'get', 'increment', 'lock', 'persist'],
+      ...['set', 'transaction', 'ttl', 'unlock', 'watch'],
     ],
   );
   t.deepEqual(
@@ -104,6 +107,8 @@ test('the swarm draws every kind of fault, size and option', (t) => {
     scenarios.every(({ settleAfterMs, programs }) => (settleAfterMs ?? programs) !== undefined),
   );
   t.is(distinct(({ options }) => [`${options.preVote} ${options.checkQuorum}`]).length, 4);
+  t.true(scenarios.some(({ options }) => options.retry));
+  t.true(scenarios.some(({ programs }) => programs?.some(({ hasKeys }) => hasKeys)));
   t.true(scenarios.some(({ faults }) => faults.length === 0));
   t.true(scenarios.some(({ clockRates }) => clockRates.some((rate) => rate !== 1)));
 });

@@ -1,6 +1,6 @@
 /** What the operations of a history did to the store, as steps of the model. */
 import { type Nanoseconds, precondition } from '../event.js';
-import type { SeenEntry, SeenStep } from '../fields.js';
+import { isEntry, isRead, type SeenEntry, type SeenStep } from '../fields.js';
 import { groupBy } from '../groups.js';
 import type { Json } from '../json.js';
 import type { Operation } from '../operation.js';
@@ -10,8 +10,9 @@ import {
   type Condition,
   type KeyNumbers,
   type KnownEntry,
-  ownLease,
   type Step,
+  surelyWrites,
+  ttlLease,
 } from './store-model.js';
 
 /** An operation that tells something, or that may have changed something. */
@@ -94,9 +95,9 @@ export class Translation {
       returnedAt: outcome === 'info' ? undefined : completedAt,
     };
     if (outcome === 'fail') return [act];
-    const onlyDeletes = steps.length > 0 && steps.every(({ kind }) => kind === 'delete');
-    const isUntold = onlyDeletes && completion?.isSettled && resultOf(operation, 0) == null;
-    if (isUntold && act.revision !== undefined) {
+    const onlyDeletes =
+      !surelyWrites(act) && steps.some((step) => step.kind === 'delete' && step.seen === undefined);
+    if (onlyDeletes && completion?.isSettled && act.revision !== undefined) {
       return [{ ...act, revision: undefined, endsAt: act.revision }];
     }
     const ends = parts.flatMap((part): Act[] => {
@@ -114,6 +115,7 @@ export class Translation {
     const isOk = outcome === 'ok';
     if (op === 'watch') return isOk ? [] : undefined;
     if (op === 'entries' || op === 'count') return isOk ? [this.#look(operation)] : undefined;
+    if (op === 'ttl') return isOk ? [this.#timeLeft(operation)] : undefined;
     if (op === 'lock' || op === 'unlock') return this.#lockSteps(operation);
     if (op === 'revoke') return outcome === 'fail' ? undefined : [this.#revoke(operation.key)];
     const conditions = this.#conditionsOf(operation, parts);
@@ -126,7 +128,8 @@ export class Translation {
       return [{ kind: 'refuse', conditions }, ...found];
     }
     const steps = parts.flatMap((part, at) => this.#stepOf(part, resultOf(operation, at)));
-    if (!isOk && steps.every(({ kind }) => kind === 'get')) return undefined;
+    if (!isOk && parts.every((part) => part.op === 'check' || isRead(part))) return undefined;
+    if (operation.invocation.isInteractive) steps.push({ kind: 'merge' });
     return [...conditions.map((condition): Step => ({ kind: 'check', condition })), ...steps];
   }
 
@@ -138,6 +141,11 @@ export class Translation {
     return { ...step, limit: limit ?? Number.POSITIVE_INFINITY, isReverse: reverse === true };
   }
 
+  #timeLeft({ key, result, invokedAt, completedAt = invokedAt }: Operation): Step {
+    const seen = result as number | null;
+    return { kind: 'ttl', key: this.keys.of(key), seen, atMs: msOf(completedAt) };
+  }
+
   #revoke(leaseId: string): Step {
     return { kind: 'revoke', leaseId, keys: this.#leased.get(leaseId) ?? [] };
   }
@@ -147,7 +155,9 @@ export class Translation {
     parts: readonly SeenStep[],
   ): Condition[] {
     if (op === 'cas') return [{ key: this.keys.of(key), value: this.values.of(expected) }];
-    const { ifRevision } = invocation;
+    const { ifRevision, ifPresent } = invocation;
+    if (op === 'expire' || ifPresent) return [{ key: this.keys.of(key), has: 'value' }];
+    if (op === 'persist') return [{ key: this.keys.of(key), has: 'end' }];
     if (typeof ifRevision === 'number') return [{ key: this.keys.of(key), revision: ifRevision }];
     return parts.flatMap((part) =>
       part.op === 'check' ? [{ key: this.keys.of(part.key), revision: part.revision }] : [],
@@ -162,8 +172,15 @@ export class Translation {
         return [];
       case 'get':
         return [{ kind: 'get', key, seen }];
-      case 'set':
-        return [{ kind: 'set', key, value: this.values.of(part.value), leaseId: part.leaseId }];
+      case 'entries':
+      case 'keys':
+      case 'count':
+        return result === undefined ? [] : [this.#rangeStep(part, result)];
+      case 'set': {
+        const value = part.value === null ? undefined : this.values.of(part.value);
+        const keepsLease = part.keepTtl === true;
+        return [{ kind: 'set', key, value, leaseId: part.leaseId, keepsLease }];
+      }
       case 'increment':
         return [{ kind: 'increment', key, by: part.value, seen: seen || undefined }];
       case 'delete': {
@@ -172,6 +189,19 @@ export class Translation {
         return [{ kind: 'delete', span, seen: isTold ? result : undefined }];
       }
     }
+  }
+
+  /** A result of the wrong form becomes a count that no range has. */
+  #rangeStep({ op, range, limit, reverse }: RangeStep, result: Json): Step {
+    const span = this.keys.spanOf(range);
+    if (op === 'count')
+      return { kind: 'count', span, seen: typeof result === 'number' ? result : -1 };
+    const found = Array.isArray(result)
+      ? result.map((one) => (op === 'keys' ? { key: one } : one))
+      : undefined;
+    if (!found?.every(isEntry)) return { kind: 'count', span, seen: -1 };
+    const step = entriesStep(span, this.known(found));
+    return { ...step, limit: limit ?? Number.POSITIVE_INFINITY, isReverse: reverse === true };
   }
 
   /**
@@ -193,10 +223,11 @@ export class Translation {
 }
 
 type SetStep = Extract<SeenStep, { readonly op: 'set' }>;
+type RangeStep = Extract<SeenStep, { readonly op: 'entries' | 'keys' | 'count' }>;
 
 /**
  * The parts of an operation that read or write a key, in the order in which they take effect. A key
- * that is set for a limited time gets a lease of its own.
+ * that is set for a limited time gets a lease of its own. A set of null keeps the value.
  */
 function partsOf({
   op,
@@ -204,26 +235,36 @@ function partsOf({
   value = null,
   expected,
   invocation,
+  invokedAt,
   line,
 }: Operation): readonly SeenStep[] {
-  const { leaseId, ttlMs, steps = [] } = invocation;
+  const { leaseId, ttlMs, keepTtl, steps = [] } = invocation;
+  const leased = (step: SeenStep, at = 0): SeenStep => {
+    if (step.op !== 'set' || !step.ttlMs) return step;
+    const times = { ttlMs: step.ttlMs, fromMs: msOf(invokedAt) };
+    return { ...step, leaseId: ttlLease(`${line} ${at}`, times) };
+  };
+  const set = leased({ op: 'set', key, value, leaseId, ttlMs, keepTtl });
   switch (op) {
     case 'get':
-      return [{ op, key }];
+    case 'ttl':
+      return [{ op: 'get', key }];
     case 'delete':
       return [{ op, key }];
     case 'set':
-      return [{ op, key, value, leaseId: ttlMs ? `${ownLease}${line}` : leaseId, ttlMs }];
+      return [set];
+    case 'expire':
+      return [leased({ op: 'set', key, value: null, ttlMs })];
+    case 'persist':
+      return [{ op: 'set', key, value: null }];
     case 'cas':
-      if (value !== null) return [{ op: 'set', key, value }];
+      if (value !== null) return [set];
       // From absent to absent nothing changes.
       return [expected === null ? { op: 'get', key } : { op: 'delete', key }];
     case 'increment':
       return [{ op, key, value: value as number }];
     case 'transaction':
-      return steps.map((step, at) =>
-        step.op === 'set' && step.ttlMs ? { ...step, leaseId: `${ownLease}${line} ${at}` } : step,
-      );
+      return steps.map(leased);
     default:
       return [];
   }
@@ -239,6 +280,10 @@ function entriesStep(
   seen: readonly KnownEntry[],
 ): Step & { readonly kind: 'entries' } {
   return { kind: 'entries', span, limit: Number.POSITIVE_INFINITY, isReverse: false, seen };
+}
+
+function msOf(time: Nanoseconds): number {
+  return Number(time) / 1e6;
 }
 
 /** A time in nanoseconds, some ms later. */

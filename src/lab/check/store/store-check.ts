@@ -1,8 +1,10 @@
 /** Checks the history of a whole store, and says in words what is wrong with it. */
 import { stuckAfter } from '../entry-list.js';
+import { findLateWrite, withFences } from '../fences.js';
 import { fullLabelOf, whereIs } from '../label.js';
+import { findKeyMisuse, joinKeyed } from '../once-keys.js';
 import type { Operation } from '../operation.js';
-import { findContradiction, joinRepeats } from '../repeats.js';
+import { findWrongRepeat, joinRepeats } from '../repeats.js';
 import { type Exhausted, type SearchLimits, search, type Verdict } from '../search.js';
 import type { Act } from './store-acts.js';
 import { type StoreProblem, storeProblem } from './store-problem.js';
@@ -18,13 +20,14 @@ export interface StoreResult {
 }
 
 export function checkStore(operations: readonly Operation[], limits: SearchLimits): StoreResult {
-  const contradiction = findContradiction(operations);
+  const contradiction =
+    findWrongRepeat(operations) ?? findKeyMisuse(operations) ?? findLateWrite(operations);
   if (contradiction !== undefined) {
     const { call, reason } = contradiction;
     const stuck = [operations.indexOf(call)];
     return { verdict: 'illegal', exhausted: undefined, order: [], stuck, reason };
   }
-  const calls = joinRepeats(operations);
+  const calls = withFences(joinKeyed(joinRepeats(operations)));
   const problem = storeProblem([...calls.keys()]);
   const space = new StoreSpace(problem);
   const { verdict, exhausted, order } = search(space, limits);

@@ -23,6 +23,8 @@ export interface Condition {
   readonly revision?: number;
   /** The number of a value. */
   readonly value?: number;
+  /** The key exists; or it also has a TTL or a lease. */
+  readonly has?: 'value' | 'end';
 }
 
 /** An entry as an answer shows it. What is `undefined` was not told. */
@@ -46,12 +48,23 @@ export type Step =
       readonly seen: readonly KnownEntry[];
     }
   | { readonly kind: 'count'; readonly span: KeyNumbers; readonly seen: number }
+  /** `seen`: the ms that are left, -1 without an end, null if absent. `atMs`: when it returned. */
+  | {
+      readonly kind: 'ttl';
+      readonly key: number;
+      readonly seen: number | null;
+      readonly atMs: number;
+    }
   | {
       readonly kind: 'set';
       readonly key: number;
-      readonly value: number;
+      /** `undefined`: the value that it has. */
+      readonly value: number | undefined;
       readonly leaseId: string | null | undefined;
+      readonly keepsLease?: boolean;
     }
+  /** All that the steps before have done to one key is one change, in the place of the first. */
+  | { readonly kind: 'merge' }
   /** `seen`: how many keys there were, or whether there was one. */
   | {
       readonly kind: 'delete';
@@ -98,8 +111,19 @@ export interface Complaint {
   readonly key?: number | undefined;
 }
 
-/** The lease of a key with a time limit of its own. Answers show another name. */
-export const ownLease = 'ttl ';
+/** Begins the lease of a key with a TTL. Answers show another name. */
+const ownLease = 'ttl ';
+
+/** The store counts time in its own way, and etcd in whole seconds. */
+const ttlSlackMs = 5_000;
+
+/** The lease of one write with a TTL, which was called at `fromMs`. */
+export function ttlLease(
+  write: string,
+  { ttlMs, fromMs }: { readonly ttlMs: number; readonly fromMs: number },
+): string {
+  return `${ownLease}${ttlMs} ${fromMs} ${write}`;
+}
 
 /** The keys that steps may write. */
 export function writtenKeys(steps: readonly Step[]): ReadonlySet<number> {
@@ -111,6 +135,21 @@ export function writtenKeys(steps: readonly Step[]): ReadonlySet<number> {
     for (let key = step.span.first; key < step.span.end; key += 1) keys.add(key);
   }
   return keys;
+}
+
+/** Whether steps change something, whatever was there before. */
+export function surelyWrites({ steps }: { readonly steps: readonly Step[] }): boolean {
+  const isMerged = steps.at(-1)?.kind === 'merge';
+  return steps.some((step, at) => {
+    if (step.kind !== 'set' && step.kind !== 'increment') return false;
+    return !isMerged || !writtenKeys(steps.slice(at + 1)).has(step.key);
+  });
+}
+
+/** Whether a step depends on the TTL of a key, which no watch shows. */
+export function looksAtTtl(step: Step): boolean {
+  if (step.kind === 'refuse') return step.conditions.some(({ has }) => has === 'end');
+  return step.kind === 'ttl' || (step.kind === 'check' && step.condition.has === 'end');
 }
 
 export class StoreModel {
@@ -136,6 +175,8 @@ export class StoreModel {
     const changed: number[] = [];
     for (const step of steps) {
       if (!this.#isRight(contents, step)) return undefined;
+      if (step.kind === 'merge')
+        return this.#merged(before, { contents, changed: [...writtenKeys(steps)] }, moment);
       const keys = this.#writtenBy(contents, step);
       for (const key of keys) {
         contents = this.#contents.with(contents, key, this.#after(contents, { key, step, moment }));
@@ -174,6 +215,23 @@ export class StoreModel {
     );
   }
 
+  #merged(before: number, done: Performed, moment: Moment): Performed {
+    const changed = done.changed.filter((key) => {
+      return this.#at(before, key) !== this.#at(done.contents, key);
+    });
+    const contents = changed.reduce((merged, key) => {
+      const last = this.#at(merged, key);
+      if (last === undefined) return merged;
+      const { version = 0, created = moment } = this.#at(before, key) ?? {};
+      return this.#contents.with(
+        merged,
+        key,
+        this.#numberOf({ ...last, version: version + 1, created }),
+      );
+    }, done.contents);
+    return { contents, changed };
+  }
+
   #at(contents: number, key: number): StoredEntry | undefined {
     return this.#entries[this.#contents.at(contents, key)];
   }
@@ -186,8 +244,9 @@ export class StoreModel {
     return keys;
   }
 
-  #mayHold(contents: number, { key, revision, value }: Condition): boolean {
+  #mayHold(contents: number, { key, revision, value, has }: Condition): boolean {
     const entry = this.#at(contents, key);
+    if (has !== undefined) return (has === 'end' ? entry?.leaseId : entry) !== undefined;
     if (!mayBe(entry?.changed ?? never, revision)) return false;
     return value === undefined || value === (entry?.value ?? absent);
   }
@@ -229,7 +288,10 @@ export class StoreModel {
       }
       case 'watch':
         return step.revision > step.since;
+      case 'ttl':
+        return mayBeLeft(this.#at(contents, step.key), step);
       case 'set':
+      case 'merge':
       case 'revoke':
         return true;
     }
@@ -256,12 +318,14 @@ export class StoreModel {
   ): number {
     if (step.kind !== 'set' && step.kind !== 'increment') return 0;
     const before = this.#at(contents, key);
+    const value = step.kind === 'set' ? (step.value ?? before?.value) : this.#sum(contents, step);
     return this.#numberOf({
-      value: step.kind === 'set' ? step.value : (this.#sum(contents, step) ?? absent),
+      value: value ?? absent,
       version: (before?.version ?? 0) + 1,
       created: before?.created ?? moment,
       changed: moment,
-      leaseId: (step.kind === 'set' ? step.leaseId : before?.leaseId) ?? undefined,
+      leaseId:
+        (step.kind === 'set' && !step.keepsLease ? step.leaseId : before?.leaseId) ?? undefined,
     });
   }
 
@@ -325,6 +389,12 @@ export class StoreModel {
         return { text: `it had to delete ${this.#present(contents, step.span).length}` };
       case 'increment':
         return { text: `the value before was ${textAt(step.key)}`, key: step.key };
+      case 'ttl': {
+        const entry = this.#at(contents, step.key);
+        const [ttlMs] = timesOf(entry?.leaseId);
+        const end = ttlMs ? `a TTL of ${ttlMs} ms` : entry?.leaseId ? 'a lease' : 'no TTL';
+        return { text: entry ? `the key had ${end}` : 'the key was absent', key: step.key };
+      }
       case 'watch':
         return { text: `it had to return changes after revision ${step.since}` };
       default:
@@ -339,6 +409,22 @@ const unknown: Moment = { from: 0, to: Number.POSITIVE_INFINITY };
 
 function mayBe({ from, to }: Moment, revision: number | undefined): boolean {
   return revision === undefined || (from <= revision && revision <= to);
+}
+
+/** What `ttlLease` has put into a lease. Empty for other leases. */
+function timesOf(leaseId: string | undefined): number[] {
+  return leaseId?.startsWith(ownLease) ? leaseId.split(' ').slice(1, 3).map(Number) : [];
+}
+
+function mayBeLeft(
+  entry: StoredEntry | undefined,
+  { seen, atMs }: Step & { kind: 'ttl' },
+): boolean {
+  if (entry === undefined || seen === null) return entry === undefined && seen === null;
+  if (entry.leaseId === undefined || seen < 0) return entry.leaseId === undefined && seen < 0;
+  const [ttlMs, fromMs = 0] = timesOf(entry.leaseId);
+  if (ttlMs === undefined) return true;
+  return ttlMs - (atMs - fromMs) - ttlSlackMs <= seen && seen <= ttlMs + ttlSlackMs;
 }
 
 function isSameLease(stored: string | undefined, seen: string | null): boolean {

@@ -13,7 +13,7 @@ import type { Nanoseconds } from '../event.js';
 import { compare, type Operation } from '../operation.js';
 import type { Values } from '../values.js';
 import { type Act, Translation } from './store-acts.js';
-import type { KeyNumbers, KnownEntry, Step } from './store-model.js';
+import { type KeyNumbers, type KnownEntry, type Step, surelyWrites } from './store-model.js';
 
 /** One place in the order of revisions. */
 export interface Mark {
@@ -94,11 +94,6 @@ export function mayWrite({ steps }: Pick<Act, 'steps'>): boolean {
       ['set', 'increment', 'revoke'].includes(step.kind) ||
       (step.kind === 'delete' && step.seen !== false && step.seen !== 0),
   );
-}
-
-/** Whether an act changed something, whatever was there before. */
-export function surelyWrites({ steps }: Pick<Act, 'steps'>): boolean {
-  return steps.some(({ kind }) => kind === 'set' || kind === 'increment');
 }
 
 /**

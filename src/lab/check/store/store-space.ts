@@ -16,12 +16,14 @@ import type { SearchSpace } from '../search.js';
 import type { Act } from './store-acts.js';
 import {
   type KeyNumbers,
+  looksAtTtl,
   type Moment,
   type Performed,
   StoreModel,
+  surelyWrites,
   writtenKeys,
 } from './store-model.js';
-import { type Mark, mayWrite, type StoreProblem, surelyWrites } from './store-problem.js';
+import { type Mark, mayWrite, type StoreProblem } from './store-problem.js';
 
 interface State {
   readonly contents: number;
@@ -146,7 +148,8 @@ export class StoreSpace implements SearchSpace {
 
   /**
    * Up to a mark, a watch has seen every change. So what the store contained is certain, whatever
-   * the order of acts was, and an act that does not fit now would not fit in another order.
+   * the order of acts was, and an act that does not fit now would not fit in another order. Only
+   * TTLs are not certain: one `expire` looks like another.
    */
   isHopeless(state: number): boolean {
     const next = this.nextMark(state);
@@ -156,8 +159,9 @@ export class StoreSpace implements SearchSpace {
     const urgent = this.#list.operationAt(firstReturn);
     if (this.#fits(state, urgent)) return false;
     const isOpen = mark !== undefined && (this.#problem.calls[mark.act] as number) < firstReturn;
+    const act = this.#problem.acts[isOpen ? mark.act : urgent] as Act;
+    if (act.steps.some(looksAtTtl)) return false;
     if (isOpen) return !this.#fits(state, mark.act);
-    const act = this.#problem.acts[urgent] as Act;
     return act.revision !== undefined || (!mayWrite(act) && !this.#hasFitted(urgent, next));
   }
 

@@ -1,16 +1,21 @@
-/** Named writes that are repeated much later: by other threads, in other runs, after jumps. */
+/** Idempotent writes that are repeated much later: by other threads, in other runs, after jumps. */
 import type { Client } from '../../../client/client.js';
 import { isRaftError } from '../../../errors.js';
 import { listOf, type Program, patient } from './program.js';
 
 const once = 'a named write happens once';
 
+/** Longer than all jumps of the calendar together. */
+const ttlMs = 100 * 365 * 86_400_000;
+
 export async function payments(program: Program): Promise<void> {
   const { prng, plan } = program;
   const acknowledged = new Set<string>();
   const pay = async (store: Client, number: number): Promise<void> => {
     const key = `paid/${number}`;
-    const call = store.increment(key, 1, { once: { session: `payment ${number}`, serial: 1 } });
+    const name = `payment ${number}`;
+    const guard = plan.hasKeys ? { key: name, ttlMs } : { session: name, serial: 1 };
+    const call = store.increment(key, 1, { once: guard });
     const sum = await program.attempt(`increment ${key}`, call);
     if (isRaftError(sum)) return;
     if (acknowledged.has(key)) program.world.reach('named write repeated');

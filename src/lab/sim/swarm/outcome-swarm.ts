@@ -22,14 +22,15 @@ export function drawOutcomes(prng: Prng, scenario: Scenario): Scenario {
     const stream = prng.fork(position);
     // Calls that begin together wait for each other: for the keys of a transaction, or for a lock.
     const operation = { ...planned, at: planned.at - (planned.at % burstMs) };
-    const isNamed = nameable.has(operation.op) && stream.chance(nameRate);
+    const isNamed = nameable.has(operation.op) && !operation.request && stream.chance(nameRate);
     const calls = isNamed ? drawRepeats(stream, operation, position) : [operation];
     return calls.map((call) => {
       if (call.op === 'unlock' || call.peek || !stream.chance(interruptRate)) return call;
       return { ...call, earlyEnd: drawEarlyEnd(stream, call.op) };
     });
   });
-  const options = { ...scenario.options, keptAnswerBytes: keptAnswerBytesOf(operations) };
+  const keptAnswerBytes = (scenario.options.keptAnswerBytes ?? 0) + keptAnswerBytesOf(operations);
+  const options = { ...scenario.options, keptAnswerBytes };
   operations.sort((a, b) => a.at - b.at);
   return { ...scenario, options, settleAfterMs, operations };
 }

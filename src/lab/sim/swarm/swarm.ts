@@ -17,6 +17,7 @@ import { drawOrderedScenario } from './order-swarm.js';
 import { drawOutcomes } from './outcome-swarm.js';
 import { type Draft, drawFamilyFaults, drawOptions, familiesOf } from './plain-swarm.js';
 import { drawPrograms } from './program-swarm.js';
+import { drawSafeCalls, withPaymentKeys } from './safe-swarm.js';
 import { drawStoreOperations } from './store-swarm.js';
 
 /** Multiples of this seed run programs instead of planned calls. */
@@ -26,6 +27,9 @@ const sizes = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7];
 
 /** Seeds with this remainder also change the members. No seed that the museum records has it. */
 const changing = { every: 12, remainder: 9 };
+
+/** Seeds with these remainders use `retry`, `once`, fences and the other safe calls. */
+const safe = { every: 11, remainders: [0, 9] };
 
 /** Which swarm a seed belongs to. */
 export interface SwarmKind {
@@ -53,11 +57,17 @@ function drawSteadyScenario(seed: number, { changes, coordinator }: SwarmKind): 
 function drawFixedScenario(seed: number): Scenario {
   const prng = new Prng(seed);
   const plain = drawPlainScenario(seed);
-  if (seed % programsEvery === 0) return drawPrograms(prng.fork('programs'), plain);
+  const isSafe = safe.remainders.includes(seed % safe.every);
+  if (seed % programsEvery === 0) {
+    const scenario = drawPrograms(prng.fork('programs'), plain);
+    return isSafe ? withPaymentKeys(scenario) : scenario;
+  }
   // In half of the other runs, too, the nodes pause within an entry.
   const applyStepsMax = prng.fork('steps').pick([1, 2, 4_096, 4_096]);
   const options = { ...plain.options, applyStepsMax };
-  return drawOutcomes(prng.fork('outcomes'), { ...plain, options });
+  const paused = { ...plain, options };
+  if (isSafe) return drawSafeCalls(prng.fork('safe calls'), paused);
+  return drawOutcomes(prng.fork('outcomes'), paused);
 }
 
 /** The same with plain calls: none is interrupted, repeated or settled. */

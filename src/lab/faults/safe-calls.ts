@@ -1,0 +1,143 @@
+/**
+ * The calls that make a program safe: writes with idempotency keys and fences, conditions, changes
+ * of TTLs, and transactions with ranges. The nemesis and the swarm draw them from here.
+ */
+import type { Prng } from '../../prng.js';
+import type { SeenRange, SeenStep } from '../check/fields.js';
+import type { Request } from './request.js';
+
+/** A lock that somebody has taken. */
+export type Fence = NonNullable<Request['fencedBy']>;
+
+/** The first and the last one lie outside of the prefix of the ranges. */
+const safeKeys: readonly string[] = ['n', 'o0', 'o1', 'o2', 'o3', 'p'];
+
+const ranges: readonly SeenRange[] = [
+  { prefix: 'o' },
+  { gte: 'o1', lt: 'o3' },
+  { prefix: 'o', gt: 'o0' },
+  { prefix: 'o', lte: 'o2' },
+  { prefix: 'o', gte: 'a', lt: 'q' },
+];
+
+/** A repeat is one of the last writes with a key, whoever has made it. */
+const repeatableMax = 12;
+const hourMs = 3_600_000;
+
+/** One for all processes of a run. */
+export class SafeCalls {
+  readonly #unique: () => number;
+  readonly #keyed: Request[] = [];
+  /** The value that was drawn last for each key: what a cas expects. */
+  readonly #values = new Map<string, number>();
+
+  /** `unique` gives a number that no other request has. */
+  constructor(unique: () => number) {
+    this.#unique = unique;
+  }
+
+  /** A call for one process. If it keeps a TTL, a look at that TTL follows it. */
+  draw(prng: Prng): Request[] {
+    const request = this.#call(prng);
+    const kept = [request, ...(request.steps ?? [])].find((one) => 'keepTtl' in one);
+    return kept?.op === 'set' || kept?.op === 'cas'
+      ? [request, { op: 'ttl', key: kept.key }]
+      : [request];
+  }
+
+  #call(prng: Prng): Request {
+    const drawn = prng.next();
+    if (drawn < 0.2) return this.#read(prng);
+    // The last one may still be under way.
+    const firsts = prng.chance(0.5) ? this.#keyed.slice(-1) : this.#keyed;
+    if (drawn < 0.4 && firsts.length > 0) return this.#repeat(prng, prng.pick(firsts));
+    const write = prng.chance(0.35) ? this.#transaction(prng) : this.#write(prng);
+    if (prng.chance(0.6)) return write;
+    const onceKey = `order ${this.#unique()}`;
+    const keyed = { ...write, onceKey, ...(prng.chance(0.5) && { onceFingerprint: 'first' }) };
+    if (this.#keyed.push(keyed) > repeatableMax) this.#keyed.shift();
+    return keyed;
+  }
+
+  #read(prng: Prng): Request {
+    const op = prng.pick(['ttl', 'get', 'entries', 'count'] as const);
+    if (op === 'ttl' || op === 'get') return { op, key: prng.pick(safeKeys) };
+    return { op, key: '', range: prng.pick(ranges) };
+  }
+
+  /** The same write, or another one under its key. */
+  #repeat(prng: Prng, first: Request): Request {
+    if (prng.chance(0.75)) return first;
+    const { onceKey = '', onceFingerprint } = first;
+    if (onceFingerprint) return { ...first, onceFingerprint: 'second' };
+    return { op: 'set', key: first.key || 'n', value: this.#unique(), onceKey };
+  }
+
+  #write(prng: Prng): Request {
+    const [key = '', other = ''] = prng.shuffle(safeKeys);
+    const expected = this.#values.get(key) ?? null;
+    const of = (...steps: SeenStep[]): Request => ({ op: 'transaction', key: '', steps });
+    return prng.pick<() => Request>([
+      () => this.#set(prng, key),
+      () => ({ ...this.#set(prng, key), ifPresent: true }),
+      () => ({ ...this.#set(prng, key), op: 'cas', expected }),
+      () => ({ op: 'increment', key, value: 1 }),
+      () => ({ op: 'expire', key, ttlMs: drawTtl(prng) }),
+      () => ({ op: 'persist', key }),
+      () => ({ op: 'delete', key }),
+      () => of({ op: 'delete', key }, { op: 'delete', key: other }),
+      () => of({ op: 'delete', range: prng.pick(ranges) }),
+      () => of({ op: 'check', key, revision: 0 }, this.#set(prng, other)),
+    ])();
+  }
+
+  /** Most steps meet on one key, so that they have to see each other. */
+  #transaction(prng: Prng): Request {
+    const usual = prng.pick(safeKeys);
+    const key = (): string => (prng.chance(0.6) ? usual : prng.pick(safeKeys));
+    const part = (): object => (prng.chance(0.3) ? { limit: 2, reverse: prng.chance(0.5) } : {});
+    const writes: readonly (() => SeenStep)[] = [
+      () => this.#set(prng, key()),
+      () => this.#set(prng, key()),
+      () => ({ op: 'increment', key: key(), value: 1 }),
+      () => ({ op: 'delete', key: key() }),
+    ];
+    const reads: readonly (() => SeenStep)[] = [
+      () => ({ op: 'get', key: key() }),
+      () => ({ op: 'count', range: prng.pick(ranges) }),
+      () => ({ op: prng.pick(['entries', 'keys'] as const), range: prng.pick(ranges), ...part() }),
+    ];
+    const steps = Array.from({ length: prng.int(1, 3) }, () => {
+      return prng.pick(prng.chance(0.5) ? reads : writes)();
+    });
+    const kept = { op: 'set', key: usual, value: this.#unique(), keepTtl: true } as const;
+    return {
+      op: 'transaction',
+      key: '',
+      steps: [...steps, prng.chance(0.3) ? kept : prng.pick(writes)()],
+      isInteractive: true,
+    };
+  }
+
+  #set(prng: Prng, key: string): Request & SeenStep & { readonly op: 'set' } {
+    const value = this.#unique();
+    this.#values.set(key, value);
+    const expiry = prng.pick([{}, { keepTtl: true }, { ttlMs: drawTtl(prng) }]);
+    return { op: 'set', key, value, ...expiry };
+  }
+}
+
+/** Some end during the run. The others differ by so much that `ttl` tells which one a key has. */
+function drawTtl(prng: Prng): number {
+  return prng.chance(0.4) ? prng.int(1, 400) : prng.int(1, 9) * hourMs;
+}
+
+/** A write under the lock, if there is one. Reads stay as they are. */
+export function fenced(request: Request, fence: Fence | undefined): Request {
+  const isWrite = !['get', 'ttl', 'entries', 'count'].includes(request.op);
+  return fence && isWrite ? { ...request, fencedBy: fence } : request;
+}
+
+export function breakOf({ name, token }: Fence): Request {
+  return { op: 'unlock', key: name, value: token, isForced: true };
+}

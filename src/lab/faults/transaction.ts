@@ -1,0 +1,124 @@
+/** The steps of a transaction in a history, made with the method of the store that fits them. */
+import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Store, TransactionOptions, WriteOptions } from '../../api/store.js';
+import type { SeenStep } from '../check/fields.js';
+import type { Json } from '../check/json.js';
+import type { Request } from './request.js';
+import { type Done, expiryOf, writtenBy } from './written.js';
+
+/** What the code of a transaction does besides its steps, and what its last run has read. */
+export interface Run {
+  /** For the code to throw, if the steps need code. */
+  readonly error: Error | undefined;
+  /** They do, and it will. */
+  throws?: boolean;
+  results?: readonly Json[];
+}
+
+type Tx = Parameters<Parameters<BalsaStore['transaction']>[0]>[0];
+
+export async function transact(
+  store: BalsaStore,
+  request: Request,
+  options: WriteOptions,
+  run: Run,
+): Promise<Done> {
+  const { steps = [], isInteractive } = request;
+  const done = isInteractive ? undefined : withoutCode(store, steps, options, run);
+  if (done) return await done;
+  run.throws = run.error !== undefined;
+  const results = await store.transaction(async (tx) => {
+    const found: Json[] = [];
+    for (const step of steps) {
+      const read = take(tx, step);
+      found.push(read ? (((await read) ?? null) as Json) : null);
+    }
+    if (run.error) throw run.error;
+    run.results = found;
+    return found;
+  }, options as TransactionOptions);
+  return { answer: { type: 'ok', results } };
+}
+
+/** `undefined` if only the code of a transaction can do these steps. */
+function withoutCode(
+  store: BalsaStore,
+  steps: readonly SeenStep[],
+  options: WriteOptions,
+  run: Run,
+): Promise<Done> | undefined {
+  const keys = steps.flatMap((step) => ('key' in step ? step.key : []));
+  if (steps.every(({ op }) => op === 'delete')) return remove(store, steps, options);
+  if (steps.every(({ op }) => op === 'get')) {
+    return store.getMany(keys, options).then((values) => {
+      return { answer: { type: 'ok', results: values.map((value) => (value ?? null) as Json) } };
+    });
+  }
+  if (steps.some(({ op }) => op === 'check')) return commit(store, steps, options);
+  const pairs = steps.flatMap((step) => {
+    return step.op === 'set' && !step.ttlMs && !step.keepTtl
+      ? [[step.key, step.value] as const]
+      : [];
+  });
+  if (pairs.length < steps.length || pairs[0] === undefined || run.error) return undefined;
+  // The first key comes twice, and nobody may ever see its first value.
+  return store.setMany([[pairs[0][0], 'replaced'], ...pairs], options).then(writtenBy);
+}
+
+/** One range, or several keys. */
+async function remove(
+  store: BalsaStore,
+  steps: readonly SeenStep[],
+  options: WriteOptions,
+): Promise<Done> {
+  const [first] = steps;
+  const keys = steps.flatMap((step) => ('key' in step ? step.key : []));
+  const range = first && 'range' in first ? first.range : undefined;
+  const result = await (range ? store.delete(range, options) : store.deleteMany(keys, options));
+  const { answer, index } = writtenBy(result);
+  const { deleted } = result;
+  // Only a count of none or all tells which keys were there.
+  const each = deleted === 0 || deleted >= keys.length ? deleted / keys.length : null;
+  return { answer: { ...answer, results: range ? [deleted] : keys.map(() => each) }, index };
+}
+
+async function commit(
+  store: Store,
+  steps: readonly SeenStep[],
+  options: WriteOptions,
+): Promise<Done> {
+  const write = store.atomic();
+  for (const step of steps) {
+    if (step.op === 'check') write.check(step);
+    else if (step.op === 'set') write.set(step.key, step.value, expiryOf(step));
+    else if (step.op === 'increment') write.increment(step.key, step.value);
+    else if (step.op === 'delete' && 'key' in step) write.delete(step.key);
+    else throw new RangeError(`a transaction with checks cannot '${step.op}'`);
+  }
+  return writtenBy(await write.commit(options));
+}
+
+/** Returns a promise only for a read. */
+function take(tx: Tx, step: SeenStep): Promise<unknown> | undefined {
+  if (step.op === 'get') return tx.get(step.key);
+  if (step.op === 'count') return tx.count(step.range);
+  if (step.op === 'entries' || step.op === 'keys') return list(tx, step);
+  if (step.op === 'set') tx.set(step.key, step.value, expiryOf(step));
+  else if (step.op === 'increment') tx.increment(step.key, step.value);
+  else if (step.op === 'delete' && 'key' in step) tx.delete(step.key);
+  else throw new RangeError(`the code of a transaction cannot '${step.op}'`);
+  return undefined;
+}
+
+async function list(
+  tx: Tx,
+  step: Extract<SeenStep, { op: 'entries' | 'keys' | 'count' }>,
+): Promise<Json[]> {
+  const { op, limit, reverse } = step;
+  const range = { ...step.range, ...(limit && { limit }), ...(reverse && { reverse }) };
+  const found: Json[] = [];
+  if (op === 'keys') for await (const key of tx.keys(range)) found.push(key);
+  else
+    for await (const { key, value } of tx.entries(range)) found.push({ key, value: value as Json });
+  return found;
+}

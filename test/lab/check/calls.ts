@@ -1,0 +1,17 @@
+/** Histories in few words. */
+import type { HistoryEvent } from '../../../src/lab/check/event.js';
+
+export type Fields = Partial<HistoryEvent>;
+
+/** A request and its answer. Each call begins after the one before it has ended. */
+export type Call = readonly [Fields, Fields];
+
+export function historyOf(calls: readonly Call[]): HistoryEvent[] {
+  return calls.flatMap(([request, answer], process): HistoryEvent[] => {
+    const { op = 'get', key = 'x' } = request;
+    return [
+      { process, type: 'invoke', op, key, ...request, time: 10 * process },
+      { process, type: 'ok', op, key, time: 10 * process + 5, ...answer },
+    ];
+  });
+}
