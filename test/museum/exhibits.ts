@@ -11,6 +11,7 @@ import { members } from './bugs/members.js';
 import { memory } from './bugs/memory.js';
 import { outcomes } from './bugs/outcomes.js';
 import { ownership } from './bugs/ownership.js';
+import { safeCalls } from './bugs/safe-calls.js';
 import { settings } from './bugs/settings.js';
 import { sharing } from './bugs/sharing.js';
 import { storage } from './bugs/storage.js';
@@ -30,6 +31,7 @@ export const exhibits: readonly Exhibit[] = [
   ...clients,
   ...store,
   ...outcomes,
+  ...safeCalls,
   ...everyday,
   ...settings,
   ...sharing,

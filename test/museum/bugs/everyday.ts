@@ -168,10 +168,9 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/commands/key-commands.js',
-        find: 'for (const range of records.rangesOf(command)) {',
+        find: 'let count = 0;',
         replace:
-          'contents.leases.end(contents.leases.locks.holderOf(command.key())); ' +
-          'for (const range of records.rangesOf(command)) {',
+          'contents.leases.end(contents.leases.locks.holderOf(command.key())); let count = 0;',
       },
     ],
   },
@@ -256,9 +255,9 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('sweeps'),
     edits: [
       {
-        file: 'client/many-sets.js',
-        find: 'const result = send(writer);',
-        replace: 'writer.add(op.set, ...[...values].at(-1)); const result = send(writer);',
+        file: 'api/writes/key-writes.js',
+        find: "this.#write('setMany', operations, call)",
+        replace: "this.#write('setMany', [...operations, operations.at(-1)], call)",
       },
     ],
   },
@@ -269,7 +268,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: filled,
     edits: [
       {
-        file: 'store/commands/atomic-batch.js',
+        file: 'store/commands/commit.js',
         find: 'const hasRoom = hasRoomFor(batch, contents);',
         replace: 'const hasRoom = true;',
       },

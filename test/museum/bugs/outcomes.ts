@@ -134,7 +134,18 @@ export const outcomes: readonly Exhibit[] = [
     pitfall: 50,
     title: '`settle()` says not done for a delete that has succeeded and found no key',
     seen: release,
-    edits: [{ file: 'client/batches/settlement.js', find: 'outcome.absent,', replace: '' }],
+    edits: [
+      {
+        file: 'client/batches/settlement.js',
+        find: 'const isDone = doneOutcomes.has(code);',
+        replace: 'const isDone = doneOutcomes.has(code) && code !== outcome.absent;',
+      },
+      {
+        file: 'client/batches/settlement.js',
+        find: '[outcome.absent, outcome.repeated]',
+        replace: '[outcome.repeated]',
+      },
+    ],
   },
   {
     id: 'named-write-twice',

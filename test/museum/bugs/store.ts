@@ -51,14 +51,14 @@ export const store: readonly Exhibit[] = [
     seen: 'the usual batch of writes without a transaction',
     edits: [
       {
-        file: 'store/commands/atomic-batch.js',
+        file: 'store/commands/commit.js',
         find: 'const code = changeKey(contents, batch, time);',
         replace:
           'if (progress.isChanged) contents.records.revision += 1; ' +
           'const code = changeKey(contents, batch, time);',
       },
       {
-        file: 'store/commands/atomic-batch.js',
+        file: 'store/commands/commit.js',
         find: 'keyEnd, valueEnd, 0);',
         replace: 'keyEnd, valueEnd, 0); if (valueEnd + 8 < batch.batchEnd) records.revision += 1;',
       },
