@@ -12,9 +12,9 @@ export interface NodeClockOptions {
 export class NodeClock {
   /**
    * The time since the last whole tick. The caller of a replica sets it before each turn and each
-   * frame. Input logs of format 6 lack it, and no read waits for a deadline in their playback.
+   * frame.
    */
-  restMs: number | undefined;
+  restMs = 0;
   readonly #options: NodeClockOptions;
   readonly #core: { readonly ticks: number };
 
@@ -29,6 +29,6 @@ export class NodeClock {
   }
 
   get nowMs(): number {
-    return this.tickedMs + (this.restMs ?? 0);
+    return this.tickedMs + this.restMs;
   }
 }

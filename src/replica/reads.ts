@@ -22,7 +22,7 @@ interface Read extends ReadRequest {
   /** Whether its client may ask the leader instead. */
   readonly mayMove: boolean;
   /** When it came, if the node knows the exact time. */
-  readonly askedMs: number | undefined;
+  readonly askedMs: number;
 }
 
 /** Bytes of answers after which further reads wait for the next turn. */
@@ -70,7 +70,7 @@ export class Reads {
     const batch = { bytes: copy, start: 0, end: copy.length };
     const consistency = bytes.readUInt32LE(start);
     const mayMove = consistency !== consistencyCode.stale && bytes.readUInt32LE(start + 4) === 0;
-    const askedMs = this.#clock.restMs === undefined ? undefined : this.#clock.nowMs;
+    const askedMs = this.#clock.nowMs;
     this.#asked.push({ ...origin, consistency, mayMove, askedMs, batch });
   }
 

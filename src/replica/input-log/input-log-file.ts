@@ -10,12 +10,7 @@ import { access, constants, mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RaftError } from '../../errors.js';
-import {
-  type BeginRecord,
-  type InputRecord,
-  inputLogFormat,
-  inputLogFormatMin,
-} from './input-log.js';
+import { type BeginRecord, type InputRecord, inputLogFormat } from './input-log.js';
 
 const suffix = '.tape';
 
@@ -107,10 +102,10 @@ function checkField(check: number): string {
 }
 
 function checkFormat({ format }: BeginRecord, name: string): void {
-  if (format >= inputLogFormatMin && format <= inputLogFormat) return;
+  if (format === inputLogFormat) return;
   throw invalid(
     name,
     1,
-    `has format ${format}; expected ${inputLogFormatMin} to ${inputLogFormat}: another version made it`,
+    `has format ${format}; expected ${inputLogFormat}: another version made it`,
   );
 }

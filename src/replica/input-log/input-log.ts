@@ -41,7 +41,7 @@ export interface LoggedFrame {
   readonly body: string;
   readonly lateTicks: number;
   /** See `NodeClock.restMs`. */
-  readonly restMs?: number | undefined;
+  readonly restMs: number;
 }
 
 /** What was asked of a node between two turns. */
@@ -62,7 +62,7 @@ export type SendAttempts = string;
 export type InputRecord =
   | {
       readonly kind: 'begin';
-      readonly format: number;
+      readonly format: typeof inputLogFormat;
       /** Names the run of the cluster: input logs of two runs do not fit together. */
       readonly run: string;
       readonly atMs: number;
@@ -86,9 +86,8 @@ export type InputRecord =
     }
   | { readonly kind: 'end'; readonly atMs: number };
 
-/** The format of the records. Format 6 has no `restMs`. Input logs of other formats are refused. */
+/** The format of the records. Input logs of another format are refused. */
 export const inputLogFormat = 7;
-export const inputLogFormatMin = 6;
 
 export type BeginRecord = Extract<InputRecord, { kind: 'begin' }>;
 

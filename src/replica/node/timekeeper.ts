@@ -27,7 +27,7 @@ export interface TimekeeperOptions {
 export interface TurnTime {
   readonly ticks: number;
   /** `NodeClock.restMs` at its end. */
-  readonly restMs?: number | undefined;
+  readonly restMs: number;
   readonly isAwaited: boolean;
   /** Absent unless a fault concerns the leases of a client. */
   readonly silences?: readonly ClientSilence[] | undefined;
