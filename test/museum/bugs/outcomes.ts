@@ -33,6 +33,19 @@ const repeatedLate: Scenario = {
   }),
 };
 
+/** A delete finds no key. Its repeat is aborted on the way, and settled. */
+const deletedNothing: Scenario = {
+  ...calm,
+  operations: [100, 1].map((afterMs, place): PlannedOperation => {
+    const call = { process: 0, at: 600 + 100 * place, op: 'delete', key: 'k1' } as const;
+    return {
+      ...call,
+      writeName: 'cancel',
+      earlyEnd: { kind: 'abort', reason: 'rejected', afterMs },
+    };
+  }),
+};
+
 export const outcomes: readonly Exhibit[] = [
   {
     id: 'thrown-but-settled-as-done',
@@ -134,6 +147,7 @@ export const outcomes: readonly Exhibit[] = [
     pitfall: 50,
     title: '`settle()` says not done for a delete that has succeeded and found no key',
     seen: release,
+    scenario: deletedNothing,
     edits: [
       {
         file: 'client/batches/settlement.js',
