@@ -2,13 +2,13 @@
  * Clients that read a key and then write it take turns when they all want it. Otherwise the one
  * that has won last wins again, because it knows the value first, and the others starve.
  *
- *     A   ████████████ ·  ·  ·  · · · · · ···████████████
- *     B   x x x  ·  · · · ·████████████ ·  ·  ·  ·  · · ·
+ *     A   ████████████ ·  ·  ·  ·  ·  ·  ·  · ████████████
+ *     B   x x x ·  ·  ·  ████████████ ·  ·  ·  ·  ·  ·  ·
  *
  * A client pauses after a streak of commits (█) to one key. One that pauses, or that keeps losing
- * (x), looks at the key (·) until it has stopped changing. The longer it has waited, the sooner it
- * believes that, and the longer its streak may be. So the turns go round. Nothing is locked, and a
- * client that ends holds up nobody.
+ * (x), looks at the key (·) until it has stopped changing. The longer ago its last streak is, the
+ * sooner it believes that. So the turns go round. Nothing is locked, and a client that ends holds up
+ * nobody.
  *
  * Times are counted in round trips of a commit.
  */
@@ -17,30 +17,42 @@ import type { CheckedCall } from './call-options.js';
 
 /** A collision or two are chance, and the next try comes at once. */
 const lossesMax = 3;
-/** A streak ends with so many commits, but lasts at least and at most so long. */
-interface StreakLimit {
-  readonly commits: number;
-  readonly msMin: number;
-  readonly msMax: number;
-}
-/** Nobody has used the last pause. There is another one, because a loser leaves no trace. */
-const alone: StreakLimit = { commits: 160, msMin: 100, msMax: 1_000 };
-const crowded = { commitsMin: 16, commitsMax: 64, tripsPerCommit: 6, msMax: 100 } as const;
-/** A key is free if it has not changed for so many round trips: at first, and after a long wait. */
-const quietTrips = { first: 10, last: 2.5, halvedAfter: 16 } as const;
+/**
+ * A streak ends with so many commits, within these times. A key that it has left is then free if it
+ * does not change for `quietTrips`. Even a client that seems alone pauses, because one that loses to
+ * it leaves no trace.
+ */
+const streaks = {
+  /** Another client has had a streak during the last pause. */
+  crowded: { commits: 46, msMin: 0, msMax: 125, quietTrips: 24 },
+  /** There was no pause yet, or only a few changes in it. */
+  unsure: { commits: 46, msMin: 40, msMax: 125, quietTrips: 12 },
+  alone: { commits: 256, msMin: 200, msMax: 1_000, quietTrips: 10 },
+} as const;
+/** The quiet that is needed falls to this. Another client's streak has shorter gaps. */
+const quietTripsMin = 5;
+const halvedAfterTrips = 44;
 const quietMsMax = 100;
-const lookTrips = 2.5;
+/** So many changes during a wait are a streak of another client. */
+const changesOfCrowd = 3;
 /** Plain writes never pause. So after this time a call only tries. */
-const patience = { trips: 256, msMax: 500 } as const;
-/** Timers are no more exact. */
-const tripMsMin = 0.25;
-const streaksMax = 1_024;
+const patience = { trips: 512, msMax: 500 } as const;
+/** Timers, and the scheduling of processes, are no more exact. */
+const tripMsMin = 1;
+const keysMax = 1_024;
 
-interface Streak {
+/** How a client has fared with one key. */
+interface Standing {
+  company: keyof typeof streaks;
+  /** The commits of its streak, and the time that they have taken. Losses do not end it. */
   commits: number;
-  sinceMs: number;
+  spentMs: number;
+  /** When it has last won or lost, and when its last streak has ended. */
   lastMs: number;
-  limit: StreakLimit;
+  pausedMs: number;
+  /** Since it has last won twice in a row. */
+  losses: number;
+  hasWon: boolean;
 }
 
 /** Resolves to the revision of a key, or to 0 if it does not exist. */
@@ -49,32 +61,46 @@ export type Look = () => Promise<number>;
 /** What one client knows of the keys that it keeps writing. */
 export class Contention {
   readonly clock: Clock;
-  readonly streaks: Map<string, Streak> = new Map();
+  readonly standings: Map<string, Standing> = new Map();
   tripMs: number = Number.POSITIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.clock = clock;
   }
 
-  /** The streak of a key whose next commit was sent at this time. A gap ends it. */
-  streakOf(key: string, sentMs: number): Streak {
-    const { streaks } = this;
-    let streak = streaks.get(key);
-    if (streak === undefined) {
-      if (streaks.size >= streaksMax) this.#forget();
-      streak = { commits: 0, sinceMs: sentMs, lastMs: sentMs, limit: alone };
-      streaks.set(key, streak);
+  /** For a commit that was sent at this time. A client that has left the key alone begins anew. */
+  standingOf(key: string, sentMs: number): Standing {
+    const { standings } = this;
+    let standing = standings.get(key);
+    if (standing === undefined) {
+      if (standings.size >= keysMax) this.#forget();
+      const fresh = { commits: 0, spentMs: 0, losses: 0, hasWon: false };
+      standing = { company: 'unsure', lastMs: sentMs, pausedMs: -Infinity, ...fresh };
+      standings.set(key, standing);
+    } else if (sentMs - standing.lastMs > streaks.alone.quietTrips * this.tripMs) {
+      standing.commits = 0;
+      standing.spentMs = 0;
+      standing.losses = 0;
+      standing.lastMs = sentMs;
+      if (standing.company === 'alone') standing.company = 'unsure';
     }
-    if (sentMs - streak.lastMs > quietTrips.first * this.tripMs) streak.commits = 0;
-    if (streak.commits === 0) streak.sinceMs = sentMs;
-    return streak;
+    return standing;
+  }
+
+  /** A slow commit says little about the next one. So the estimate falls quickly, and rises slowly. */
+  noteTrip(tookMs: number): void {
+    const { tripMs } = this;
+    const risen = Math.min(tookMs, 1.02 * tripMs);
+    this.tripMs = Math.max(tookMs < tripMs / 2 ? tookMs : Math.max(risen, 0.9 * tripMs), tripMsMin);
   }
 
   /** Most keys are written once. Those that are not stay, unless they are many. */
   #forget(): void {
-    const { streaks } = this;
-    for (const [key, { commits }] of streaks) if (commits < 2) streaks.delete(key);
-    if (streaks.size > streaksMax / 2) streaks.clear();
+    const { standings } = this;
+    for (const [key, { commits, losses }] of standings) {
+      if (commits < 2 && losses === 0) standings.delete(key);
+    }
+    if (standings.size > keysMax / 2) standings.clear();
   }
 }
 
@@ -91,14 +117,18 @@ export class Contender {
     this.#call = call;
   }
 
-  /** Whether the call has to `wait` before it commits to this key. */
+  /** Whether the streak of this key is over. Then the call has to `wait` before it commits. */
   mustWait(key: string): boolean {
-    const streak = this.#contention.streaks.get(key);
-    if (streak === undefined || streak.commits < 2) return false;
-    const { commits, msMin, msMax } = streak.limit;
-    const lastedMs = streak.lastMs - streak.sinceMs;
-    const isOver = lastedMs >= (streak.commits >= commits ? msMin : msMax);
-    return isOver && this.#contention.streakOf(key, this.#contention.clock.nowMs()).commits > 0;
+    const contention = this.#contention;
+    if ((contention.standings.get(key)?.commits ?? 0) < 2) return false;
+    const nowMs = contention.clock.nowMs();
+    const standing = contention.standingOf(key, nowMs);
+    const { commits, msMin, msMax } = streaks[standing.company];
+    if (standing.spentMs <= (standing.commits >= commits ? msMin : msMax)) return false;
+    standing.commits = 0;
+    standing.spentMs = 0;
+    standing.pausedMs = nowMs;
+    return true;
   }
 
   /** Call it when a commit leaves. */
@@ -108,56 +138,55 @@ export class Contender {
 
   /** The commit has changed these keys, which it had read. */
   won(keys: Iterable<string>): void {
-    const nowMs = this.#noteTrip();
+    const nowMs = this.#answered();
     for (const key of keys) {
-      const streak = this.#contention.streakOf(key, this.#sentMs);
-      streak.commits += 1;
-      streak.lastMs = nowMs;
+      const standing = this.#contention.standingOf(key, this.#sentMs);
+      standing.commits += 1;
+      standing.spentMs += nowMs - standing.lastMs;
+      standing.lastMs = nowMs;
+      if (standing.hasWon) standing.losses = 0;
+      standing.hasWon = true;
     }
   }
 
   /** The commit has failed because this key had changed. True if the call has to `wait` now. */
   lost(key: string): boolean {
-    this.#noteTrip();
-    this.#contention.streakOf(key, this.#sentMs).commits = 0;
+    const nowMs = this.#answered();
+    const standing = this.#contention.standingOf(key, this.#sentMs);
+    standing.lastMs = nowMs;
+    standing.hasWon = false;
+    standing.company = 'crowded';
+    standing.losses += 1;
     this.#losses += 1;
-    return this.#losses >= lossesMax && this.#waitedMs < this.#patienceMs;
+    return (
+      Math.max(standing.losses, this.#losses) >= lossesMax && this.#waitedMs < this.#patienceMs
+    );
   }
 
   /** Waits until the key, which has this revision, is left alone. True if it has changed. */
   async wait(key: string, revision: number, look: Look): Promise<boolean> {
     const { clock, tripMs } = this.#contention;
-    const { first, last, halvedAfter } = quietTrips;
     const { signal } = this.#call;
+    const standing = this.#contention.standingOf(key, clock.nowMs());
     let seen = revision;
-    let lookMs = 0;
-    for (let quietMs = 0; this.#waitedMs < this.#patienceMs; ) {
-      // One that has lost must be quicker than one that only pauses.
-      const age = (this.#waitedMs - quietMs) / (halvedAfter * tripMs) + Math.min(this.#losses, 1);
-      const trips = last + (first - last) / 2 ** age;
-      const leftMs = Math.min(trips * tripMs, quietMsMax) - quietMs;
-      if (leftMs <= 0) break;
-      const stepMs = Math.min(leftMs, lookTrips * tripMs, this.#patienceMs);
+    let changes = 0;
+    for (let lookMs = 0; this.#waitedMs < this.#patienceMs; changes += 1) {
+      if (changes >= changesOfCrowd) standing.company = 'crowded';
       const beganMs = clock.nowMs();
+      const quietMs = Math.min(quietMsFor(standing, beganMs, tripMs), this.#patienceMs);
       // A look takes longer in some processes, which must not make them the last to notice.
-      await sleep(clock, Math.max(stepMs - lookMs, 0), signal && { signal });
+      await sleep(clock, Math.max(quietMs - lookMs, 0), signal && { signal });
       const [before, askedMs] = [seen, clock.nowMs()];
       seen = await look();
       lookMs = clock.nowMs() - askedMs;
-      const tookMs = Math.max(stepMs, clock.nowMs() - beganMs);
-      quietMs = seen === before ? quietMs + tookMs : 0;
-      this.#waitedMs += tookMs;
+      this.#waitedMs += Math.max(quietMs, clock.nowMs() - beganMs);
+      if (seen === before) break;
     }
-    const streak = this.#contention.streakOf(key, clock.nowMs());
-    streak.commits = 0;
-    streak.limit = seen === revision && this.#losses === 0 ? alone : this.#crowdedLimit;
+    if (changes < changesOfCrowd && standing.losses === 0) {
+      standing.company = changes === 0 ? 'alone' : 'unsure';
+    }
+    standing.lastMs = clock.nowMs();
     return seen !== revision;
-  }
-
-  get #crowdedLimit(): StreakLimit {
-    const { commitsMin, commitsMax, tripsPerCommit, msMax } = crowded;
-    const earned = this.#waitedMs / (tripsPerCommit * this.#contention.tripMs);
-    return { commits: Math.min(commitsMin + earned, commitsMax), msMin: 0, msMax };
   }
 
   get #patienceMs(): number {
@@ -165,14 +194,17 @@ export class Contender {
     return Math.min(patience.trips * tripMs, patience.msMax, this.#call.timeoutMs / 8);
   }
 
-  /** A slow commit says little about the next one. So the estimate rises slowly. */
-  #noteTrip(): number {
-    const contention = this.#contention;
-    const nowMs = contention.clock.nowMs();
-    const tookMs = Math.max(nowMs - this.#sentMs, tripMsMin);
-    const { tripMs } = contention;
-    const isKnown = tripMs < Number.POSITIVE_INFINITY;
-    contention.tripMs = isKnown ? tripMs + (Math.min(tookMs, 2 * tripMs) - tripMs) / 8 : tookMs;
+  #answered(): number {
+    const nowMs = this.#contention.clock.nowMs();
+    this.#contention.noteTrip(nowMs - this.#sentMs);
     return nowMs;
   }
+}
+
+/** How long a key must stay as it is, which has last changed at this time. */
+function quietMsFor({ company, pausedMs }: Standing, changedMs: number, tripMs: number): number {
+  const { quietTrips } = streaks[company];
+  const halvings = (changedMs - pausedMs) / (halvedAfterTrips * tripMs);
+  const trips = quietTripsMin + (quietTrips - quietTripsMin) / 2 ** halvings;
+  return Math.min(trips * tripMs, quietMsMax);
 }

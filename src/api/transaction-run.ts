@@ -100,6 +100,19 @@ export class TransactionRun implements BalsaTransaction {
     return this.#decode(name, valueAfter(written, this.reads.get(name)?.value, codec));
   }
 
+  /**
+   * Reads the record of `once`, before any other key. If there is none, that does not fix the
+   * revision of the run, which would be outdated after any wait for a key. The commit checks it.
+   */
+  async getRecord(key: Uint8Array): Promise<Value | undefined> {
+    const [from, to] = [this.#from, this.#to];
+    const record = await this.get(key);
+    if (record !== undefined || this.#known.isAlone) return record;
+    [this.#from, this.#to] = [from, to];
+    this.isProven = false;
+    return undefined;
+  }
+
   async getMany<T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]> {
     const list = checkOption(anyList<Key>('keys'), 'keys', keys);
     return await Promise.all(list.map((key) => this.get<T>(key)));

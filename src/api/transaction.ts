@@ -46,7 +46,7 @@ export interface InTransaction {
   readonly beganMs?: number;
 }
 
-type Code<T> = (tx: BalsaTransaction) => Promise<T> | T;
+type Code<T, Tx = BalsaTransaction> = (tx: Tx) => Promise<T> | T;
 
 export async function runTransaction<T>(
   engine: TransactionEngine,
@@ -62,7 +62,7 @@ export async function runTransaction<T>(
   }
   const use = once && new OnceUse(once);
   const runs = use
-    ? new Runs(engine, { ...call, once: undefined }, use.around(code, engine))
+    ? new Runs(engine, { ...call, once: undefined }, use.around<TransactionRun, T>(code, engine))
     : new Runs(engine, call, code);
   let result: T;
   try {
@@ -85,7 +85,7 @@ class Runs<T> {
   readonly #engine: TransactionEngine;
   readonly #call: WriteCall;
   readonly #readCall: WriteCall & InTransaction;
-  readonly #code: Code<T>;
+  readonly #code: Code<T, TransactionRun>;
   readonly #locker: KeyLocker;
   readonly #contender: Contender;
   readonly #progress: Progress = { runs: 0, isCommitting: false };
@@ -96,7 +96,7 @@ class Runs<T> {
   /** What that commit has rejected with. The engine knows best what became of it. */
   #writeError: unknown;
 
-  constructor(engine: TransactionEngine, call: WriteCall, code: Code<T>) {
+  constructor(engine: TransactionEngine, call: WriteCall, code: Code<T, TransactionRun>) {
     this.#engine = engine;
     this.#call = call;
     this.#readCall = { ...call, beganMs: engine.clock.nowMs() };
@@ -194,7 +194,7 @@ class Runs<T> {
     };
     if (!(await this.#contender.wait(key, revision, look))) return undefined;
     this.#locker.tell(key, seen);
-    return { observations: new Map([[key, seen]]), from: seen.since, isAlone: true };
+    return { observations: new Map([[key, seen]]), from: seen.since, isAlone: false };
   }
 
   /** Gives up the locks of what the run has only read. Returns those that it has yet to take. */

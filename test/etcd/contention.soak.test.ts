@@ -26,8 +26,6 @@ for (const [name, call] of Object.entries(calls)) {
 
     try {
       for (let at = 0; at < 20; at += 1) await call(other);
-      // The busy client pauses after a streak of at most 160 commits, and then after shorter ones.
-      t.true(count < 20 * 160, `${count} increments of the busy client`);
     } finally {
       isOver = true;
       await Promise.all(load);

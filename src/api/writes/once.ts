@@ -13,7 +13,7 @@ import {
 } from '../../protocol/once-record.js';
 import type { OnceKey } from '../call-options.js';
 import type { Codec } from '../codec.js';
-import type { StoreEntry, Transaction } from '../store.js';
+import type { StoreEntry, Transaction, Value } from '../store.js';
 import { failureOf } from '../write-outcome.js';
 import type { Effect, Outcome, Write } from './write.js';
 
@@ -48,13 +48,13 @@ export class OnceUse {
   }
 
   /** Runs the code of a transaction, unless one with this key has committed. */
-  around<Tx extends Transaction, T>(
+  around<Tx extends Transaction & { getRecord(key: Uint8Array): Promise<Value> }, T>(
     code: (tx: Tx) => Promise<T> | T,
     { codec, valueBytesMax }: { readonly codec: Codec; readonly valueBytesMax: number },
   ): (tx: Tx) => Promise<T> {
     const { key, ttlMs } = this.once;
     return async (tx) => {
-      const found = await tx.get(key);
+      const found = await tx.getRecord(key);
       const first = found === undefined ? undefined : recordIn(found);
       if (first && !leavesKeyFree(first)) return this.#resultIn(first) as T;
       this.isRepeat = false;

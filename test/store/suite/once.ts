@@ -103,6 +103,23 @@ export function testOnce(fact: Fact): void {
     t.true((await store.set('a', 1, { once, ttlMs: 60_000 })).succeeded);
   });
 
+  fact(
+    'transactions with keys of once wait for each other, and run once each',
+    async (t, { store }) => {
+      let runs = 0;
+      const add = async (tx) => {
+        runs += 1;
+        tx.set('n', ((await tx.get('n')) ?? 0) + 1);
+      };
+
+      await Promise.all(
+        Array.from({ length: 10 }, (_, at) => store.transaction(add, { once: `${at}` })),
+      );
+
+      t.deepEqual([await store.get('n'), runs], [10, 10]);
+    },
+  );
+
   fact('another fingerprint under a used key is refused', async (t, { store }) => {
     const calls = {
       set: (once, value) => store.set('a', value, { once }),
