@@ -246,7 +246,8 @@ async function onOneKey(
   single: ParticipantProcess,
   { seconds, tell }: Run,
 ): Promise<ProcessRow[]> {
-  const roundMs = (1_000 * seconds) / hotKey.rounds;
+  // A round must be long enough for each process to have several turns at a transaction.
+  const roundMs = 500 * seconds;
   const together = (kind: SafeLoad['kind'], forMs = roundMs): Promise<number[]> => {
     const load = { kind, outstanding: hotKey.outstanding, keys: 1 };
     return Promise.all(crowd.map((one) => one.ask('safe', load, forMs)));
@@ -262,7 +263,7 @@ async function onOneKey(
     const what = `${name} a second, ${crowd.length} processes on one key`;
     tell(0, what);
     await reference();
-    await together(kind, 1_000 * seconds);
+    await together(kind, 1_500 * seconds);
     const [rounds, references] = [[] as number[][], [] as number[]];
     while (rounds.length < hotKey.rounds) {
       rounds.push(await together(kind));
