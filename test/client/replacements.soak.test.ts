@@ -4,7 +4,7 @@ import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
 import { type Cluster, type ClusterOptions, connect, createCluster } from '../../src/index.js';
 import type { Peeked } from '../cluster/fixtures/peeking-thread.js';
-import { soak, test } from '../soak.js';
+import { soak } from '../soak.js';
 import { until } from '../until.js';
 import { jobs, openWork, patient, type WorkReport } from './fixtures/open-work.js';
 
@@ -87,7 +87,7 @@ async function replaceUnderWork(
   t.true(await late.get('leased/running'));
 }
 
-test.serial('all work of a client outlives all its nodes, even in a blocked thread', (t) =>
+soak('all work of a client outlives all its nodes, even in a blocked thread', (t) =>
   replaceUnderWork(t, { size: 3, threads: 1 }, 3),
 );
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { contentsOf, filesBelow, withCluster } from '../../cluster/directories/changed.js';
 import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { soak } from '../../soak.js';
 import { until } from '../../until.js';
 import { balsaHere } from '../in-process.js';
 
@@ -30,7 +30,7 @@ async function printed(t: ExecutionContext, ...words: string[]): Promise<string>
   return stdout;
 }
 
-test.serial('status, log and get see the present nodes, wherever they are', async (t) => {
+soak('status, log and get see the present nodes, wherever they are', async (t) => {
   const { dataDir, disk } = await changedCluster(t);
 
   const { nodes } = JSON.parse(await printed(t, 'status', '--data-dir', dataDir, '--json'));

@@ -1,7 +1,7 @@
 /** Writes are decided in the log, many in a batch. A host of an earlier release gets plans. */
-import test from 'ava';
 import { Prng } from '../../../src/prng.js';
 import { BatchReader, op } from '../../../src/protocol/command.js';
+import { soak, test } from '../../soak.js';
 import { isRegistration, reactions, ready } from '../conversation.js';
 
 /** The `op` of each command of each write that has arrived. */
@@ -160,35 +160,39 @@ const comparable = (results) =>
   );
 
 for (const codec of Object.keys(valuesOf)) {
-  test(`${codec}: plans give what the log gives, and each reads the records of the other`, async (t) => {
-    let isOld = true;
-    await using decided = await ready({ client: { codec } });
-    await using mixed = await ready({ client: { codec }, hasOldHost: () => isOld });
-    const prng = new Prng(1);
+  const register = codec === 'balsa' ? test : soak;
+  register(
+    `${codec}: plans give what the log gives, and each reads the records of the other`,
+    async (t) => {
+      let isOld = true;
+      await using decided = await ready({ client: { codec } });
+      await using mixed = await ready({ client: { codec }, hasOldHost: () => isOld });
+      const prng = new Prng(1);
 
-    for (let step = 0; step < 150; step += 1) {
-      const call = callOf(prng, codec);
-      for (const each of prng.chance(0.3) ? [call, call] : [call]) {
-        isOld = prng.chance(0.5);
-        mixed.requests.length = 0;
-        const [wanted, found] = await Promise.all(
-          [decided, mixed].map((one) => done(one, each(one.client))),
-        );
-
-        t.deepEqual(
-          JSON.parse(comparable(found)),
-          JSON.parse(comparable(wanted)),
-          `${step}: ${each}`,
-        );
-        if (isOld)
-          t.true(
-            batchesOf(mixed)
-              .flat()
-              .every((code) => code < op.skip),
+      for (let step = 0; step < 150; step += 1) {
+        const call = callOf(prng, codec);
+        for (const each of prng.chance(0.3) ? [call, call] : [call]) {
+          isOld = prng.chance(0.5);
+          mixed.requests.length = 0;
+          const [wanted, found] = await Promise.all(
+            [decided, mixed].map((one) => done(one, each(one.client))),
           );
+
+          t.deepEqual(
+            JSON.parse(comparable(found)),
+            JSON.parse(comparable(wanted)),
+            `${step}: ${each}`,
+          );
+          if (isOld)
+            t.true(
+              batchesOf(mixed)
+                .flat()
+                .every((code) => code < op.skip),
+            );
+        }
       }
-    }
-  });
+    },
+  );
 }
 
 test('writes keep their order when the host is upgraded, and an old one gets each commit alone', async (t) => {
