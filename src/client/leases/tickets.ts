@@ -49,6 +49,9 @@ export class Tickets {
   /** Whether the timer was set for a thread that waits, and so keeps it alive. */
   #isTimerForWaiting = false;
   #isAsking = false;
+  /** Requests that have failed, and must not be lost. */
+  readonly #repeats: (() => void)[] = [];
+  #repeatTimer: Timer | undefined;
 
   constructor(core: ClientCore, clock: Clock) {
     this.#core = core;
@@ -95,6 +98,7 @@ export class Tickets {
       const answer = await writes.add<CommandAnswer>(writes.options, op.release, owner, undefined, [
         ticket,
       ]);
+      this.#repeat(2);
       return { done: true, revision: answer.revision };
     } catch (error) {
       this.#later(() => void this.release(ticket).catch(() => undefined));
@@ -108,7 +112,9 @@ export class Tickets {
     if (outcomeSaidBy(error) !== 'unknown' || !isRaftError(error)) return false;
     while (!this.#core.isStopped) {
       try {
-        return (await error.settle()).done;
+        const { done } = await error.settle();
+        this.#repeat(2);
+        return done;
       } catch (failure) {
         if (isRaftError(failure, 'RAFT_SESSION_EXPIRED')) return true;
         await new Promise<void>((resolve) => this.#later(resolve));
@@ -117,9 +123,23 @@ export class Tickets {
     return false;
   }
 
-  #later(callback: () => void): void {
-    const unlessStopped = (): void => void (this.#core.isStopped || callback());
-    this.#clock.setTimer(againMs, unlessStopped, { keepsAlive: false });
+  /**
+   * Failed requests are repeated one at a time, and each answer lets two more go. All at once, they
+   * could keep a slow cluster so busy that none of them ever gets its answer in time.
+   */
+  #later(repeat?: () => void): void {
+    if (repeat) this.#repeats.push(repeat);
+    if (this.#repeats.length === 0 || this.#core.isStopped) return;
+    const tryOne = (): void => {
+      this.#repeatTimer = undefined;
+      this.#repeat(1);
+      this.#later();
+    };
+    this.#repeatTimer ??= this.#clock.setTimer(againMs, tryOne, { keepsAlive: false });
+  }
+
+  #repeat(count: number): void {
+    if (!this.#core.isStopped) for (const repeat of this.#repeats.splice(0, count)) repeat();
   }
 
   get #isWaiting(): boolean {
