@@ -43,6 +43,8 @@ export class FileDisk implements Disk {
   readonly #history = new SummaryHistory();
   /** Whether the disk was ever made to report errors. */
   #isLoud = false;
+  /** Whether a fault has ever taken its free space. */
+  #wasFilled = false;
   /** How often data was damaged without an error. */
   #spoiled = 0;
   /** What the last incarnation had not synced. */
@@ -116,6 +118,7 @@ export class FileDisk implements Disk {
   fail(faults: DiskFaults): void {
     const { errorChance = 0, fullChance = 0 } = faults;
     if (errorChance > 0 || fullChance > 0) this.#isLoud = true;
+    if (faults.freeBytes !== undefined) this.#wasFilled = true;
     this.#fileSystem.faults = faults;
   }
 
@@ -149,7 +152,9 @@ export class FileDisk implements Disk {
     const isSpoiled = this.#isSpoiled;
     if (this.#isPowerless) return true;
     this.#options.watch.reached(`refused: ${isRaftError(error) ? error.code : 'another error'}`);
-    return isSpoiled || (this.#isLoud && isRaftError(error, 'RAFT_STORAGE_FAILED'));
+    // A new node has no ballast yet, and cannot write its first segment to a full disk.
+    const isTooFull = !this.#isFounded && this.#wasFilled;
+    return isSpoiled || ((this.#isLoud || isTooFull) && isRaftError(error, 'RAFT_STORAGE_FAILED'));
   }
 
   takeStalledMs(): number {
