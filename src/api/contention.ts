@@ -5,8 +5,8 @@
  *     A   ████████████ ·  ·  ·  ·  ·  ·  ·  · ████████████
  *     B   x x x ·  ·  ·  ████████████ ·  ·  ·  ·  ·  ·  ·
  *
- * A client pauses after a streak of commits (█) to one key. One that pauses, or that keeps losing
- * (x), looks at the key (·) until it has stopped changing. The longer ago its last streak is, the
+ * A client pauses after a streak of commits (█) to one key. It also waits if it keeps losing
+ * (x). Meanwhile it polls the key (·) until that stops changing. The longer ago its last streak is, the
  * sooner it believes that. So the turns go round. Nothing is locked, and a client that ends holds up
  * nobody.
  *
@@ -19,8 +19,8 @@ import type { CheckedCall } from './call-options.js';
 const lossesMax = 3;
 /**
  * A streak ends with so many commits, within these times. A key that it has left is then free if it
- * does not change for `quietTrips`. Even a client that seems alone pauses, because one that loses to
- * it leaves no trace.
+ * does not change for `quietTrips`. A client pauses even if it seems alone, because it cannot see
+ * the failed commits of others.
  */
 const streaks = {
   /** Another client has had a streak during the last pause. */

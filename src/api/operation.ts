@@ -50,7 +50,7 @@ export type StoreOperation =
       readonly ttlMs?: number | undefined;
     }
   /**
-   * Gives the key another TTL, or removes the one that it has. It is also a guard: the commit fails
+   * Sets the TTL of a key, or removes it. It is also a guard: the commit fails
    * if there is no key, or nothing to remove.
    */
   | { readonly kind: 'expire'; readonly key: Uint8Array; readonly ttlMs: number | undefined };

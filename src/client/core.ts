@@ -31,7 +31,7 @@ export interface ClientCore {
   /** Names the thread of this client for leases that depend on it. */
   readonly owner: string;
   /**
-   * What is added to each TTL. A host of an earlier release counts whole ticks, and a write may come
+   * The ms that the client adds to each TTL. A host of an earlier release counts whole ticks, and a write may come
    * just before its time goes on.
    */
   readonly ttlSlackMs: () => number;

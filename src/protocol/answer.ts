@@ -11,7 +11,7 @@
  *
  * There is an outcome for each command. If all of them ended `ok` without a value, nothing follows
  * the header. `index` is the log index of the batch; for reads, that of the state that they saw.
- * `revision` is that of the store before the batch; for reads, the one that they saw. Every write that
+ * `revision` is the store's revision before the batch, or the revision that was read. Every write that
  * changes it takes the next one (`outcome.ts`).
  */
 import { RaftError } from '../errors.js';

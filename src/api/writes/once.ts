@@ -97,7 +97,7 @@ export class OnceUse {
     const own = this.once.fingerprint;
     if (fingerprint && own)
       return isSame(fingerprint, own) ? undefined : ' with another fingerprint';
-    // Whoever repeats an atomic write has read its keys again, and so has other checks.
+    // The checks of a repeated atomic write may differ, because the caller has read its keys again.
     if (method === 'atomic' || !print || !this.#print) return undefined;
     return isSame(print, this.#print) ? undefined : ' with other arguments';
   }
