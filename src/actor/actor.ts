@@ -39,8 +39,8 @@ export interface IncarnationEnd {
  * Resolves when the actor lives. An error of `start` ends the thread, and rejects the supervisor's
  * `start` with `RAFT_WORKER_FAILED`.
  *
- * The thread waits up to 1 ms for mail before it returns to its event loop. An actor that also
- * serves sockets switches that off with `canBlock: false`.
+ * A thread with one actor waits up to 1 ms for mail before it returns to its event loop. An actor
+ * that also serves sockets switches that off with `canBlock: false`. A host never waits like this.
  */
 export async function runActor<Data = unknown>(
   start: StartActor<Data>,
@@ -51,7 +51,8 @@ export async function runActor<Data = unknown>(
   if (!workerData) {
     let loop: Loop | undefined;
     parentPort?.on('message', (record: HostedRecord) => {
-      loop ??= new Loop(new Space(record.space), record.id, { canBlock });
+      // A host does not block: its actors need the event loop to start, to sync files and to close.
+      loop ??= new Loop(new Space(record.space), record.id);
       startHosted(record, begin, loop);
     });
     return;

@@ -216,3 +216,16 @@ for (const threads of [0, 1, 2]) {
 test.serial('more threads than nodes are refused', async (t) => {
   await t.throwsAsync(createCluster({ threads: 4 }), { code: 'RAFT_INVALID_OPTION' });
 });
+
+soak('a shared thread never blocks, because its event loop reports the syncs', async (t) => {
+  const stateMachine = new URL('./fixtures/wait-machine.js', import.meta.url);
+  const waitsWith = async (threads: number): Promise<unknown> => {
+    await using cluster = await createCluster({ threads, stateMachine, dataDir: directoryOf(t) });
+    await cluster.set('k', 1);
+    return await cluster.query(null);
+  };
+
+  t.is(await waitsWith(1), 0);
+  t.is(await waitsWith(2), 0);
+  t.not(await waitsWith(3), 0, 'the thread of a single node does block');
+});
