@@ -28,9 +28,18 @@ export interface WriteEngine extends PlanEngine, KeyOptions {
   readonly keysMax?: number | undefined;
 }
 
+type ExpiringOptions = api.WriteOptions & api.ExpiryOptions;
+type Swap = readonly [expected: Value | undefined, value: Value | undefined];
+type Entries = Iterable<readonly [key: Key, value: Value]>;
+
 const listOfKeys = anyList<unknown>('keys as texts');
 
-/** Each method has encoded its values, and taken its place in the order, when it returns. */
+/**
+ * Each method has encoded its values, and taken its place in the order, when it returns.
+ *
+ * An async function keeps its variables while it waits. So plain functions encode the values.
+ * Otherwise each write in flight would hold a second copy of them, beside its batch.
+ */
 export class KeyWrites {
   readonly #engine: WriteEngine;
 
@@ -39,6 +48,10 @@ export class KeyWrites {
   }
 
   async set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
+    return resultOf(await this.#set(key, value, options));
+  }
+
+  #set(key: Key, value: Value, options?: api.SetOptions): Promise<Outcome> {
     const engine = this.#engine;
     checkValue(value);
     const call = checkOption(engine.options.set, '', options);
@@ -46,7 +59,7 @@ export class KeyWrites {
     const operations = checkOf(own, call.ifRevision);
     if (call.ifPresent) operations.push({ kind: 'present', key: own });
     operations.push(setOf(own, this.encode(value), call));
-    return resultOf(await this.#write('set', operations, call));
+    return this.#write('set', operations, call);
   }
 
   async delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
@@ -87,11 +100,11 @@ export class KeyWrites {
     return (await this.#write('increment', [add], call)).total ?? 0;
   }
 
-  async cas(
-    key: Key,
-    [expected, value]: readonly [Value | undefined, Value | undefined],
-    options?: api.WriteOptions & api.ExpiryOptions,
-  ): Promise<api.CasResult> {
+  async cas(key: Key, swap: Swap, options?: ExpiringOptions): Promise<api.CasResult> {
+    return resultOf(await this.#cas(key, swap, options));
+  }
+
+  #cas(key: Key, [expected, value]: Swap, options?: ExpiringOptions): Promise<Outcome> {
     const engine = this.#engine;
     const call = checkOption(engine.options.expiring, '', options);
     const own = keyBytes(key, engine);
@@ -105,13 +118,14 @@ export class KeyWrites {
         ? { kind: 'delete', span: spanOfKey(own) }
         : setOf(own, this.encode(value), call),
     ];
-    return resultOf(await this.#write('cas', operations, call));
+    return this.#write('cas', operations, call);
   }
 
-  async setMany(
-    entries: Iterable<readonly [key: Key, value: Value]>,
-    options?: api.WriteOptions & api.ExpiryOptions,
-  ): Promise<api.SetResult> {
+  async setMany(entries: Entries, options?: ExpiringOptions): Promise<api.SetResult> {
+    return resultOf(await this.#setMany(entries, options));
+  }
+
+  #setMany(entries: Entries, options?: ExpiringOptions): Promise<Outcome> {
     const engine = this.#engine;
     const values = lastValues(entries, engine);
     const call = checkOption(engine.options.expiring, '', options);
@@ -125,7 +139,7 @@ export class KeyWrites {
       if (bytes > engine.writeBytesMax) throw tooLarge(engine.writeBytesMax);
       operations.push(operation);
     });
-    return resultOf(await this.#write('setMany', operations, call));
+    return this.#write('setMany', operations, call);
   }
 
   async expire(key: Key, ttlMs: number, options?: api.WriteOptions): Promise<boolean> {

@@ -279,7 +279,7 @@ export class Batcher {
       throw tooLarge(limits.batchBytesMax);
     }
     this.seal();
-    this.#begin(batch.options, isEmpty ? Buffer.allocUnsafeSlow(this.#bodyBytesMax) : pool.take());
+    this.#begin(batch.options, pool.take(isEmpty ? this.#bodyBytesMax : 0));
   }
 
   #added<T>(code: number, key: Key | undefined): Promise<T> {

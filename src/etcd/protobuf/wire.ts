@@ -186,7 +186,7 @@ class Output {
   #reserve(byteLength: number): void {
     if (byteLength > this.#at) {
       const { length } = this;
-      const memory = Buffer.allocUnsafe(2 * (length + byteLength) + firstLength);
+      const memory = Buffer.allocUnsafe(2 * length + byteLength + firstLength);
       memory.set(this.bytes(), memory.length - length);
       this.#memory = memory;
       this.#at = memory.length - length;

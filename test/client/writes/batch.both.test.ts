@@ -1,0 +1,36 @@
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { BatchPool } from '../../../src/client/batches/batch-pool.js';
+import { soak, test } from '../../soak.js';
+
+const lengths: number[] = [...Array(100).fill(0), 100_000, 100_001, 2 ** 20];
+
+/** Takes a buffer of each length, and gives all of them back. */
+function burst(pool: BatchPool): Buffer[] {
+  const buffers = lengths.map((length) => pool.take(length));
+  for (const memory of [Buffer.alloc(8), ...buffers]) pool.give(memory);
+  return buffers;
+}
+
+test('a burst uses the buffers of the one before, whatever their number and length', (t) => {
+  const pool = new BatchPool();
+  const first = new Set(burst(pool));
+
+  const second = burst(pool);
+
+  t.is(new Set(second.filter((memory) => first.has(memory))).size, lengths.length);
+  t.true(second.every((memory, at) => memory.length >= (lengths[at] as number)));
+});
+
+soak('a pool keeps only 64 buffers from the garbage collector', async (t) => {
+  setFlagsFromString('--expose-gc');
+  const pool = new BatchPool();
+  const buffers = burst(pool).map((memory) => new WeakRef(memory));
+
+  await setImmediate();
+  runInNewContext('gc')();
+
+  t.is(buffers.filter((memory) => memory.deref()).length, 64);
+  t.is(new Set(burst(pool)).size, lengths.length);
+});
