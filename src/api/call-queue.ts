@@ -14,7 +14,7 @@ import { failureOf } from './write-outcome.js';
 export interface CallQueueParts {
   readonly clock: Clock;
   readonly outstanding: OutstandingBytes;
-  /** The option `retry`: a burst waits here. Default false: all tasks may be under way at once. */
+  /** The option `retry`. With it, or under a budget, a burst waits here. Default false. */
   readonly retry?: boolean;
 }
 
@@ -44,12 +44,17 @@ interface Turn {
   /** Absent once its caller has given up. It still stands between its neighbours. */
   begin: (() => void) | undefined;
   previous: unknown;
+  /** How many places it takes while it runs. */
+  readonly places: number;
 }
 
 /** In a larger burst each task would take so long that it is repeated, and leases would end. */
 const runningMax = 512;
-/** Each takes about 4 kB. */
+/** A task that runs copies its bytes several times. Under a budget, so many take one more place. */
+const placeBytes = 2 ** 13;
 const waitingMax = 2 ** 18;
+/** What a call that waits takes on the heap. */
+const waitingBytes = 4_000;
 /** Comes after all keys, because no byte is so high. */
 const noEnd = '\u0100';
 
@@ -66,7 +71,7 @@ export class CallQueue {
 
   constructor(parts: CallQueueParts) {
     this.#parts = parts;
-    this.#free = parts.retry ? runningMax : Number.POSITIVE_INFINITY;
+    this.#free = parts.retry || parts.outstanding.hasBudget ? runningMax : Number.POSITIVE_INFINITY;
   }
 
   /** Whether no write has to wait for its keys. */
@@ -82,7 +87,7 @@ export class CallQueue {
     if (this.#waiting >= waitingMax) throw overloaded(waitingMax);
     const turn = this.#join(queued);
     let { call } = queued;
-    if (turn.ahead === 0 && this.#free > 0) this.#free -= 1;
+    if (turn.ahead === 0 && this.#free > 0) this.#free -= turn.places;
     else call = await this.#wait(turn, queued);
     let result: T | undefined;
     try {
@@ -91,12 +96,12 @@ export class CallQueue {
       result = await running;
       return result;
     } finally {
-      this.#free += 1;
+      this.#free += turn.places;
       this.#leave(turn, result);
     }
   }
 
-  #join({ keys = [], range: span }: QueuedCall<unknown>): Turn {
+  #join({ keys = [], range: span, bytes = 0 }: QueuedCall<unknown>): Turn {
     const range = span && { start: textOf(span.start), end: span.end ? textOf(span.end) : noEnd };
     const turn: Turn = {
       keys: keys.map(textOf),
@@ -105,6 +110,7 @@ export class CallQueue {
       followers: undefined,
       begin: undefined,
       previous: undefined,
+      places: 1 + (this.#parts.outstanding.hasBudget ? Math.floor(bytes / placeBytes) : 0),
     };
     for (const other of this.#ranges) if (meets(other, turn)) follow(other, turn);
     if (range) {
@@ -132,6 +138,8 @@ export class CallQueue {
   #wait<Call extends CheckedCall>(turn: Turn, queued: QueuedCall<Call>): Promise<Call> {
     const { clock, outstanding } = this.#parts;
     const { call, closing, bytes = 0 } = queued;
+    // Calls without bytes are never refused, and must not make others fail.
+    const heapBytes = bytes > 0 ? waitingBytes : 0;
     const left = remainderOf(call, clock);
     if (turn.ahead === 0) this.#ready.add(turn);
     return new Promise((resolve, reject) => {
@@ -140,10 +148,10 @@ export class CallQueue {
       const end = (): void => {
         turn.begin = undefined;
         deadline?.[Symbol.dispose]();
-        outstanding.count(-bytes);
+        outstanding.count(-bytes, -heapBytes);
         this.#waiting -= 1;
       };
-      outstanding.count(bytes);
+      outstanding.count(bytes, heapBytes);
       this.#waiting += 1;
       turn.begin = () => {
         end();
@@ -172,7 +180,7 @@ export class CallQueue {
       if (turn.begin === undefined) {
         this.#release(turn, turn.previous);
       } else {
-        this.#free -= 1;
+        this.#free -= turn.places;
         turn.begin();
       }
     }

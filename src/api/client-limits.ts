@@ -1,6 +1,7 @@
 /** The limits that protect the memory of one client, on every engine. */
 import { RaftError } from '../errors.js';
 import { flag, type OptionTable, whole } from '../options/options.js';
+import type { BudgetShare } from './call-budget.js';
 
 export interface ClientLimits {
   readonly retry: boolean;
@@ -17,30 +18,39 @@ export const clientLimits: OptionTable<ClientLimits> = {
 /** The encoded bytes of calls that have not settled. */
 export class OutstandingBytes {
   readonly #bytesMax: number;
+  readonly #share: BudgetShare | undefined;
   #bytes = 0;
   /** The refused calls of a burst share it, because an error takes longer to make than a write. */
   #refusal: RaftError | undefined;
 
-  constructor(bytesMax: number) {
+  /** With a `share`, the calls also count against the budget of the process. */
+  constructor(bytesMax: number, share?: BudgetShare) {
     this.#bytesMax = bytesMax;
+    this.#share = share;
   }
 
-  /** Throws `RAFT_OVERLOADED` if the limit is reached. So a call that is alone always passes. */
+  get hasBudget(): boolean {
+    return this.#share !== undefined;
+  }
+
+  /** Throws `RAFT_OVERLOADED` if a limit is reached. So a call that is alone always passes. */
   admit(ownBytes = 0): void {
-    const outstandingBytesMax = this.#bytesMax;
-    if (this.#bytes - ownBytes < outstandingBytesMax) return;
-    this.#refusal ??= new RaftError(
-      'RAFT_OVERLOADED',
-      `the calls in flight have reached ${outstandingBytesMax} bytes (outstandingBytesMax); ` +
-        'await some of them before making more',
-      { details: { outcome: 'rejected', outstandingBytesMax } },
-    );
+    const share = this.#share;
+    if (share !== undefined && !share.hasRoom(ownBytes)) {
+      this.#refusal ??= tooManyBytes(share.bytesMax, ofProcess);
+    } else if (this.#bytes - ownBytes >= this.#bytesMax) {
+      this.#refusal ??= tooManyBytes(this.#bytesMax, '');
+    } else return;
     throw this.#refusal;
   }
 
-  /** Bytes have come or, if `change` is negative, gone. */
-  count(change: number): void {
+  /**
+   * Bytes have come or, if `change` is negative, gone. `heapChange` is what their calls take beside
+   * them. Only the budget counts that.
+   */
+  count(change: number, heapChange = 0): void {
     this.#bytes += change;
+    this.#share?.count(change + heapChange);
     if (change < 0) this.#refusal = undefined;
   }
 
@@ -54,6 +64,17 @@ export class OutstandingBytes {
     result.then(end, end);
     return result;
   }
+}
+
+const ofProcess = ', which all clients of this process share under its memory limit';
+
+function tooManyBytes(outstandingBytesMax: number, note: string): RaftError {
+  return new RaftError(
+    'RAFT_OVERLOADED',
+    `the calls in flight have reached ${outstandingBytesMax} bytes (outstandingBytesMax)${note}; ` +
+      'await some of them before making more',
+    { details: { outcome: 'rejected', outstandingBytesMax } },
+  );
 }
 
 export function overloaded(outstandingMax: number): RaftError {

@@ -5,6 +5,7 @@ import { isRaftError, RaftError } from '../errors.js';
 import { MemberTable } from '../memory/member-table.js';
 import type { Option } from '../options/options.js';
 import { calendarMs, limitClock, sleep } from '../time/clock.js';
+import { joinBudget, type SharedBudget } from './batches/call-board.js';
 import { EmbeddedClient } from './embedded-client.js';
 import type { ClientOptions } from './options.js';
 import { type FeedRecord, MemoryFeed } from './reads/memory-feed.js';
@@ -22,6 +23,8 @@ export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run'> {
   readonly stores?: readonly SharedArrayBuffer[] | undefined;
   /** Default: see `ClientOptions`. */
   readonly options?: ClientOptions;
+  /** @internal Under a memory limit: what the calls in flight of all clients may take. */
+  readonly budget?: SharedBudget | undefined;
 }
 
 /** In what one client differs from the others of its port. */
@@ -52,7 +55,7 @@ async function openOnce(
   clientPort: ClientPort,
   { id, retry, keepAlive }: OwnSetup,
 ): Promise<EmbeddedClient> {
-  const { guest: port, failures, options, machines, run } = clientPort;
+  const { guest: port, failures, options, machines, run, budget } = clientPort;
   const members = new MemberTable(clientPort.members);
   let client: EmbeddedClient | undefined;
   const guest = await openGuest({ ...port, guestName: id }, (context) => {
@@ -65,6 +68,7 @@ async function openOnce(
       members,
       ...(failures ? { failures: new FailureBoard(failures, members) } : {}),
       options: { ...options, ...(retry !== undefined && { retry }) },
+      budget: budget && joinBudget(budget, context),
       keepAlive,
       stores: feed ?? fixed,
       machines,

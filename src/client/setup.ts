@@ -1,5 +1,6 @@
 /** What the host of a client provides: a thread of a live cluster, the simulator, or a test. */
 
+import type { CallBudget } from '../api/call-budget.js';
 import type { MemberTable } from '../memory/member-table.js';
 import type { Refable } from '../runtime/keep-alive.js';
 import type { Memories, StoreReader } from '../store/reader.js';
@@ -28,6 +29,8 @@ export interface ClientSetup {
   readonly id?: string | undefined;
   readonly members: MemberTable;
   readonly options?: ClientOptions;
+  /** What it shares with the other clients of the process. Default: it has only its own limits. */
+  readonly budget?: CallBudget | undefined;
   /** Default: the clock of the machine. */
   readonly clock?: Clock;
   /** Calls back when all calls that are made together are complete. Default: `process.nextTick`. */

@@ -9,6 +9,7 @@ import type { ChildSpec } from '../actor/supervisor/child-spec.js';
 import { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.js';
 import type { CodecName } from '../api/codec.js';
+import { shareBudget } from '../client/batches/call-board.js';
 import { calendarOffset } from '../client/calendar.js';
 import type { ClientPort } from '../client/port.js';
 import { FailureBoard } from '../client/routing/failure-board.js';
@@ -94,6 +95,7 @@ export class Assembly implements AsyncDisposable {
   #gateway: GatewayThread | undefined;
   #isRefused = false;
   readonly #capacity: LogCapacity;
+  readonly #budget: ClientPort['budget'];
   /** Machines of which `#warnUnversioned` has spoken. */
   readonly #unversioned = new Set<string>();
   #hosts: readonly Host[] = [];
@@ -106,6 +108,7 @@ export class Assembly implements AsyncDisposable {
     this.#access = access;
     this.options = withStoredCodec(options);
     this.#capacity = logCapacityOf(options);
+    this.#budget = options.callBudget && shareBudget(options.callBudget, actorsMax);
     this.supervisor = new Supervisor({
       strategy: 'one-for-one',
       intensity: options.restart.intensity,
@@ -419,6 +422,7 @@ export class Assembly implements AsyncDisposable {
       failures,
       machines: Object.keys(this.options.machines),
       run: this.options.newClusterId,
+      budget: this.#budget,
       options: {
         requestTimeoutMs: this.options.requestTimeoutMs,
         retry: this.options.retry,

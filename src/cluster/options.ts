@@ -3,6 +3,7 @@
  */
 
 import { join, resolve } from 'node:path';
+import { type CallBudget, callBudgetOf } from '../api/call-budget.js';
 import { clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
 import { isRecord } from '../options/fields.js';
@@ -102,8 +103,8 @@ export interface ClusterOptions {
   readonly outstandingMax?: number;
   /**
    * Encoded bytes of the writes that one client may have in flight. Further ones reject with
-   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. Under a container's memory limit it is an eighth
-   * of that, and at most the default of `storeBytesMax`.
+   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is an eighth of the
+   * memory limit, for all clients of the cluster together.
    */
   readonly outstandingBytesMax?: number;
   /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */
@@ -266,6 +267,8 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly machineVersions?: Readonly<Record<string, string>>;
   /** @internal */
   readonly memoryLimit?: MemoryLimit;
+  /** @internal What the calls in flight of all clients may take. Absent: each has its own limit. */
+  readonly callBudget: CallBudget | undefined;
   /** @internal Absent: the data is in memory. */
   readonly layout: Layout | undefined;
   /** @deprecated Read `dataDir`, `syncPolicy` and `syncIntervalMs`. */
@@ -388,6 +391,7 @@ export function withDefaults(options: ClusterOptions): ResolvedOptions {
     newClusterId,
     statedCodec: options.codec === undefined ? undefined : checked.codec,
     statedLogBytesMax: options.logBytesMax,
+    callBudget: callBudgetOf(options),
     isRaw: false,
     layout: directories && {
       founders: directories,

@@ -1,4 +1,5 @@
 /** The options of a store on etcd, and its address. */
+import { type CallBudget, callBudgetOf } from '../api/call-budget.js';
 import { type ClientLimits, clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
 import {
@@ -53,7 +54,8 @@ export interface EtcdOptions {
   readonly valueBytesMax?: number;
   /**
    * Encoded bytes of the writes that one client may have in flight. Further ones reject with
-   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB.
+   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is an eighth of the
+   * memory limit, for all stores of a thread together.
    */
   readonly outstandingBytesMax?: number;
   /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */
@@ -96,6 +98,8 @@ export interface ResolvedEtcdOptions extends ClientLimits {
   readonly exactlyOnce: boolean;
   readonly separateLocks: boolean;
   readonly httpProxy: boolean;
+  /** What the calls in flight of all stores may take. Absent: each has its own limit. */
+  readonly callBudget: CallBudget | undefined;
 }
 
 const pem: Option<Buffer | undefined> = {
@@ -128,7 +132,7 @@ const onWithRetry: Option<boolean> = {
   accept: (given) => (given === true ? given : undefined),
 };
 
-export const etcdOptions: OptionTable<ResolvedEtcdOptions> = {
+export const etcdOptions: OptionTable<Omit<ResolvedEtcdOptions, 'callBudget'>> = {
   credentials: optional(credentials),
   username: optional(text('the name of a user')),
   password: ({ username }) => together(username, 'username', text('the password of the user')),
@@ -147,7 +151,8 @@ export const etcdOptions: OptionTable<ResolvedEtcdOptions> = {
 };
 
 export function resolveEtcdOptions(options?: EtcdOptions): ResolvedEtcdOptions {
-  return checkOptions(etcdOptions, options ?? {});
+  const given = options ?? {};
+  return { ...checkOptions(etcdOptions, given), callBudget: callBudgetOf(given) };
 }
 
 const standardPort = 2379;

@@ -2,6 +2,7 @@
 
 import { step } from '../api/atomic.js';
 import type { Watch as Changes } from '../api/balsa-store.js';
+import { BudgetShare } from '../api/call-budget.js';
 import {
   type CheckedCall,
   type CheckedLease,
@@ -89,6 +90,7 @@ export class EtcdStore extends StoreMethods {
 
   constructor(connection: Connection, options: ResolvedEtcdOptions) {
     const { codec, requestTimeoutMs, retry, exactlyOnce, valueBytesMax } = options;
+    const share = options.callBudget && new BudgetShare(options.callBudget, 'writes');
     // The idempotency key of a write takes one operation in each list.
     const keysMax = exactlyOnce ? operationsMax - 1 : operationsMax;
     super({
@@ -100,11 +102,11 @@ export class EtcdStore extends StoreMethods {
       keyBytesMax,
       valueBytesMax,
       writeBytesMax: valueBytesMax,
-      outstanding: new OutstandingBytes(options.outstandingBytesMax),
+      outstanding: new OutstandingBytes(options.outstandingBytesMax, share),
       operationsMax: keysMax,
       keysMax,
     });
-    this.#reads = retry ? new CallQueue({ ...this.common, clock: limitClock }) : undefined;
+    this.#reads = retry || share ? new CallQueue({ ...this.common, clock: limitClock }) : undefined;
     this.#connection = connection;
     const space = new KeySpace(options);
     const idempotencyKeys = exactlyOnce ? new IdempotencyKeys(connection, space) : undefined;

@@ -67,6 +67,7 @@ export interface LastWord {
   readonly reason: RefusalReason | 'silent' | 'died' | 'full';
 }
 
+const heapBytesOf = { batch: 2_000, call: 300, commit: 800 } as const;
 const noBytes = Buffer.alloc(0);
 const noCalls: never[] = [];
 
@@ -82,6 +83,7 @@ export class Batch {
   byteLength = 0;
   /** What it has added to the outstanding bytes of its client. */
   countedBytes = 0;
+  countedHeapBytes = 0;
   /** Commands or keys in the body. */
   commands = 0;
   isSettled = false;
@@ -116,6 +118,13 @@ export class Batch {
   get outbox(): WaitingBatches {
     const { isRead, route } = this.options;
     return isRead ? route.reads : route.writes;
+  }
+
+  /** About what a batch of writes takes on the heap, with the promises of its calls. */
+  get heapBytes(): number {
+    if (this.options.isRead) return 0;
+    const { batch, call, commit } = heapBytesOf;
+    return batch + this.codes.length * (this.commits ? commit : call);
   }
 
   /** The outcome of a batch that will get no answer. */

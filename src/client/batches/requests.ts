@@ -10,6 +10,7 @@
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
+import { BudgetShare, type CallKind } from '../../api/call-budget.js';
 import { OutstandingBytes } from '../../api/client-limits.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { stopped } from '../../api/refusal.js';
@@ -87,7 +88,7 @@ export class Requests {
   /** Called when a node has named a new leader, or a new term of the same leader. */
   onLeaderChange: (() => void) | undefined;
   background: Background | undefined;
-  readonly #outstanding: { readonly reads: OutstandingBytes; readonly writes: OutstandingBytes };
+  readonly #outstanding: Readonly<Record<CallKind, OutstandingBytes>>;
   readonly #actor: ClientActor;
   readonly #failures: FailureBoard | undefined;
   readonly #sender: Sender;
@@ -108,15 +109,17 @@ export class Requests {
   readonly #isShared: boolean;
   #isClosed = false;
 
-  constructor({ actor, members, options, clock = systemClock, failures, peer }: ClientSetup) {
+  constructor(setup: ClientSetup) {
+    const { actor, members, options, clock = systemClock, failures, peer, budget } = setup;
     this.#hasHost = peer?.hasHost ?? (() => true);
     this.#isShared = peer !== undefined;
     this.limits = resolveClientOptions(options);
-    const bytesMax = this.limits.outstandingBytesMax;
-    this.#outstanding = {
-      reads: new OutstandingBytes(bytesMax),
-      writes: new OutstandingBytes(bytesMax),
-    };
+    const counter = (kind: CallKind): OutstandingBytes =>
+      new OutstandingBytes(
+        this.limits.outstandingBytesMax,
+        budget && new BudgetShare(budget, kind),
+      );
+    this.#outstanding = { reads: counter('reads'), writes: counter('writes') };
     this.clock = clock;
     this.routing = new Routing(members, actor.space, (node) => actor.link(node) !== undefined);
     this.#codec = codecs[this.limits.codec];
@@ -176,7 +179,8 @@ export class Requests {
     const { signal } = batch.options;
     this.#unsettled.add(batch);
     batch.countedBytes = batch.byteLength;
-    this.outstandingOf(batch.options).count(batch.countedBytes);
+    batch.countedHeapBytes = batch.heapBytes;
+    this.outstandingOf(batch.options).count(batch.countedBytes, batch.countedHeapBytes);
     if (this.#isClosed || signal?.aborted) {
       this.#fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
       return;
@@ -477,7 +481,7 @@ export class Requests {
     this.#unsettled.delete(batch);
     this.#sender.forget(batch);
     this.#pendingCalls -= batch.codes.length;
-    this.outstandingOf(batch.options).count(-batch.countedBytes);
+    this.outstandingOf(batch.options).count(-batch.countedBytes, -batch.countedHeapBytes);
     batch.abortListener?.[Symbol.dispose]();
     this.pool.give(batch.memory);
     batch.dropBytes();

@@ -46,6 +46,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
       ...(statedCodec && { codec: statedCodec }),
     },
     options: { requestTimeoutMs, retry, seed, outstandingBytesMax, watchesMax },
+    budget: options.callBudget,
     requestTimeoutMs,
     startTimeoutMs,
     graceMs: 0,

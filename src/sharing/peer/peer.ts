@@ -49,6 +49,7 @@ export interface PeerOptions<Store> extends Omit<SearchPlan, 'silenceMsMax'> {
   readonly checkFit?: (welcome: Welcome) => Promise<void>;
   /** Its own limits. `codec` is the one by which it reads values. Default: that of the store. */
   readonly options: ClientOptions;
+  readonly budget?: ClientSetup['budget'];
   /** Adds the clocks, and makes the client. */
   readonly createStore: (setup: ClientSetup, peer: PeerView) => Store;
   readonly requestTimeoutMs: number;
@@ -134,7 +135,10 @@ export class Peer<Store extends EmbeddedClient> {
     const peer = { owner, reader: this.#reader, findRevision, hasHost, hasOldHost };
     const leave = (): Promise<void> => this.#leave();
     const setup = { actor, members, failures, options, machines, tickMs, peer, leave };
-    this.store = plan.createStore({ ...setup, keepAlive: sign.keepAlive }, this);
+    this.store = plan.createStore(
+      { ...setup, budget: plan.budget, keepAlive: sign.keepAlive },
+      this,
+    );
     // The gateway, or the next one, ends its leases and removes the file.
     this.#exit = system.atExit('last', () => plan.directory.folder.markEnded(owner));
   }

@@ -1,0 +1,25 @@
+import test from 'ava';
+import { BudgetShare } from '../../../src/api/call-budget.js';
+import { CallQueue } from '../../../src/api/call-queue.js';
+import { OutstandingBytes } from '../../../src/api/client-limits.js';
+import { systemClock } from '../../../src/time/clock.js';
+
+/** How many of 1,000 calls begin at once. All of them end. */
+async function begun(bytes: number, share?: BudgetShare): Promise<number> {
+  const outstanding = new OutstandingBytes(2 ** 29, share);
+  const queue = new CallQueue({ clock: systemClock, outstanding });
+  const call = { timeoutMs: 60_000, signal: undefined, node: undefined };
+  const queued = { call, bytes, closing: new AbortController().signal };
+  let count = 0;
+  const calls = Array.from({ length: 1_000 }, () => queue.run(queued, async () => count++));
+  const atOnce = count;
+  await Promise.all(calls);
+  return atOnce;
+}
+
+test('under a budget, 512 calls or 4 MiB are under way, and the others wait', async (t) => {
+  const share = new BudgetShare({ bytesMax: 2 ** 29 }, 'writes');
+
+  t.deepEqual([await begun(10, share), await begun(2 ** 18, share)], [512, 16]);
+  t.is(await begun(2 ** 18), 1_000);
+});
