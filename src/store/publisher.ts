@@ -44,7 +44,7 @@ export class Publisher {
     const extra = records.history.hasMore ? Math.max(this.#state.budget.left, 0) : 0;
     if (this.#unforgotten + extra > 0) records.forget(compacted, this.#unforgotten + extra);
     this.#unforgotten = 0;
-    return records.history.hasMore;
+    return records.defragmenter.step(this.#state.budget.left) || records.history.hasMore;
   }
 
   *#publishSlowly(): Work {

@@ -21,7 +21,7 @@ export class KeyOrder {
   /** None is empty. */
   readonly #blocks: KeyBlock[] = [];
   /** The first key of each block. */
-  readonly #firsts: KeyBlock;
+  #firsts: KeyBlock;
 
   constructor(ordering: Ordering) {
     this.#ordering = ordering;
@@ -118,6 +118,11 @@ export class KeyOrder {
     }
     if (at === 0) this.#firsts.replace(index, block.keyAt(0));
     if (!this.#join(index)) this.#join(index - 1);
+  }
+
+  clear(): void {
+    this.#blocks.length = 0;
+    this.#firsts = new KeyBlock(this.#ordering, 8);
   }
 
   /** The end of a block is written as the beginning of the next one. */

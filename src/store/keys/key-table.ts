@@ -27,9 +27,9 @@ export interface ByteSource {
 }
 
 const partBits = 8;
-const parts = 1 << partBits;
+export const parts: number = 1 << partBits;
 const partShift = 32 - partBits;
-const wordsOfPart = 4;
+export const wordsOfPart = 4;
 const slotBitsMin = 2;
 /** A part with so few slots does not shrink. */
 const slotBitsKept = 6;

@@ -11,7 +11,7 @@
  */
 import { copyBytes } from '../../protocol/bytes.js';
 import { type BatchReader, commandFlag } from '../../protocol/command.js';
-import { deadlineBytes, type EntryReader, firstDeadlineId } from '../../protocol/entry.js';
+import { type EntryReader, firstDeadlineId } from '../../protocol/entry.js';
 import { onceEnd, onceStart } from '../../protocol/once-keys.js';
 import { LeasedKeys } from '../leases/leased-keys.js';
 import type { Address, MemoryView, Pages } from '../memory/memory.js';
@@ -24,6 +24,7 @@ import {
 } from '../memory/published.js';
 import { Slab } from '../memory/slab.js';
 import { copyIn, unitCopyBytesMax } from '../memory/unit-copy.js';
+import { Defragmenter } from './defragmenter.js';
 import { type ChangeNumber, column, History, type RowVisitor, rowWords } from './history.js';
 import { ByteOrdering, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
 import { type ByteSource, findKey, hashOf, isKey, KeyTable, partOf } from './key-table.js';
@@ -38,6 +39,7 @@ import {
   valueAt,
   valueBytesOf,
   valueStartOf,
+  versionBytes,
   versionHeadBytes,
 } from './version.js';
 
@@ -55,6 +57,9 @@ export interface KeyCursor {
 export class Records extends KeyView<Pages> {
   readonly history: History;
   readonly leased: LeasedKeys;
+  readonly defragmenter: Defragmenter;
+  /** Its memory belongs to other records now. The numbers and the history are what they were. */
+  isCleared = false;
   /** The newest revision. */
   revision: number = firstRevision;
   /** Keys that have a value. */
@@ -80,6 +85,7 @@ export class Records extends KeyView<Pages> {
     this.#table = new KeyTable(memory, this.#slab);
     this.#order = new KeyOrder(new ByteOrdering(memory));
     this.leased = new LeasedKeys(memory);
+    this.defragmenter = new Defragmenter(this, this.#slab);
     this.#onLeft = onLeft;
   }
 
@@ -129,7 +135,8 @@ export class Records extends KeyView<Pages> {
 
   /** Frees all memory. */
   clear(): void {
-    this.#slab.clear();
+    this.isCleared = true;
+    for (const part of [this.#slab, this.#order, this.leased]) part.clear();
   }
 
   /** The key with these bytes, or 0. It may have no value. */
@@ -467,10 +474,6 @@ export class Records extends KeyView<Pages> {
     words[2 * key + 2] = 0;
     return key;
   }
-}
-
-function versionBytes(valueBytes: number, leaseId: number): number {
-  return versionHeadBytes + valueBytes + (leaseId >= firstDeadlineId ? deadlineBytes : 0);
 }
 
 /** Copies a value into its version. */

@@ -6,13 +6,20 @@
  *
  * The id of a deadline follows the value, as in an entry (`protocol/entry.ts`).
  *
- * A version never changes. A new value is a new version, and the key then leads to that one.
+ * A version never changes. A new value is a new version, and the key then leads to that one. One
+ * that is older than the history may move (`defragmenter.ts`).
  */
+import { deadlineBytes, firstDeadlineId } from '../../protocol/entry.js';
 import type { Address, MemoryView } from '../memory/memory.js';
 
 /** Bytes before the value. */
 export const versionHeadBytes = 32;
 export const deleted = -1;
+
+/** The length of a whole version. */
+export function versionBytes(valueBytes: number, leaseId: number): number {
+  return versionHeadBytes + valueBytes + (leaseId >= firstDeadlineId ? deadlineBytes : 0);
+}
 
 export function beforeOf({ words }: MemoryView, version: Address): Address {
   return words[2 * version] ?? 0;

@@ -10,6 +10,7 @@ import { leaseOf } from '../keys/version.js';
 import type { Address, MemoryView } from '../memory/memory.js';
 
 export class LeasedKeys {
+  size = 0;
   readonly #memory: MemoryView;
   readonly #order: KeyOrder;
   /** `undefined` if it has to be looked up. */
@@ -34,6 +35,7 @@ export class LeasedKeys {
   /** Call it after the newest version of the key has got its lease. */
   add(key: Address, leaseId: number): void {
     this.#order.add(key);
+    this.size += 1;
     if (leaseId < firstDeadlineId || this.#nextDeadlineMs === undefined) return;
     this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineOf(leaseId));
   }
@@ -41,7 +43,13 @@ export class LeasedKeys {
   /** Call it while the newest version of the key still has its lease. */
   remove(key: Address, leaseId: number): void {
     this.#order.remove(key);
+    this.size -= 1;
     if (deadlineOf(leaseId) === this.#nextDeadlineMs) this.#nextDeadlineMs = undefined;
+  }
+
+  clear(): void {
+    this.#order.clear();
+    this.#nextDeadlineMs = undefined;
   }
 
   /** The first key of a lease, or 0. */

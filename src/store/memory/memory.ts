@@ -13,7 +13,7 @@ export const unitBytes = 8;
 /** The number of the page of an address `a` is `a >>> pageBits`. */
 export const pageBits = 13;
 export const pageUnits: number = 1 << pageBits;
-const pageBytes = pageUnits * unitBytes;
+export const pageBytes: number = pageUnits * unitBytes;
 export const memoryBytesMax: number = 2 ** 32;
 /** Enough for an empty store. */
 const memoryBytesMin = 4 * pageBytes;
@@ -61,6 +61,11 @@ export class Pages extends MemoryView {
   /** Pages in use. */
   get count(): number {
     return this.#next - this.#free.pages;
+  }
+
+  /** Pages that were ever in use. The operating system does not get them back. */
+  get touchedCount(): number {
+    return this.#next;
   }
 
   /** Bytes of the pages in use. */

@@ -3,7 +3,8 @@
  * of its own. The free slots of a block form a list through the slots themselves. The pages of a
  * block without records are free for records of any length.
  *
- * A long record takes about a quarter more than its length at most.
+ * A slot is at most a sixteenth longer than its record. Blocks with many gaps can be drained, so
+ * that their pages become free (`keys/defragmenter.ts`).
  */
 import { type Address, type Pages, pageBits, pageUnits, unitBytes } from './memory.js';
 
@@ -20,20 +21,25 @@ interface Block {
   free: Address;
   /** The first slot that was never used. */
   unused: Address;
-  /** Its place in the list of blocks with room, or -1. */
+  /** Its place in the list of blocks with room, `unlisted` or `draining`. */
   listedAt: number;
 }
 
+const unlisted = -1;
+/** The block gets no new records. */
+const draining = -2;
+
 /** Records of more units have a block of their own. */
 const slotUnitsMax = 4 * pageUnits;
-/** Slots up to this length leave little unused at the end of one page. */
+/** Slots up to this length get blocks of one page, which fit into any free place. */
 const shortUnitsMax = pageUnits / 8;
+const blockPagesMax = 8;
 
-/** Slot lengths by class: steps of a unit up to 256 bytes, then four steps for each doubling. */
+/** Slot lengths by class: steps of a unit up to 256 bytes, then 16 steps for each doubling. */
 const classUnits: readonly number[] = [
   0,
   ...Array.from({ length: 32 }, (_, at) => at + 1),
-  ...Array.from({ length: 40 }, (_, at) => (5 + (at & 3)) << (3 + (at >> 2))),
+  ...Array.from({ length: 160 }, (_, at) => (17 + (at & 15)) << (1 + (at >> 4))),
 ];
 
 export class Slab {
@@ -41,6 +47,7 @@ export class Slab {
   /** The block of each page. */
   readonly #own: (Block | undefined)[] = [];
   readonly #withSpace: readonly Block[][] = classUnits.map(() => []);
+  #draining: Block[] = [];
 
   constructor(pages: Pages) {
     this.#pages = pages;
@@ -74,7 +81,32 @@ export class Slab {
     }
     this.#pages.words[2 * address] = block.free;
     block.free = address;
-    if (block.listedAt < 0) this.#list(block);
+    if (block.listedAt === unlisted) this.#list(block);
+  }
+
+  /**
+   * Closes the blocks whose records would fit into the gaps of blocks before them, if that can free
+   * at least `pagesMin` pages. Returns whether it did.
+   */
+  beginDraining(pagesMin: number): boolean {
+    const blocks = this.#withSpace.flatMap(surplusOf);
+    if (blocks.reduce((sum, { pages }) => sum + pages, 0) < pagesMin) return false;
+    for (const block of blocks) {
+      this.#unlist(block);
+      block.listedAt = draining;
+    }
+    this.#draining = blocks;
+    return true;
+  }
+
+  isDraining(address: Address): boolean {
+    return this.#own[address >>> pageBits]?.listedAt === draining;
+  }
+
+  /** Opens the blocks again that still have records. */
+  endDraining(): void {
+    for (const block of this.#draining) if (block.live > 0) this.#list(block);
+    this.#draining = [];
   }
 
   /** Frees all records. Pages that lie together are given back in one call. */
@@ -88,12 +120,14 @@ export class Slab {
     }
     own.length = 0;
     for (const row of this.#withSpace) row.length = 0;
+    this.#draining = [];
   }
 
   /** Whether an empty block may go. The last one for short records stays: they come and go. */
   #isSpare({ sizeClass, slotUnits, listedAt }: Block): boolean {
     const row = this.#withSpace[sizeClass] as Block[];
-    return slotUnits > shortUnitsMax || row.length > (listedAt < 0 ? 0 : 1);
+    if (slotUnits > shortUnitsMax || listedAt === draining) return true;
+    return row.length > (listedAt === unlisted ? 0 : 1);
   }
 
   #allocateLarge(units: number): Address {
@@ -114,7 +148,16 @@ export class Slab {
     const { pages, sizeClass, slotUnits } = shape;
     const page = this.#pages.take(pages);
     const unused = page * pageUnits;
-    const block = { page, pages, sizeClass, slotUnits, live: 0, free: 0, unused, listedAt: -1 };
+    const block = {
+      page,
+      pages,
+      sizeClass,
+      slotUnits,
+      live: 0,
+      free: 0,
+      unused,
+      listedAt: unlisted,
+    };
     for (let at = page; at < page + pages; at += 1) this.#own[at] = block;
     return block;
   }
@@ -139,7 +182,7 @@ export class Slab {
       row[block.listedAt] = last;
       last.listedAt = block.listedAt;
     }
-    block.listedAt = -1;
+    block.listedAt = unlisted;
   }
 }
 
@@ -147,16 +190,30 @@ function endOf({ page, pages }: Block): Address {
   return (page + pages) * pageUnits;
 }
 
-/** Long slots get the fewest pages that they fill without a remainder. These are at most 7. */
+/** The last blocks of one class that the others can replace. Free pages then lie together. */
+function surplusOf(row: readonly Block[]): Block[] {
+  const [first] = row;
+  if (first === undefined) return [];
+  const slots = Math.floor((first.pages * pageUnits) / first.slotUnits);
+  const records = row.reduce((sum, { live }) => sum + live, 0);
+  const kept = row.toSorted((a, b) => a.page - b.page);
+  return kept.slice(Math.ceil(records / slots)).filter(({ live }) => live > 0);
+}
+
+/** Long slots get the fewest pages that they fill up to a 16th, or else those that they fill best. */
 function pagesFor(slotUnits: number): number {
-  let pages = 1;
-  while (slotUnits > shortUnitsMax && (pages * pageUnits) % slotUnits !== 0) pages += 1;
-  return pages;
+  if (slotUnits <= shortUnitsMax) return 1;
+  const wasteOf = (pages: number): number => ((pages * pageUnits) % slotUnits) / pages / pageUnits;
+  let best = 1;
+  for (let pages = 2; pages <= blockPagesMax && wasteOf(best) > 1 / 16; pages += 1) {
+    if (wasteOf(pages) < wasteOf(best)) best = pages;
+  }
+  return best;
 }
 
 function classOf(units: number): number {
   if (units <= 32) return units;
   const power = 31 - Math.clz32(units - 1);
-  const step = power - 2;
-  return 32 + (power - 5) * 4 + ((units + (1 << step) - 1) >> step) - 4;
+  const step = power - 4;
+  return 32 + (power - 5) * 16 + ((units + (1 << step) - 1) >> step) - 16;
 }

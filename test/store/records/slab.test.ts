@@ -9,15 +9,16 @@ function create(): { pages: Pages; slab: Slab } {
   return { pages, slab: new Slab(pages) };
 }
 
-for (const kibibytes of [1, 8, 16, 20, 32, 64, 128, 256, 512]) {
-  test(`values of ${kibibytes} KiB take less than 1.3 times their length`, (t) => {
+for (const kibibytes of [1, 2, 4, 8, 16, 20, 32, 64, 128, 256, 512]) {
+  const times = kibibytes <= 2 ? 1.1 : kibibytes <= 64 ? 1.15 : 1.3;
+  test(`values of ${kibibytes} KiB take less than ${times} times their length`, (t) => {
     const { pages, slab } = create();
     const byteLength = kibibytes * 1_024 + 32;
     const count = Math.floor(2 ** 25 / byteLength);
 
     for (let made = 0; made < count; made += 1) slab.allocate(byteLength);
 
-    t.true(pages.usedBytes < 1.3 * count * byteLength, `${pages.usedBytes} bytes`);
+    t.true(pages.usedBytes < times * count * byteLength, `${pages.usedBytes} bytes`);
   });
 }
 
