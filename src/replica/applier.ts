@@ -7,23 +7,27 @@ import type { SnapshotReader } from '../protocol/snapshot-format.js';
 import { isVoter } from '../raft/configuration.js';
 import type { SnapshotPart } from '../raft/index.js';
 import type { SnapshotSink } from '../storage/storage.js';
+import type { Work } from '../store/work.js';
 import { DigestCheck } from './corruption/digest-check.js';
 import type { ReplicaOptions } from './parts.js';
 import type { Proposals } from './proposals.js';
 import type { Replies } from './replies.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
 import { costOf, type Pace } from './snapshots/pace.js';
-import { readerForInstall } from './snapshots/snapshot-reader.js';
+import { replaceState } from './snapshots/snapshot-reader.js';
 
 /** The keys of so many steps take 1 to 4 ms. */
 const stepsMax = 2_048;
+/** So many bytes of a snapshot are loaded in the time of a step. */
+const loadedPerStep = 128;
 /** A start copies so many bytes of values in the time in which it replays one of the log. */
 const copiesPerLogByte = 16;
 
 /** A snapshot that is coming in: it is stored, and becomes the state. */
 interface Coming {
   readonly sink: SnapshotSink;
-  readonly reader: SnapshotReader;
+  /** Absent: the state is made of it when all of it is stored. */
+  readonly reader: SnapshotReader | undefined;
   readonly sinceTick: number;
 }
 
@@ -42,6 +46,8 @@ export class Applier {
   readonly #pace: Pace;
   readonly #check: DigestCheck;
   #coming: Coming | undefined;
+  /** A snapshot that has come is becoming the state. */
+  #loading: Work | undefined;
   #lastApplied: number;
   /** The length of the entry that is being applied. */
   #entryBytes = 0;
@@ -87,6 +93,10 @@ export class Applier {
    * when there is more.
    */
   apply(): boolean {
+    if (this.#loading !== undefined) {
+      if (this.#loading.next().done) this.#loading = undefined;
+      return true;
+    }
     const { raft, machine, limits } = this.#parts;
     const before = this.#lastApplied;
     const last = raft.commitIndex;
@@ -95,12 +105,14 @@ export class Applier {
     machine.budget.left = limits.applyStepsMax ?? stepsMax;
     // Reads and snapshots have waited for a long entry, so they come before the next one.
     if (machine.isBusy) this.#note(machine.resume());
-    else if (!this.#checkpoint.isBehind) this.#applyEntries(last, bytesMax);
+    else if (!this.#checkpoint.isBehind && !this.#check.isBehind)
+      this.#applyEntries(last, bytesMax);
     if (this.#lastApplied > before) raft.applied(this.#lastApplied);
     if (machine.isBusy) return true;
     const isChecking = this.#check.step();
     const isUntidy = machine.tidy();
-    return isChecking || isUntidy || (this.#lastApplied < last && bytesMax > 0);
+    const hasEntries = this.#lastApplied < last && bytesMax > 0 && !this.#checkpoint.isHeld;
+    return isChecking || isUntidy || hasEntries;
   }
 
   #applyEntries(last: number, bytesMax: number): void {
@@ -146,15 +158,16 @@ export class Applier {
   /**
    * Stores a part of the leader's snapshot; the last one makes it the state of this node.
    *
-   * The state is made of each part as it comes, so that the last one leaves little to do: a node
-   * that is busy for longer than an election timeout would be missed.
+   * A node without keys makes its state of each part as it comes. Any other keeps its state until
+   * the last part, because the transfer may fail. Then it loads the snapshot into the same memory,
+   * a piece in each turn. So no node ever holds its keys twice.
    */
   install({ snapshotIndex: index, snapshotTerm: term, offset, bytes, isLast }: SnapshotPart): void {
-    const { raft, storage, machine } = this.#parts;
-    if (offset === 0) {
+    const { raft, storage, machine, limits } = this.#parts;
+    if (offset === 0 && this.#loading === undefined) {
       this.#coming = {
         sink: storage.beginSnapshot({ index, term }),
-        reader: readerForInstall(this.#parts),
+        reader: machine.size === 0 ? machine.restore() : undefined,
         sinceTick: raft.ticks,
       };
     }
@@ -163,17 +176,19 @@ export class Applier {
       this.#refuseInstall();
       return;
     }
-    coming.reader.write(bytes);
+    coming.reader?.write(bytes);
     if (!isLast) return;
     if (coming.sink.finish() !== 'ok') {
       this.#refuseInstall();
       return;
     }
     this.#coming = undefined;
-    coming.reader.finish();
+    this.#checkpoint.forget();
+    const stepBytes = loadedPerStep * (limits.applyStepsMax ?? stepsMax);
+    if (coming.reader !== undefined) coming.reader.finish();
+    else this.#loading = replaceState(storage, machine, stepBytes);
     this.#lastApplied = index;
     this.#pacedUntil = raft.ticks + (raft.ticks - coming.sinceTick);
-    this.#checkpoint.forget();
     raft.installed(index, term, machine.membership);
   }
 

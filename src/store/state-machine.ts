@@ -112,15 +112,16 @@ export class StateMachine {
   }
 
   /**
-   * Whether an entry is half applied. Until `resume` has ended it, nothing may be read or saved.
+   * Whether an entry is half applied, or the keys were dropped. Until `resume` has ended the entry,
+   * or `restore` has brought another state, nothing may be read or saved.
    */
   get isBusy(): boolean {
-    return this.#applier.isBusy;
+    return this.#applier.isBusy || this.#state.contents.records.isCleared;
   }
 
   /**
    * Frees history that nobody needs: as much as ordinary writes have added, and what the budget
-   * allows. True if there is more.
+   * allows. Closes gaps in the memory, too. True if there is more.
    */
   tidy(): boolean {
     return !this.isBusy && this.#publisher.tidy();
@@ -158,6 +159,11 @@ export class StateMachine {
   /** As `snapshot`, but the keys stay in the memory of the store. */
   partialSnapshot(bytesMax: number = Number.POSITIVE_INFINITY): PartialSnapshot {
     return partialSnapshotOf(this.#state, bytesMax);
+  }
+
+  /** Frees the memory of the keys, so that the next `restore` can use it. */
+  dropKeys(): void {
+    this.records.clear();
   }
 
   /** Begins to read another state. */
@@ -320,12 +326,13 @@ export class StateMachine {
 
   /** The pieces of `timesLeft`. They begin anew if a snapshot replaces the state meanwhile. */
   *timesLeft(): Work<Float64Array[]> {
+    while (this.records.isCleared) yield;
     const contents = this.#state.contents;
     const pieces: Float64Array[] = [];
     for (const piece of timesLeft(contents, this.time)) {
       pieces.push(piece);
       yield;
-      if (contents !== this.#state.contents) return yield* this.timesLeft();
+      if (contents.records.isCleared) return yield* this.timesLeft();
     }
     return pieces;
   }

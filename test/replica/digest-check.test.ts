@@ -5,6 +5,12 @@ import { Pace } from '../../src/replica/snapshots/pace.js';
 
 /** The log of a start with two elections: index 3 and 4 are the no-ops of their leaders. */
 const terms = [0, 1, 1, 2, 3];
+const surroundings = {
+  clock: { run: 'this run' },
+  storage: { log: { termAt: (index) => terms[index] } },
+  limits: { corruptionCheck: { intervalMs: 1_000, sinceMs: 0 } },
+  members: { all: ['n1', 'n2', 'n3'] },
+};
 
 /** The indexes that a node reports, if its term is `present[i]` when it applies entry i + 1. */
 function reportsOf(present: number[], { pieces }) {
@@ -20,12 +26,10 @@ function reportsOf(present: number[], { pieces }) {
           return 'digest';
         },
         machines: new Map(),
+        records: { history: { bytesWritten: 0 } },
         time: { run: 'the last run' },
       },
-      clock: { run: 'this run' },
-      storage: { log: { termAt: (index) => terms[index] } },
-      limits: { corruptionCheck: { intervalMs: 1_000, sinceMs: 0 } },
-      members: { all: ['n1', 'n2', 'n3'] },
+      ...surroundings,
       onDigest: ({ index }) => indexes.push(index),
     },
     pace,
@@ -47,3 +51,28 @@ for (const pieces of [0, 5]) {
     t.deepEqual(reportsOf([3, 3, 3, 3], { pieces }), [4]);
   });
 }
+
+test('writes wait for a check that lets the history grow by more than an eighth of it', (t) => {
+  const history = { bytesWritten: 0 };
+  const pace = new Pace(10);
+  let piecesLeft = 8_192;
+  const machine = {
+    *digestingInBackground() {
+      while (--piecesLeft > 0) yield;
+    },
+    machines: new Map(),
+    records: { history },
+    time: { run: 'the last run' },
+  };
+  const check = new DigestCheck({ ...surroundings, machine, raft: { currentTerm: 3 } }, pace);
+  check.applied(4);
+
+  while (check.isRunning) {
+    if (!check.isBehind) history.bytesWritten += 2 ** 20;
+    pace.earnedBytes = 8 * history.bytesWritten;
+    check.step();
+  }
+
+  // It has read 64 MiB.
+  t.true(history.bytesWritten <= (8 + 4 + 1) * 2 ** 20, `${history.bytesWritten} bytes`);
+});

@@ -220,7 +220,7 @@ class Player {
     this.#commitIndex = raft.commitIndex;
     if (replica.lastApplied === this.#lastApplied) return;
     this.#lastApplied = replica.lastApplied;
-    if (this.#lastApplied % indexesPerDigest === 0) {
+    if (this.#lastApplied % indexesPerDigest === 0 && !machine.isBusy) {
       ledger.apply(id, this.#lastApplied, machine.digest());
     }
   }

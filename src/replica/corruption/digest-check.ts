@@ -20,6 +20,11 @@ import { costOf, type Pace } from '../snapshots/pace.js';
 const smallStateBytes = 2 ** 21;
 /** A new leader reads the first piece before it answers a write, with code that is still cold. */
 const shortPieceBytes = 2 ** 13;
+/**
+ * Until a check ends, the history keeps every version that is replaced. So the writes may add only
+ * so many bytes to it, and a share of what the check has read.
+ */
+const lead = { bytes: 2 ** 22, share: 1 / 8 } as const;
 
 interface Running {
   readonly index: number;
@@ -27,6 +32,8 @@ interface Running {
   readonly pieceBytes: number;
   /** It keeps up with the writes as long as `Pace.earnedBytes` is not above this. */
   doneBytes: number;
+  /** The writes wait while `History.bytesWritten` is above this. */
+  writtenBytesMax: number;
 }
 
 export class DigestCheck {
@@ -48,6 +55,12 @@ export class DigestCheck {
     return this.#running !== undefined;
   }
 
+  /** Whether the writes have outrun the check. No entry is applied until it has caught up. */
+  get isBehind(): boolean {
+    const running = this.#running;
+    return running !== undefined && this.#writtenBytes > running.writtenBytesMax;
+  }
+
   /** The state is that after this entry. */
   applied(index: number): void {
     const { machine, limits, members } = this.#options;
@@ -64,16 +77,17 @@ export class DigestCheck {
     const work = machine.digestingInBackground(length);
     // The writes that have waited for a new leader do not hurry it.
     const doneBytes = this.#pace.earnedBytes + pieceBytes;
-    this.#running = { index, work, pieceBytes: length, doneBytes };
+    const writtenBytesMax = this.#writtenBytes + lead.bytes;
+    this.#running = { index, work, pieceBytes: length, doneBytes, writtenBytesMax };
     this.#read(this.#running);
   }
 
-  /** Reads what is due. True if more is due at once. Nobody waits for it, so it never hurries. */
+  /** Reads what is due. True if more is due at once. A turn reads little, however much is due. */
   step(): boolean {
     const running = this.#running;
     if (running === undefined) return false;
     const pace = this.#pace;
-    const isOwed = (): boolean => running.doneBytes < pace.earnedBytes;
+    const isOwed = (): boolean => running.doneBytes < pace.earnedBytes || this.isBehind;
     if (!isOwed() && !pace.hasSpare) return false;
     let bytesLeft = pieceBytes;
     do bytesLeft -= this.#read(running);
@@ -81,10 +95,15 @@ export class DigestCheck {
     return this.isRunning && (isOwed() || pace.hasSpare);
   }
 
+  get #writtenBytes(): number {
+    return this.#options.machine.records.history.bytesWritten;
+  }
+
   /** Reads one piece, and returns its length. */
   #read(running: Running): number {
     const { done, value: digest } = running.work.next();
     running.doneBytes += running.pieceBytes;
+    running.writtenBytesMax += lead.share * running.pieceBytes;
     this.#pace.spend(running.pieceBytes, costOf.digest);
     if (done) this.#running = undefined;
     if (digest !== undefined) this.#options.onDigest?.({ index: running.index, digest });

@@ -167,7 +167,7 @@ export class InputLog {
     if (isEmpty && state === this.#state && time.silences === undefined) return;
     this.#state = state;
     this.#turns += 1;
-    const isCompared = this.#turns % turnsPerDigest === 0;
+    const isCompared = this.#turns % turnsPerDigest === 0 && !node.machine.records.isCleared;
     const digest = isCompared ? { digest: node.machine.digest() } : {};
     this.#write({ kind: 'turn', atMs: this.#nowMs(), frames, time, attempts, state, ...digest });
   }

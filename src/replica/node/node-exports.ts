@@ -13,6 +13,8 @@ type Context = ActorContext<ReplicaRecord & { readonly recordTo?: unknown }>;
 const exportsMax = 2;
 /** An export ends if nobody has asked for a part for so long. */
 const idleMsMax = 60_000;
+/** Under a memory limit there is no room for that copy. Writes wait so long for each part. */
+const waitMsMax = 1_000;
 const messageBytesMax = 2 ** 18;
 /** Room in a message for all but the bytes of a part. */
 const headBytes = 512;
@@ -43,7 +45,7 @@ export class NodeExports {
     // Every link carries an entry.
     const fitting = Math.min(messageBytesMax, limits.entryBytesMax) - headBytes;
     const stream = new ExportStream(options, partBytesMax ?? fitting);
-    this.#exports.set(id, { stream, idle: this.#endLater(id) });
+    this.#exports.set(id, { stream, idle: this.#endLater(stream) });
     this.#replica.queueExport(stream);
     this.#context.wake();
   }
@@ -52,7 +54,7 @@ export class NodeExports {
     const running = this.#exports.get(id);
     if (running === undefined) throw this.#ended();
     running.idle[Symbol.dispose]();
-    running.idle = this.#endLater(id);
+    running.idle = this.#endLater(running.stream);
     // The snapshot may have paused for this reader.
     this.#context.wake();
     return new Promise((answer, fail) => running.stream.read({ answer, fail }));
@@ -68,8 +70,20 @@ export class NodeExports {
     this.#context.wake();
   }
 
-  #endLater(id: string): Timer {
-    return systemClock.setTimer(idleMsMax, () => this.end(id), { keepsAlive: false });
+  /** The reader has been heard of. If it stays silent, the writes go on, and at last it ends. */
+  #endLater(stream: ExportStream): Timer {
+    const later = (ms: number, work: () => void): Timer =>
+      systemClock.setTimer(ms, work, { keepsAlive: false });
+    stream.setsPace = this.#context.data.limits.storeBytesBySize !== undefined;
+    const timers = [
+      later(waitMsMax, () => Object.assign(stream, { setsPace: false })),
+      later(idleMsMax, () => this.end(stream.options.id)),
+    ];
+    return {
+      [Symbol.dispose]: () => {
+        for (const timer of timers) timer[Symbol.dispose]();
+      },
+    };
   }
 
   #ended(): RaftError {

@@ -88,6 +88,11 @@ export class Checkpoint {
     return this.#writer !== undefined && this.#owedBytes > turnBytesMax;
   }
 
+  /** Whether it is behind, and waits for the reader of an export. */
+  get isHeld(): boolean {
+    return this.isBehind && this.#writer?.isHeld === true;
+  }
+
   /** Whether a checkpoint is freeing some of the disk, or is about to. */
   get isRelieving(): boolean {
     if (this.#parts.storage.disk?.isFreeing || this.#writer?.isCheckpoint) return true;
@@ -158,7 +163,7 @@ export class Checkpoint {
     }
     const writer = this.#writer;
     this.hasWork = writer !== undefined || this.#jobs.length > 0;
-    if (writer === undefined) return false;
+    if (writer === undefined || writer.isHeld) return false;
     // A snapshot waits for slow readers only while nothing waits for the snapshot.
     const mayPause =
       writer.isAhead && !this.#isExportDue(lastApplied) && !this.#isWanted(isCheckpointDue);

@@ -25,9 +25,11 @@ export interface PartReader {
 /** With so many bytes that nobody has fetched, the node pauses the snapshot if it can afford to. */
 const aheadBytesMax = 2 ** 22;
 
-/** At worst it holds the whole snapshot: a busy node does not wait for a slow reader. */
+/** At worst it holds the whole snapshot: unless `setsPace`, a busy node does not wait for it. */
 export class ExportStream {
   readonly options: ExportOptions;
+  /** Whether the snapshot waits for the reader, even if writes then wait for the snapshot. */
+  setsPace = false;
   readonly #partBytesMax: number;
   #name: SnapshotName | undefined;
   #pieces: Uint8Array[] = [];

@@ -1,13 +1,14 @@
 /** How a stored snapshot, or one that the leader sends, becomes the state of a node. */
-import { bytesOf, corruptSnapshot, type SnapshotReader } from '../../protocol/snapshot-format.js';
+import { corruptSnapshot } from '../../protocol/snapshot-format.js';
 import type { Storage } from '../../storage/storage.js';
-import { reserveStoreMemory } from '../../store/memory/memory.js';
 import { wholeSnapshotOf } from '../../store/snapshot/partial-snapshot.js';
-import { StateMachine } from '../../store/state-machine.js';
-import type { ReplicaParts } from '../parts.js';
+import { membershipIn } from '../../store/snapshot/snapshot-header.js';
+import type { StateMachine } from '../../store/state-machine.js';
+import { finish, type Work } from '../../store/work.js';
 
-/** Bytes of a snapshot that are read at once. */
+/** Bytes of a snapshot that a start reads at once. */
 const restoreBytes = 2 ** 20;
+const headerBytes = 2 ** 12;
 
 /**
  * Replaces a partial snapshot by the whole one. `memory` is what the store of the last incarnation
@@ -25,45 +26,36 @@ export function completeSnapshot(storage: Storage, memory: SharedArrayBuffer | u
 
 /** Reads piece by piece: a large snapshot never fills the memory beside the state made of it. */
 export function restoreSnapshot(storage: Storage, machine: StateMachine): void {
-  const { snapshotIndex: index, snapshotTerm: term } = storage.log;
-  const name = { index, term };
+  finish(load(storage, machine, restoreBytes));
+}
+
+/**
+ * Frees the keys of a running node, and returns the work of loading the newest snapshot into their
+ * memory, `byteLength` bytes in a step. Meanwhile the machine is busy, as with a long entry.
+ */
+export function replaceState(storage: Storage, machine: StateMachine, byteLength: number): Work {
+  machine.dropKeys();
+  machine.membership = membershipIn(partsOf(storage, headerBytes));
+  return load(storage, machine, byteLength);
+}
+
+function* load(storage: Storage, machine: StateMachine, byteLength: number): Work {
   const reader = machine.restore();
-  for (let offset = 0, isLast = false; !isLast; ) {
-    const part = storage.snapshots.part(name, offset, restoreBytes);
-    if (part === undefined) throw new Error(`the snapshot of entry ${name.index} is not there`);
-    reader.write(part.bytes);
-    offset += part.bytes.byteLength;
-    isLast = part.isLast;
+  for (const bytes of partsOf(storage, byteLength)) {
+    reader.write(bytes);
+    if (bytes.length === byteLength) yield;
   }
   reader.finish();
 }
 
-/**
- * Reads the snapshot that the leader sends. Call `finish` when the storage has all of it.
- *
- * The new state grows beside the old one. If the memory cannot hold both, the node drops the old
- * one at the end, and reads the new one from its storage. That takes one long turn, but nobody can
- * count on a node that lags so far.
- */
-export function readerForInstall({ machine, storage }: ReplicaParts): SnapshotReader {
-  const { memory } = machine.records;
-  let reader: SnapshotReader | undefined = machine.restore();
-  return {
-    write: (bytes) => {
-      if (reader !== undefined && memory.wideBytes < memory.shared.maxByteLength / 3) {
-        // Beginning anew frees what has arrived.
-        machine.restore();
-        reader = undefined;
-      }
-      reader?.write(bytes);
-    },
-    finish: () => {
-      if (reader !== undefined) return reader.finish();
-      const empty = new StateMachine({}, { memory: reserveStoreMemory(2 ** 20) });
-      const clearing = machine.restore();
-      clearing.write(bytesOf(empty.snapshot()));
-      clearing.finish();
-      restoreSnapshot(storage, machine);
-    },
-  };
+/** The bytes of the newest snapshot. Each part is valid until the storage reads another one. */
+function* partsOf(storage: Storage, byteLength: number): Generator<Uint8Array> {
+  const { snapshotIndex: index, snapshotTerm: term } = storage.log;
+  for (let offset = 0; ; ) {
+    const part = storage.snapshots.part({ index, term }, offset, byteLength);
+    if (part === undefined) throw new Error(`the snapshot of entry ${index} is not there`);
+    offset += part.bytes.byteLength;
+    yield part.bytes;
+    if (part.isLast) return;
+  }
 }

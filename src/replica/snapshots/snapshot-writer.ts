@@ -48,6 +48,11 @@ export class SnapshotWriter {
     return this.#target === undefined && this.jobs.every((job) => job.isAhead);
   }
 
+  /** Whether it must pause for a reader, whatever waits for it. */
+  get isHeld(): boolean {
+    return this.jobs.some((job) => job.setsPace && job.isAhead);
+  }
+
   /** Writes whole pieces until it has done this much work, or all. Returns the work, in bytes. */
   write(byteLength: number): number {
     if (this.#target?.sink.isAbandoned) this.giveUp();

@@ -48,6 +48,7 @@ interface Scope {
 
 function* digestParts(state: State, scope: Scope): Work<string | undefined> {
   const { time } = state;
+  const { records } = state.contents;
   const digest = new Digest();
   digest.text(JSON.stringify(state.settings));
   for (const ms of [time.nowMs, time.sessionMs, time.calendarMs]) digest.number(Math.floor(ms));
@@ -55,7 +56,7 @@ function* digestParts(state: State, scope: Scope): Work<string | undefined> {
   const machines = scope.hasMachines ? state.machines : new Map();
   const contents = digestContents(state.contents, machines, scope.pieceBytes);
   try {
-    for (; state.time === time; yield) {
+    for (; !records.isCleared; yield) {
       const step = contents.next();
       if (!step.done) continue;
       yield* sessions;

@@ -144,7 +144,12 @@ export const storage: readonly Exhibit[] = [
       {
         file: 'replica/applier.js',
         find: 'coming.reader.finish();',
-        replace: '',
+        replace: ';',
+      },
+      {
+        file: 'replica/applier.js',
+        find: 'this.#loading = replaceState(storage, machine, stepBytes);',
+        replace: ';',
       },
     ],
   },

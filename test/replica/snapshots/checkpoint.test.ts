@@ -225,7 +225,7 @@ function streaming() {
       stream.read({ answer: (part) => parts.push(part), fail: () => {} });
     }
   };
-  return { storage, machine, checkpoint, parts, fetch };
+  return { storage, machine, checkpoint, stream, parts, fetch };
 }
 
 test('a snapshot pauses for a slow reader, and goes on when it has read', (t) => {
@@ -250,6 +250,18 @@ test('a reader that stands still holds no checkpoint back, and still gets it all
 
   t.is(storage.log.snapshotIndex, 80);
   t.true(Buffer.concat(parts.map(({ bytes }) => bytes)).equals(snapshotOf(machine)));
+});
+
+test('a reader that sets the pace holds the snapshot back, even if a checkpoint is due', (t) => {
+  const { storage, checkpoint, stream, fetch } = streaming();
+  stream.setsPace = true;
+
+  checkpoint.note(limits.checkpointBytes, 1);
+  while (checkpoint.step(80));
+
+  t.is(storage.log.snapshotIndex, 0);
+  for (fetch(); checkpoint.step(80); ) fetch();
+  t.is(storage.log.snapshotIndex, 80);
 });
 
 test('writes that outrun a snapshot wait for it', (t) => {
