@@ -24,6 +24,7 @@ import type { Raft, Ready } from '../../src/raft/index.js';
 import { bootReplica } from '../../src/replica/boot.js';
 import type { Replica } from '../../src/replica/replica.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
+import type { HistoryLimits } from '../../src/store/keys/history.js';
 import { reserveStoreMemory } from '../../src/store/memory/memory.js';
 import type { StateMachine } from '../../src/store/state-machine.js';
 
@@ -63,6 +64,7 @@ export interface FleetOptions {
   readonly entryBytesMax?: number;
   /** The memory for the store of each node. */
   readonly memoryBytes?: number;
+  readonly history?: Partial<HistoryLimits>;
 }
 
 export const clientActor = 100;
@@ -95,6 +97,7 @@ export class Fleet {
       logBytesMax: 2 ** 24,
       entryBytesMax: 2 ** 16,
       memoryBytes: 2 ** 30,
+      history: {},
       ...options,
     };
     const members = Array.from({ length: this.#options.size }, (_, at) => ({
@@ -301,7 +304,7 @@ export class Fleet {
         inflightBytesMax: 2 ** 18,
         appendBytesMax: entryBytesMax,
       },
-      store: {},
+      store: this.#options.history,
       tickMs: 1,
       startedAtMs: this.#nowMs,
       run: this.run,

@@ -190,8 +190,9 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     { slot, snapshotBytes }: { readonly slot: SnapshotSlot; readonly snapshotBytes: number },
   ): void {
     // An older snapshot that comes late never replaces a newer one.
-    const completes = index === this.snapshotIndex && this.#bounds.current.isPartial;
-    if (index <= this.snapshotIndex && !completes) return;
+    const isOtherKind =
+      index === this.snapshotIndex && isPartial !== this.#bounds.current.isPartial;
+    if (index <= this.snapshotIndex && !isOtherKind) return;
     if (!Number.isSafeInteger(index) || !(term >= this.snapshotTerm)) {
       throw broken(`a snapshot of entry ${index}, term ${term} after one of ${this.snapshotTerm}`);
     }

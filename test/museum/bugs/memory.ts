@@ -84,7 +84,7 @@ export const memory: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/snapshots/partial-checkpoints.js',
-        find: '(this.#newest && raft.transfer)',
+        find: '(this.#newest && this.#isWholeAwaited)',
         replace: 'false',
       },
     ],
