@@ -127,6 +127,8 @@ export class PieceCursor {
   bytes: Buffer = Buffer.alloc(0);
   view: DataView = viewOf(this.bytes);
   at = 0;
+  /** Has what was kept of earlier pieces. Long records would otherwise leave much garbage. */
+  #kept: Buffer = Buffer.alloc(0);
 
   /**
    * Lets `read` take what it can, up to the end of `piece`, and keeps a copy of the rest. What was
@@ -149,15 +151,28 @@ export class PieceCursor {
   /** Continues with `piece`, without a copy if nothing is left before it. */
   add(piece: Uint8Array): void {
     const own = Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength);
-    this.bytes = this.left === 0 ? own : Buffer.concat([this.bytes.subarray(this.at), own]);
-    this.view = viewOf(this.bytes);
-    this.at = 0;
+    this.#show(this.left === 0 ? own : this.#keep(own));
   }
 
   /** Copies the rest, because the memory of the piece is about to be used again. */
   #settle(): void {
-    this.bytes = Buffer.from(this.bytes.subarray(this.at));
-    this.view = viewOf(this.bytes);
+    this.#show(this.#keep(Buffer.alloc(0)));
+  }
+
+  /** The rest, and these bytes after it. */
+  #keep(more: Buffer): Buffer {
+    const { bytes, at, left } = this;
+    const byteLength = left + more.length;
+    if (byteLength > this.#kept.length) this.#kept = Buffer.allocUnsafeSlow(2 * byteLength);
+    const isInPlace = bytes.buffer === this.#kept.buffer && at === 0;
+    if (!isInPlace) bytes.copy(this.#kept, 0, at);
+    more.copy(this.#kept, left);
+    return this.#kept.subarray(0, byteLength);
+  }
+
+  #show(bytes: Buffer): void {
+    this.bytes = bytes;
+    this.view = viewOf(bytes);
     this.at = 0;
   }
 

@@ -12,6 +12,7 @@
  */
 
 import { RaftError } from '../errors.js';
+import { releaseScratch } from '../memory/scratch.js';
 import type { Entry, HardState } from '../raft/index.js';
 import { isOutOfSpace } from '../system/system.js';
 import { identityPath } from './directory/identity.js';
@@ -354,7 +355,9 @@ class FileStorage implements Storage {
     this.#snapshotBytes = state.snapshotBytes;
     this.#fallbackIndex = state.fallbackIndex;
     const log = this.#logOf(state);
-    return { wal: Wal.resume(options, state.wal), log };
+    const wal = Wal.resume(options, state.wal);
+    releaseScratch(state.wal.active.bytes);
+    return { wal, log };
   }
 
   #logOf(state: RecoveredState | undefined): DiskLog {

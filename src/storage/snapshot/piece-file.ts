@@ -181,6 +181,8 @@ export class PieceReader implements Disposable {
   readonly #buffer: Buffer;
   /** Its number, if it was found to be whole. */
   #buffered: number | undefined;
+  /** For a part that lies in several pieces. */
+  #joined: Buffer | undefined;
 
   constructor(fs: FileSystem, path: string, { magic, require }: Wanted) {
     this.#file = attempt(reading, path, () => fs.open(path, 'existing'));
@@ -213,7 +215,8 @@ export class PieceReader implements Disposable {
     if (size > 0 && inPiece + size <= pieceBytes) {
       return this.#piece(Math.floor(start / pieceBytes)).subarray(inPiece, inPiece + size);
     }
-    const target = Buffer.allocUnsafeSlow(size);
+    if (!this.#joined || this.#joined.length < size) this.#joined = Buffer.allocUnsafeSlow(size);
+    const target = this.#joined.subarray(0, size);
     let done = 0;
     while (done < target.length) {
       const number = Math.floor((start + done) / pieceBytes);

@@ -10,6 +10,7 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RaftError } from '../../errors.js';
+import { allocateScratch } from '../../memory/scratch.js';
 import type { FileSystem, OpenFile } from '../file-system/file-system.js';
 import { dataFormat, isKnownVersion, refuseNewer } from '../format.js';
 import type { SegmentName } from './wal-record.js';
@@ -48,7 +49,7 @@ export function readSegment(
   spare?: Buffer,
 ): { readonly bytes: Buffer; readonly name: SegmentName } {
   const size = file.size();
-  const bytes = spare?.length === size ? spare : Buffer.allocUnsafeSlow(size);
+  const bytes = spare?.length === size ? spare : allocateScratch(size);
   bytes.fill(0, file.read(bytes, 0));
   return { bytes, name: readSegmentHeader(bytes, sequence, file.path) };
 }
