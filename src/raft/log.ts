@@ -8,7 +8,7 @@
  *      held)
  *
  * The payload of an entry stays here until `ready()` has handed it out; from then on storage has
- * it.
+ * it. A log may be long, so it keeps one number for each entry, and makes headers when asked.
  */
 import { assert } from './assert.js';
 import { membershipOfSnapshot, noMembership, type RaftMembership } from './configuration.js';
@@ -29,15 +29,16 @@ export interface Log {
   baseIndex: number;
   baseTerm: number;
   /**
-   * `headers[dropped + i]` is the entry `baseIndex + 1 + i`; the dropped ones are cut off in bulk.
+   * Payload bytes from the creation of this core through each entry. `bytesThrough[dropped + i]`
+   * is for the entry `baseIndex + 1 + i`; the dropped ones are cut off in bulk.
    */
-  headers: EntryHeader[];
-  /** Parallel to `headers`: payload bytes from the creation of this core through that entry. */
   bytesThrough: number[];
   dropped: number;
   baseBytes: number;
   /** Oldest first. */
   runs: TermRun[];
+  /** The held entries that are no commands, oldest first. */
+  others: EntryHeader[];
   /** Oldest first, and never empty: the first is committed, and the others are held entries. */
   memberships: RaftMembership[];
   /** Payloads from `untakenIndex` on, not yet handed out. */
@@ -67,11 +68,11 @@ export function createLog(recovered: RecoveredLog, membership: RaftMembership = 
   const log: Log = {
     baseIndex: base.index,
     baseTerm: base.term,
-    headers: [],
     bytesThrough: [],
     dropped: 0,
     baseBytes: 0,
     runs: [],
+    others: [],
     memberships: [membership],
     untaken: [],
     untakenIndex: base.index + 1,
@@ -84,7 +85,7 @@ export function createLog(recovered: RecoveredLog, membership: RaftMembership = 
 }
 
 export function lastIndex(log: Log): number {
-  return log.baseIndex + log.headers.length - log.dropped;
+  return log.baseIndex + log.bytesThrough.length - log.dropped;
 }
 
 export function lastTerm(log: Log): number {
@@ -112,14 +113,20 @@ export function membershipAt(log: Log, index: number): RaftMembership | undefine
 
 /** The entry at the index, if it is held. */
 function headerAt(log: Log, index: number): EntryHeader | undefined {
-  return index > log.baseIndex ? log.headers[slot(log, index)] : undefined;
+  const term = index > log.baseIndex ? termAt(log, index) : undefined;
+  if (term === undefined) return undefined;
+  const other = log.others.findLast((header) => header.index <= index);
+  if (other?.index === index) return other;
+  return { index, term, kind: 'command', byteLength: bytesBetween(log, index - 1, index) | 0 };
 }
 
 /**
  * Term of the entry at the index; also answers for the base. Undefined before it and after the end.
  */
 export function termAt(log: Log, index: number): number | undefined {
-  return index === log.baseIndex ? log.baseTerm : headerAt(log, index)?.term;
+  if (index === log.baseIndex) return log.baseTerm;
+  if (!(index > log.baseIndex && index <= lastIndex(log))) return undefined;
+  return log.runs.findLast((run) => run.firstIndex <= index)?.term;
 }
 
 /** Payload bytes of the entries after one index and up to another, as far as they are held. */
@@ -129,7 +136,12 @@ export function bytesBetween(log: Log, afterIndex: number, throughIndex: number)
 
 /** The headers from one index to another, both inclusive. */
 export function headersFrom(log: Log, from: number, to: number): EntryHeader[] {
-  return log.headers.slice(slot(log, from), slot(log, to) + 1);
+  const headers: EntryHeader[] = [];
+  for (let index = from; index <= to; index += 1) {
+    const header = headerAt(log, index);
+    if (header !== undefined) headers.push(header);
+  }
+  return headers;
 }
 
 /** Appends one entry with its payload at the end. */
@@ -142,9 +154,9 @@ export function append(log: Log, header: EntryHeader, payload: Uint8Array): void
 /** Forgets all entries from the index on: a leader has others there. */
 export function truncateFrom(log: Log, index: number): void {
   assert(index > log.baseIndex, 'what was compacted is committed and never removed');
-  log.headers.length = slot(log, index);
   log.bytesThrough.length = slot(log, index);
   while ((log.runs.at(-1)?.firstIndex ?? 0) >= index) log.runs.pop();
+  while ((log.others.at(-1)?.index ?? 0) >= index) log.others.pop();
   while (newestMembership(log).index >= index) log.memberships.pop();
   log.untaken.length = Math.max(0, index - log.untakenIndex);
   log.untakenIndex = Math.min(log.untakenIndex, index);
@@ -192,11 +204,11 @@ export function compactThrough(log: Log, index: number): void {
   log.dropped += index - log.baseIndex;
   log.baseIndex = index;
   log.baseTerm = header.term;
-  if (log.dropped >= 256 && log.dropped * 2 >= log.headers.length) {
-    log.headers = log.headers.slice(log.dropped);
+  if (log.dropped >= 256 && log.dropped * 2 >= log.bytesThrough.length) {
     log.bytesThrough = log.bytesThrough.slice(log.dropped);
     log.dropped = 0;
   }
+  log.others = log.others.filter((other) => other.index > index);
   while ((log.memberships[1]?.index ?? Number.POSITIVE_INFINITY) <= index) log.memberships.shift();
   const keep = log.runs.findLastIndex((run) => run.firstIndex <= index + 1);
   log.runs.splice(0, index === lastIndex(log) ? log.runs.length : Math.max(0, keep));
@@ -219,10 +231,10 @@ export function restoreLog(log: Log, { index, term }: Position, saved?: RaftMemb
   log.baseBytes = bytesUpTo(log, lastIndex(log));
   log.baseIndex = index;
   log.baseTerm = term;
-  log.headers = [];
   log.bytesThrough = [];
   log.dropped = 0;
   log.runs = [];
+  log.others = [];
   log.untakenIndex = index + 1;
   log.stableIndex = index;
 }
@@ -258,6 +270,6 @@ function pushHeader(log: Log, header: EntryHeader): void {
     // At a start, entries that the snapshot covers may be older than its membership.
     if (index > newestMembership(log).index) log.memberships.push({ index, configuration });
   }
-  log.headers.push(header);
+  if (header.kind !== 'command') log.others.push(header);
   log.bytesThrough.push(bytes);
 }

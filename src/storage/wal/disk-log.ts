@@ -22,7 +22,8 @@ import {
   saveSnapshot,
 } from '../storage.js';
 import { removed, withRepair } from '../storage-error.js';
-import { type CachedPayload, PayloadCache } from './payload-cache.js';
+import { LogRows } from './log-rows.js';
+import { notCached, PayloadCache } from './payload-cache.js';
 import { isEntryAt, type PayloadPlace, payloadOffset } from './wal-record.js';
 import { corrupt, segmentPath } from './wal-segment.js';
 
@@ -33,14 +34,6 @@ export interface DiskLogOptions extends Pick<StorageUsage, 'logBytesMax' | 'entr
   readonly directory: string;
   /** Uses the disk. Any error there ends the storage. Default: it is only thrown. */
   readonly attempt?: (action: () => number) => number;
-}
-
-interface Row extends PayloadPlace {
-  sequence: number;
-  start: number;
-  /** Bytes of all payloads before this one, from any beginning. */
-  readonly bytesBefore: number;
-  readonly cached: CachedPayload | undefined;
 }
 
 /** The cache has this share of `logBytesMax`, and at most so many bytes. */
@@ -58,7 +51,7 @@ export class DiskLog implements StoredLog {
   readonly #entryBytesMax: number;
   readonly #memory: Storage;
   /** Of the entries from `firstIndex` to `lastIndex`. */
-  readonly #rows: Row[] = [];
+  readonly #rows = new LogRows();
   /** What was read last: `bytes[0]` is at `start` of that segment. */
   readonly #window = { bytes: noBytes, sequence: 0, start: 0, end: 0 };
   readonly #cursor = { bytes: noBytes as Buffer, start: 0, end: 0 };
@@ -66,13 +59,11 @@ export class DiskLog implements StoredLog {
   /** The limits grow if the recovered log needs it, as it may after an older snapshot. */
   constructor(options: DiskLogOptions, state?: RecoveredState) {
     const rows = state?.wal.rows.filter(({ index }) => index >= state.firstIndex) ?? [];
-    for (const { sequence, start, byteLength } of rows) {
-      this.#addRow({ sequence, start, byteLength }, undefined);
-    }
+    for (const row of rows) this.#rows.add(row, notCached);
     const longest = rows.reduce((max, { byteLength }) => Math.max(max, byteLength), 0);
     this.#options = options;
     this.#entryBytesMax = Math.max(longest, options.entryBytesMax);
-    const heldBytes = this.#bytesOf(rows.length);
+    const heldBytes = this.#rows.bytesOf(rows.length);
     const fits = heldBytes <= options.logBytesMax;
     this.logBytesMax = fits ? options.logBytesMax : 2 * heldBytes + 4 * this.#entryBytesMax;
     this.cache = new PayloadCache(Math.min(cacheBytesMax, cacheShare * options.logBytesMax));
@@ -110,13 +101,13 @@ export class DiskLog implements StoredLog {
   get usage(): Omit<StorageUsage, 'snapshotBytes' | 'snapshotBytesMax'> {
     const { entries, entriesMax } = this.#memory.usage;
     const { logBytesMax } = this;
-    const logBytes = this.#bytesOf(entries);
+    const logBytes = this.#rows.bytesOf(entries);
     return { logBytes, logBytesMax, entries, entriesMax, entryBytesMax: this.#entryBytesMax };
   }
 
   headers(): EntryHeader[] {
     return this.#memory.log.headers().map(({ index, term, kind }, at) => {
-      return { index, term, kind, byteLength: this.#rows[at]?.byteLength ?? 0 };
+      return { index, term, kind, byteLength: this.#rows.byteLengthOf(at) };
     });
   }
 
@@ -126,18 +117,18 @@ export class DiskLog implements StoredLog {
 
   payload(index: number): StoredPayload {
     const { firstIndex, lastIndex } = this;
-    const row = this.#rows[index - firstIndex];
-    if (row === undefined) {
+    const row = index - firstIndex;
+    if (!(row >= 0 && row < this.#rows.length)) {
       const text = `entry ${index} is not held; ${firstIndex} to ${lastIndex} are`;
       throw new RaftError('RAFT_BROKEN_INVARIANT', text);
     }
-    const { cached } = row;
     const { attempt = atOnce } = this.#options;
-    const isCached = cached !== undefined && cached.block.bytes.length > 0;
+    const place = this.#rows.cachedOf(row);
+    const cached = this.cache.bytesAt(place);
     const cursor = this.#cursor;
-    cursor.start = isCached ? cached.start : attempt(() => this.#read(row, index));
-    cursor.bytes = isCached ? cached.block.bytes : this.#window.bytes;
-    cursor.end = cursor.start + row.byteLength;
+    cursor.start = cached ? this.cache.startOf(place) : attempt(() => this.#read(index));
+    cursor.bytes = cached ?? this.#window.bytes;
+    cursor.end = cursor.start + this.#rows.byteLengthOf(row);
     return cursor;
   }
 
@@ -148,52 +139,37 @@ export class DiskLog implements StoredLog {
   /** As `Storage.append`. `write` gives an accepted entry to the segments. */
   append(entries: readonly Entry[], write: (entry: Entry) => PayloadPlace): StorageResult {
     const kept = (entries[0]?.index ?? this.lastIndex + 1) - this.firstIndex;
-    let logBytes = this.#bytesOf(kept);
+    let logBytes = this.#rows.bytesOf(kept);
     for (const entry of entries) {
       assertPayload(entry, this.#entryBytesMax);
       logBytes += footprint(entry.byteLength);
     }
     if (logBytes > this.logBytesMax) return 'full';
     if (this.#memory.append(entries.map(withoutPayload)) === 'full') return 'full';
-    this.#rows.length = kept;
+    this.#rows.keepFirst(kept);
     // The log stays readable if the disk fails now.
     for (const { byteLength, payload } of entries) {
-      this.#addRow({ sequence: 0, start: 0, byteLength }, this.cache.add(payload));
+      this.#rows.add({ sequence: 0, start: 0, byteLength }, this.cache.add(payload));
     }
-    for (const [at, entry] of entries.entries()) {
-      const row = this.#rows[kept + at] as Row;
-      ({ sequence: row.sequence, start: row.start } = write(entry));
-    }
+    for (const [at, entry] of entries.entries()) this.#rows.setPlace(kept + at, write(entry));
     return 'ok';
   }
 
   trim(index: number): void {
     const before = this.firstIndex;
     this.#memory.trim(index);
-    if (this.firstIndex > before) this.#rows.splice(0, this.firstIndex - before);
+    if (this.firstIndex > before) this.#rows.dropFirst(this.firstIndex - before);
   }
 
   /** This snapshot is the newest one from now on. The log goes if it does not continue it. */
   adopt({ index, term }: SnapshotName): void {
     saveSnapshot(this.#memory, { index, term, bytes: noBytes });
-    if (this.lastIndex < this.firstIndex) this.#rows.length = 0;
-  }
-
-  #addRow({ sequence, start, byteLength }: PayloadPlace, cached: CachedPayload | undefined): void {
-    const last = this.#rows.at(-1);
-    const bytesBefore = last === undefined ? 0 : last.bytesBefore + footprint(last.byteLength);
-    this.#rows.push({ sequence, start, byteLength, bytesBefore, cached });
-  }
-
-  /** Bytes of the first `count` payloads. */
-  #bytesOf(count: number): number {
-    const [first, last] = [this.#rows[0], this.#rows[count - 1]];
-    if (first === undefined || last === undefined) return 0;
-    return last.bytesBefore + footprint(last.byteLength) - first.bytesBefore;
+    if (this.lastIndex < this.firstIndex) this.#rows.keepFirst(0);
   }
 
   /** Brings a payload into the window, and returns where it begins there. */
-  #read(row: Row, index: number): number {
+  #read(index: number): number {
+    const row = this.#rows.placeOf(index - this.firstIndex);
     const { fs, directory, directoryId } = this.#options;
     const { sequence } = row;
     const window = this.#window;
@@ -216,12 +192,13 @@ export class DiskLog implements StoredLog {
   }
 
   /** Where to stop reading. Entries that are in the cache may not be in the file yet. */
-  #windowEnd(first: Row, index: number): number {
+  #windowEnd(first: PayloadPlace, index: number): number {
+    const rows = this.#rows;
     let end = endOf(first);
     for (let at = index - this.firstIndex + 1; ; at += 1) {
-      const row = this.#rows[at];
-      if (row?.sequence !== first.sequence || row.cached?.block.bytes.length) return end;
-      if (endOf(row) - first.start > windowBytes) return end;
+      if (at >= rows.length || this.cache.bytesAt(rows.cachedOf(at))) return end;
+      const row = rows.placeOf(at);
+      if (row.sequence !== first.sequence || endOf(row) - first.start > windowBytes) return end;
       end = endOf(row);
     }
   }

@@ -4,14 +4,13 @@
  */
 import { footprint } from '../memory/layout.js';
 
-/** A copy of a payload. It is gone once the block has no bytes. */
-export interface CachedPayload {
-  readonly block: Block;
-  readonly start: number;
-}
+/** The place of a payload that was never in the cache. */
+export const notCached = -1;
+/** A place is the number of its block times this, and the offset in it. */
+const placesOfBlock = 2 ** 22;
 
 interface Block {
-  bytes: Buffer;
+  readonly bytes: Buffer;
   end: number;
   /** The number of its newest payload. */
   newest: number;
@@ -28,31 +27,44 @@ export class PayloadCache {
   readonly #blockBytes: number;
   /** Oldest first. */
   readonly #blocks: Block[] = [];
+  /** The number of the oldest block. */
+  #firstBlock = 0;
 
   /** It keeps about `byteLength` bytes, or a few payloads if these are longer. */
   constructor(byteLength: number) {
     this.#blockBytes = footprint(byteLength / blocksKept);
   }
 
-  add(payload: Uint8Array): CachedPayload {
+  /** Returns the place of the copy. */
+  add(payload: Uint8Array): number {
     const size = footprint(payload.length);
     const last = this.#blocks.at(-1);
-    const block = last && last.end + size <= last.bytes.length ? last : this.#emptyBlock(size);
+    const fits = last && last.end < placesOfBlock && last.end + size <= last.bytes.length;
+    const block = fits ? last : this.#emptyBlock(size);
     const start = block.end;
     block.bytes.set(payload, start);
     block.end += size;
     this.added += 1;
     block.newest = this.added;
-    return { block, start };
+    return (this.#firstBlock + this.#blocks.length - 1) * placesOfBlock + start;
+  }
+
+  /** The memory with the payload at this place; `undefined` if it is gone. */
+  bytesAt(place: number): Buffer | undefined {
+    const at = Math.floor(place / placesOfBlock) - this.#firstBlock;
+    return at < 0 ? undefined : this.#blocks[at]?.bytes;
+  }
+
+  startOf(place: number): number {
+    return place & (placesOfBlock - 1);
   }
 
   #emptyBlock(bytesMin: number): Block {
     const blocks = this.#blocks;
     let bytes: Buffer = noBytes;
     while (blocks.length >= blocksKept && (blocks[0] as Block).newest <= this.written) {
-      const oldest = blocks.shift() as Block;
-      ({ bytes } = oldest);
-      oldest.bytes = noBytes;
+      ({ bytes } = blocks.shift() as Block);
+      this.#firstBlock += 1;
     }
     if (bytes.length < bytesMin)
       bytes = Buffer.allocUnsafeSlow(Math.max(bytesMin, this.#blockBytes));

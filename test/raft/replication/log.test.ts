@@ -143,7 +143,7 @@ test('what was compacted is cut off in bulk, and the rest stays as it is', (t) =
 
   for (let index = 1; index <= 999; index += 1) compactThrough(log, index);
 
-  t.true(log.headers.length < 600, `${log.headers.length} headers for one entry`);
+  t.true(log.bytesThrough.length < 600, `${log.bytesThrough.length} rows for one entry`);
   t.is(lastIndex(log), 1000);
   t.is(termAt(log, 1000), 1);
   t.is(bytesBetween(log, 999, 1000), '1000/1'.length);
