@@ -3,8 +3,10 @@
  *
  * The clients of a thread count in one variable, whichever store they belong to. Those of a cluster
  * also tell each other across threads, in steps, so that a call touches no shared memory.
+ *
+ * Near the limit the budget is smaller, because a full store or the program has taken its room.
  */
-import { callBytesFor, memoryLimitBytes } from '../memory/process-limit.js';
+import { callBytesFor, memoryLeft, memoryLimitBytes } from '../memory/process-limit.js';
 
 /** Reads are counted apart, so that a burst of writes does not make them fail. */
 export type CallKind = 'reads' | 'writes';
@@ -33,11 +35,16 @@ export function callBudgetOf(given: {
 /** Other threads hear of a change of this size. A client with less is never refused. */
 const stepBytes = 2 ** 16;
 
+/** While the process has less free memory than the budget, only this much of it may be used. */
+const tight = { share: 1 / 4, bytesMin: 2 ** 23 } as const;
+
 const ofThread: Record<CallKind, number> = { reads: 0, writes: 0 };
 
 /** What the reads, or the writes, of one client take of the budget. */
 export class BudgetShare {
-  readonly bytesMax: number;
+  /** The budget, at the last look. */
+  bytesMax: number;
+  readonly #wholeBytes: number;
   readonly #threads: OtherThreads | undefined;
   readonly #kind: CallKind;
   #bytes = 0;
@@ -47,6 +54,7 @@ export class BudgetShare {
 
   constructor({ bytesMax, threads }: CallBudget, kind: CallKind) {
     this.bytesMax = bytesMax;
+    this.#wholeBytes = bytesMax;
     this.#threads = threads;
     this.#kind = kind;
   }
@@ -71,5 +79,10 @@ export class BudgetShare {
 
   #look(): void {
     this.#otherBytes = this.#threads?.sum(this.#kind) ?? 0;
+    const wholeBytes = this.#wholeBytes;
+    const tightBytes = Math.min(wholeBytes, Math.max(tight.bytesMin, tight.share * wholeBytes));
+    // Asking the system takes some µs, so only a large burst does it.
+    if (this.#otherBytes + ofThread[this.#kind] < tightBytes) return;
+    this.bytesMax = memoryLeft() < wholeBytes ? tightBytes : wholeBytes;
   }
 }

@@ -10,6 +10,11 @@ export function memoryLimitBytes(): number | undefined {
   return Number.isSafeInteger(bytes) && bytes > 0 ? bytes : undefined;
 }
 
+/** What the limit leaves beside the resident memory of the process. */
+export function memoryLeft(): number {
+  return Math.max(0, (memoryLimitBytes() ?? Number.POSITIVE_INFINITY) - process.memoryUsage.rss());
+}
+
 /** The bytes that all calls in flight of the process may have under a limit. */
 export function callBytesFor(limitBytes: number): number {
   return Math.ceil(shareOfCalls * limitBytes);

@@ -16,9 +16,9 @@ const quick = { ...patient, size: 1, threads: 0, syncPolicy: 'none' } as const;
 const refused = { code: 'RAFT_OVERLOADED', details: { outstandingBytesMax: 4 * mebi } };
 const { constrainedMemory } = process;
 
-/** The budget is 4 MiB. */
-function limit(t: ExecutionContext): void {
-  process.constrainedMemory = () => 32 * mebi;
+/** The budget is an eighth of it. */
+function limit(t: ExecutionContext, mebibytes = 32): void {
+  process.constrainedMemory = () => mebibytes * mebi;
   t.teardown(() => {
     process.constrainedMemory = constrainedMemory;
   });
@@ -55,6 +55,20 @@ test.serial('the clients of a cluster share one budget, and none starves', async
   await using other = await connect(await cluster.port());
 
   await checkSharing(t, cluster, other);
+});
+
+soak('a process that is near its limit has a quarter of the budget', async (t) => {
+  const { rss } = process.memoryUsage;
+  t.teardown(() => Object.assign(process.memoryUsage, { rss }));
+  limit(t, 384);
+  await using cluster = await createCluster({ ...quick, storeBytesMax: 8 * mebi });
+  const mebibytesAt = async (resident: number): Promise<number> => {
+    process.memoryUsage.rss = () => resident * mebi;
+    const [count = 0] = await accepted([cluster], 500);
+    return Math.round(count / 32) * 4;
+  };
+
+  t.deepEqual([await mebibytesAt(340), await mebibytesAt(330)], [12, 48]);
 });
 
 test.serial('a stated outstandingBytesMax is for each client', async (t) => {
