@@ -1,32 +1,38 @@
 /**
- * The defaults of a cluster whose process has a memory limit, as in a container. The kernel kills a
- * process that exceeds it, so the store must be full before that.
+ * What a cluster takes of the memory of its process. Under a limit, as in a container, the kernel
+ * kills a process that exceeds it, so the store must be full before that (`fitting.ts`).
+ *
+ *     limit = the program's eighth + Node.js + calls in flight + nodes × (thread + log + store)
  *
  * The sizes are peaks of resident memory, after every node has restarted and caught up. The limits
  * do not depend on what the process uses at its start, so each start gets the same ones.
  */
 import { RaftError } from '../errors.js';
 import { collector } from '../memory/collection.js';
+import { callBytesFor, memoryLeft } from '../memory/process-limit.js';
+import type { ReplicaLimits } from '../replica/parts.js';
 import { slotsMax } from '../store/memory/published.js';
 
 const mebi = 2 ** 20;
-/** The rest stays with Node.js and the program. */
-const shareOfCluster = 3 / 4;
-/** What the calls in flight may have of the limit, at most. */
-const shareOfCalls = 1 / 8;
-/** What the log, and the history, may have of the memory of a node. */
-const shareOfLog = 1 / 16;
-/** The heap, the code and the buffers of a node, and the index of its log. */
-const nodeBytes = 36 * mebi;
-/** The newest entries of a log on disk. */
-const logCacheBytes = 4 * mebi;
+/** The rest stays with the program. */
+const usedShare = 7 / 8;
+/** Node.js, and the garbage of a main thread that writes all the time. V8 has less in a small limit. */
+const runtime = { bytesMax: 128 * mebi, share: 1 / 4 } as const;
+/** What the log, and the history, may have of the limit, for all nodes together. */
+const shareOfLog = 3 / 64;
+/** The heap and the code of a node, and the index of its log. */
+const nodeBytes = 22 * mebi;
+/** The newest entries of a log on disk, and the buffers of its files. */
+const fileBytes = 8 * mebi;
 /**
- * How often a node may hold the store. A follower loads a snapshot beside its old state, and both
- * have gaps and a table of keys. Without a disk, its snapshots are in memory, too.
+ * How often a node holds the store. Its keys have gaps, and during a snapshot the history keeps up
+ * to an eighth more. Without a disk, one whole snapshot is in memory, too.
  */
-const copies = { onDisk: 4, inMemory: 6 } as const;
-/** However small the limit is, a cluster starts, and its store takes this much. */
-const storeBytesMin = 4 * mebi;
+const copies = { onDisk: 1.3, inMemory: 2.3 } as const;
+/** The same for a store with the least favourable keys, and what its node has besides. */
+const worst = { onDisk: 4, inMemory: 6, nodeBytes: 36 * mebi, cacheBytes: 4 * mebi } as const;
+/** However small a limit is, a cluster starts, and its store takes this much. */
+export const storeBytesMin: number = 4 * mebi;
 
 /** Present if `storeBytesMax` follows a memory limit. */
 export interface MemoryLimit {
@@ -45,50 +51,44 @@ export interface Limits {
   readonly outstandingBytesMax: number;
 }
 
-/** The options that decide how much memory a cluster takes. */
+/** The options that decide how much memory and address space a cluster takes. */
 export interface Sizes extends Limits {
   readonly nodes: readonly string[];
+  readonly threads: number;
   readonly dataDir: object | undefined;
   readonly entryBytesMax: number;
   readonly historyBytes: number;
   readonly memoryLimit?: MemoryLimit;
 }
 
-/** Lowers the limits that are not among the `given` options. */
-export function withinMemory<Options extends Sizes>(
-  options: Options,
-  given: Partial<Limits>,
-): Options {
-  // Without a limit the result is `undefined`, 0, or near 2 ** 63. Some runtimes lack the function.
-  const bytes = process.constrainedMemory?.() ?? 0;
-  if (!Number.isSafeInteger(bytes) || bytes <= 0) return options;
-  const lowered = (name: keyof Limits, wanted: number): number =>
-    given[name] ?? Math.min(options[name], wanted);
-  const partBytes = wholeMebibytes((shareOfLog * shareOfCluster * bytes) / options.nodes.length);
-  const logBytesMin = Math.max(16 * options.entryBytesMax, 2 * (given.checkpointBytes ?? 0));
-  const logBytesMax = options.dataDir
-    ? options.logBytesMax
-    : lowered('logBytesMax', Math.max(logBytesMin, partBytes));
-  const fitted = {
-    ...options,
-    logBytesMax,
-    checkpointBytes: lowered('checkpointBytes', Math.floor(logBytesMax / 4)),
-    historyBytesMax: lowered('historyBytesMax', Math.max(options.historyBytes, partBytes)),
-    outstandingBytesMax: lowered('outstandingBytesMax', Math.ceil(shareOfCalls * bytes)),
-  };
-  if ((given.storeBytesMax ?? given.snapshotBytesMax ?? undefined) !== undefined) return fitted;
-  const memoryLimit = { bytes, storeBytesMax: options.storeBytesMax };
-  const storeBytesMax = storeBytesFor(options.nodes.length, fitted, memoryLimit);
-  return {
-    ...fitted,
-    storeBytesMax,
-    snapshotBytesMax: storeBytesMax,
-    // The buffers of a burst outlive it as garbage, so it takes about twice its size. Where the
-    // nodes leave room for only a small store, that would pass the limit.
-    outstandingBytesMax:
-      given.outstandingBytesMax ?? Math.min(fitted.outstandingBytesMax, storeBytesMax),
-    memoryLimit,
-  };
+/** What the history of a node may have, and its log. */
+export function partBytesOf({ nodes }: Sizes, limitBytes: number): number {
+  return wholeMebibytes((shareOfLog * limitBytes) / nodes.length);
+}
+
+/** What the store may have, if its keys count what they take in memory. */
+export function storeBytesOf(
+  options: Sizes,
+  limitBytes: number,
+  size: number = options.nodes.length,
+): number {
+  const leastBytes = leastBytesOf(options, limitBytes, size);
+  // A burst is short. If it meets a full store at its peak, it takes half its room from the program.
+  const callBytes = Math.min(callBytesFor(limitBytes), leastBytes) / 2;
+  const bytes = (roomOf(options, limitBytes, size) - callBytes) / size / copiesOf(options);
+  return Math.max(leastBytes, wholeMebibytes(bytes));
+}
+
+/** What the calls in flight may have. They get what a store of a stated size leaves free. */
+export function callBytesOf(
+  options: Sizes,
+  limitBytes: number,
+  storeBytes: number = Infinity,
+): number {
+  const size = options.nodes.length;
+  const freeBytes = roomOf(options, limitBytes, size) - size * copiesOf(options) * storeBytes;
+  const bytes = Math.max(leastBytesOf(options, limitBytes, size), wholeMebibytes(freeBytes));
+  return Math.min(callBytesFor(limitBytes), bytes);
 }
 
 /** `storeBytesMax`, as it would be without a memory limit. */
@@ -98,11 +98,17 @@ export function unconstrainedStoreBytes(
   return (options.memoryLimit ?? options).storeBytesMax;
 }
 
-/** The limit of the store with one node, with two, and so on. Absent: it is always the same. */
-export function storeBytesBySize(options: Sizes): number[] | undefined {
+/** The limits of the store with one node, with two, and so on. Empty: they are always the same. */
+export function limitsBySize(
+  options: Sizes,
+): Pick<ReplicaLimits, 'storeBytesBySize' | 'leastBytesBySize'> {
   const { memoryLimit } = options;
-  if (memoryLimit === undefined) return undefined;
-  return Array.from({ length: slotsMax }, (_, at) => storeBytesFor(at + 1, options, memoryLimit));
+  if (memoryLimit === undefined) return {};
+  const bySize = (bytesOf: typeof leastBytesOf): number[] =>
+    Array.from({ length: slotsMax }, (_, at) =>
+      Math.min(memoryLimit.storeBytesMax, bytesOf(options, memoryLimit.bytes, at + 1)),
+    );
+  return { storeBytesBySize: bySize(storeBytesOf), leastBytesBySize: bySize(leastBytesOf) };
 }
 
 /** Throws `RAFT_OVERLOADED` unless so many more nodes fit, each with the present store. */
@@ -110,30 +116,42 @@ export function assertMemoryForNodes(
   options: Sizes,
   { count, storeBytes }: { readonly count: number; readonly storeBytes: number },
 ): void {
-  const { memoryLimit } = options;
-  if (memoryLimit === undefined) return;
-  const byteLength = count * (nodeBytes + copiesOf(options) * storeBytes);
-  const bytesLeft = (): number => Math.max(0, memoryLimit.bytes - process.memoryUsage.rss());
+  if (options.memoryLimit === undefined) return;
+  // Tiny keys take twice what they count.
+  const byteLength = Math.ceil(count * (worst.nodeBytes + (1 + copiesOf(options)) * storeBytes));
   // Removed nodes may still hold theirs.
-  if (byteLength > bytesLeft()) collector.now(0);
-  if (byteLength <= bytesLeft()) return;
+  if (byteLength > memoryLeft()) collector.now(0);
+  if (byteLength <= memoryLeft()) return;
   throw new RaftError(
     'RAFT_OVERLOADED',
     `the new nodes need ${Math.ceil(byteLength / mebi)} MiB, and the memory limit of the process ` +
-      `leaves ${Math.floor(bytesLeft() / mebi)} MiB; raise that limit, or set storeBytesMax to ` +
+      `leaves ${Math.floor(memoryLeft() / mebi)} MiB; raise that limit, or set storeBytesMax to ` +
       'size the cluster yourself',
     { details: { outcome: 'rejected', resource: 'memory', byteLength } },
   );
 }
 
-function storeBytesFor(size: number, options: Sizes, limit: MemoryLimit): number {
+/** What the stores of all nodes and the calls in flight may have together. */
+function roomOf(options: Sizes, limitBytes: number, size: number): number {
   const { dataDir, logBytesMax, historyBytesMax, entryBytesMax } = options;
-  // The rings from the leader, to it, and from a client have room for four entries each.
-  const ringBytes = 3 * 4 * entryBytesMax;
-  const logBytes = dataDir ? logCacheBytes : logBytesMax;
-  const otherBytes = nodeBytes + ringBytes + logBytes + historyBytesMax;
-  const bytes = ((shareOfCluster * limit.bytes) / size - otherBytes) / copiesOf(options);
-  return Math.min(limit.storeBytesMax, Math.max(storeBytesMin, wholeMebibytes(bytes)));
+  // The rings between nodes start again when they are empty, so they mostly hold a few entries.
+  const ringBytes = size > 1 ? 10 * entryBytesMax : 0;
+  // A log in memory is trimmed before it is half full. The history shares its room with the gaps.
+  const partsBytes = (dataDir ? fileBytes : logBytesMax / 2) + historyBytesMax / 2;
+  const runtimeBytes = Math.min(runtime.bytesMax, runtime.share * limitBytes);
+  return usedShare * limitBytes - runtimeBytes - size * (nodeBytes + ringBytes + partsBytes);
+}
+
+/**
+ * What the store takes whatever its keys are: so much fits even if every size is at its worst. It
+ * is the default of 0.3.0, so it must never get lower.
+ */
+function leastBytesOf(options: Sizes, limitBytes: number, size: number): number {
+  const { dataDir, logBytesMax, historyBytesMax, entryBytesMax } = options;
+  const logBytes = dataDir ? worst.cacheBytes : logBytesMax;
+  const otherBytes = worst.nodeBytes + 12 * entryBytesMax + logBytes + historyBytesMax;
+  const bytes = ((1 - runtime.share) * limitBytes) / size - otherBytes;
+  return Math.max(storeBytesMin, wholeMebibytes(bytes / (dataDir ? worst.onDisk : worst.inMemory)));
 }
 
 function copiesOf({ dataDir }: Sizes): number {

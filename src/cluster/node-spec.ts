@@ -20,7 +20,7 @@ import type { NodeDirectories } from './directories/node-directories.js';
 import { limitsToRecord } from './directories/stored-limits.js';
 import type { GatewayThread } from './gateway-thread.js';
 import type { ClusterMembers, MemberNode } from './members.js';
-import { storeBytesBySize } from './memory-limit.js';
+import { limitsBySize } from './memory-limit.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
 
@@ -140,7 +140,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
       // An input log must not depend on memory that its playback does not have.
       ...(node.memory && recordTo === undefined && { partialBytesMin }),
       storeBytesMax: options.storeBytesMax,
-      storeBytesBySize: storeBytesBySize(options),
+      ...limitsBySize(options),
       ...(isIncomplete && { isIncomplete }),
       ...(corruptionCheck && { corruptionCheck }),
       forwardsMax,

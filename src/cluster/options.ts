@@ -25,9 +25,9 @@ import { storeBytesDefault } from '../store/capacity.js';
 import { defaultHistoryLimits as history } from '../store/keys/history.js';
 import { checkCase } from './directories/case-check.js';
 import type { Layout } from './directories/layout.js';
+import { withinProcess } from './fitting.js';
 import { votersMax } from './membership/plan.js';
 import type { MemoryLimit } from './memory-limit.js';
-import { withinProcess } from './reservation.js';
 
 export type { SyncPolicy };
 
@@ -103,8 +103,8 @@ export interface ClusterOptions {
   readonly outstandingMax?: number;
   /**
    * Encoded bytes of the writes that one client may have in flight. Further ones reject with
-   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is an eighth of the
-   * memory limit, for all clients of the cluster together.
+   * `RAFT_OVERLOADED`. From 4 KiB, default 512 MiB. In a container, the default is at most an eighth
+   * of the memory limit, and all clients of the cluster share that eighth.
    */
   readonly outstandingBytesMax?: number;
   /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */
@@ -131,8 +131,8 @@ export interface ClusterOptions {
   /**
    * This option limits the size of the store. Keys, values, leases, locks and custom state machines
    * count, and each key adds 32 bytes. You can set 4 KiB to 2 GiB. Keys and values can use at most
-   * 1.75 GiB, which is also the default. A container or `ulimit -v` can lower that default. The store
-   * takes memory only as it grows.
+   * 1.75 GiB, which is also the default. A container or `ulimit -v` can lower that default. In a
+   * container, keys then count what they take in memory. The store takes memory only as it grows.
    *
    * A full store refuses writes that add data with `RAFT_OVERLOADED`. All else goes on. The limit
    * may differ at each start, and may be less than the store has.

@@ -1,18 +1,13 @@
 /**
  * The address space that a cluster reserves. Shared memory cannot move, so each node reserves the
  * most that it may ever need. That costs nothing, unless the process has a limit (`ulimit -v`).
- * Then the defaults shrink until they fit.
+ * Then the defaults shrink until they fit (`fitting.ts`).
  */
 import { collector } from '../memory/collection.js';
 import { addressSpaceLeft, noAddressSpace } from '../memory/lazy-memory.js';
 import { memoryBytesFor, snapshotBytesFor } from '../store/capacity.js';
 import { memoryBytesMax } from '../store/memory/memory.js';
-import {
-  type Limits,
-  type Sizes as MemorySizes,
-  unconstrainedStoreBytes,
-  withinMemory,
-} from './memory-limit.js';
+import { type Sizes, storeBytesMin, unconstrainedStoreBytes } from './memory-limit.js';
 
 const mebi = 2 ** 20;
 /** V8 reserves 512 MiB for the code of each thread. A node has a few MiB. */
@@ -21,13 +16,6 @@ const codeRangeSizeMb = 32;
 const threadBytes = 160 * mebi;
 /** The rest of the address space stays with the program. */
 const shareOfCluster = 2 / 3;
-/** The default of `storeBytesMax` is never less. */
-const storeBytesMin = 4 * mebi;
-
-/** The options of a cluster that decide how much it reserves. */
-interface Sizes extends MemorySizes {
-  readonly threads: number;
-}
 
 /** The longest that the shared memories of a node can get. */
 export interface Reservation {
@@ -48,20 +36,12 @@ export function threadLimits(): { readonly codeRangeSizeMb?: number } {
 }
 
 /**
- * Lowers the limits that are not among the `given` options, until the cluster fits into the address
- * space and the memory of the process. Throws `RAFT_OVERLOADED` if the address space is too small:
- * V8 ends the process if a thread finds no room.
+ * The options as they are, or as `lowered` makes them with a half, a quarter, … of the store. Throws
+ * `RAFT_OVERLOADED` if none fits: V8 ends the process if a thread finds no room.
  */
-export function withinProcess<Options extends Sizes>(
+export function withinAddressSpace<Options extends Sizes>(
   options: Options,
-  given: Partial<Limits>,
-): Options {
-  return withinMemory(withinAddressSpace(options, given), given);
-}
-
-function withinAddressSpace<Options extends Sizes>(
-  options: Options,
-  given: Partial<Limits>,
+  lowered: (bytes: number) => Options,
 ): Options {
   const bytesLeft = addressSpaceLeft();
   let fitted = options;
@@ -70,7 +50,7 @@ function withinAddressSpace<Options extends Sizes>(
     bytesOf(fitted) > shareOfCluster * bytesLeft;
     bytes /= 2
   ) {
-    if (bytes >= storeBytesMin) fitted = loweredTo(Math.floor(bytes), options, given);
+    if (bytes >= storeBytesMin) fitted = lowered(Math.floor(bytes));
     else if (bytesOf(fitted) <= bytesLeft - threadBytes) break;
     else throw noAddressSpace(bytesOf(fitted));
   }
@@ -84,28 +64,6 @@ export function assertSpaceForNodes(options: Sizes, count: number): void {
   // Removed nodes may still hold theirs.
   if (!fits()) collector.now(0);
   if (!fits()) throw noAddressSpace(bytes);
-}
-
-function loweredTo<Options extends Sizes>(
-  bytes: number,
-  options: Options,
-  given: Partial<Limits>,
-): Options {
-  const { entryBytesMax, historyBytes } = options;
-  const storeBytesMax = given.storeBytesMax ?? bytes;
-  const logBytesMin = Math.max(16 * entryBytesMax, 2 * (given.checkpointBytes ?? 0));
-  const logBytesMax =
-    given.logBytesMax ?? Math.min(options.logBytesMax, Math.max(bytes, logBytesMin));
-  return {
-    ...options,
-    storeBytesMax,
-    snapshotBytesMax: storeBytesMax,
-    logBytesMax,
-    checkpointBytes:
-      given.checkpointBytes ?? Math.min(options.checkpointBytes, Math.floor(logBytesMax / 4)),
-    historyBytesMax:
-      given.historyBytesMax ?? Math.min(options.historyBytesMax, Math.max(historyBytes, bytes)),
-  };
 }
 
 function isLimited(): boolean {

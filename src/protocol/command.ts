@@ -124,8 +124,8 @@ export const op = {
    */
   tickets: 28,
   /**
-   * The leader's limit for the bytes of keys and values (`store/commands/quota.ts`). Arguments: the
-   * bytes.
+   * The leader's limit for the bytes of keys and values (`store/commands/quota.ts`). Arguments:
+   * `bytesMax`, and under a memory limit `keyBytes` and `bytesMin` (`store/capacity.ts`).
    */
   limit: 29,
   /** Stands for a command that the leader had no room for. It ends as `full`. */

@@ -13,14 +13,13 @@ import { type ByteRange, copyOf, viewOf } from '../protocol/bytes.js';
 import { BatchReader, batchField, batchHeaderBytes, op, roundUp } from '../protocol/command.js';
 import type { RefusalReason } from '../protocol/frames.js';
 import { hasQuorum } from '../raft/quorum.js';
-import { storeBytesDefault } from '../store/capacity.js';
+import { type Quota, storeBytesDefault } from '../store/capacity.js';
 import { mayAdd } from '../store/commands/quota.js';
 import type { ReplicaOptions } from './parts.js';
 import type { LogSpace } from './snapshots/log-space.js';
 import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.js';
 
-/** The limit in the log moves in steps of this share, so that it is rarely written. */
-const limitSteps = 64;
+const usualQuota: Quota = { bytesMax: storeBytesDefault, keyBytes: 0, bytesMin: storeBytesDefault };
 /** Ticks between two attempts to hand the leadership to a node with room. */
 const handoverTicks = 100;
 
@@ -32,9 +31,8 @@ export class Admission {
   readonly #usage: UsageMonitor;
   readonly #space: LogSpace;
   readonly #reader = new BatchReader();
-  /** The limit that holds at the end of the log, and the one that should. */
-  #logged: number = storeBytesDefault;
-  #wanted: number = storeBytesDefault;
+  /** The limit that holds at the end of the log. */
+  #logged: Quota = usualQuota;
   #handoverTick = 0;
 
   constructor(options: ReplicaOptions, usage: UsageMonitor, space: LogSpace) {
@@ -49,7 +47,6 @@ export class Admission {
    */
   admit(batch: ByteRange, unstoredBytes: number): ByteRange | RefusalReason {
     this.#usage.look();
-    this.#chooseLimit();
     const lack = this.#usage.isAmple ? shortage.none : this.#lack();
     const wanted = unstoredBytes + batch.end - batch.start;
     if (lack === shortage.none && this.#space.hasSpaceFor(wanted, 'add')) return batch;
@@ -58,28 +55,21 @@ export class Admission {
 
   /** A batch with a new limit, which must come before the admitted one; mostly `undefined`. */
   takeLimit(): ByteRange | undefined {
-    if (this.#wanted === this.#logged) return undefined;
-    this.#logged = this.#wanted;
-    const bytes = Buffer.alloc(2 * batchHeaderBytes);
+    const { quota } = this.#usage.limit;
+    const { bytesMax, keyBytes, bytesMin } = quota;
+    if (bytesMax === this.#logged.bytesMax && bytesMin === this.#logged.bytesMin) return undefined;
+    this.#logged = quota;
+    const bytes = Buffer.alloc(3 * batchHeaderBytes);
     const writer = new BatchWriter();
     writer.reset(bytes);
-    writer.add(op.limit, '', undefined, [this.#wanted]);
+    writer.add(op.limit, '', undefined, keyBytes > 0 ? [bytesMax, keyBytes, bytesMin] : [bytesMax]);
     const end = writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
     return { bytes, start: 0, end };
   }
 
   /** The log gets a `clock` command, which ends the limit. */
   forgetLimit(): void {
-    this.#logged = storeBytesDefault;
-  }
-
-  /** The state machine counts keys and values. The leader takes all else off their limit. */
-  #chooseLimit(): void {
-    const { machine } = this.#options;
-    const { storeBytesMax } = this.#usage;
-    const stepBytes = Math.ceil(storeBytesMax / limitSteps);
-    const otherBytes = machine.byteLength - machine.records.byteLength;
-    this.#wanted = Math.max(0, storeBytesMax - stepBytes * Math.floor(otherBytes / stepBytes));
+    this.#logged = usualQuota;
   }
 
   /**

@@ -30,6 +30,8 @@ export interface ReplicaLimits {
   readonly storeBytesMax?: number;
   /** Replaces that limit, because the nodes share one memory: with one node, with two, and so on. */
   readonly storeBytesBySize?: readonly number[] | undefined;
+  /** With that, the store counts what its keys take in memory, but always takes so many bytes. */
+  readonly leastBytesBySize?: readonly number[] | undefined;
   /** The state lacks a custom machine, so it is never saved. Default: false. */
   readonly isIncomplete?: boolean;
   /** How often digests are compared, from which time of the nodes' clock on. Default: never. */

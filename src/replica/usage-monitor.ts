@@ -5,9 +5,9 @@
 
 import type { NodeId } from '../raft/index.js';
 import type { DiskUsage } from '../storage/storage.js';
-import { storeBytesDefault } from '../store/capacity.js';
 import type { ReplicaOptions } from './parts.js';
 import type { Checkpoint } from './snapshots/checkpoint.js';
+import { StoreLimit } from './store-limit.js';
 import type { Resource } from './usage-warning.js';
 
 /** What a node lacks. `relief`: room on its disk, which a snapshot may be about to make. */
@@ -34,6 +34,7 @@ export class UsageMonitor {
   /** The records of `once` at the same look. */
   onceRecords = 0;
   onceBytes = 0;
+  readonly limit: StoreLimit;
   readonly #options: ReplicaOptions;
   readonly #checkpoint: Checkpoint;
   readonly #shortages: Int32Array;
@@ -46,16 +47,11 @@ export class UsageMonitor {
   constructor(options: ReplicaOptions, checkpoint: Checkpoint) {
     const { members, self, usage: { shortages } = {} } = options;
     this.#options = options;
+    this.limit = new StoreLimit(options);
     this.#checkpoint = checkpoint;
     this.#shortages = new Int32Array(shortages ?? new ArrayBuffer(4 * members.slotCount));
     this.#slot = members.slotOf(self.id);
     this.look();
-  }
-
-  get storeBytesMax(): number {
-    const { limits, members } = this.#options;
-    const ofSize = limits.storeBytesBySize?.[members.ids.length - 1];
-    return ofSize ?? limits.storeBytesMax ?? storeBytesDefault;
   }
 
   shortageOf(nodeId: NodeId): Shortage {
@@ -86,7 +82,7 @@ export class UsageMonitor {
     this.storeBytes = machine.byteLength;
     this.onceRecords = machine.records.once.count;
     this.onceBytes = machine.records.once.byteLength;
-    const bytes = this.storeBytes / this.storeBytesMax;
+    const bytes = this.limit.measure();
     const keys = machine.size / machine.settings.keysMax;
     this.usedRatio = Math.max(memory, disk, bytes, keys);
     this.#checkpoint.isShortOfDisk = disk >= 1;
@@ -99,7 +95,7 @@ export class UsageMonitor {
       this.#warn('bytes', raft.role === 'leader' ? bytes : 0);
       this.#warn('keys', raft.role === 'leader' ? keys : 0);
     }
-    const isMeasuring = this.#checkpoint.measure(this.storeBytesMax);
+    const isMeasuring = this.#checkpoint.measure(this.limit.bytesMin);
     return disk >= 1 || memory >= 1 || isMeasuring;
   }
 

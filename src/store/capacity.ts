@@ -17,6 +17,31 @@ const keysMax = 2 ** 23;
 /** What a key may take in a snapshot beyond what it counts: its padding. */
 export const keyPaddingBytes = 14;
 
+/**
+ * What a key takes in memory beyond what it counts: its head, its slot in the table, its place in
+ * the order, and a reserve for the change that deletes it.
+ */
+export const keyMemoryBytes = 84;
+
+/** The limit on the bytes of keys and values. */
+export interface Quota {
+  readonly bytesMax: number;
+  /** Each key lowers the limit by so much, and half as much again if it has a lease or a TTL. */
+  readonly keyBytes: number;
+  /** The keys do not lower it below this. */
+  readonly bytesMin: number;
+}
+
+export const noQuota: Quota = { bytesMax: Number.POSITIVE_INFINITY, keyBytes: 0, bytesMin: 0 };
+
+/** By how much these keys lower a limit. */
+export function costOfKeys(
+  keyBytes: number,
+  keys: { readonly size: number; readonly leased: { readonly size: number } },
+): number {
+  return keyBytes * (keys.size + keys.leased.size / 2);
+}
+
 /** The room for a snapshot of a full store whose sessions take at most `sessionBytes`. */
 export function snapshotBytesFor(
   storeBytesMax: number,

@@ -4,6 +4,7 @@
  */
 import type { BatchReader } from '../protocol/command.js';
 import { firstDeadlineId } from '../protocol/entry.js';
+import { costOfKeys, noQuota, type Quota } from './capacity.js';
 import { Records } from './keys/records.js';
 import { LeaseTable } from './leases/lease-table.js';
 import type { Address, Pages } from './memory/memory.js';
@@ -30,7 +31,7 @@ export class Contents {
   /** The state after an older revision may not be read. */
   compacted = 0;
   /** The limit that the leader has logged; see `commands/quota.ts`. */
-  bytesMax: number = Number.POSITIVE_INFINITY;
+  quota: Quota = noQuota;
   staged: StagedImport | undefined;
   /** What the last command has to say besides its outcome. */
   result: Buffer | undefined;
@@ -45,6 +46,13 @@ export class Contents {
       const isOfWrite = leaseId < firstDeadlineId && this.leases.get(leaseId)?.isOfWrite;
       if (isOfWrite && this.records.leased.firstOf(leaseId) === 0) this.leases.end(leaseId);
     });
+  }
+
+  /** What the quota allows, with the keys that there are. */
+  get bytesMax(): number {
+    const { quota } = this;
+    if (quota.keyBytes === 0) return quota.bytesMax;
+    return Math.max(quota.bytesMin, quota.bytesMax - costOfKeys(quota.keyBytes, this.records));
   }
 
   /** The key of a command, or 0. It may have no value. */

@@ -14,7 +14,7 @@ const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] },
 test('with a full memory, a commit that only deletes passes, and no part of one that adds', (t) => {
   const machine = new StateMachine();
   apply(machine, 1, { commands: [set('a', 1), set('b', 1)] });
-  const usage = { look() {}, storeBytesMax: 2 ** 30, shortageOf: () => shortage.memory };
+  const usage = { look() {}, shortageOf: () => shortage.memory };
   const options = { machine, raft: { heardPeers: [] }, self: { id: 'n1' } };
   const admission = new Admission(options, usage, { hasSpaceFor: () => true });
   const adding = commit(del('a'), set('c', 1));

@@ -4,13 +4,13 @@ import { checkOption, whole } from '../../options/options.js';
 import { hasData } from '../../storage/directory/restore.js';
 import type { RosterRecord } from '../../storage/directory/roster-file.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';
+import { withinProcess } from '../fitting.js';
 import {
   type ClusterOptions,
   type ResolvedOptions,
   resolveOptions,
   withDefaults,
 } from '../options.js';
-import { withinProcess } from '../reservation.js';
 import { otherNodes } from './decision.js';
 import type { FoundCluster } from './found-clusters.js';
 import { type Directories, homeOf, listOf } from './layout.js';

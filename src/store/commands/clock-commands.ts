@@ -3,6 +3,7 @@
 import type { AnswerWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
+import { noQuota } from '../capacity.js';
 import { expire, nextEndMs } from '../expiry.js';
 import { publishShift } from '../memory/published.js';
 import { settingsIn } from '../settings.js';
@@ -18,7 +19,7 @@ export function* setClock(state: State, command: BatchReader, answer: AnswerWrit
     return;
   }
   // The limit was that of the last leader (`quota.ts`).
-  contents.bytesMax = Number.POSITIVE_INFINITY;
+  contents.quota = noQuota;
   if (command.key() !== time.run) yield* beginRun(state, command);
   const settings = settingsIn(command);
   if (settings === undefined) return;

@@ -112,6 +112,7 @@ function skip({ contents }: State, command: BatchReader, answer: AnswerWriter): 
 }
 
 function setLimit({ contents }: State, command: BatchReader, answer: AnswerWriter): void {
-  contents.bytesMax = command.argument(0);
+  const [bytesMax = 0, keyBytes = 0, bytesMin = 0] = [0, 1, 2].map((at) => command.argument(at));
+  contents.quota = { bytesMax, keyBytes, bytesMin };
   answer.push(outcome.done);
 }

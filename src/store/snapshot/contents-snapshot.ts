@@ -61,6 +61,9 @@ interface Numbers {
   readonly gaps?: readonly Gap[];
   /** Absent if the leader has logged no limit. */
   readonly bytesMax?: number;
+  /** The rest of that `Quota`. Absent if keys do not lower it. */
+  readonly keyBytes?: number;
+  readonly bytesMin?: number;
   readonly lastLeaseId: number;
   readonly leases: number;
   /** The names of the machines, in the order of their parts. */
@@ -101,7 +104,9 @@ export function contentsSnapshotOf(
   const head: Numbers = staged
     ? { ...numbers, staged: { ...staged, parts: staged.parts.length } }
     : numbers;
-  const limit = Number.isFinite(contents.bytesMax) && { bytesMax: contents.bytesMax };
+  const { quota } = contents;
+  const stated = quota.keyBytes > 0 ? quota : { bytesMax: quota.bytesMax };
+  const limit = Number.isFinite(quota.bytesMax) && stated;
   const versions = Array.from(machines.values(), ({ version }) => version);
   const writers = versions.some(Boolean) && { versions };
   const { gaps } = records.history;
@@ -219,7 +224,8 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
       leases.lastLeaseId = numbers.lastLeaseId;
       leasesLeft = numbers.leases;
       contents.compacted = numbers.compacted;
-      contents.bytesMax = numbers.bytesMax ?? Number.POSITIVE_INFINITY;
+      const { bytesMax = Number.POSITIVE_INFINITY, keyBytes = 0, bytesMin = 0 } = numbers;
+      contents.quota = { bytesMax, keyBytes, bytesMin };
       contents.staged = numbers.staged && { ...numbers.staged, parts: [] };
       records.history.oldest = numbers.from;
       records.history.gaps = numbers.gaps ?? [];

@@ -2,8 +2,10 @@
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { storedClusterIn } from '../../../src/cluster/directories/stored-cluster.js';
+import { limitsBySize } from '../../../src/cluster/memory-limit.js';
 import { resolveOptions } from '../../../src/cluster/options.js';
 import { type Cluster, createCluster, openStore, type Store } from '../../../src/index.js';
+import { keyMemoryBytes } from '../../../src/store/capacity.js';
 import { directoryOf } from '../../directory.js';
 import { soak, test } from '../../soak.js';
 
@@ -45,10 +47,10 @@ test.serial('without a memory limit, or with a huge one, the defaults stay', (t)
 test.serial('the defaults follow the memory limit, the nodes and the disk', (t) => {
   const cases = [
     [64, {}, [4, 16, 4, 4]],
-    [512, {}, [9, 16, 8, 9]],
-    [512, { dataDir: 'd' }, [17, 256, 8, 17]],
-    [512, { dataDir: 'd', size: 1 }, [77, 256, 24, 64]],
-    [4_096, {}, [141, 64, 64, 141]],
+    [512, {}, [26, 16, 8, 9]],
+    [512, { dataDir: 'd' }, [46, 256, 8, 17]],
+    [512, { dataDir: 'd', size: 1 }, [189, 256, 24, 64]],
+    [4_096, {}, [448, 64, 64, 141]],
   ] as const;
 
   for (const [mebibytes, options, limits] of cases) {
@@ -63,9 +65,52 @@ test.serial('stated options win over the memory limit', (t) => {
   const others = { logBytesMax: stated, historyBytesMax: stated, outstandingBytesMax: stated };
 
   t.deepEqual(limitsOf({ storeBytesMax: stated, ...others }), [300, 300, 300, 300]);
-  t.deepEqual(limitsOf({ snapshotBytesMax: stated }), [300, 16, 8, 64]);
-  t.deepEqual(limitsOf({ outstandingBytesMax: stated }), [9, 16, 8, 300]);
-  t.deepEqual(limitsOf({ checkpointBytes: 20 * mebi, historyBytes: 9 * mebi }), [5, 40, 9, 5]);
+  t.deepEqual(limitsOf({ snapshotBytesMax: stated }), [300, 16, 8, 9]);
+  t.deepEqual(limitsOf({ storeBytesMax: 8 * mebi }), [8, 16, 8, 64]);
+  t.deepEqual(limitsOf({ storeBytesMax: 22 * mebi }), [22, 16, 8, 36]);
+  t.deepEqual(limitsOf({ outstandingBytesMax: stated }), [26, 16, 8, 300]);
+  t.deepEqual(limitsOf({ checkpointBytes: 20 * mebi, historyBytes: 9 * mebi }), [21, 40, 9, 5]);
+});
+
+test.serial('whatever its keys are, a store takes what it took in 0.3.0', (t) => {
+  const cases = [
+    [128, { dataDir: 'd', size: 1 }, 9],
+    [512, {}, 9],
+    [512, { dataDir: 'd' }, 17],
+    [512, { dataDir: 'd', size: 1 }, 77],
+    [2_048, {}, 66],
+    [4_096, { dataDir: 'd' }, 227],
+  ] as const;
+
+  for (const [mebibytes, given, least] of cases) {
+    limitTo(t, mebibytes);
+    const options = resolveOptions(given);
+    t.is(limitsBySize(options).leastBytesBySize[options.nodes.length - 1], least * mebi);
+  }
+});
+
+soak('tiny keys count what they take in memory, even in one burst', async (t) => {
+  limitTo(t, 128);
+  const options = { ...quick, size: 1, dataDir: directoryOf(t) };
+  await using cluster = await createCluster(options);
+  const warned = new Promise((resolve) => cluster.on('store-nearly-full', resolve));
+  const batch = (name: number) => Array.from({ length: 10_000 }, (_, at) => [`${name}/${at}`, 1]);
+  const fill = async (): Promise<number> => {
+    await Promise.allSettled(Array.from({ length: 40 }, (_, at) => cluster.setMany(batch(at))));
+    return cluster.count();
+  };
+
+  const keys = await fill();
+
+  const [{ storeBytes }] = cluster.status().nodes;
+  const share = (storeBytes + keyMemoryBytes * keys) / cluster.options.storeBytesMax;
+  t.true(share > 0.95 && share < 1.05, `${keys} keys take ${share} of the limit`);
+  t.like(await warned, { resource: 'bytes' });
+  await t.throwsAsync(cluster.setMany(batch(40)), full);
+  await cluster.restart('n1');
+  t.is(await cluster.count(), keys);
+  await cluster.delete({ prefix: '' });
+  t.is(await fill(), keys);
 });
 
 test.serial('under a memory limit the store warns, and then refuses', async (t) => {
@@ -138,7 +183,7 @@ soak('the limit of the store follows the number of nodes', async (t) => {
   await write(cluster, 'a', 5);
 
   process.memoryUsage.rss = () => 120 * mebi;
-  await t.throwsAsync(cluster.addNode(), { ...full, message: /new nodes need 56 MiB/ });
+  await t.throwsAsync(cluster.addNode(), { ...full, message: /new nodes need 48 MiB/ });
   t.is(cluster.nodes.length, 1);
   process.memoryUsage.rss = () => 100 * mebi;
   await cluster.addNode('n2');
@@ -151,6 +196,6 @@ soak('the limit of the store follows the number of nodes', async (t) => {
   await using reopened = await createCluster(options);
   t.deepEqual(
     [cluster.options.storeBytesMax, reopened.options.storeBytesMax],
-    [15 * mebi, 4 * mebi],
+    [42 * mebi, 5 * mebi],
   );
 });

@@ -1,0 +1,68 @@
+/**
+ * The limit on the bytes of a store, as a leader logs it (`store/commands/quota.ts`). The state
+ * machine counts keys and values. The leader takes all else off their limit.
+ *
+ * If the limit follows the memory of the process, everything counts what it takes there. But the
+ * store always takes `bytesMin`.
+ */
+import { costOfKeys, keyMemoryBytes, type Quota, storeBytesDefault } from '../store/capacity.js';
+import { pageBytes } from '../store/memory/memory.js';
+import type { ReplicaOptions } from './parts.js';
+
+/** The limit in the log moves in steps of this share, so that it is rarely written. */
+const limitSteps = 64;
+/** Leases and custom machines are on the heap. There they take about so many times their bytes. */
+const heapFactor = 3;
+/**
+ * With its gaps, the memory of a full store is at most so many times its bytes, beside the history.
+ * Only long values of changing lengths need more. Then the limit falls, until the memory stops growing.
+ */
+const gaps = { usualFactor: 1.25, costFactor: 3 } as const;
+
+export class StoreLimit {
+  /** What the state machine should go by, as of the last `measure`. */
+  quota: Quota = { bytesMax: 0, keyBytes: 0, bytesMin: 0 };
+  /** What the store always takes. Without a memory limit, that is `storeBytesMax`. */
+  bytesMin = 0;
+  readonly #options: Pick<ReplicaOptions, 'limits' | 'members' | 'machine'>;
+  /** The most that the keys have taken. A store may have been larger than its limit. */
+  #peakBytes = 0;
+
+  constructor(options: Pick<ReplicaOptions, 'limits' | 'members' | 'machine'>) {
+    this.#options = options;
+  }
+
+  /** Renews `quota`, and returns the share of the limit that is used. */
+  measure(): number {
+    const { limits, members, machine } = this.#options;
+    const { byteLength, records } = machine;
+    const at = members.ids.length - 1;
+    const bytesMax = limits.storeBytesBySize?.[at] ?? limits.storeBytesMax ?? storeBytesDefault;
+    this.bytesMin = limits.leastBytesBySize?.[at] ?? bytesMax;
+    const keyBytes = this.bytesMin < bytesMax ? keyMemoryBytes : 0;
+    const keysBytes = records.byteLength + costOfKeys(keyBytes, records);
+    this.#peakBytes = Math.max(this.#peakBytes, keysBytes);
+    const otherBytes = byteLength - records.byteLength;
+    const costBytes = heapFactor * otherBytes + gaps.costFactor * this.#lostBytes(bytesMax);
+    const least = lowered(this.bytesMin, otherBytes);
+    const most = keyBytes === 0 ? least : Math.max(least, lowered(bytesMax, costBytes));
+    this.quota = { bytesMax: most, keyBytes, bytesMin: least };
+    const leastShare = byteLength / this.bytesMin;
+    return keyBytes === 0 ? leastShare : Math.min(leastShare, (keysBytes + costBytes) / bytesMax);
+  }
+
+  /** The memory beyond what a full store usually takes. */
+  #lostBytes(bytesMax: number): number {
+    const { memory, history } = this.#options.machine.records;
+    const usualBytes = gaps.usualFactor * Math.max(bytesMax, this.#peakBytes);
+    return Math.max(
+      0,
+      pageBytes * memory.touchedCount - usualBytes - history.limits.historyBytesMax,
+    );
+  }
+}
+
+function lowered(bytesMax: number, takenBytes: number): number {
+  const stepBytes = Math.ceil(bytesMax / limitSteps);
+  return Math.max(0, bytesMax - stepBytes * Math.floor(takenBytes / stepBytes));
+}

@@ -1,0 +1,32 @@
+/** What a container holds, and the peak of its process. The limit is mocked: nothing enforces it. */
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import ava from 'ava';
+import { directoryOf } from '../../directory.js';
+import { hangMs } from '../../hang.js';
+
+const test = process.platform === 'linux' ? ava.serial : ava.serial.skip;
+const program = fileURLToPath(new URL('./fixtures/container.js', import.meta.url));
+const limit = 512;
+const cases = [
+  ['three nodes on disk', { isOnDisk: true, valueBytes: 1_024 }, 40 * 1_024],
+  ['one node on disk', { isOnDisk: true, valueBytes: 1_024, size: 1 }, 160 * 1_024],
+  ['three nodes in memory', { valueBytes: 1_024 }, 22 * 1_024],
+  ['tiny keys', { isOnDisk: true, valueBytes: 8 }, 350_000],
+  ['long values', { isOnDisk: true, valueBytes: 400_000 }, 110],
+] as const;
+
+for (const [name, { isOnDisk, ...options }, keysMin] of cases) {
+  test(`a full store leaves an eighth of the limit: ${name}`, async (t) => {
+    t.timeout(5 * hangMs);
+    const all = { limit, ...options, ...(isOnDisk && { dataDir: directoryOf(t) }) };
+
+    const { stdout } = await promisify(execFile)(process.execPath, [program, JSON.stringify(all)]);
+
+    const { keys, peak } = JSON.parse(stdout);
+    t.log(stdout.trim());
+    t.true(keys >= keysMin, `${keys} keys`);
+    t.true(peak <= (limit * 7) / 8, `a peak of ${peak} MiB`);
+  });
+}

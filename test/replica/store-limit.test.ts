@@ -1,0 +1,51 @@
+/** What counts against a limit that follows the memory of the process. */
+import test from 'ava';
+import { StoreLimit } from '../../src/replica/store-limit.js';
+import { StateMachine } from '../../src/store/state-machine.js';
+import { apply, clock, set } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
+
+const mebi = 2 ** 20;
+
+function quotaWith({ keysBytes = 0, otherBytes = 0, touchedBytes = 0 }): number[] {
+  const records = {
+    byteLength: keysBytes * mebi,
+    size: 0,
+    leased: { size: 0 },
+    memory: { touchedCount: 16 * touchedBytes },
+    history: { limits: { historyBytesMax: 8 * mebi } },
+  };
+  const limit = new StoreLimit({
+    limits: { storeBytesBySize: [64 * mebi], leastBytesBySize: [16 * mebi] },
+    members: { ids: ['n1'] },
+    machine: { records, byteLength: (keysBytes + otherBytes) * mebi },
+  });
+  limit.measure();
+  return [limit.quota.bytesMax / mebi, limit.quota.bytesMin / mebi];
+}
+
+test('leases, machines and unusual gaps lower the limit, down to its floor', (t) => {
+  t.deepEqual(quotaWith({ keysBytes: 60, touchedBytes: 88 }), [64, 16]);
+  t.deepEqual(quotaWith({ otherBytes: 2 }), [58, 14]);
+  t.deepEqual(quotaWith({ keysBytes: 60, touchedBytes: 90 }), [58, 16]);
+  t.deepEqual(quotaWith({ keysBytes: 60, touchedBytes: 200 }), [16, 16]);
+  t.deepEqual(quotaWith({ keysBytes: 200, touchedBytes: 250 }), [64, 16], 'a larger store');
+});
+
+test('the state machine counts the cost of each key, also after a snapshot', (t) => {
+  const keysTaken = (limitArguments: number[], setArguments?: number[]): number => {
+    const [first, second] = [new StateMachine(), new StateMachine()];
+    const limit = { kind: 'limit', key: '', args: limitArguments };
+    apply(first, 1, { commands: [clock('run'), limit] });
+    restore(second, snapshotOf(first));
+    const keys = Array.from({ length: 300 }, (_, at) => `${100 + at}`);
+    apply(second, 2, { commands: keys.map((key) => set(key, 'four', setArguments)) });
+    return second.size;
+  };
+
+  // A key counts 40 bytes, and 48 with a TTL.
+  t.is(keysTaken([10_000]), 250);
+  t.is(keysTaken([10_000, 60, 2_000]), 100);
+  t.is(keysTaken([10_000, 60, 2_000], [-1, 0, 60_000]), 73);
+  t.is(keysTaken([10_000, 60, 8_000]), 200);
+});
