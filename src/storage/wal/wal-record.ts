@@ -231,7 +231,7 @@ export const emptyLog: LogState = {
 const f64 = 8;
 const boundsBytes = 6 * f64;
 /** Index, term, kind with a reserved half; the payload follows. */
-const entryHeadBytes = 3 * f64;
+export const entryHeadBytes: number = 3 * f64;
 /** Bytes of the record of an entry before its payload. */
 export const payloadOffset: number = recordHeaderBytes + entryHeadBytes;
 
@@ -281,11 +281,13 @@ export function readHead(bytes: Buffer, at: number, end: number): SegmentHead {
   };
 }
 
-/** The body of an entry without its payload. */
-export function entryHead({ index, term, kind }: Entry): Buffer {
-  const bytes = numbers(index, term, 0);
-  bytes.writeUInt32LE(entryKinds.indexOf(kind), 2 * f64);
-  return bytes;
+/** Writes the body of an entry in place. */
+export function writeEntry(bytes: Buffer, at: number, { index, term, kind, payload }: Entry): void {
+  bytes.writeDoubleLE(index, at);
+  bytes.writeDoubleLE(term, at + f64);
+  bytes.writeUInt32LE(entryKinds.indexOf(kind), at + 2 * f64);
+  bytes.writeUInt32LE(0, at + 2 * f64 + 4);
+  bytes.set(payload, at + entryHeadBytes);
 }
 
 /** Whether these bytes are the undamaged record of the entry that was written to this place. */

@@ -14,7 +14,7 @@ import { type SegmentRequest, type SpareOptions, SpareSegment } from './spare-se
 import {
   boundsBody,
   emptyLog,
-  entryHead,
+  entryHeadBytes,
   hardStateBody,
   headBody,
   type LogBounds,
@@ -25,6 +25,7 @@ import {
   recordType,
   type SegmentName,
   sealRecord,
+  writeEntry,
 } from './wal-record.js';
 import type { KnownSegment, RecoveredWal } from './wal-recovery.js';
 import {
@@ -56,7 +57,10 @@ export class Wal implements Disposable {
   #name: SegmentName;
   #file: OpenFile;
   /** The result of all records so far. The next segment begins with it. */
-  #state: LogState;
+  #hardState: HardState;
+  #bounds: LogBounds;
+  /** Apart from the other bounds, because every entry changes it. */
+  #lastIndex: number;
   /** Where the written records end, and up to where they are durable. */
   #writtenTo: number;
   #durableTo: number;
@@ -73,7 +77,9 @@ export class Wal implements Disposable {
     this.#options = options;
     this.#name = name;
     this.#file = file;
-    this.#state = state;
+    this.#hardState = state.hardState;
+    this.#bounds = state.bounds;
+    this.#lastIndex = state.bounds.lastIndex;
     this.spare = new SpareSegment(options);
     this.#segments = [
       { sequence: name.sequence, byteLength: options.segmentBytes, highestIndex: 0 },
@@ -124,7 +130,7 @@ export class Wal implements Disposable {
   }
 
   get bounds(): LogBounds {
-    return this.#state.bounds;
+    return { ...this.#bounds, lastIndex: this.#lastIndex };
   }
 
   /** The segments, the oldest first, and where the records of the newest end. */
@@ -135,18 +141,22 @@ export class Wal implements Disposable {
 
   saveHardState(hardState: HardState): void {
     this.#record(recordType.hardState, hardStateBody(hardState));
-    this.#state = { ...this.#state, hardState };
+    this.#hardState = hardState;
   }
 
   saveBounds(bounds: LogBounds): void {
     this.#record(recordType.bounds, boundsBody(bounds));
-    this.#state = { ...this.#state, bounds };
+    this.#bounds = bounds;
+    this.#lastIndex = bounds.lastIndex;
   }
 
   append(entry: Entry): PayloadPlace {
     const { index: lastIndex, payload, byteLength } = entry;
-    this.#record(recordType.entry, entryHead(entry), payload);
-    this.#state = { ...this.#state, bounds: { ...this.#state.bounds, lastIndex } };
+    const bodyBytes = entryHeadBytes + payload.length;
+    const at = this.#begin(bodyBytes);
+    writeEntry(this.#staging, at, entry);
+    this.#end(recordType.entry, bodyBytes);
+    this.#lastIndex = lastIndex;
     const segment = this.#segments.at(-1);
     if (segment) segment.highestIndex = Math.max(segment.highestIndex, lastIndex);
     const start = this.#writtenTo + this.#staged - 8 * Math.ceil(byteLength / 8);
@@ -329,39 +339,45 @@ export class Wal implements Disposable {
   }
 
   #writeHead(previousEnd: number): void {
-    this.#record(recordType.head, headBody({ ...this.#state, previousEnd }));
+    const head = { hardState: this.#hardState, bounds: this.bounds, previousEnd };
+    this.#record(recordType.head, headBody(head));
   }
 
-  /** Adds a record whose body has these parts, to the next segment if this one is full. */
-  #record(type: number, ...body: readonly Uint8Array[]): void {
-    const size = recordBytes(lengthOf(body));
-    if (size > this.spaceBytes) this.#roll(size);
-    this.#place(type, ...body);
+  #record(type: number, body: Uint8Array): void {
+    const at = this.#begin(body.length);
+    this.#staging.set(body, at);
+    this.#end(type, body.length);
   }
 
-  #place(type: number, ...body: readonly Uint8Array[]): void {
-    const bodyBytes = lengthOf(body);
+  /** Adds a record without a body. It may use the reserve of the segment. */
+  #place(type: number): void {
+    this.#makeSpace(recordBytes(0));
+    this.#end(type, 0);
+  }
+
+  /**
+   * Makes room for a record, in the next segment if this one is full. Returns where its body goes
+   * in `#staging`.
+   */
+  #begin(bodyBytes: number): number {
     const size = recordBytes(bodyBytes);
-    if (this.#staged + size > this.#staging.length) this.#makeSpace(size);
-    let at = this.#staged + recordHeaderBytes;
-    for (const part of body) {
-      this.#staging.set(part, at);
-      at += part.byteLength;
-    }
+    if (size > this.spaceBytes) this.#roll(size);
+    this.#makeSpace(size);
+    return this.#staged + recordHeaderBytes;
+  }
+
+  #end(type: number, bodyBytes: number): void {
     const offset = this.#writtenTo + this.#staged;
     const record = { type, bodyBytes, offset, durableOffset: this.#durableTo };
     sealRecord(this.#staging, this.#staged, record, this.#name);
-    this.#staged += size;
+    this.#staged += recordBytes(bodyBytes);
     this.#isMarked = type === recordType.mark;
   }
 
   #makeSpace(size: number): void {
+    if (this.#staged + size <= this.#staging.length) return;
     this.write();
     if (size <= this.#staging.length) return;
     this.#staging = Buffer.allocUnsafeSlow(Math.max(size, stagingBytes));
   }
-}
-
-function lengthOf(parts: readonly Uint8Array[]): number {
-  return parts.reduce((sum, { byteLength }) => sum + byteLength, 0);
 }
