@@ -38,7 +38,8 @@
  * The core trusts `durable()` and nothing else. Until then its own vote is not counted, its own
  * entries do not count for a commit, and no message that promises something has left
  * (`messagesAfterDurable`: votes, answers to appends, the own requests for votes). All else may
- * leave at once; a leader's appends overlap with its own write (dissertation 10.2.1).
+ * leave at once; a leader's appends overlap with its own write (dissertation 10.2.1). They may even
+ * leave before step 1 stores the entries, with the payloads of `ready.entries`.
  *
  * `durable(index, term, batch)` says: every batch up to `batch` is stored, its hard state included,
  * and so is the log up to entry (index, term). The rules behind it:

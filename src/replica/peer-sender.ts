@@ -1,5 +1,5 @@
 /** Sends the messages of the core to the other nodes, with their entries and snapshot parts. */
-import type { NodeId, OutboundMessage } from '../raft/index.js';
+import type { Entry, NodeId, OutboundMessage } from '../raft/index.js';
 import type { ReplicaOptions } from './parts.js';
 import { costOf, type Pace } from './snapshots/pace.js';
 import type { Wakes } from './wakes.js';
@@ -41,10 +41,11 @@ export class PeerSender {
     };
   }
 
-  send(messages: readonly OutboundMessage[]): void {
+  /** `unstored` is the end of the log, which the storage does not have yet. */
+  send(messages: readonly OutboundMessage[], unstored?: readonly Entry[]): void {
     for (const message of messages) {
       if (message.kind === 'install-snapshot') this.waitingParts.set(message.to, message);
-      else if (!this.#send(message)) this.#reportLoss(message);
+      else if (!this.#send(message, unstored)) this.#reportLoss(message);
     }
     if (this.waitingParts.size > 0) this.sendParts();
   }
@@ -72,12 +73,12 @@ export class PeerSender {
     return this.#partBytes > 0 || storage.snapshots.partial !== undefined;
   }
 
-  #send(message: OutboundMessage): boolean {
+  #send(message: OutboundMessage, unstored?: readonly Entry[]): boolean {
     const { members, exchange } = this.#options;
     const actor = members.withId(message.to)?.actor;
     const channel = actor === undefined ? undefined : exchange.channel(actor);
     if (channel && actor !== undefined) channel.isQuiet = this.#wakes.mayWait(message, actor);
-    const isSent = channel !== undefined && encodeMessage(channel, message, this.#source);
+    const isSent = channel !== undefined && encodeMessage(channel, message, this.#source, unstored);
     // The answer to a forwarded write uses the same channel, and must wake the follower.
     if (channel) channel.isQuiet = false;
     return isSent;

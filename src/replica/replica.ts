@@ -5,7 +5,7 @@
  * and calls `flush` after each drain, before the drained frames are released:
  *
  *     drain ──receive──> core.step / proposals / reads
- *     flush: propose ─> ready ─┬─> storage.append ─> send ─> sync ─> send after durable
+ *     flush: propose ─> ready ─┬─> send ─> storage.append ─> sync ─> send after durable
  *                              └─> apply committed ─> answer
  *
  * Most turns only bring writes, entries or acknowledgements. Such a turn does no chores: leases,
@@ -429,9 +429,8 @@ export class Replica {
         this.changes.publish();
         this.#wakes.forgetQuick();
       }
-      this.#persist(ready);
+      this.#sendAndStore(ready);
       for (const part of ready.snapshotParts) this.#applier.install(part);
-      this.#sender.send(ready.messages);
       if (ready.hardState || ready.entries.length > 0 || ready.messagesAfterDurable.length > 0) {
         this.#sync(ready);
       }
@@ -441,13 +440,15 @@ export class Replica {
     }
   }
 
-  #persist({ hardState, entries }: Ready): void {
+  #sendAndStore({ hardState, entries, messages }: Ready): void {
     if (hardState || entries.length > 0) this.#needsMaintenance = true;
     if (hardState) {
       // Before anybody hears of a vote: readers of the old leader's store must see that it may end.
       this.#options.machine.promisedTerm = hardState.currentTerm;
       this.#storage.saveHardState(hardState);
     }
+    // The followers store the entries while the leader does (dissertation §10.2.1).
+    this.#sender.send(messages, entries);
     if (entries.length > 0 && this.#storage.append(entries) === 'full') {
       throw new Error('the log took no entry although there was room for it');
     }

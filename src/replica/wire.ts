@@ -87,14 +87,16 @@ export interface MessageSource extends Pick<StoredLog, 'payload' | 'termAt'> {
 
 /**
  * Writes a message to its destination. False when the channel refused, or when the log no longer
- * holds what the message speaks of: the core treats both as a lost message.
+ * holds what the message speaks of: the core treats both as a lost message. `unstored` is the end
+ * of the log, which the source does not have yet.
  */
 export function encodeMessage(
   channel: Channel,
   message: OutboundMessage,
   source: MessageSource,
+  unstored: readonly Entry[] = [],
 ): boolean {
-  if (message.kind === 'append-entries') return encodeAppend(channel, message, source);
+  if (message.kind === 'append-entries') return encodeAppend(channel, message, source, unstored);
   if (message.kind === 'append-entries-response') return encodeAppendResponse(channel, message);
   if (message.kind === 'install-snapshot') return encodePart(channel, message, source);
   if (!channel.begin('control', messageCode[message.kind], fieldBytes(message.kind))) return false;
@@ -138,11 +140,15 @@ function encodeAppend(
   channel: Channel,
   message: Outbound<'append-entries'>,
   storage: MessageSource,
+  unstored: readonly Entry[],
 ): boolean {
   const { entries } = message;
+  const first = unstored[0]?.index ?? Number.POSITIVE_INFINITY;
   let byteLength = appendHeaderBytes;
   for (const entry of entries) {
-    if (storage.termAt(entry.index) !== entry.term) return false;
+    const { index } = entry;
+    const term = index < first ? storage.termAt(index) : unstored[index - first]?.term;
+    if (term !== entry.term) return false;
     byteLength += entryHeaderBytes + align8(entry.byteLength);
   }
   const lane = entries.length === 0 ? 'control' : 'bulk';
@@ -160,8 +166,10 @@ function encodeAppend(
     view.setFloat64(at, entry.term, true);
     view.setUint32(at + f64, entryKinds.indexOf(entry.kind), true);
     view.setUint32(at + f64 + 4, entry.byteLength, true);
-    copyBytes(storage.payload(entry.index), bytes, at + entryHeaderBytes);
-    at += entryHeaderBytes + align8(entry.byteLength);
+    at += entryHeaderBytes;
+    if (entry.index < first) copyBytes(storage.payload(entry.index), bytes, at);
+    else setBytes(bytes, (unstored[entry.index - first] as Entry).payload, at);
+    at += align8(entry.byteLength);
   }
   channel.end(byteLength);
   return true;

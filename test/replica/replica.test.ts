@@ -24,6 +24,27 @@ test('a leader commits a write, applies it everywhere and answers who asked', (t
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
+test('a leader sends an entry before it stores it, and may end in between (§10.2.1)', (t) => {
+  const fleet = new Fleet();
+  const leader = fleet.elect();
+  fleet.answer(fleet.set(leader.id, 'a', 1));
+  leader.storage.append = () => {
+    throw new Error('killed');
+  };
+
+  fleet.set(leader.id, 'b', 2);
+  leader.mailbox.drain((frame) => leader.replica.receive(frame));
+  t.throws(() => leader.replica.flush(), { message: 'killed' });
+  leader.isDown = true;
+  fleet.round();
+  fleet.crash(leader.id);
+  fleet.restart(leader.id);
+  fleet.elect();
+
+  fleet.until(() => fleet.nodes.every(({ machine }) => machine.size === 2));
+  t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
+});
+
 test('the answer to a forwarded write wakes its follower, even the slower one', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();

@@ -110,7 +110,11 @@ const messages: readonly Message[] = [
   },
 ];
 
-function carry(message: Message, termAt: (at: number) => number | undefined): Message | undefined {
+function carry(
+  message: Message,
+  termAt: (at: number) => number | undefined,
+  unstored?: readonly Entry[],
+): Message | undefined {
   const space = new Space(allocateSpace(4));
   space.setIncarnation(1, 1);
   space.setIncarnation(2, 1);
@@ -123,7 +127,7 @@ function carry(message: Message, termAt: (at: number) => number | undefined): Me
   };
   const snapshotPart = (): typeof message | undefined => message;
   const source = { payload, termAt, snapshotPart } as never;
-  if (!encodeMessage(new LinkWriter(space, buffers), message, source)) return undefined;
+  if (!encodeMessage(new LinkWriter(space, buffers), message, source, unstored)) return undefined;
   let decoded: Message | undefined;
   mailbox.drain((frame) => {
     decoded = decodeMessage(frame, 'n1', 'n2');
@@ -153,6 +157,26 @@ test('every kind of message has a code of its own, and messages in the list abov
   t.is(frameName(64), 'write');
   t.is(frameName(70), 'leader-hint');
   t.is(frameName(63), 'kind-63');
+});
+
+test('entries that are not stored yet replace the end of the stored log', (t) => {
+  const append = messages[0] as Message;
+  const [first, ...rest] = entries as [Entry, ...Entry[]];
+  const stale = (at: number): number => (at === first.index ? 7 : 6);
+  const later = rest.map((one) => ({ ...one, term: 8 }));
+
+  t.deepEqual(
+    carry(append, stale, rest),
+    carry(append, () => 7),
+  );
+  t.is(
+    carry(append, () => 7, later),
+    undefined,
+  );
+  t.is(
+    carry(append, () => 7, [first]),
+    undefined,
+  );
 });
 
 test('an append of entries that the log no longer holds is not sent with other bytes', (t) => {
