@@ -47,6 +47,7 @@ import { Checkpoint } from './snapshots/checkpoint.js';
 import type { ExportStream } from './snapshots/export-stream.js';
 import { LogSpace } from './snapshots/log-space.js';
 import { costOf, Pace } from './snapshots/pace.js';
+import { Upkeep } from './upkeep.js';
 import { UsageMonitor } from './usage-monitor.js';
 import { Wakes } from './wakes.js';
 import { Watches } from './watches/watches.js';
@@ -79,6 +80,7 @@ export class Replica {
   readonly #checkpoint: Checkpoint;
   readonly #gate: ReadGate;
   readonly #usage: UsageMonitor;
+  readonly #upkeep: Upkeep;
   readonly #applier: Applier;
   readonly #leases: LeaseExpiry;
   readonly #peers: PeerOwners | undefined;
@@ -90,8 +92,6 @@ export class Replica {
   #lateTicks = 0;
   /** Time has passed since the last flush. */
   #passed: TickOptions | undefined;
-  /** The next tick prepares something for later, or follows a write to storage. */
-  #needsMaintenance = true;
   /** Whether this turn must do the chores. One that no frame has brought does them, too. */
   #hasChores = true;
   #hasMail = false;
@@ -127,6 +127,7 @@ export class Replica {
     this.#checkpoint = checkpoint;
     this.changes = new LeaderChanges(options, space);
     this.#usage = new UsageMonitor(options, checkpoint);
+    this.#upkeep = new Upkeep(options, this.#usage);
     const parts = { ...options, proposals: this.#proposals, replies: this.#replies };
     this.#applier = new Applier({ ...parts, checkpoint, pace });
     this.#peers = gateway === undefined ? undefined : new PeerOwners(this.#replies, gateway);
@@ -194,7 +195,7 @@ export class Replica {
   get dueTicks(): number {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
     const isPaced = this.#waitsForBudget;
-    if (this.#needsMaintenance || waiting > 0 || this.#wakes.areDue || isPaced) return 1;
+    if (this.#upkeep.isDue || waiting > 0 || this.#wakes.areDue || isPaced) return 1;
     const { ticks, dueTicks } = this.#raft;
     return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }
@@ -217,6 +218,8 @@ export class Replica {
     const hasChanges = this.watches.serve(isBusy);
     if (hasChores) this.#pump();
     if (this.#replies.size > 0) this.#replies.flush();
+    if (this.#passed !== undefined) this.#upkeep.run(this.#applier.lastApplied);
+    this.#passed = undefined;
     const { stage } = this.#gate;
     const isUnfinished = hasMore || hasStateWork || hasChanges;
     const isWaiting = stage === 'elected' || stage === 'caught-up' || !this.#reads.isEmpty;
@@ -343,7 +346,6 @@ export class Replica {
   }
 
   #keepTime(options: TickOptions): void {
-    this.#passed = undefined;
     this.#raft.tick(0, options);
     const oldest = this.#raft.ticks - this.#options.limits.patienceTicks;
     this.#forwards.giveUpOlderThan(oldest);
@@ -354,8 +356,6 @@ export class Replica {
     pace.spend(this.#storage.disk?.free(pace.leftBytes / costOf.freeing) ?? 0, costOf.freeing);
     this.#sender.sendParts();
     this.#checkpoint.tick();
-    this.#needsMaintenance = this.#storage.maintain();
-    if (this.#usage.look()) this.#needsMaintenance = true;
   }
 
   #receiveFromNode(frame: Frame, from: NodeId): void {
@@ -441,7 +441,7 @@ export class Replica {
   }
 
   #sendAndStore({ hardState, entries, messages }: Ready): void {
-    if (hardState || entries.length > 0) this.#needsMaintenance = true;
+    if (hardState || entries.length > 0) this.#upkeep.isDue = true;
     if (hardState) {
       // Before anybody hears of a vote: readers of the old leader's store must see that it may end.
       this.#options.machine.promisedTerm = hardState.currentTerm;

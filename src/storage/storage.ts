@@ -201,8 +201,8 @@ export interface Storage {
   sync(done: () => void): void;
 
   /**
-   * Does a small part of the work that need not be done at once. Called from time to time, at the
-   * next tick after a write, and as long as it returns true.
+   * Does a small part of the work that need not be done at once. Called from time to time, within a
+   * tick after a write, and at each tick as long as it returns true.
    */
   maintain(): boolean;
 

@@ -45,6 +45,44 @@ test('a leader sends an entry before it stores it, and may end in between (§10.
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
+test('a follower acknowledges before the upkeep of a tick, and then needs no other turn', (t) => {
+  const fleet = new Fleet();
+  const leader = fleet.elect();
+  const { storage, replica, links } = follower(fleet);
+  const sent = (): number => links.get(leader.actor)?.memory.counters.sent ?? 0;
+  fleet.answer(fleet.set(leader.id, 'a', 1));
+  fleet.round({ ticks: 0 });
+  fleet.set(leader.id, 'a', 2);
+  leader.mailbox.drain((frame) => leader.replica.receive(frame));
+  leader.replica.flush();
+  const before = sent();
+  const sentAtUpkeep: number[] = [];
+  storage.maintain = () => sentAtUpkeep.push(sent() - before) === 0;
+
+  replica.tick();
+  follower(fleet).mailbox.drain((frame) => replica.receive(frame));
+  replica.flush();
+
+  t.deepEqual(sentAtUpkeep, [1]);
+  t.true(replica.dueTicks > 1);
+});
+
+test('a follower whose sync outlasts the turn of a tick does its upkeep again', (t) => {
+  const fleet = new Fleet();
+  const leader = fleet.elect();
+  const { storage, replica, raft } = follower(fleet);
+  const syncs: (() => void)[] = [];
+  storage.sync = (done) => void syncs.push(done);
+
+  fleet.answer(fleet.set(leader.id, 'a', 1));
+  t.is(replica.dueTicks, 1);
+  for (const done of syncs) done();
+  fleet.round();
+
+  t.is(raft.stableIndex, raft.lastLogIndex);
+  t.true(replica.dueTicks > 1);
+});
+
 test('the answer to a forwarded write wakes its follower, even the slower one', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
