@@ -83,6 +83,21 @@ test('a follower whose sync outlasts the turn of a tick does its upkeep again', 
   t.true(replica.dueTicks > 1);
 });
 
+test('a read at a follower whose acknowledgement is late waits for no tick', (t) => {
+  const fleet = new Fleet();
+  const leader = fleet.elect();
+  const late = follower(fleet);
+  fleet.answer(fleet.set(leader.id, 'a', 1));
+  late.storage.sync = () => {};
+  const write = fleet.set(leader.id, 'a', 2);
+  fleet.until(() => fleet.answers.has(write), { ticks: 0 });
+
+  const read = fleet.get(late.id, ['a']);
+  fleet.until(() => fleet.answers.has(read), { ticks: 0 });
+
+  t.like(fleet.answers.get(read), { kind: 'values', values: [2] });
+});
+
 test('the answer to a forwarded write wakes its follower, even the slower one', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();

@@ -93,7 +93,8 @@ export function handleReadIndexResponse(
 ): void {
   if (state.leadership !== undefined) return;
   endReads(state, readId, refused ? undefined : readIndex);
-  advanceCommitTo(state, leaderCommit);
+  // The index of a read is committed, too. The leader may not know yet that this node has it.
+  advanceCommitTo(state, Math.max(leaderCommit, readIndex));
 }
 
 /** Not a leader: asks again when the answer is overdue. */
