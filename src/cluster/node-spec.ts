@@ -137,6 +137,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
       entryBytesMax: options.entryBytesMax,
       applyBytesMax,
       checkpointBytes: options.checkpointBytes,
+      boundsReplay: options.statedCheckpointBytes === undefined,
       // An input log must not depend on memory that its playback does not have.
       ...(node.memory && recordTo === undefined && { partialBytesMin }),
       storeBytesMax: options.storeBytesMax,

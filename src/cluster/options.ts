@@ -125,7 +125,8 @@ export interface ClusterOptions {
   readonly logBytesMax?: number;
   /**
    * Log bytes after which a node saves its state and trims its log. Default 16 MiB. A large state
-   * on disk is saved less often, and one in memory more often.
+   * on disk is saved less often, and one in memory more often. If you do not set it, a small state
+   * is saved sooner, so that a start has little to replay.
    */
   readonly checkpointBytes?: number;
   /**
@@ -261,6 +262,8 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly statedCodec: CodecName | undefined;
   /** `logBytesMax`, if the caller says it. Otherwise a log on disk grows with its snapshot. */
   readonly statedLogBytesMax: number | undefined;
+  /** `checkpointBytes`, if the caller says it. Otherwise a small state is saved sooner. */
+  readonly statedCheckpointBytes: number | undefined;
   /** Whether clients get values as their stored bytes, whatever codec these have. */
   readonly isRaw: boolean;
   /** @internal In a shared store: the version of each custom machine that has one. */
@@ -392,6 +395,7 @@ export function withDefaults(options: ClusterOptions): ResolvedOptions {
     statedCodec: options.codec === undefined ? undefined : checked.codec,
     statedLogBytesMax: options.logBytesMax,
     callBudget: callBudgetOf(options),
+    statedCheckpointBytes: options.checkpointBytes ?? undefined,
     isRaw: false,
     layout: directories && {
       founders: directories,

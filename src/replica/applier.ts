@@ -151,7 +151,7 @@ export class Applier {
     const copiedBytes = this.#parts.machine.takeCopiedBytes();
     if (this.#pacedUntil === 0) this.#pace.earn(this.#entryBytes + copiedBytes);
     else this.#pace.spend(this.#entryBytes, costOf.coldApply);
-    this.#checkpoint.note(this.#entryBytes + Math.floor(copiedBytes / copiesPerLogByte));
+    this.#checkpoint.note(this.#entryBytes + Math.floor(copiedBytes / copiesPerLogByte), commands);
     this.#check.applied(this.#lastApplied);
   }
 

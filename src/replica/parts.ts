@@ -21,6 +21,8 @@ export interface ReplicaLimits {
   readonly applyStepsMax?: number;
   /** Log bytes after which the state is saved and the log may be trimmed. */
   readonly checkpointBytes: number;
+  /** Whether a small state is saved sooner, so that a start has little to replay. Default: false. */
+  readonly boundsReplay?: boolean;
   /**
    * From so many bytes of keys on, checkpoints are partial snapshots. Default: never. The memory of
    * the store must outlive the node as its storage does, and that must be durable at once.

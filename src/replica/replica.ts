@@ -196,7 +196,8 @@ export class Replica {
     const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
     const isPaced = this.#waitsForBudget;
     if (this.#upkeep.isDue || waiting > 0 || this.#wakes.areDue || isPaced) return 1;
-    const { ticks, dueTicks } = this.#raft;
+    const { ticks, dueTicks: ofCore } = this.#raft;
+    const dueTicks = Number.isFinite(ofCore) ? ofCore : this.#checkpoint.dueTicks;
     return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }
 

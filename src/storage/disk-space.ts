@@ -24,7 +24,10 @@ export const ballastName = 'ballast';
 export const draftNames: readonly string[] = [preparedName, partName, ballastName];
 
 const mebi = 2 ** 20;
-/** A log begins with a short segment, and each one is twice as long as the one before. */
+/**
+ * A log begins with a short segment, and each one is twice as long as the one before. A start reads
+ * whole segments, so they stay short if the snapshots are small and frequent.
+ */
 const segmentBytes = {
   least: segmentBytesMin,
   closed: mebi / 2,
@@ -47,6 +50,8 @@ export interface DiskOwner {
   useLog<T>(action: (wal: Wal) => T): T;
   snapshotBytes(): number;
   snapshotIndex(): number;
+  /** About how many bytes of entries come between two snapshots. */
+  intervalBytes(): number;
   /** Room has become scarce: the storage removes what it can do without. */
   onScarce(): void;
 }
@@ -227,7 +232,8 @@ export class DiskSpace implements DiskUsage {
 
   #lengthOfNext({ bytesBefore, bytesMin, bytesWanted }: SegmentRequest): number {
     const { least, first, most } = segmentBytes;
-    const grown = Math.min(most, Math.max(first, 2 * bytesBefore));
+    const needed = Math.max(this.#owner.intervalBytes(), this.#owner.snapshotBytes());
+    const grown = Math.min(most, Math.max(first, 2 * Math.min(bytesBefore, needed)));
     const usual = bytesWanted ?? (this.#isScarce ? first : grown);
     const share = this.#ask() / (2 * (this.#options.nodesOnDisk ?? 1));
     this.#askAtMs = Number.NEGATIVE_INFINITY;

@@ -80,6 +80,8 @@ class FileStorage implements Storage {
   readonly #snapshotBytesMax: number;
   readonly #wal: Wal;
   #snapshotBytes = 0;
+  /** The length of the log when the newest snapshot was complete. */
+  #intervalBytes = 0;
   #writer: SnapshotFileWriter | undefined;
   /**
    * The log on disk is kept after this index, in case the newest snapshot turns out to be damaged.
@@ -115,6 +117,7 @@ class FileStorage implements Storage {
       },
       snapshotBytes: () => this.#snapshotBytes,
       snapshotIndex: () => this.log.snapshotIndex,
+      intervalBytes: () => Math.max(this.#intervalBytes, this.log.usage.logBytes),
       onScarce: () => {
         this.#hasGarbage = true;
         this.#syncNow();
@@ -230,6 +233,7 @@ class FileStorage implements Storage {
   #adopt({ byteLength }: SnapshotFileWriter, { index, term }: SnapshotName): void {
     const before = this.log.snapshotIndex;
     const continues = this.log.termAt(index) === term;
+    this.#intervalBytes = this.log.usage.logBytes;
     this.log.adopt({ index, term });
     this.#attempt(writingSnapshot, () => this.#logBounds({ continues }));
     // Whoever has deleted most of a store wants its room back.

@@ -3,12 +3,14 @@ import type { LogAmount } from './pace.js';
 
 export interface CheckpointFacts {
   /** What was applied since the last snapshot. */
-  readonly unsaved: LogAmount;
+  readonly unsaved: LogAmount & { readonly commands: number };
   /** See `LogSpace`. */
   readonly capacity: LogAmount;
   readonly isCrowded: boolean;
   /** The option of this name. */
   readonly checkpointBytes: number;
+  /** Whether the cost of a replay counts. A node that is catching up would only save again. */
+  readonly boundsReplay: boolean;
   /** The length of the last snapshot, and about that of the next one. */
   readonly lastBytes: number;
   readonly nextBytes: number;
@@ -38,10 +40,16 @@ interface DiskFacts {
   readonly neededBytes: number;
 }
 
-/** Ticks to wait after a snapshot that found no room, and after one that was to make room. */
-export const pauseTicks = { failure: 50, relief: 10, measure: 100 } as const;
+/** Ticks to wait after a snapshot: if it found no room, and before one for each other reason. */
+export const pauseTicks = { failure: 50, relief: 10, measure: 100, replay: 100 } as const;
 
 const mebi = 2 ** 20;
+/** A snapshot also has about so many bytes of recent changes. */
+export const changesBytes: number = mebi;
+/** What a replay costs, and how much of that a save is worth. One command costs 1. */
+const workOf = { entry: 12, logByte: 1 / 256, save: 2 ** 14, stateByte: 1 / 8 } as const;
+/** From this size on, only the length of the log decides. */
+const largeStateBytes = 8 * mebi;
 /** A snapshot is not worth writing for less room on the disk than this. */
 const reliefBytesMin = 2 ** 16;
 /** A state that has lost most of its bytes, and at least so many, is saved at once. */
@@ -106,5 +114,24 @@ function isLogLong(facts: CheckpointFacts): boolean {
   // While a snapshot is under way to a follower, a new one needs room beside it.
   if (facts.hasTransfer) return false;
   const intervalBytes = Math.max(checkpointBytes, Math.min(2 * lastBytes, capacity.bytes / 4));
-  return unsaved.bytes >= intervalBytes || unsaved.entries >= capacity.entries / 4;
+  if (unsaved.bytes >= intervalBytes || unsaved.entries >= capacity.entries / 4) return true;
+  return ticksUntilReplaySave(facts) === 0;
+}
+
+/**
+ * The ticks until a small state is saved because a start would replay too much. Infinity: not at
+ * all. A save costs a few syncs, however small the state is. Many entries are worth that, because
+ * each has cost a sync, too. Commands in large batches are cheap, so they wait for the pause.
+ */
+export function ticksUntilReplaySave(facts: CheckpointFacts): number {
+  const { unsaved, lastBytes, nextBytes, restedTicks, disk } = facts;
+  // Only the last snapshot tells how large the sessions are.
+  const stateBytes = Math.max(nextBytes, lastBytes - changesBytes);
+  if (!facts.boundsReplay || stateBytes >= largeStateBytes) return Number.POSITIVE_INFINITY;
+  const saveCost = workOf.save + workOf.stateByte * stateBytes;
+  const entriesCost = workOf.entry * unsaved.entries;
+  const replayCost = entriesCost + unsaved.commands + workOf.logByte * unsaved.bytes;
+  if (replayCost < saveCost) return Number.POSITIVE_INFINITY;
+  if (disk !== undefined && entriesCost >= saveCost) return 0;
+  return Math.max(0, pauseTicks.replay - restedTicks);
 }

@@ -12,9 +12,11 @@ import { machineIsAbsent } from '../node/absent-machine.js';
 import type { ReplicaParts } from '../parts.js';
 import {
   type CheckpointFacts,
+  changesBytes,
   isCheckpointDue,
   isWorthSavingAtClose,
   pauseTicks,
+  ticksUntilReplaySave,
   wouldRelieve,
 } from './checkpoint-policy.js';
 import type { ExportStream } from './export-stream.js';
@@ -30,8 +32,6 @@ export interface CheckpointParts extends ReplicaParts {
 
 /** What a snapshot takes on a disk beside its keys, if its sessions are few. */
 const snapshotHeadBytes = 2 ** 14;
-/** A snapshot also has about so many bytes of recent changes. */
-const changesBytes = 2 ** 20;
 const pieces = { pieceBytes: 2 ** 15 };
 /** Between two ticks, the policy is asked after this share of `checkpointBytes`. */
 const askShare = 1 / 256;
@@ -48,7 +48,7 @@ export class Checkpoint {
   readonly #parts: CheckpointParts;
   readonly #partials: PartialCheckpoints;
   /** What was applied since the last snapshot. */
-  readonly #unsaved = { entries: 0, bytes: 0 };
+  readonly #unsaved = { entries: 0, commands: 0, bytes: 0 };
   #askAtBytes = 0;
   #writer: SnapshotWriter | undefined;
   /** The writer keeps up with the writes as long as `Pace.earnedBytes` is not above this. */
@@ -61,6 +61,7 @@ export class Checkpoint {
   #triedEntries = 0;
   #mustMeasure = false;
   #peakBytes = 0;
+  #isCatchingUp = false;
 
   constructor(parts: CheckpointParts) {
     this.#parts = parts;
@@ -76,6 +77,11 @@ export class Checkpoint {
   /** Bytes that the checkpoint under way has written. */
   get savedBytes(): number {
     return this.#writer?.isCheckpoint ? this.#writer.byteLength : 0;
+  }
+
+  /** Ticks until a save that only waits for time. Otherwise an idle node would sleep past it. */
+  get dueTicks(): number {
+    return ticksUntilReplaySave(this.#facts) || Number.POSITIVE_INFINITY;
   }
 
   /** Whether the state is being saved or exported. */
@@ -113,7 +119,8 @@ export class Checkpoint {
   }
 
   /** An entry was applied. */
-  note(byteLength: number): void {
+  note(byteLength: number, commands: number): void {
+    this.#unsaved.commands += commands;
     this.#unsaved.entries += 1;
     this.#unsaved.bytes += byteLength;
     if (this.#unsaved.bytes >= this.#askAtBytes) this.hasWork = true;
@@ -156,6 +163,7 @@ export class Checkpoint {
     // the transfer start again, a follower of a node with a short log might never catch up.
     storage.snapshots.keep(raft.transfer);
     if (this.#writer === undefined) {
+      this.#isCatchingUp = lastApplied < raft.commitIndex;
       pace.resize(this.snapshotBytes + changesBytes, space.capacity);
       this.#askAtBytes = this.#unsaved.bytes + askShare * limits.checkpointBytes;
       if (this.#isWanted(isCheckpointDue)) this.#begin(lastApplied, 'checkpoint');
@@ -218,6 +226,7 @@ export class Checkpoint {
       capacity: space.capacity,
       isCrowded: space.isCrowded,
       checkpointBytes: limits.checkpointBytes,
+      boundsReplay: limits.boundsReplay === true && !this.#isCatchingUp,
       lastBytes: storage.usage.snapshotBytes,
       nextBytes: this.snapshotBytes,
       peakBytes: this.#peakBytes,
@@ -285,6 +294,7 @@ export class Checkpoint {
 
   #noteSaved(covered: CheckpointFacts['unsaved']): void {
     this.#unsaved.entries -= covered.entries;
+    this.#unsaved.commands -= covered.commands;
     this.#unsaved.bytes -= covered.bytes;
     this.#triedEntries = 0;
     this.#askAtBytes = 0;

@@ -73,6 +73,8 @@ class Recovery {
   #directoryId = 0;
   #hardState: HardState = emptyLog.hardState;
   #bounds: LogBounds = emptyLog.bounds;
+  /** Replaces that of `#bounds`. A copy of them for each entry would slow down a start. */
+  #lastIndex = 0;
   #rows: RecoveredRow[] = [];
   #rolledAt: number | undefined;
   #previousEnd = 0;
@@ -124,7 +126,7 @@ class Recovery {
     return {
       directoryId: this.#directoryId,
       hardState: this.#hardState,
-      bounds: this.#bounds,
+      bounds: { ...this.#bounds, lastIndex: this.#lastIndex },
       rows: this.#rows,
       segments: this.#segments,
       active,
@@ -147,6 +149,7 @@ class Recovery {
       // Older segments are gone, together with the entries that this head counts.
       this.#hardState = hardState;
       this.#bounds = bounds;
+      this.#lastIndex = bounds.lastIndex;
     } else if (previous.end.offset < previousEnd) {
       const before = segmentPath(this.#directory, this.#segments.at(-1)?.sequence ?? 0);
       throw corrupt(before, previous.end.offset, 'a record that had been durable is damaged');
@@ -188,21 +191,21 @@ class Recovery {
       this.#rows.length = Math.max(0, Math.min(this.#rows.length, bounds.lastIndex - first + 1));
     else this.#rows = [];
     this.#bounds = bounds;
+    this.#lastIndex = bounds.lastIndex;
   }
 
   #takeEntry(position: RecordPosition, bytes: Buffer, known: KnownSegment, path: string): void {
     const row = readEntryRow(position, bytes, known.sequence);
     const { index } = row;
-    if (index > this.#bounds.lastIndex + 1 || index <= this.#bounds.snapshotIndex) {
-      const { snapshotIndex, lastIndex } = this.#bounds;
-      const expected = `${snapshotIndex + 1} to ${lastIndex + 1}`;
+    if (index > this.#lastIndex + 1 || index <= this.#bounds.snapshotIndex) {
+      const expected = `${this.#bounds.snapshotIndex + 1} to ${this.#lastIndex + 1}`;
       throw corrupt(path, position.offset, `entry ${index} in the position of ${expected}`);
     }
     const first = this.#rows[0]?.index ?? index;
     if (index < first) this.#rows = [];
-    else this.#rows.length = index - first;
+    else if (index <= this.#lastIndex) this.#rows.length = index - first;
     this.#rows.push(row);
     known.highestIndex = Math.max(known.highestIndex, index);
-    this.#bounds = { ...this.#bounds, lastIndex: index };
+    this.#lastIndex = index;
   }
 }

@@ -1,10 +1,11 @@
-/** A closed store takes about as much of the disk as its data. */
+/** A closed store takes about as much of the disk as its data, and a small one keeps little log. */
 import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { createCluster } from '../../../src/index.js';
 import { openFileStorage } from '../../../src/storage/index.js';
 import { directoryOf } from '../../directory.js';
 import { soak, test } from '../../soak.js';
+import { until } from '../../until.js';
 
 const mib = 2 ** 20;
 const patient = { requestTimeoutMs: 600_000, checkpointBytes: 4 * mib };
@@ -86,4 +87,48 @@ test('a node that closes before its first entry keeps its first segment', (t) =>
   storage.close();
 
   t.deepEqual(filesOf(directory, '.wal'), ['0000000001.wal']);
+});
+
+const lone = { size: 1, threads: 0, syncPolicy: 'none' } as const;
+
+function savedIndexOf(directory: string): number {
+  return Math.max(
+    0,
+    ...filesOf(directory, '.snapshot').map((name) => parseInt(basename(name), 10)),
+  );
+}
+
+soak('a tiny store leaves a start few entries to replay, in short segments', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, ...lone });
+
+  for (let at = 0; at < 30_000; at += 1) await cluster.increment(`key/${at % 50}`);
+
+  t.true(savedIndexOf(dataDir) > 26_000, `saved up to ${savedIndexOf(dataDir)}`);
+  const lengths = filesOf(dataDir, '.wal').map((name) => statSync(join(dataDir, name)).size);
+  t.is(Math.max(...lengths), 2 * mib);
+});
+
+soak('a stated checkpointBytes is waited for, however small the store is', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, ...lone, checkpointBytes: 16 * mib });
+
+  for (let at = 0; at < 4_000; at += 1) await cluster.increment('key');
+
+  t.is(savedIndexOf(dataDir), 0);
+});
+
+soak('idle nodes wake up to save what came in batches just after a save', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, threads: 0 });
+  const savedByAll = () =>
+    Math.min(...['n1', 'n2', 'n3'].map((id) => savedIndexOf(join(dataDir, id))));
+  const burst = () => Promise.all(Array.from({ length: 20_000 }, () => cluster.set('key', 1)));
+  await burst();
+  await until(() => savedByAll() > 0);
+  const first = savedByAll();
+
+  await burst();
+
+  await t.notThrowsAsync(until(() => savedByAll() > first));
 });

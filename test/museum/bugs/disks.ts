@@ -247,9 +247,8 @@ export const disks: readonly Exhibit[] = [
     edits: [
       {
         file: 'storage/wal/wal-recovery.js',
-        find: 'this.#bounds = { ...this.#bounds, lastIndex: index };',
-        replace:
-          'this.#bounds = { ...this.#bounds, lastIndex: Math.max(index, this.#bounds.lastIndex) };',
+        find: 'this.#lastIndex = index;',
+        replace: 'this.#lastIndex = Math.max(index, this.#lastIndex);',
       },
       {
         file: 'storage/wal/wal-recovery.js',

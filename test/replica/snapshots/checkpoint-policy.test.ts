@@ -15,10 +15,11 @@ const disk = {
   neededBytes: 0,
 };
 const calm: CheckpointFacts = {
-  unsaved: { entries: 1, bytes: 100 },
+  unsaved: { entries: 1, commands: 1, bytes: 100 },
   capacity: { entries: 2 ** 18, bytes: 256 * mib },
   isCrowded: false,
   checkpointBytes: 16 * mib,
+  boundsReplay: false,
   lastBytes: mib,
   nextBytes: mib,
   peakBytes: mib,
@@ -29,8 +30,14 @@ const calm: CheckpointFacts = {
   isPartialDue: false,
   disk,
 };
-const after = (mibs: number) => ({ unsaved: { entries: 1, bytes: mibs * mib } });
+const after = (mibs: number) => ({ unsaved: { entries: 1, commands: 1, bytes: mibs * mib } });
 const wasted = { ...disk, replacedBytes: 100 * mib };
+const tiny = { boundsReplay: true, nextBytes: 2 ** 14 };
+const writes = (entries: number, commands: number) => ({
+  unsaved: { entries, commands, bytes: 16 * commands },
+});
+const singles = { ...tiny, ...writes(2_000, 2_000), restedTicks: 1 };
+const batches = { ...tiny, ...writes(20, 20_000) };
 
 const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
   'a short log': [after(15), false],
@@ -38,7 +45,21 @@ const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
   'the same beside a large state': [{ ...after(16), lastBytes: 20 * mib }, false],
   'twice that state': [{ ...after(40), lastBytes: 20 * mib }, true],
   'a quarter of the log, whatever the state': [{ ...after(64), lastBytes: 900 * mib }, true],
-  'many small entries': [{ unsaved: { entries: 2 ** 16, bytes: mib } }, true],
+  'many small entries': [{ unsaved: { entries: 2 ** 16, commands: 2 ** 16, bytes: mib } }, true],
+  'a tiny state and 1,000 single writes': [{ ...tiny, ...writes(1_000, 1_000) }, false],
+  'a tiny state and 2,000 single writes': [singles, true],
+  'those writes in memory, just after a save': [{ ...singles, disk: undefined }, false],
+  'those writes and a stated checkpointBytes': [{ ...singles, boundsReplay: false }, false],
+  'those writes during a transfer': [{ ...singles, hasTransfer: true }, false],
+  'a tiny state and 20,000 writes in batches': [batches, true],
+  'those batches just after a save': [{ ...batches, restedTicks: 99 }, false],
+  'those batches and a state of 1 MiB': [{ ...batches, nextBytes: mib }, false],
+  'those batches and large sessions': [{ ...batches, lastBytes: 2 * mib }, false],
+  'a tiny state and a few large values': [{ ...tiny, ...after(5) }, true],
+  'a large state and a million writes': [
+    { ...tiny, ...writes(60_000, 1_000_000), nextBytes: 8 * mib },
+    false,
+  ],
   'a long log during a transfer': [{ ...after(64), hasTransfer: true }, false],
   'a crowded log during a transfer': [{ ...after(32), hasTransfer: true, isCrowded: true }, true],
   'a crowded log that a snapshot would not relieve': [{ ...after(16), isCrowded: true }, false],
@@ -70,6 +91,6 @@ test('a closing node saves a long log, and a short one in long files', (t) => {
   t.true(saves(after(1)));
   t.false(saves({ ...after(1), nextBytes: 100 * mib }));
   t.true(saves(long));
-  t.false(saves({ ...long, unsaved: { entries: 0, bytes: 0 } }));
+  t.false(saves({ ...long, unsaved: { entries: 0, commands: 0, bytes: 0 } }));
   t.false(saves({ ...long, failure: { isChanged: false } }));
 });

@@ -55,13 +55,13 @@ test('an export whose snapshot is overtaken fails, and the state is still saved'
   t.false(checkpoint.step(40), 'nobody wants a snapshot yet');
   checkpoint.queueExport(job);
   t.false(checkpoint.step(38), 'what is wanted was not applied yet');
-  checkpoint.note(limits.checkpointBytes);
+  checkpoint.note(limits.checkpointBytes, 1);
   t.true(checkpoint.step(40));
   // A leader begins to send its own snapshot to this node.
   storage.beginSnapshot({ index: 41, term: 1 }).abandon();
   apply(machine, 41, { commands: [set('k1', 'later')] });
   storage.append([makeEntry(41, 1, 8)]);
-  checkpoint.note(limits.checkpointBytes);
+  checkpoint.note(limits.checkpointBytes, 1);
   while (checkpoint.step(41));
 
   await t.throwsAsync(job.done, { code: 'RAFT_NODE_DOWN' });
@@ -96,10 +96,10 @@ test('an export job that comes while the state is saved gets the next snapshot, 
 
 test('a checkpoint that becomes due during an export is taken right after it', (t) => {
   const { storage, checkpoint } = exporting();
-  checkpoint.note(limits.checkpointBytes - 1);
+  checkpoint.note(limits.checkpointBytes - 1, 1);
   t.true(checkpoint.step(1));
 
-  checkpoint.note(1);
+  checkpoint.note(1, 1);
   while (checkpoint.step(1));
 
   t.is(storage.log.snapshotIndex, 1);
@@ -107,7 +107,7 @@ test('a checkpoint that becomes due during an export is taken right after it', (
 
 test('a node that closes during an export still saves its state', (t) => {
   const { storage, checkpoint } = exporting();
-  checkpoint.note(2 ** 20);
+  checkpoint.note(2 ** 20, 1);
   t.true(checkpoint.step(1));
 
   while (checkpoint.closingShare !== undefined) checkpoint.stepBeforeClose(1);
@@ -128,7 +128,7 @@ test('an export fails when the node installs a snapshot, so that its reader begi
 
 test('an export goes on where the checkpoint beside it finds no room', async (t) => {
   const { storage, checkpoint, job } = exporting(2 ** 16);
-  checkpoint.note(limits.checkpointBytes);
+  checkpoint.note(limits.checkpointBytes, 1);
 
   while (checkpoint.step(1));
 
@@ -147,7 +147,7 @@ test('pitfall 19: a snapshot has the index of what was applied, whatever is comm
   const eager = { ...limits, checkpointBytes: 8 };
   const checkpoint = checkpointOf({ raft: ahead, storage, machine, limits: eager });
 
-  checkpoint.note(8);
+  checkpoint.note(8, 1);
   while (checkpoint.step(30));
 
   t.is(storage.log.snapshotIndex, 30);
@@ -163,7 +163,7 @@ test('a small state is saved where its history has no room', (t) => {
   const eager = { ...limits, checkpointBytes: 8 };
   const checkpoint = checkpointOf({ raft, storage, machine, limits: eager });
 
-  checkpoint.note(8);
+  checkpoint.note(8, 1);
   while (checkpoint.step(100));
 
   t.is(storage.log.snapshotIndex, 100);
@@ -191,9 +191,9 @@ test('a closing cluster waits for a snapshot only if the log is long beside the 
   }
   const checkpoint = checkpointOf({ raft, storage, machine, limits });
 
-  checkpoint.note(2 ** 20);
+  checkpoint.note(2 ** 20, 1);
   const afterShortLog = checkpoint.closingShare;
-  checkpoint.note(2 ** 20);
+  checkpoint.note(2 ** 20, 1);
   const shares = [checkpoint.closingShare];
   for (checkpoint.stepBeforeClose(24); checkpoint.isSaving; checkpoint.stepBeforeClose(24)) {
     shares.push(checkpoint.closingShare);
@@ -244,7 +244,7 @@ test('a snapshot pauses for a slow reader, and goes on when it has read', (t) =>
 test('a reader that stands still holds no checkpoint back, and still gets it all', (t) => {
   const { storage, machine, checkpoint, parts, fetch } = streaming();
 
-  checkpoint.note(limits.checkpointBytes);
+  checkpoint.note(limits.checkpointBytes, 1);
   while (checkpoint.step(80));
   fetch();
 
@@ -269,7 +269,7 @@ test('writes that outrun a snapshot wait for it', (t) => {
   const pace = new Pace(10);
   const checkpoint = checkpointOf({ raft, storage, machine, limits }, pace);
   pace.tick({ ticks: 10, commitIndex: 80 }, false);
-  checkpoint.note(limits.checkpointBytes);
+  checkpoint.note(limits.checkpointBytes, 1);
   t.false(checkpoint.step(80), 'the budget is spent');
   t.false(checkpoint.isBehind);
 
@@ -279,4 +279,23 @@ test('writes that outrun a snapshot wait for it', (t) => {
   while (checkpoint.step(80));
   t.false(checkpoint.isBehind);
   t.true(checkpoint.savedBytes >= 2 ** 21 && checkpoint.savedBytes < 2 ** 22);
+});
+
+test('a small state is saved once the node has caught up, and again after a pause', (t) => {
+  const storage = openMemoryStorage(createMemory({}));
+  const core = { ...raft, ticks: 0, commitIndex: 2 };
+  const parts = { raft: core as Raft, storage, machine: new StateMachine() };
+  const checkpoint = checkpointOf({ ...parts, limits: { ...limits, boundsReplay: true } });
+  const savedAfter = (index: number): number => {
+    storage.append([makeEntry(index, 1, 8)]);
+    checkpoint.note(8, 20_000);
+    while (checkpoint.step(index));
+    return storage.log.snapshotIndex;
+  };
+
+  t.deepEqual([1, 2, 3].map(savedAfter), [0, 2, 2]);
+  t.is(checkpoint.dueTicks, 100);
+  core.ticks = 100;
+  t.is(savedAfter(4), 4);
+  t.is(checkpoint.dueTicks, Number.POSITIVE_INFINITY);
 });
