@@ -50,7 +50,7 @@ export interface DiskOwner {
   useLog<T>(action: (wal: Wal) => T): T;
   snapshotBytes(): number;
   snapshotIndex(): number;
-  /** About how many bytes of entries come between two snapshots. */
+  /** About how many bytes of entries come between two snapshots. Infinity: not known yet. */
   intervalBytes(): number;
   /** Room has become scarce: the storage removes what it can do without. */
   onScarce(): void;
@@ -201,7 +201,7 @@ export class DiskSpace implements DiskUsage {
     if (this.isExhausted) this.#exhaustedCalls -= 1;
     if (this.segments.lengthOfNext === undefined) return false;
     if (!this.#hasBallast) this.#owner.useLog(() => this.#addBallast());
-    if (!this.#isScarce) return false;
+    if (!this.#isScarce) return this.#leaveLongSegment();
     // A segment for one long entry must stay, or it would be made again and again.
     const entryBytes = (this.#options.entryBytesMax ?? mebi) + 2 * this.reserveBytes;
     const bytesMax = Math.max(segmentBytes.first, entryBytes);
@@ -210,6 +210,19 @@ export class DiskSpace implements DiskUsage {
     return this.#owner.useLog((wal) => {
       return wal.shorten(limits) || (this.#ask() >= mebi && wal.enterLongSpare(limits));
     });
+  }
+
+  /** A segment of this length has room for the next snapshot, or for the log of two. */
+  get #enoughBytes(): number {
+    const owner = this.#owner;
+    return Math.max(segmentBytes.closed, 2 * owner.intervalBytes(), owner.snapshotBytes());
+  }
+
+  /** A small store with few writes would fill it with entries that a start only has to check. */
+  #leaveLongSegment(): boolean {
+    const bytesMax = 2 * this.#enoughBytes;
+    if (bytesMax >= segmentBytes.first) return false;
+    return this.#owner.useLog((wal) => wal.shorten({ bytesMax, spaceBytes: this.reserveBytes }));
   }
 
   get #ballastPath(): string {
@@ -232,8 +245,7 @@ export class DiskSpace implements DiskUsage {
 
   #lengthOfNext({ bytesBefore, bytesMin, bytesWanted }: SegmentRequest): number {
     const { least, first, most } = segmentBytes;
-    const needed = Math.max(this.#owner.intervalBytes(), this.#owner.snapshotBytes());
-    const grown = Math.min(most, Math.max(first, 2 * Math.min(bytesBefore, needed)));
+    const grown = Math.min(most, this.#enoughBytes, Math.max(first, 2 * bytesBefore));
     const usual = bytesWanted ?? (this.#isScarce ? first : grown);
     const share = this.#ask() / (2 * (this.#options.nodesOnDisk ?? 1));
     this.#askAtMs = Number.NEGATIVE_INFINITY;

@@ -81,7 +81,7 @@ class FileStorage implements Storage {
   readonly #wal: Wal;
   #snapshotBytes = 0;
   /** The length of the log when the newest snapshot was complete. */
-  #intervalBytes = 0;
+  #intervalBytes = Number.POSITIVE_INFINITY;
   #writer: SnapshotFileWriter | undefined;
   /**
    * The log on disk is kept after this index, in case the newest snapshot turns out to be damaged.

@@ -102,11 +102,11 @@ soak('a tiny store leaves a start few entries to replay, in short segments', asy
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ dataDir, ...lone });
 
-  for (let at = 0; at < 30_000; at += 1) await cluster.increment(`key/${at % 50}`);
+  for (let at = 0; at < 12_000; at += 1) await cluster.increment(`key/${at % 50}`);
 
-  t.true(savedIndexOf(dataDir) > 26_000, `saved up to ${savedIndexOf(dataDir)}`);
+  t.true(savedIndexOf(dataDir) > 9_000, `saved up to ${savedIndexOf(dataDir)}`);
   const lengths = filesOf(dataDir, '.wal').map((name) => statSync(join(dataDir, name)).size);
-  t.is(Math.max(...lengths), 2 * mib);
+  t.true(Math.max(...lengths) <= mib, `${lengths}`);
 });
 
 soak('a stated checkpointBytes is waited for, however small the store is', async (t) => {
