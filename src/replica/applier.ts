@@ -22,6 +22,9 @@ const stepsMax = 2_048;
 const loadedPerStep = 128;
 /** A start copies so many bytes of values in the time in which it replays one of the log. */
 const copiesPerLogByte = 16;
+/** After a start, a leader may replay alone for so long, if the log has this length. */
+const headStartTicks = 40;
+const longReplay = { entries: 256, bytes: 2 ** 18 } as const;
 
 /** A snapshot that is coming in: it is stored, and becomes the state. */
 interface Coming {
@@ -55,6 +58,8 @@ export class Applier {
   commandsApplied = 0;
   /** A learner catches up within the budget until this tick. 0: it has caught up. */
   #pacedUntil = 0;
+  /** The term in which this node started with a long log, until its replay may begin. */
+  #replayTerm: number | undefined;
 
   constructor(parts: ApplierParts) {
     this.#parts = parts;
@@ -63,7 +68,11 @@ export class Applier {
     this.#replies = parts.replies;
     this.#pace = parts.pace;
     this.#check = new DigestCheck(parts, parts.pace);
-    this.#lastApplied = parts.storage.log.snapshotIndex;
+    const { log, usage, disk } = parts.storage;
+    this.#lastApplied = log.snapshotIndex;
+    const entries = log.lastIndex - log.snapshotIndex;
+    const isLong = entries >= longReplay.entries || usage.logBytes >= longReplay.bytes;
+    if (parts.limits.boundsReplay && disk && isLong) this.#replayTerm = log.hardState.currentTerm;
   }
 
   get lastApplied(): number {
@@ -72,7 +81,18 @@ export class Applier {
 
   /** Whether it has work that waits for the budget. */
   get isPaced(): boolean {
-    return this.#check.isRunning || this.#isCatchingUp;
+    return this.#check.isRunning || this.#isCatchingUp || this.#givesWay;
+  }
+
+  /**
+   * Whether this follower leaves the cores to a new leader. After a crash of the process, all nodes
+   * replay the same log with cold code, and the clients wait only for the leader.
+   */
+  get #givesWay(): boolean {
+    if (this.#replayTerm === undefined) return false;
+    const { ticks, role, currentTerm } = this.#parts.raft;
+    if (ticks >= headStartTicks || role === 'leader') this.#replayTerm = undefined;
+    return currentTerm > (this.#replayTerm ?? currentTerm);
   }
 
   /**
@@ -99,7 +119,7 @@ export class Applier {
     }
     const { raft, machine, limits } = this.#parts;
     const before = this.#lastApplied;
-    const last = raft.commitIndex;
+    const last = this.#givesWay ? before : raft.commitIndex;
     const isPaced = this.#pacedUntil > 0 && this.#isCatchingUp;
     const bytesMax = isPaced ? this.#pace.turnBytes / costOf.coldApply : limits.applyBytesMax;
     machine.budget.left = limits.applyStepsMax ?? stepsMax;

@@ -21,7 +21,7 @@ export interface ReplicaLimits {
   readonly applyStepsMax?: number;
   /** Log bytes after which the state is saved and the log may be trimmed. */
   readonly checkpointBytes: number;
-  /** Whether a small state is saved sooner, so that a start has little to replay. Default: false. */
+  /** Whether a small state is saved sooner, and a new leader replays first. Default: false. */
   readonly boundsReplay?: boolean;
   /**
    * From so many bytes of keys on, checkpoints are partial snapshots. Default: never. The memory of

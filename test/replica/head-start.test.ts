@@ -1,0 +1,37 @@
+/** Which nodes replay their log at once after a start. */
+import test from 'ava';
+import { Applier } from '../../src/replica/applier.js';
+import { Pace } from '../../src/replica/snapshots/pace.js';
+import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
+import { StateMachine } from '../../src/store/state-machine.js';
+import { makeEntry } from '../storage/model.js';
+
+/** What a node applies that started in term 1, with so many committed entries on its disk. */
+function appliedBy(entries: number, state: object): number {
+  const memory = openMemoryStorage(createMemory({}));
+  memory.saveHardState({ currentTerm: 1 });
+  memory.append(Array.from({ length: entries }, (_, at) => makeEntry(at + 1, 1, 0)));
+  const core = { role: 'follower', currentTerm: 2, ticks: 0, commitIndex: entries, ...state };
+  const applier = new Applier({
+    raft: { ...core, membership: { index: 0 }, applied() {} },
+    storage: { log: memory.log, usage: { logBytes: 0 }, disk: {} },
+    machine: new StateMachine(),
+    limits: { boundsReplay: true, applyBytesMax: 2 ** 20 },
+    checkpoint: { note() {} },
+    proposals: { takeCommitted: () => ({}) },
+    pace: new Pace(10),
+  } as never);
+  applier.apply();
+  return applier.lastApplied;
+}
+
+test('a follower lets a new leader replay a long log first, for a limited time', (t) => {
+  t.is(appliedBy(300, { ticks: 39 }), 0);
+  t.is(appliedBy(300, { ticks: 40 }), 300);
+});
+
+test('a leader, a follower of the same leader as before, and a short log do not wait', (t) => {
+  t.is(appliedBy(300, { role: 'leader' }), 300);
+  t.is(appliedBy(300, { currentTerm: 1 }), 300);
+  t.is(appliedBy(200, {}), 200);
+});
