@@ -262,7 +262,7 @@ export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMa
   readonly statedCodec: CodecName | undefined;
   /** `logBytesMax`, if the caller says it. Otherwise a log on disk grows with its snapshot. */
   readonly statedLogBytesMax: number | undefined;
-  /** `checkpointBytes`, if the caller says it. Otherwise a small state is saved sooner. */
+  /** @internal `checkpointBytes`, if the caller says it. If not, a small state is saved sooner. */
   readonly statedCheckpointBytes: number | undefined;
   /** Whether clients get values as their stored bytes, whatever codec these have. */
   readonly isRaw: boolean;
