@@ -196,6 +196,7 @@ export function recordOf(
       ...(options.applyStepsMax && { applyStepsMax: options.applyStepsMax }),
       ...(options.storeBytesMax && { storeBytesMax: options.storeBytesMax }),
       checkpointBytes: options.checkpointBytes,
+      boundsReplay: true,
       ...(partialBytesMin && !options.disk && !options.syncMs && { partialBytesMin }),
       ...(intervalMs && { corruptionCheck: { intervalMs, sinceMs: 0 } }),
       forwardsMax: options.forwardsMax,
