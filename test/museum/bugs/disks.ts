@@ -27,7 +27,7 @@ export const disks: readonly Exhibit[] = [
     pitfall: 39,
     title: 'a sync that fails is passed over, and the node goes on',
     seen: 'nats-server 860e23645; the fsync of PostgreSQL in 2018',
-    scenario: failedBeforePowerLoss,
+    scenario: { ...failedBeforePowerLoss, seed: 2 },
     edits: [
       {
         file: 'storage/wal/wal.js',

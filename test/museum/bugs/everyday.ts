@@ -164,7 +164,7 @@ export const everyday: readonly Exhibit[] = [
     pitfall: 55,
     title: 'a range delete hands the locks of its names to a second holder',
     seen: release,
-    scenario: running('locks'),
+    scenario: { ...running('locks'), seed: 1 },
     edits: [
       {
         file: 'store/commands/key-commands.js',
