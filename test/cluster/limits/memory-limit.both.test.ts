@@ -196,6 +196,6 @@ soak('the limit of the store follows the number of nodes', async (t) => {
   await using reopened = await createCluster(options);
   t.deepEqual(
     [cluster.options.storeBytesMax, reopened.options.storeBytesMax],
-    [42 * mebi, 5 * mebi],
+    [45 * mebi, 5 * mebi],
   );
 });
