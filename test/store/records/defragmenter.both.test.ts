@@ -44,7 +44,7 @@ function withGaps(args?: number[]) {
   return store;
 }
 
-test('values that all get longer, in any order, take little more than their memory', (t) => {
+soak('values that all get longer, in any order, take little more than their memory', (t) => {
   const { machine, write, pages } = filled();
 
   write(new Prng(1).shuffle([...keys]).map((key) => set(key, valueFor(key, 4_400))));
@@ -54,7 +54,7 @@ test('values that all get longer, in any order, take little more than their memo
   t.deepEqual(machine.entries(), new Map(keys.toSorted().map((k) => [k, valueFor(k, 4_400)])));
 });
 
-test('a move changes nothing that can be seen, and a partial snapshot survives it', (t) => {
+soak('a move changes nothing that can be seen, and a partial snapshot survives it', (t) => {
   const { machine, memory, pages } = withGaps([-1, 0, 60_000]);
   const [before, usedBytes] = [snapshotOf(machine), pages.usedBytes];
   const partial = Buffer.from(bytesOf(machine.partialSnapshot()));
