@@ -1,5 +1,6 @@
 /**
- * Takes the pictures of the documentation: `npm run pictures`.
+ * Takes the pictures of the documentation: `npm run pictures`. They are in the package, so reduce
+ * them to a palette afterwards: `pngquant --nofs --strip --force --ext .png FILES`.
  *
  * Each shows the same moment of a real cluster. The leader is cut off together with one follower,
  * and has written entries that never commit. The others have a new leader already.
