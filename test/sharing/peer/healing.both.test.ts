@@ -131,7 +131,7 @@ for (const [what, spoil] of [
     },
   ],
 ] as const) {
-  test.serial(`processes join and take over when the first node's disk ${what}`, async (t) => {
+  soak(`processes join and take over when the first node's disk ${what}`, async (t) => {
     const root = directoryOf(t);
     const dataDir = { n1: join(root, 'a'), n2: join(root, 'b'), n3: join(root, 'c') };
     const options = { dataDir, shared: true, threads: 0, requestTimeoutMs: 60_000 } as const;

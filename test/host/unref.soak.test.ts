@@ -1,13 +1,13 @@
 /** After `unref()`, a store keeps its process alive only while a call is under way. */
 import { directoryOf } from '../directory.js';
 import { machineOf } from '../sharing/peer/puppet.js';
-import { soak, test } from '../soak.js';
+import { soak } from '../soak.js';
 import { runProgram } from './program.js';
 
 const run = (options: object, ...words: string[]) =>
   runProgram('unref', [JSON.stringify(options), ...words]);
 
-test.serial('a host ends beside its open store, and leaves it to the next', async (t) => {
+soak('a host ends beside its open store, and leaves it to the next', async (t) => {
   const options = { dataDir: directoryOf(t), shared: true, retry: true };
 
   t.deepEqual([await run(options), await run(options, 'closes')], ['1', '2\nundefined']);

@@ -7,7 +7,7 @@ import type { ExecutionContext } from 'ava';
 import { exportRunning } from '../../../src/cli/running-export.js';
 import { type Operator, openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { type Cluster, createCluster } from '../../../src/index.js';
-import { soak, test } from '../../soak.js';
+import { soak } from '../../soak.js';
 import { balsa, type Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 import { patient, placeOf, runningCluster, startProgram } from './running.js';
@@ -47,7 +47,7 @@ async function interrupted(
   return { store: operator.store, call } as Operator;
 }
 
-test.serial('an export has every acknowledged write, while the program is blocked', async (t) => {
+soak('an export has every acknowledged write, while the program is blocked', async (t) => {
   const { directory, dataDir } = placeOf(t);
   const program = await startProgram(t, dataDir, 'block');
 
