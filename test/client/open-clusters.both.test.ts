@@ -81,7 +81,7 @@ test.serial('connect waits for a cluster until its time limit, or an abort', asy
   await t.throwsAsync(aborted, { message: 'enough' });
 });
 
-test.serial('a cluster may live in any thread, and is forgotten when that is killed', async (t) => {
+soak('a cluster may live in any thread, and is forgotten when that is killed', async (t) => {
   const thread = new Worker(fixture, { workerData: { creates: 'elsewhere' } });
   await once(thread, 'message');
   const store = await connect();

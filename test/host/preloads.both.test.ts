@@ -42,7 +42,7 @@ for (const [how, launch, threads] of launches) {
   });
 }
 
-test.serial('a preload that a custom machine does not need runs in no node', async (t) => {
+soak('a preload that a custom machine does not need runs in no node', async (t) => {
   const cwd = emptyProject(t, files);
   const flags = ['-r', './count.cjs'];
 

@@ -20,7 +20,7 @@ async function places(
   return { directory, from, to: join(directory, 'to') };
 }
 
-test.serial('all keys of a closed cluster go into a new one, and are verified', async (t) => {
+soak('all keys of a closed cluster go into a new one, and are verified', async (t) => {
   const { from, to } = await places(t);
 
   const { exitCode, stdout, stderr } = await balsaHere(['migrate', '--from', from, '--to', to]);

@@ -35,7 +35,7 @@ test.serial('after a close the next version restores the state, also on a new no
   for (const node of second.nodes) t.is(await second.query('sum', { node }), 25);
 });
 
-test.serial('after a kill another version is refused, until the old one has closed', async (t) => {
+soak('after a kill another version is refused, until the old one has closed', async (t) => {
   const dataDir = directoryOf(t);
   await killed(dataDir, 'version=1');
 

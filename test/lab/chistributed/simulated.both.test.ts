@@ -6,7 +6,7 @@ import { Expectation } from '../../../src/lab/chistributed/expectation.js';
 import { runScript } from '../../../src/lab/chistributed/run-script.js';
 import { Simulated } from '../../../src/lab/chistributed/simulated.js';
 import { systemClock } from '../../../src/time/clock.js';
-import { times } from '../../soak.js';
+import { soak, times } from '../../soak.js';
 
 const examples = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));
 const scripts = readdirSync(examples).filter((file) => file.endsWith('.chi'));
@@ -36,20 +36,23 @@ const startAll = 'start -n a\nstart -n b\nstart -n c\nwait -t 2\n';
 /** How many examples run twice. */
 const again = times(3, scripts.length);
 
-test('every example prints in virtual time what is expected of it, the same each time', async (t) => {
-  t.true(scripts.length > 10);
-  for (const [at, script] of scripts.entries()) {
-    const task = { script: examples + script, seed: 5, virtualTime: true, limitMs: 60_000 };
+soak(
+  'every example prints in virtual time what is expected of it, the same each time',
+  async (t) => {
+    t.true(scripts.length > 10);
+    for (const [at, script] of scripts.entries()) {
+      const task = { script: examples + script, seed: 5, virtualTime: true, limitMs: 60_000 };
 
-    const first = await runBatchTask(task);
+      const first = await runBatchTask(task);
 
-    t.is(first.exitCode, 0, script);
-    if (at < again) t.is((await runBatchTask(task)).stdout, first.stdout, script);
-    const expected = readFileSync(examples + script.replace('.chi', '.expected'), 'utf8');
-    t.is(new Expectation(expected).departure(first.stdout), undefined, script);
-    t.true(first.elections > 0, script);
-  }
-});
+      t.is(first.exitCode, 0, script);
+      if (at < again) t.is((await runBatchTask(task)).stdout, first.stdout, script);
+      const expected = readFileSync(examples + script.replace('.chi', '.expected'), 'utf8');
+      t.is(new Expectation(expected).departure(first.stdout), undefined, script);
+      t.true(first.elections > 0, script);
+    }
+  },
+);
 
 test('a wait of an hour takes no time', async (t) => {
   const beganMs = systemClock.nowMs();

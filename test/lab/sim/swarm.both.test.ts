@@ -41,7 +41,7 @@ soak('nothing breaks in the first seeds, and they come to every kind of trouble'
   t.deepEqual([...missing], []);
 });
 
-test.serial('nothing breaks in a seed that comes to most kinds of trouble', async (t) => {
+soak('nothing breaks in a seed that comes to most kinds of trouble', async (t) => {
   const { violation, verdict, counts } = await runScenario(drawScenario(12));
 
   t.is(violation, undefined);
