@@ -50,7 +50,7 @@ export class OutstandingBytes {
    */
   count(change: number, heapChange = 0): void {
     this.#bytes += change;
-    this.#share?.count(change + heapChange);
+    this.#share?.count(change, heapChange);
     if (change < 0) this.#refusal = undefined;
   }
 

@@ -57,6 +57,16 @@ test.serial('the clients of a cluster share one budget, and none starves', async
   await checkSharing(t, cluster, other);
 });
 
+soak('with memory to spare, a burst of tiny calls is taken as in 0.3.0', async (t) => {
+  const { rss } = process.memoryUsage;
+  t.teardown(() => Object.assign(process.memoryUsage, { rss }));
+  process.memoryUsage.rss = () => 100 * mebi;
+  limit(t, 256);
+  await using cluster = await createCluster({ ...quick, retry: true });
+
+  t.deepEqual(await accepted([cluster], 150_000, 1), [150_000]);
+});
+
 soak('a process that is near its limit has a quarter of the budget', async (t) => {
   const { rss } = process.memoryUsage;
   t.teardown(() => Object.assign(process.memoryUsage, { rss }));
