@@ -22,8 +22,8 @@ const gaps = { usualFactor: 1.25, costFactor: 3 } as const;
 export class StoreLimit {
   /** What the state machine should go by, as of the last `measure`. */
   quota: Quota = { bytesMax: 0, keyBytes: 0, bytesMin: 0 };
-  /** What the store always takes. Without a memory limit, that is `storeBytesMax`. */
-  bytesMin = 0;
+  /** The `byteLength` at which the store is full, if only its custom machines grow. */
+  fullBytes = 0;
   readonly #options: Pick<ReplicaOptions, 'limits' | 'members' | 'machine'>;
   /** The most that the keys have taken. A store may have been larger than its limit. */
   #peakBytes = 0;
@@ -38,16 +38,18 @@ export class StoreLimit {
     const { byteLength, records } = machine;
     const at = members.ids.length - 1;
     const bytesMax = limits.storeBytesBySize?.[at] ?? limits.storeBytesMax ?? storeBytesDefault;
-    this.bytesMin = limits.leastBytesBySize?.[at] ?? bytesMax;
-    const keyBytes = this.bytesMin < bytesMax ? keyMemoryBytes : 0;
+    const bytesMin = limits.leastBytesBySize?.[at] ?? bytesMax;
+    const keyBytes = bytesMin < bytesMax ? keyMemoryBytes : 0;
     const keysBytes = records.byteLength + costOfKeys(keyBytes, records);
     this.#peakBytes = Math.max(this.#peakBytes, keysBytes);
     const otherBytes = byteLength - records.byteLength;
     const costBytes = heapFactor * otherBytes + gaps.costFactor * this.#lostBytes(bytesMax);
-    const least = lowered(this.bytesMin, otherBytes);
+    const least = lowered(bytesMin, otherBytes);
     const most = keyBytes === 0 ? least : Math.max(least, lowered(bytesMax, costBytes));
     this.quota = { bytesMax: most, keyBytes, bytesMin: least };
-    const leastShare = byteLength / this.bytesMin;
+    const roomBytes = (bytesMax - keysBytes - costBytes) / heapFactor;
+    this.fullBytes = keyBytes === 0 ? bytesMin : Math.max(bytesMin, byteLength + roomBytes);
+    const leastShare = byteLength / bytesMin;
     return keyBytes === 0 ? leastShare : Math.min(leastShare, (keysBytes + costBytes) / bytesMax);
   }
 

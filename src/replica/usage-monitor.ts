@@ -95,7 +95,7 @@ export class UsageMonitor {
       this.#warn('bytes', raft.role === 'leader' ? bytes : 0);
       this.#warn('keys', raft.role === 'leader' ? keys : 0);
     }
-    const isMeasuring = this.#checkpoint.measure(this.limit.bytesMin);
+    const isMeasuring = this.#checkpoint.measure(this.limit.fullBytes);
     return disk >= 1 || memory >= 1 || isMeasuring;
   }
 

@@ -7,7 +7,7 @@ import { restore, snapshotOf } from '../protocol/snapshots.js';
 
 const mebi = 2 ** 20;
 
-function quotaWith({ keysBytes = 0, otherBytes = 0, touchedBytes = 0 }): number[] {
+function limitWith({ keysBytes = 0, otherBytes = 0, touchedBytes = 0 }): StoreLimit {
   const records = {
     byteLength: keysBytes * mebi,
     size: 0,
@@ -21,8 +21,18 @@ function quotaWith({ keysBytes = 0, otherBytes = 0, touchedBytes = 0 }): number[
     machine: { records, byteLength: (keysBytes + otherBytes) * mebi },
   });
   limit.measure();
-  return [limit.quota.bytesMax / mebi, limit.quota.bytesMin / mebi];
+  return limit;
 }
+
+function quotaWith(sizes): number[] {
+  const { quota } = limitWith(sizes);
+  return [quota.bytesMax / mebi, quota.bytesMin / mebi];
+}
+
+test('a store above its floor has room for a custom machine, which is not measured all the time', (t) => {
+  t.is(limitWith({ keysBytes: 1 }).fullBytes, 22 * mebi);
+  t.is(limitWith({ keysBytes: 40 }).fullBytes, 48 * mebi);
+});
 
 test('leases, machines and unusual gaps lower the limit, down to its floor', (t) => {
   t.deepEqual(quotaWith({ keysBytes: 60, touchedBytes: 88 }), [64, 16]);
