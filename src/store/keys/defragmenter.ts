@@ -99,7 +99,7 @@ export class Defragmenter {
     fence();
     words[2 * key] = copy;
     publishVersion(memory, key, copy);
-    // Twice, so that it is even again. Whoever may have found the old address now repeats the read.
+    // The sequence advances twice, so it stays even. A reader with the old address then reads again.
     advanceSequence(words, part);
     advanceSequence(words, part);
     this.#slab.free(version);

@@ -13,7 +13,7 @@ export const storage: readonly Exhibit[] = [
   {
     id: 'conflict-kept',
     pitfall: 22,
-    title: 'a node does not delete the entries that follow a conflicting one',
+    title: 'a follower keeps its old entries after a conflict in the log',
     seen: 'hashicorp/raft #697, for the tail of the log',
     scenario: replacedBeforeRestart,
     edits: [
