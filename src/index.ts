@@ -6,10 +6,14 @@
 import './runtime/disposal.js';
 
 export type {
+  BalsaAtomic,
   BalsaStore,
   BalsaTransaction,
   LockedCode,
   LockedStore,
+  MoveRange,
+  MoveResult,
+  MovingAtomic,
   TransactionCode,
   TransactionRange,
   TransactionRangeOptions,
@@ -24,6 +28,7 @@ export type {
   CallOptions,
   CasResult,
   Change,
+  CommitOptions,
   Consistency,
   DeleteOptions,
   DeleteResult,
@@ -40,6 +45,7 @@ export type {
   RangeOptions,
   ReadOptions,
   ReadRange,
+  ReserveOptions,
   RevisionChanges,
   SetOptions,
   SetResult,

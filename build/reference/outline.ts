@@ -51,7 +51,7 @@ const store: PageOutline = {
     section(
       'Transactions',
       'Store',
-      '.transaction Transaction BalsaTransaction TransactionCode TransactionRange TransactionRangeOptions .atomic Atomic',
+      '.transaction Transaction BalsaTransaction TransactionCode TransactionRange TransactionRangeOptions .atomic Atomic BalsaAtomic MoveRange MovingAtomic MoveResult',
     ),
     section('Watches and history', 'Store', '.watch Watch RevisionChanges Change .compact'),
     section('Leases', 'Store', '.lease Lease'),
@@ -118,7 +118,7 @@ const options: PageOutline = {
     section(
       'Writes',
       '',
-      'WriteOptions TransactionOptions IdempotencyKey WriteName SetOptions ExpiryOptions ' +
+      'WriteOptions TransactionOptions CommitOptions ReserveOptions IdempotencyKey WriteName SetOptions ExpiryOptions ' +
         'DeleteOptions IncrementOptions',
     ),
     section('Leases and locks', '', 'LeaseOptions BreakLockOptions'),

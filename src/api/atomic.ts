@@ -8,19 +8,12 @@ import {
   refuseExtra,
   whole,
 } from '../options/options.js';
+import type { BalsaAtomic, MoveRange, MovingAtomic } from './balsa-store.js';
 import type { MethodOptions } from './call-options.js';
 import { checkValue } from './codec.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';
-import type { StoreOperation } from './operation.js';
-import type {
-  Atomic,
-  AtomicResult,
-  ExpiryOptions,
-  Key,
-  SetOptions,
-  Value,
-  WriteOptions,
-} from './store.js';
+import type { Move, StoreOperation } from './operation.js';
+import type { AtomicResult, ExpiryOptions, Key, SetOptions, Value, WriteOptions } from './store.js';
 import {
   bytesOfWrite,
   checkCount,
@@ -28,6 +21,7 @@ import {
   tooLarge,
   type WriteLimits,
 } from './write-limits.js';
+import { checkApart, moveOf } from './writes/move.js';
 import { setOf } from './writes/write.js';
 
 /** What an atomic write needs of its store. */
@@ -48,11 +42,12 @@ const smallBytesMax = 1_024;
 
 const expectedRevision = whole({ min: 0, default: 0 });
 
-export class AtomicWrite implements Atomic {
+export class AtomicWrite implements BalsaAtomic {
   readonly #engine: AtomicEngine;
   readonly #commit: (operations: StoreOperation[], options?: WriteOptions) => Promise<AtomicResult>;
   readonly #checks: StoreOperation[] = [];
   readonly #writes = new Map<string, StoreOperation>();
+  #move: Move | undefined;
   #bytes = 0;
   /** The first error. A chain of calls has one place to catch it: `commit`. */
   #refusal: { readonly reason: unknown } | undefined;
@@ -111,9 +106,23 @@ export class AtomicWrite implements Atomic {
     });
   }
 
+  move<T>(range: MoveRange, to: Key, extra?: never): MovingAtomic<Value, T> {
+    this.#collect(() => {
+      refuseExtra(extra, 'a range and a prefix');
+      if (this.#move) throw invalidOption('move', 'is called twice', 'one in each atomic write');
+      this.#move = moveOf(range, to, this.#engine);
+    });
+    return this as unknown as MovingAtomic<Value, T>;
+  }
+
   async commit(options?: WriteOptions): Promise<AtomicResult> {
     if (this.#refusal) throw this.#refusal.reason;
-    return await this.#commit([...this.#checks, ...this.#writes.values()], options);
+    const operations = [...this.#checks, ...this.#writes.values()];
+    if (this.#move) {
+      for (const write of this.#writes.values()) checkApart(this.#move, write);
+      operations.push(this.#move);
+    }
+    return await this.#commit(operations, options);
   }
 
   #write(key: Key, operationOf: (key: Uint8Array) => StoreOperation): this {

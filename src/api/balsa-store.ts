@@ -1,5 +1,8 @@
 /** What the stores of balsa offer beside `Store`, which is all that an adapter needs. */
 import type {
+  Atomic,
+  AtomicResult,
+  CommitOptions,
   DeleteResult,
   IncrementOptions,
   Key,
@@ -67,6 +70,48 @@ export type TransactionCode<T, V = Value> = {
 }['run'] &
   object;
 
+/** The first keys that begin with a prefix. */
+export interface MoveRange {
+  /** A key that equals it counts, too. */
+  readonly prefix: Key;
+  /** The most keys to move. A whole number from 1 to 1,024. */
+  readonly limit: number;
+}
+
+/** What an atomic write with a move resolves to. */
+export interface MoveResult<T = Value> extends AtomicResult {
+  /**
+   * The moved entries with their new keys, in key order. Empty if a check failed. A value that
+   * cannot be decoded is moved too, and is `undefined` here.
+   */
+  readonly moved: readonly StoreEntry<T>[];
+  /** Whether keys with the prefix are left. False if a check failed. */
+  readonly hasMore: boolean;
+}
+
+/** An atomic write of a store that balsa has opened. */
+export interface BalsaAtomic<V = Value> extends Atomic<V> {
+  /**
+   * Adds a write that renames the first keys of a range: `to` replaces their prefix. They keep their
+   * values and their TTLs or leases, and replace keys that exist. A range without keys is no failure.
+   *
+   * It moves fewer than `limit` keys, but at least one, to stay below about 256 KiB, or within
+   * etcd's limit of operations. `commit` rejects with `RAFT_KEY_TOO_LONG` if a new key would be too
+   * long. It rejects with `RAFT_INVALID_OPTION` for a second move, for prefixes that overlap, for
+   * another write under either prefix, and for a key in `once`.
+   *
+   * @example
+   * const { moved } = await store.atomic().move({ prefix: 'todo/', limit: 8 }, 'doing/').commit();
+   */
+  move<T = V>(range: MoveRange, to: Key): MovingAtomic<V, T>;
+}
+
+/** An atomic write that has a move. `T` is the type of the moved values. */
+export interface MovingAtomic<V = Value, T = V> extends Atomic<V> {
+  /** As `Atomic.commit`. The result also says what was moved. */
+  commit(options?: CommitOptions): Promise<MoveResult<T>>;
+}
+
 /**
  * A store that balsa has opened: embedded, shared or on etcd. `V` is the type of its values, which
  * only the compiler checks.
@@ -95,6 +140,12 @@ export interface BalsaStore<V = Value> extends Store<V> {
 
   /** Removes the TTL or the lease of a key. Resolves to false if it had neither. */
   persist(key: Key, options?: WriteOptions): Promise<boolean>;
+
+  // The compiler ignores type parameters when it compares overloads. So a wrapper whose `atomic`
+  // returns an `Atomic` is still a `BalsaStore`.
+  /** As `Store.atomic`, but the write can also move keys. */
+  atomic<Write extends BalsaAtomic<V> = BalsaAtomic<V>>(): Write;
+  atomic(): Atomic<V>;
 
   /** As `Store.transaction`, but `tx` can also read ranges, and increment. */
   transaction<T>(run: TransactionCode<T, V>, options?: TransactionOptions): Promise<T>;

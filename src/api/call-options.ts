@@ -47,6 +47,11 @@ export interface OnceKey {
   readonly onRepeat: (() => void) | undefined;
 }
 
+/** `ReserveOptions`, checked. Only some calls have it. */
+export interface Reserve {
+  readonly reserveBytes?: number | undefined;
+}
+
 /** `WriteOptions`, checked. */
 export interface WriteCall extends CheckedCall {
   readonly once: OnceKey | WriteName | undefined;
@@ -54,7 +59,7 @@ export interface WriteCall extends CheckedCall {
 }
 
 /** `TransactionOptions`, checked. */
-export interface CheckedTransaction extends WriteCall {
+export interface CheckedTransaction extends WriteCall, Reserve {
   readonly once: OnceKey | undefined;
 }
 
@@ -117,7 +122,7 @@ export interface CheckedBreak extends CheckedCall {
 }
 
 /** `LeaseOptions`, checked. */
-export interface CheckedLease extends CheckedCall {
+export interface CheckedLease extends CheckedCall, Reserve {
   readonly ttlMs: number;
 }
 
@@ -130,6 +135,7 @@ export interface CheckedWatch extends Pick<CheckedCall, 'node' | 'signal'> {
 export interface MethodOptions {
   readonly call: Option<CheckedCall>;
   readonly write: Option<WriteCall>;
+  readonly commit: Option<WriteCall & Reserve>;
   readonly transaction: Option<CheckedTransaction>;
   /** Of `cas` and `setMany`. */
   readonly expiring: Option<WriteCall & Expiry>;
@@ -224,6 +230,8 @@ const lock: Option<readonly Lock[] | undefined> = {
   },
 };
 
+const reserve = { reserveBytes: optional(whole({ min: 0, max: 2 ** 20 })) };
+
 const ttl: OptionTable<Pick<Expiry, 'ttlMs'>> = { ttlMs: optional(timeToLive) };
 
 const expiry: OptionTable<Expiry> = {
@@ -238,7 +246,7 @@ const expiry: OptionTable<Expiry> = {
 /** Every option that some write has. */
 export const writeOptionNames: readonly string[] = [
   ...['timeoutMs', 'signal', 'node', 'once', 'lock', 'ifAbsent', 'ifPresent', 'ifRevision'],
-  ...Object.keys(expiry),
+  ...Object.keys({ ...expiry, ...reserve }),
 ];
 
 /** What the options depend on. */
@@ -298,12 +306,14 @@ function tablesOf({ requestTimeoutMs, hasSessions }: MethodSettings): MethodOpti
   };
   const lease: OptionTable<CheckedLease> = {
     ...call,
+    ...reserve,
     ttlMs: whole({ ...timeLimit, default: 10_000 }),
   };
   return {
     call: withDefaults(call),
     write: withDefaults(write),
-    transaction: withDefaults<CheckedTransaction>({ ...call, once: onceKey, lock }),
+    commit: withDefaults<WriteCall & Reserve>({ ...write, ...reserve }),
+    transaction: withDefaults<CheckedTransaction>({ ...call, once: onceKey, lock, ...reserve }),
     expiring: withDefaults<WriteCall & Expiry>({ ...write, ...expiry }),
     present: withDefaults(present),
     read: quick(withDefaults(read), (given) => usualRead(given, requestTimeoutMs)),

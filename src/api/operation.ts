@@ -29,9 +29,18 @@ export type Guard =
   /** The commit rejects with `RAFT_LEASE_ENDED` unless it is held. Locks come first of all. */
   | { readonly kind: 'lock'; readonly lock: Lock };
 
+/** Gives the first `limit` keys under the prefix `from` the prefix `to`. It comes last. */
+export interface Move {
+  readonly kind: 'move';
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  readonly limit: number;
+}
+
 /** One step of a commit. All guards come before the writes, and no key is written twice. */
 export type StoreOperation =
   | Guard
+  | Move
   | {
       readonly kind: 'set';
       readonly key: Uint8Array;

@@ -14,7 +14,13 @@ import { onAbort } from '../time/call-deadline.js';
 import { cleanUp } from '../time/clean-up.js';
 import type { Clock } from '../time/clock.js';
 import { AtomicWrite } from './atomic.js';
-import type { BalsaStore, BalsaTransaction, LockedCode, Watch } from './balsa-store.js';
+import type {
+  BalsaAtomic,
+  BalsaStore,
+  BalsaTransaction,
+  LockedCode,
+  Watch,
+} from './balsa-store.js';
 import {
   type CheckedCall,
   type CheckedLease,
@@ -285,9 +291,9 @@ export abstract class StoreMethods implements BalsaStore {
     return this.keyWrites.persist(key, options);
   }
 
-  atomic(): api.Atomic {
+  atomic(): BalsaAtomic {
     return new AtomicWrite(this.common, async (operations, options) => {
-      const call = checkOption(this.common.options.write, '', options);
+      const call = checkOption(this.common.options.commit, '', options);
       return await this.keyWrites.commit(operations, call);
     });
   }

@@ -25,7 +25,7 @@ export interface CallOptions {
 }
 
 /** What guards a transaction, or any other write. */
-export interface TransactionOptions extends CallOptions {
+export interface TransactionOptions extends CallOptions, ReserveOptions {
   /**
    * An idempotency key, of 1 to 1,000 bytes. The write is done once, however often any client
    * repeats it within a day, and a repeat gets the first result. Another plain write under a used
@@ -37,13 +37,25 @@ export interface TransactionOptions extends CallOptions {
 }
 
 /** How to write. */
-export interface WriteOptions extends Omit<TransactionOptions, 'once'> {
+export interface WriteOptions extends Omit<TransactionOptions, 'once' | 'reserveBytes'> {
   /**
    * An idempotency key, as in `TransactionOptions`. A `WriteName` costs less in a long row of
    * writes. The cluster remembers the newest 65,536 numbers of a session, and a session for a day
    * after its last write (`outstandingMax`, `sessionTtlMs`). A store in etcd refuses a `WriteName`.
    */
   readonly once?: ((string | IdempotencyKey) & Partial<Record<keyof WriteName, never>>) | WriteName;
+}
+
+/** The options of `Atomic.commit`. */
+export interface CommitOptions extends WriteOptions, ReserveOptions {}
+
+/** For work that empties a full store. */
+export interface ReserveOptions {
+  /**
+   * A full store accepts the call if it makes the store larger by at most so many bytes, less what
+   * it deletes or replaces. A whole number from 0 to 1,048,576. etcd ignores it. Default: none.
+   */
+  readonly reserveBytes?: number;
 }
 
 /** An idempotency key with its options. */
@@ -147,7 +159,7 @@ export interface WatchOptions {
 }
 
 /** The options of `lease` and `lock`. */
-export interface LeaseOptions extends CallOptions {
+export interface LeaseOptions extends CallOptions, ReserveOptions {
   /** How long the lease may outlive its thread, or its process. Whole ms > 0, default 10,000. */
   readonly ttlMs?: number;
 }

@@ -17,6 +17,7 @@ import type { Lease, LeaseId, Lock, LockInfo } from './lease.js';
 import type {
   BreakLockOptions,
   CallOptions,
+  CommitOptions,
   DeleteOptions,
   ExpiryOptions,
   IncrementOptions,
@@ -139,7 +140,7 @@ export interface Atomic<V = Value> {
    * All or nothing, in one revision. Rejects as `set` does, and with `RAFT_INVALID_OPTION` for a
    * key that is written twice and for more than 1,024 checks or writes (128 on etcd).
    */
-  commit(options?: WriteOptions): Promise<AtomicResult>;
+  commit(options?: CommitOptions): Promise<AtomicResult>;
 }
 
 /** The view of the store within one run of a transaction. */

@@ -429,3 +429,6 @@ function isWholeNumber(value: number): boolean {
 function malformed(found: string): RaftError {
   return new RaftError('RAFT_BROKEN_INVARIANT', `malformed payload: ${found}`);
 }
+
+/** A move ends before the key that would take it above so many bytes, unless that is its first. */
+export const moveBytesMax: number = 1 << 18;

@@ -19,6 +19,7 @@ import { testHistory } from './suite/history.js';
 import { testKeys } from './suite/keys.js';
 import { testLeases } from './suite/leases.js';
 import { testLocks } from './suite/locks.js';
+import { testMove } from './suite/move.js';
 import { testOnce } from './suite/once.js';
 import { testOrder } from './suite/order.js';
 import { testRanges } from './suite/ranges.js';
@@ -74,6 +75,7 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testConditions(fact);
   testRanges(fact, longFact);
   testAtomic(fact);
+  testMove(fact, longFact);
   testTransactions(fact, longFact);
   testTransactionRanges(fact, longFact);
   testTransactionWrites(fact);

@@ -55,6 +55,8 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   RangeOptions: limitsOf(calls.range.table),
   WriteOptions: limitsOf(calls.write.table),
   TransactionOptions: limitsOf(calls.transaction.table),
+  CommitOptions: limitsOf(calls.commit.table),
+  ReserveOptions: limitsOf(calls.commit.table),
   IdempotencyKey: limitsOf(idempotencyKey.table),
   WriteName: limitsOf(writeName.table),
   ExpiryOptions: limitsOf(calls.expiry.table),

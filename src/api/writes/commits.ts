@@ -47,6 +47,7 @@ import {
 /** What a plan needs of its store. */
 export interface PlanEngine extends WriteLimits {
   readonly clock: Clock;
+  readonly keyBytesMax: number;
   readonly order: CallQueue;
   readonly contention: Contention;
   /** Whether commits happen in the order in which they are made. */

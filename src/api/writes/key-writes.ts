@@ -10,6 +10,8 @@ import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
 import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.js';
 import { type CalledWrite, carryOut, type PlanEngine } from './commits.js';
+import { moveIn } from './move.js';
+import { carryOutMove } from './move-plan.js';
 import { OnceUse } from './once.js';
 import { checkOf, footprintOf, type Outcome, setOf, type WriteMethod } from './write.js';
 
@@ -21,7 +23,7 @@ export interface Decider {
   commit(write: CalledWrite): Promise<Outcome>;
 }
 
-export interface WriteEngine extends PlanEngine, KeyOptions {
+export interface WriteEngine extends PlanEngine, Pick<KeyOptions, 'hasEmptyKey'> {
   readonly options: MethodOptions;
   readonly decider: () => Decider | undefined;
   /** The keys of one `setMany` or `deleteMany`. Default: only their bytes limit them. */
@@ -152,6 +154,9 @@ export class KeyWrites {
 
   /** For `atomic` and `transaction`. */
   async commit(operations: readonly StoreOperation[], call: WriteCall): Promise<api.AtomicResult> {
+    if (isOnceKey(call.once) && moveIn(operations)) {
+      throw invalidOption('once', 'is a key, and the write has a move', 'a check instead of it');
+    }
     return await this.#write('atomic', operations, call);
   }
 
@@ -186,7 +191,10 @@ export class KeyWrites {
     const engine = this.#engine;
     const { order, closing } = engine;
     const decider = engine.decider();
-    if (!decider?.decides(write)) return carryOut(engine, write);
+    if (!decider?.decides(write)) {
+      const move = moveIn(write.operations);
+      return move ? carryOutMove(engine, write, move) : carryOut(engine, write);
+    }
     if (order.isEmpty) return decider.commit(write);
     // It must not overtake a plan for one of its keys.
     const queued = { ...footprintOf(write), call: write.call, isPipelined: true, closing };

@@ -1,7 +1,7 @@
 /** A call that changes keys, as data: its guards and operations, and what it comes to. */
 import type { Expiry } from '../call-options.js';
-import { isOneKey } from '../key-range.js';
-import type { KeySpan, StoreOperation } from '../operation.js';
+import { anyKey, isOneKey, spanOf } from '../key-range.js';
+import type { KeySpan, Move, StoreOperation } from '../operation.js';
 import type { StoreEntry, WriteResult } from '../store.js';
 import { bytesOfWrite } from '../write-limits.js';
 
@@ -32,6 +32,9 @@ export interface Effect {
   readonly deleted?: number;
   /** Only of `increment`: the new number. */
   readonly total?: number;
+  /** Only of an atomic write with a move. */
+  readonly moved?: readonly StoreEntry[];
+  readonly hasMore?: boolean;
 }
 
 export type Outcome = Effect & WriteResult;
@@ -68,6 +71,13 @@ export function footprintOf({ operations }: Write): {
     if (one.kind === 'set' || one.kind === 'increment' || one.kind === 'expire') keys.push(one.key);
     else if (one.kind === 'delete' && isOneKey(one.span)) keys.push(one.span.start);
     else if (one.kind === 'delete') range = one.span;
+    else if (one.kind === 'move') range = spanAround(one);
   }
   return { keys, range, bytes };
+}
+
+/** Both prefixes, and what lies between them. */
+function spanAround({ from, to }: Move): KeySpan {
+  const [start, last] = Buffer.compare(from, to) < 0 ? [from, to] : [to, from];
+  return { start, end: spanOf({ prefix: last }, anyKey).end };
 }

@@ -52,6 +52,7 @@ export class CommitSender implements Decider {
   }
 
   decides(write: CalledWrite): boolean {
+    if (write.operations.at(-1)?.kind === 'move') return false;
     if (!this.#core.hasOldHost()) return true;
     if (write.use) return false;
     return write.operations.every(isBasic) || codeOfOne(write) === op.cas;
@@ -160,6 +161,8 @@ export class CommitSender implements Decider {
           encoder.number(one.by),
           encoder.ttlArguments(one.ttlMs),
         );
+      case 'move':
+        return false;
       case 'expire':
         return writer.add(op.expire, one.key, undefined, encoder.ttlArguments(one.ttlMs));
     }
@@ -237,6 +240,7 @@ function codeOfOne({ method, operations, call, use }: CalledWrite): number | und
 
 /** Of its keys and its value. */
 function bytesOf(one: StoreOperation): number {
+  if (one.kind === 'move') return one.from.length + one.to.length;
   if (one.kind === 'lock') return 3 * one.lock.name.length;
   if (one.kind === 'delete' || one.kind === 'range')
     return one.span.start.length + (one.span.end?.length ?? 0);

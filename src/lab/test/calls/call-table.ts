@@ -1,11 +1,15 @@
 /** The table of the store's methods, with the calls of the objects that a store returns. */
 
-import type { BalsaTransaction } from '../../../api/balsa-store.js';
+import type { BalsaAtomic, BalsaTransaction } from '../../../api/balsa-store.js';
 import { type MethodRow, methodTable, type Role } from '../../../api/method-table.js';
-import type { Atomic } from '../../../api/store.js';
 import type { MachineClient } from '../../../client/client.js';
 
-type Name = keyof Atomic | keyof BalsaTransaction | keyof MachineClient | 'release' | 'readIndex';
+type Name =
+  | keyof BalsaAtomic
+  | keyof BalsaTransaction
+  | keyof MachineClient
+  | 'release'
+  | 'readIndex';
 
 const request = { effect: 'request', on: 'store', returns: 'promise' } as const;
 
@@ -13,6 +17,7 @@ const request = { effect: 'request', on: 'store', returns: 'promise' } as const;
 const callTable: Readonly<Record<Name, MethodRow> & Record<string, MethodRow>> = {
   ...methodTable,
   check: { effect: 'none', on: 'keys', returns: 'value', args: ['other'] },
+  move: { effect: 'write', on: 'keys', returns: 'value', args: ['range', 'key'] },
   commit: { effect: 'write', on: 'keys', returns: 'promise', args: ['options'] },
   release: { ...request, on: 'leases', args: ['other'] },
   readIndex: { ...request, args: ['options'] },

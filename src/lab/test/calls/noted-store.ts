@@ -30,7 +30,7 @@ const objectCalls: readonly (readonly [method: string, inner: readonly string[]]
 const resultCalls: Readonly<Record<string, string>> = { lock: 'release', lease: 'close' };
 
 /** An atomic write and a transaction have some of these methods. */
-const stepCalls = ['check', ...methodsWhere(({ on }) => on === 'keys')];
+const stepCalls = ['check', 'move', ...methodsWhere(({ on }) => on === 'keys')];
 
 /** A handle of its own to a client of a thread. Closing it leaves the others open. */
 export function notedStore(

@@ -1,0 +1,196 @@
+/**
+ * A write with a move, for an engine that cannot decide it: etcd, or a host of an earlier release.
+ *
+ *     read the head of the range ──> commit its deletes and sets, if it is unchanged ──> done
+ *                 ^                                     │
+ *                 └─────────────────────────────────────┘
+ */
+import { invalidOption } from '../../options/options.js';
+import { moveBytesMax } from '../../protocol/command.js';
+import { remainderOf, type WriteCall } from '../call-options.js';
+import { Contender } from '../contention.js';
+import { anyKey, keyBytes, keyText, spanOf, spanOfKey } from '../key-range.js';
+import type { KeySpan, Move, Page, PageQuery, RawEntry, StoreOperation } from '../operation.js';
+import { oneEntry } from '../pages.js';
+import type { StoreEntry } from '../store.js';
+import { failureOf } from '../write-outcome.js';
+import { type CalledWrite, fencesOf, type PlanEngine } from './commits.js';
+import { movedValue } from './move.js';
+import { checkOf, footprintOf, type Outcome, setOf } from './write.js';
+
+/** One key to move. */
+interface Rename {
+  readonly entry: RawEntry;
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  /** `to` as a text. */
+  readonly name: string;
+}
+
+/** What a read has found at the head of the range. */
+interface Head {
+  readonly renames: readonly Rename[];
+  readonly hasMore: boolean;
+  /** It holds as long as both are right. */
+  readonly guard: StoreOperation;
+}
+
+export function carryOutMove(engine: PlanEngine, write: CalledWrite, move: Move): Promise<Outcome> {
+  if (write.call.once) {
+    const found = 'names a session for a move that has to read its keys';
+    throw invalidOption('once', found, 'none while the host has a release before 0.4.0');
+  }
+  const queued = { ...footprintOf(write), call: write.call, closing: engine.closing };
+  return engine.order.run(queued, (call) => new MovePlan(engine, { ...write, call }, move).run());
+}
+
+class MovePlan {
+  readonly #engine: PlanEngine;
+  readonly #move: Move;
+  readonly #span: KeySpan;
+  readonly #checks: readonly Extract<StoreOperation, { readonly kind: 'check' }>[];
+  readonly #writes: readonly StoreOperation[];
+  readonly #left: () => WriteCall;
+  readonly #contender: Contender;
+  /** The keys that are known to exist at the target. They decide the version of a moved key. */
+  readonly #replaced = new Map<string, StoreEntry | undefined>();
+
+  constructor(engine: PlanEngine, { operations, call }: CalledWrite, move: Move) {
+    this.#engine = engine;
+    this.#move = move;
+    this.#span = spanOf({ prefix: move.from }, anyKey);
+    this.#checks = operations.filter((one) => one.kind === 'check');
+    this.#writes = operations.filter(({ kind }) => kind !== 'check' && kind !== 'move');
+    this.#left = remainderOf(call, engine.clock);
+    this.#contender = new Contender(engine.contention, call);
+  }
+
+  async run(): Promise<Outcome> {
+    const name = keyText(this.#move.from);
+    const limit = this.#limit();
+    if (this.#engine.keepsOrder) await this.#afterEarlierWrites();
+    for (let mustWait = this.#contender.mustWait(name); ; mustWait = this.#contender.lost(name)) {
+      if (mustWait) await this.#contender.wait(name, await this.#look(), () => this.#look());
+      const outcome = await this.#try(await this.#head(limit));
+      if (outcome === undefined) continue;
+      if (outcome.moved?.length) this.#contender.won([name]);
+      return outcome;
+    }
+  }
+
+  /** Each key takes two checks and two writes. On etcd a lock and an increment are checks, too. */
+  #limit(): number {
+    const { operationsMax } = this.#engine;
+    const increments = this.#writes.filter(({ kind }) => kind === 'increment').length;
+    const checks = this.#checks.length + increments + (this.#left().lock?.length ?? 0) + 2;
+    const room = (operationsMax - Math.max(checks, this.#writes.length)) >> 1;
+    if (room >= 1) return Math.min(room, this.#move.limit);
+    const expected = `at most ${operationsMax - 4} checks and ${operationsMax - 2} writes beside it`;
+    throw invalidOption('move', 'has no room in this atomic write', expected);
+  }
+
+  /** A read would overtake the writes of this client that are on their way. A commit does not. */
+  async #afterEarlierWrites(): Promise<void> {
+    try {
+      await this.#engine.commit(checkOf(this.#move.from, 0), { ...this.#left(), once: undefined });
+    } catch (error) {
+      throw failureOf(error, 'rejected');
+    }
+  }
+
+  async #head(limit: number): Promise<Head> {
+    const { from: prefix, to: target } = this.#move;
+    const page = await this.#read({ limit: limit + 1, isRaw: true });
+    const renames: Rename[] = [];
+    let bytesLeft = Math.min(moveBytesMax, this.#engine.writeBytesMax >> 1);
+    for (const entry of page.entries.slice(0, limit) as RawEntry[]) {
+      const from = keyBytes(entry.key, anyKey);
+      const to = Buffer.concat([target, from.subarray(prefix.length)]);
+      bytesLeft -= entry.value.length + 3 * from.length + 2 * to.length;
+      if (bytesLeft < 0 && renames.length > 0) break;
+      renames.push({ entry, from, to, name: keyText(to) });
+    }
+    const seen = page.entries.slice(0, renames.length + 1);
+    const hasMore = page.hasMore || seen.length > renames.length;
+    const last = hasMore ? seen.at(-1) : undefined;
+    const { end } = last ? spanOfKey(keyBytes(last.key, anyKey)) : this.#span;
+    const span = { start: prefix, end };
+    const guard = { kind: 'range', span, revision: page.revision, count: seen.length } as const;
+    return { renames, hasMore, guard };
+  }
+
+  /** `undefined`: something has changed, and the plan has to look again. */
+  async #try({ renames, hasMore, guard }: Head): Promise<Outcome | undefined> {
+    const engine = this.#engine;
+    const isExact = engine.has(guard);
+    const tooLong = renames.find(({ to }) => to.length > engine.keyBytesMax);
+    const guards = [
+      ...this.#checks,
+      ...renames.flatMap(({ to, name }) => checkOf(to, this.#replaced.get(name)?.revision ?? 0)),
+      ...(isExact ? [guard] : renames.flatMap(({ from, entry }) => checkOf(from, entry.revision))),
+    ];
+    // A failed check comes before the refusal, as in the state machine.
+    const writes = tooLong ? [] : [...this.#writes, ...renames.flatMap(writesOf)];
+    const call = { ...this.#left(), once: undefined };
+    this.#contender.sent();
+    const result = await engine.commit([...fencesOf(call), ...guards, ...writes], call);
+    const { succeeded, revision, index, entries = [] } = result;
+    if (succeeded) {
+      if (tooLong) keyBytes(tooLong.to, engine);
+      const moved = renames.map((rename) => this.#entryOf(rename, revision));
+      const isLeft = hasMore || (!isExact && (await this.#hasKeys()));
+      return { succeeded, revision, index, moved, hasMore: isLeft };
+    }
+    const own = entries.slice(0, this.#checks.length);
+    if (this.#checks.some((check, at) => check.revision !== (own[at]?.revision ?? 0))) {
+      return { succeeded, revision, index, entries: own, moved: [], hasMore: false };
+    }
+    for (const [at, { name }] of renames.entries()) {
+      this.#replaced.set(name, entries[own.length + at]);
+    }
+    return undefined;
+  }
+
+  #entryOf({ entry, name }: Rename, revision: number): StoreEntry {
+    const before = this.#replaced.get(name);
+    return {
+      key: name,
+      value: movedValue(this.#engine.codec, entry.value),
+      version: (before?.version ?? 0) + 1,
+      createRevision: before?.createRevision ?? revision,
+      revision,
+      leaseId: entry.leaseId,
+    };
+  }
+
+  /** Without a range guard, a key may have come since the read. The write is done either way. */
+  #hasKeys(): Promise<boolean> {
+    return this.#read({ what: 'keys' }).then(
+      ({ entries }) => entries.length > 0,
+      () => true,
+    );
+  }
+
+  /** A number that changes with the first key. Many keys may have the same revision. */
+  async #look(): Promise<number> {
+    const [first] = (await this.#read({ what: 'keys' })).entries;
+    if (first === undefined) return 0;
+    const bytes = keyBytes(first.key, anyKey);
+    return bytes.reduce((hash, byte) => (Math.imul(hash, 31) + byte) | 0, first.revision);
+  }
+
+  /** No commit is under way meanwhile, whatever the reason of an abort claims. */
+  async #read(query: Partial<PageQuery>): Promise<Page> {
+    const call = { ...this.#left(), once: undefined, consistency: 'linearizable' } as const;
+    try {
+      return await this.#engine.readPage({ ...oneEntry(this.#span, 0), ...query }, call);
+    } catch (error) {
+      throw failureOf(error, 'rejected');
+    }
+  }
+}
+
+function writesOf({ entry, from, to }: Rename): StoreOperation[] {
+  const expiry = { ttlMs: undefined, leaseId: entry.leaseId, keepTtl: false };
+  return [{ kind: 'delete', span: spanOfKey(from) }, setOf(to, entry.value, expiry)];
+}

@@ -1,0 +1,65 @@
+/** `move` of an atomic write: which arguments it accepts, and what all engines share. */
+import { checkOption, group, invalidOption, type Option, whole } from '../../options/options.js';
+import type { Codec } from '../codec.js';
+import { type KeyOptions, keyBytes, keyText } from '../key-range.js';
+import type { Move, StoreOperation } from '../operation.js';
+import type { Value } from '../store.js';
+
+const head = group<{ readonly prefix: unknown; readonly limit: number }>({
+  prefix: { expected: 'a key', accept: (prefix) => prefix } as Option<unknown>,
+  limit: whole({ min: 1, max: 1_024 }),
+});
+
+/** The records of `once` begin so, and all that balsa keeps for itself in etcd. */
+const ownPrefix = Uint8Array.of(0xff, 0xff, 0xff);
+
+/** Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
+export function moveOf(range: unknown, target: unknown, { keyBytesMax }: KeyOptions): Move {
+  const { prefix, limit } = checkOption(head, 'range', range);
+  const from = prefixOf(prefix, { name: 'prefix', keyBytesMax });
+  const to = prefixOf(target, { name: 'to', keyBytesMax });
+  if (overlap(from, to)) {
+    const found = `has the prefixes '${keyText(from)}' and '${keyText(to)}'`;
+    throw invalidOption('move', found, 'two of which neither begins with the other');
+  }
+  return { kind: 'move', from, to, limit };
+}
+
+/** Throws if a write of one key lies under a prefix of the move. */
+export function checkApart({ from, to }: Move, write: StoreOperation): void {
+  const key = write.kind === 'delete' ? write.span.start : 'key' in write && write.key;
+  if (!key || !(beginsWith(key, from) || beginsWith(key, to))) return;
+  const found = `'${keyText(key)}' is written under a prefix of the move`;
+  throw invalidOption('key', found, 'other writes outside of both prefixes');
+}
+
+/** The move of a write, which is its last operation. */
+export function moveIn(operations: readonly StoreOperation[]): Move | undefined {
+  const last = operations.at(-1);
+  return last?.kind === 'move' ? last : undefined;
+}
+
+/** `undefined` if it cannot be decoded. The write is done, so it must not fail for that. */
+export function movedValue(codec: Codec, bytes: Uint8Array): Value {
+  try {
+    return codec.decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+function prefixOf(prefix: unknown, options: KeyOptions & { readonly name: string }): Uint8Array {
+  const bytes = keyBytes(prefix, options);
+  if (!overlap(bytes, ownPrefix)) return bytes;
+  const found = 'covers keys that begin with the bytes ff ff ff';
+  throw invalidOption(options.name, found, 'another prefix; these keys are taken');
+}
+
+function overlap(one: Uint8Array, other: Uint8Array): boolean {
+  return beginsWith(one, other) || beginsWith(other, one);
+}
+
+function beginsWith(key: Uint8Array, prefix: Uint8Array): boolean {
+  for (let at = prefix.length - 1; at >= 0; at -= 1) if (key[at] !== prefix[at]) return false;
+  return true;
+}
