@@ -1,7 +1,7 @@
 /**
  * Bundles what the compiler has left in dist/. `npm run build` runs it.
  *
- *     dist/workers/replica-*  a node as one script (`src/replica/node/node-script.ts`)
+ *     dist/workers/replica-*  a node as one script (`build/threads.js`)
  *     dist/workers/gateway-*  the gateway for other processes as one script
  *     dist/web/               the pages
  *     lib/                    the same program as the package has it, with types and source maps
@@ -16,6 +16,7 @@ import { build } from 'esbuild';
 import { writeDeclarations } from './build/declarations.js';
 import { noticeComment, noticeFile, packagesIn } from './build/notices.js';
 import { splitForCommonJs, withWholeLibrary } from './build/shared-code.js';
+import { nodeFile, textFiles, withoutMap, withThreadTexts } from './build/threads.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
 
@@ -138,14 +139,7 @@ async function bundle(options, alsoOf = []) {
 
 /** @param {string} folder */
 async function buildNode(folder) {
-  await bundle({
-    ...published,
-    entryPoints: ['dist/src/replica/node/node.js'],
-    outfile: `${folder}/workers/replica-script.js`,
-    format: 'cjs',
-    banner: { js: "(function (module, require, importModule) { 'use strict';" },
-    footer: { js: '})' },
-  });
+  await bundle({ ...published, ...nodeFile, outfile: `${folder}/workers/replica-bundle.js` });
   await bundle({
     ...published,
     ...commonJs,
@@ -175,18 +169,9 @@ function buildPages(outdir) {
 }
 
 async function buildLibrary() {
-  const outfile = 'lib/workers/replica-bundle.js';
-  await bundle({ ...published, entryPoints: ['dist/workers/replica.js'], outfile });
-  await buildGateway('lib');
-  // A program that is bundled itself has lost these files, so their text is in the library as well.
-  const threads = {
-    NODE_THREAD: threadText(outfile, 'balsa-node-thread'),
-    GATEWAY_THREAD: threadText('lib/workers/gateway-bundle.cjs', 'balsa-gateway-thread'),
-  };
   const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
   const external = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
-  // The limit breaks only those texts. Node.js prints the line of an uncaught error.
-  const library = { ...published, outdir: 'lib', external, lineLimit: 400 };
+  const library = { ...published, outdir: 'lib', external };
   // Chunks lie in src/, too: `src/built-file.ts` counts on it.
   const chunks = { splitting: true, chunkNames: 'src/[name]-[hash]' };
   const modules = { ...library, alias: comlink.module, define: version };
@@ -195,8 +180,8 @@ async function buildLibrary() {
   const sharing = [...doors, ...[...programs, ...lateModules].map(programAt)];
   const shared = {
     ...chunks,
-    define: { ...threads, ...version },
-    plugins: [withWholeLibrary(sharing.map((file) => file.in))],
+    define: version,
+    plugins: [withWholeLibrary(sharing.map((file) => file.in)), withThreadTexts],
   };
   const entryPoints = [...doors, ...doorsOf(smallEntries), ...programs.map(programAt)];
   const split = splitForCommonJs({
@@ -209,7 +194,14 @@ async function buildLibrary() {
     bundle({ ...modules, ...shared, entryPoints }),
     bundle({ ...modules, entryPoints: doorsOf(adapters) }),
     bundle({ ...modules, ...chunks, entryPoints: smallPrograms.map(programAt) }),
-    split.then((files) => bundle({ ...required, ...files, alias: {} })),
+    split.then(({ entryPoints, plugins = [] }) => {
+      return bundle({
+        ...required,
+        entryPoints,
+        plugins: [...plugins, withThreadTexts],
+        alias: {},
+      });
+    }),
     // In CommonJS, a call into another chunk goes through a getter. So these stay in one piece.
     bundle({
       ...required,
@@ -217,15 +209,6 @@ async function buildLibrary() {
       alias: comlink.commonJs,
     }),
   ]);
-}
-
-/**
- * The code of a thread as a string literal. Stack traces show `name` instead of its data URL.
- * @param {string} path
- * @param {string} name
- */
-function threadText(path, name) {
-  return JSON.stringify(`${withoutMap(path)}//# sourceURL=${name}\n`);
 }
 
 /** @param {string} out */
@@ -238,11 +221,6 @@ function doorsOf(modules) {
   return Object.entries(modules).map(([name, module]) => {
     return { in: `dist/src/${module}`, out: `src/${name}` };
   });
-}
-
-/** @param {string} path */
-function withoutMap(path) {
-  return readFileSync(path, 'utf8').replace(/^\/\/# sourceMappingURL=.*\n?$/m, '');
 }
 
 function copyExamples() {
@@ -264,7 +242,9 @@ rmSync('lib', { recursive: true, force: true });
 removeBytecode();
 await Promise.all([
   buildNode('dist'),
-  buildNode('lib'),
+  Promise.all([buildNode('lib'), buildGateway('lib')]).then(() =>
+    bundle({ ...published, ...textFiles() }),
+  ),
   buildGateway('dist'),
   buildPages('dist/web'),
   buildPages('lib/web'),

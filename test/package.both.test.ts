@@ -66,14 +66,27 @@ for (const [kind, load] of [
   });
 }
 
-soak('a cluster starts if a tool has copied the package without replica-script.js', async (t) => {
+soak('a cluster starts if a tool has copied the package without replica-bundle.js', async (t) => {
   const cwd = await unpacked(t, apps);
-  await rm(join(cwd, 'node_modules/balsa/lib/workers/replica-script.js'));
+  await rm(join(cwd, 'node_modules/balsa/lib/workers/replica-bundle.js'));
 
   t.is((await run(cwd, 'node', 'app.js')).stdout, 'served served\n');
   // Like Jest, Node.js cannot require an ES module with this flag.
   const { stdout } = await run(cwd, 'node', '--no-experimental-require-module', 'app.cjs');
   t.is(stdout, 'served served\n');
+});
+
+soak('a store is shared if a tool has copied the package without the gateway', async (t) => {
+  const program = `const store = await (await import('balsa')).openStore('data', { shared: true });
+    await store.set('k', 'served');
+    const words = ['node_modules/balsa/lib/src/cli/main.js', 'get', 'k', '--data-dir', 'data'];
+    const { execFileSync } = await import('node:child_process');
+    execFileSync(process.execPath, words, { stdio: 'inherit' });
+    await store.close();`;
+  const cwd = await unpacked(t, { 'app.js': program });
+  await rm(join(cwd, 'node_modules/balsa/lib/workers/gateway-bundle.cjs'));
+
+  t.regex((await run(cwd, 'node', 'app.js')).stdout, /served/);
 });
 
 for (const [kind, load, app] of [

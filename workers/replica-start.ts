@@ -1,4 +1,4 @@
-/** The thread of one node, from its script. `replica.ts` does the same in a single file. */
+/** The thread of one node, from its script. `balsa/worker` does the same in a single file. */
 import { loadNode } from '../src/replica/node/node-script.js';
 
 loadNode((url) => import(url))

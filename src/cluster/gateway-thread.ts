@@ -24,9 +24,7 @@ import type { EndedRun } from '../store/state.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
-
-/** The code of the thread as text. Only the build of the package defines it. */
-declare const GATEWAY_THREAD: string | undefined;
+import { threadText } from './thread-text.js';
 
 export interface GatewayParts {
   readonly supervisor: Supervisor;
@@ -189,7 +187,8 @@ export function settingsOf(options: ResolvedOptions): Settings {
 /** A bundled program may lack the file. */
 function threadOf(): URL {
   const file = builtFile('workers/gateway-bundle.cjs');
-  if (typeof GATEWAY_THREAD !== 'string' || existsSync(file)) return file;
-  const source = `const require = process.getBuiltinModule;${GATEWAY_THREAD}`;
+  const text = existsSync(file) ? undefined : threadText('gateway');
+  if (text === undefined) return file;
+  const source = `const require = process.getBuiltinModule;${text}`;
   return new URL(`data:text/javascript,${encodeURIComponent(source)}`);
 }

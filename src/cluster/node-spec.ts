@@ -23,20 +23,17 @@ import type { ClusterMembers, MemberNode } from './members.js';
 import { limitsBySize } from './memory-limit.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
+import { threadText } from './thread-text.js';
 
 /** The thread of a node. It is CommonJS, because the loader of modules takes long to start. */
 const threadFile = 'workers/replica-start.cjs';
 
-/** `balsa/worker` as text. Only the build of the package defines it. */
-declare const NODE_THREAD: string | undefined;
-
-/** A bundled program may lack the thread's files. Then the thread starts from `NODE_THREAD`. */
+/** A bundled program may lack the thread's files. Then the thread starts from their text. */
 export function threadOf({ worker }: ResolvedOptions): URL {
   if (worker !== undefined) return new URL(worker);
   const file = builtFile(threadFile);
-  if (typeof NODE_THREAD !== 'string' || (existsSync(file) && existsSync(scriptPath())))
-    return file;
-  return new URL(`data:text/javascript,${encodeURIComponent(NODE_THREAD)}`);
+  const text = existsSync(file) && existsSync(scriptPath()) ? undefined : threadText('node');
+  return text === undefined ? file : new URL(`data:text/javascript,${encodeURIComponent(text)}`);
 }
 
 /** Whether all nodes start empty and at the same time. */

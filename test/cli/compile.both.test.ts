@@ -25,7 +25,7 @@ test('the build makes no bytecode; balsa compile makes one that V8 accepts', asy
   const program = `const { openScript } = await import(${nodeScript});
     const { createCluster } = await import('balsa');
     const cluster = await createCluster({ size: 1 });
-    const { cachedDataRejected } = openScript('lib/workers/replica-script.js');
+    const { cachedDataRejected } = openScript('lib/workers/replica-bundle.js');
     console.log(JSON.stringify([cachedDataRejected, await cluster.increment('k')]));
     await cluster.close();`;
   t.deepEqual(bytecodeIn(cwd), []);
@@ -33,14 +33,14 @@ test('the build makes no bytecode; balsa compile makes one that V8 accepts', asy
   const compiled = await run(cwd, process.execPath, 'lib/src/cli/main.js', 'compile');
 
   t.is(bytecodeIn(cwd).length, 1);
-  t.regex(compiled.stdout, /^wrote .*my app.lib.workers.replica-script\.js\..*\.bytecode\n$/);
+  t.regex(compiled.stdout, /^wrote .*my app.lib.workers.replica-bundle\.js\..*\.bytecode\n$/);
   const { stdout } = await run(cwd, process.execPath, '--input-type=module', '-e', program);
   t.is(stdout, '[false,1]\n');
 });
 
 soak('balsa compile says why it has saved nothing, and that balsa works without it', async (t) => {
   const cwd = copyOfPackage(t);
-  rmSync(join(cwd, 'lib/workers/replica-script.js'));
+  rmSync(join(cwd, 'lib/workers/replica-bundle.js'));
 
   await t.throwsAsync(run(cwd, process.execPath, 'lib/src/cli/main.js', 'compile'), {
     message: /RAFT_STORAGE_FAILED: the bytecode was not saved: ENOENT.*works without it/,

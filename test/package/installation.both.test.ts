@@ -58,6 +58,18 @@ for (const extension of ['js', 'cjs']) {
   });
 }
 
+test('the code of a node is there once as a file, and once as text', (t) => {
+  const lib = join(root, 'lib');
+  const scripts = filesIn(lib).filter((path) => /\.c?js$/.test(path));
+
+  const copies = scripts.filter((path) => {
+    const text = readFileSync(join(lib, path), 'utf8').replaceAll('\\\n', '');
+    return text.includes('function mustRefuse(');
+  });
+
+  t.deepEqual(copies.sort(), ['src/thread-code.cjs', 'workers/replica-bundle.js']);
+});
+
 test('the lock file names no registry', (t) => {
   const projects = join(root, 'test/projects');
   const folders = [root, ...readdirSync(projects).map((name) => join(projects, name))];

@@ -20,8 +20,11 @@ import { platform } from '../../runtime/platform.js';
 import { whenFreeSync } from '../../system/held-files.js';
 import type * as node from './node.js';
 
-const scriptName = 'replica-script.js';
+const scriptName = 'replica-bundle.js';
 const checksumBytes = 4;
+
+/** The file is `balsa/worker`, too. These lines enclose what only an ES module may have. */
+export const modulePart = { start: '// Start of the module.', end: '// End of the module.' };
 
 /** Runs the script in this thread. Bytecode cannot use `import()`, so the caller lends its own. */
 export function loadNode(importModule: (url: string) => Promise<unknown>): typeof node {
@@ -47,18 +50,18 @@ function openMappedScript(): Script {
   } catch {
     // The process forbids code from strings. Then stack traces name lines of the script.
   }
-  return new Script(readFileSync(filename, 'utf8'), { filename });
+  return new Script(readScript(filename).toString(), { filename });
 }
 
 /** Compiles the script. `cachedDataRejected` of the result is false if V8 used the bytecode. */
 export function openScript(filename: string = scriptPath()): Script {
-  const source = readFileSync(filename);
+  const source = readScript(filename);
   return new Script(source.toString(), { filename, cachedData: readBytecode(filename, source) });
 }
 
 /** Returns the path of the new file. It changes a V8 flag, so call it while no worker runs. */
 export function writeBytecode(filename: string = scriptPath()): string {
-  const source = readFileSync(filename);
+  const source = readScript(filename);
   // Without this flag, V8 compiles a function only at its first call.
   setFlagsFromString('--no-lazy');
   const script = new Script(source.toString(), { filename });
@@ -75,6 +78,12 @@ export function writeBytecode(filename: string = scriptPath()): string {
     rmSync(partPath, { force: true });
   }
   return path;
+}
+
+function readScript(filename: string): Buffer {
+  const source = readFileSync(filename);
+  const start = source.lastIndexOf(modulePart.start);
+  return start === -1 ? source : source.fill(' ', start, source.lastIndexOf(modulePart.end));
 }
 
 /** V8 compares only the length of the script, and damaged bytecode can crash the process. */
