@@ -12,6 +12,7 @@ import { RaftError } from '../errors.js';
 import { copyFields, fieldNames, isPlain, isRecord, isValueObject } from '../options/fields.js';
 import { checkOption, invalidOption, invalidValue, type Option } from '../options/options.js';
 import { keyText } from '../protocol/key-text.js';
+import { afterPrefix } from '../protocol/prefix.js';
 import { isWellFormed, leastByteLength, utf8Of } from '../protocol/text.js';
 import { mainProcess } from '../time/clock.js';
 import type { KeySpan } from './operation.js';
@@ -194,23 +195,13 @@ function after(key: Uint8Array): Uint8Array {
   return next;
 }
 
-/** The first key behind all that begin with the prefix; none if only ff bytes are in it. */
-function afterPrefix(prefix: Uint8Array): Uint8Array | undefined {
-  const length = prefix.findLastIndex((byte) => byte !== 0xff) + 1;
-  if (length === 0) return undefined;
-  const end = new Uint8Array(length);
-  for (let at = 0; at < length; at += 1) end[at] = prefix[at] ?? 0;
-  end[length - 1] = (end[length - 1] ?? 0) + 1;
-  return end;
-}
-
 function bytesOf(key: unknown, { name = 'key', keyBytesMax }: KeyOptions): Uint8Array {
   const most = keyBytesMax ?? keyBytesMaxDefault;
   // A text has at least as many bytes as characters: a huge one is refused without a copy of it.
-  if (typeof key === 'string' && key.length > most) throw tooLong(leastByteLength(key), most);
+  if (typeof key === 'string' && key.length > most) throw keyTooLong(leastByteLength(key), most);
   const bytes = typeof key === 'string' ? bytesOfText(key) : key;
   if (!isUint8Array(bytes)) throw invalidValue(name, key, expectedKey);
-  if (bytes.length > most) throw tooLong(bytes.length, most);
+  if (bytes.length > most) throw keyTooLong(bytes.length, most);
   // A copy: the caller may change its bytes while the call is under way.
   return typeof key === 'string' ? bytes : Uint8Array.from(bytes);
 }
@@ -224,7 +215,7 @@ function bytesOfText(text: string): Uint8Array | undefined {
   return keyText(bytes) === text ? bytes : undefined;
 }
 
-function tooLong(byteLength: number, keyBytesMax: number): RaftError {
+export function keyTooLong(byteLength: number, keyBytesMax: number): RaftError {
   return new RaftError(
     'RAFT_KEY_TOO_LONG',
     `a key of ${byteLength} bytes; at most ${keyBytesMax} are allowed`,

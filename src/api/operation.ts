@@ -3,7 +3,7 @@
  * Most methods are built on these two, so that they are the same on a cluster and on an etcd.
  */
 import type { KeySpan } from '../protocol/batch-writer.js';
-import type { CheckedCall } from './call-options.js';
+import type { CheckedCall, Reserve } from './call-options.js';
 import type { AtomicResult, LeaseId, Lock, StoreEntry, WriteName } from './store.js';
 
 export type { KeySpan };
@@ -64,7 +64,7 @@ export type StoreOperation =
    */
   | { readonly kind: 'expire'; readonly key: Uint8Array; readonly ttlMs: number | undefined };
 
-export interface CommitCall extends CheckedCall {
+export interface CommitCall extends CheckedCall, Reserve {
   readonly once?: WriteName | undefined;
   /** Whether the result has to say how many keys were deleted. Default false. */
   readonly countsDeleted?: boolean;

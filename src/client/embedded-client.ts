@@ -269,7 +269,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
   // ── leases and locks ──
 
   protected override openLease(call: CheckedLease): Promise<api.Lease> {
-    return this.#holdings.lease({ options: this.#optionsOf(call, false), ttlMs: call.ttlMs });
+    const { ttlMs, reserveBytes } = call;
+    return this.#holdings.lease({ options: this.#optionsOf(call, false), ttlMs, reserveBytes });
   }
 
   protected override takeLock(
@@ -278,7 +279,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
     hasLimit: boolean,
   ): Promise<api.Lock> {
     const timeoutMs = hasLimit ? call.timeoutMs : undefined;
-    const request = { options: this.#optionsOf(call, false), ttlMs: call.ttlMs, timeoutMs };
+    const { ttlMs, reserveBytes } = call;
+    const request = { options: this.#optionsOf(call, false), ttlMs, reserveBytes, timeoutMs };
     return this.#holdings.lock(checkLockName(name, this.common), request);
   }
 

@@ -17,7 +17,7 @@ import {
 const commandHeaderBytes = 8;
 const longHeaderBytes = 12;
 
-/** `copying`: it has `op.expire`, which may store far more bytes than it has. */
+/** `copying`: it has `op.expire` or `op.move`, which may store far more bytes than it has. */
 export type BatchKind = 'malformed' | 'usual' | 'copying';
 
 /** Whether exactly one batch fills the memory of `view` from `start` to `end`. */
@@ -60,7 +60,7 @@ function kindOfCommands(view: DataView, start: number, end: number, count: numbe
     }
     // Compared before it is rounded, which would make a length of 2^31 or more negative.
     if (at + length > end) return 'malformed';
-    if ((head & 0xff) === op.expire) kind = 'copying';
+    if ((head & 0xff) === op.expire || (head & 0xff) === op.move) kind = 'copying';
     at += roundUp(length, 4);
   }
   return kind;

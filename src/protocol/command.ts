@@ -61,7 +61,8 @@ export const op = {
   query: 7,
   /**
    * Begins a commit: guards and operations that happen together, or not at all. Arguments: how many
-   * commands follow. Without them, as before data format 5, it has the rest of the batch.
+   * commands follow, and perhaps `reserveBytes`. Without them, as before data format 5, it has the
+   * rest of the batch.
    */
   atomic: 8,
   /** Within a commit. Arguments: the revision that the key must have. */
@@ -71,7 +72,7 @@ export const op = {
   deleteSpan: 11,
   /**
    * Opens a lease. The key names the thread that it depends on, or is empty. Arguments: `ttlMs`,
-   * and the ticket: a number that the thread has chosen.
+   * the ticket, which is a number that the thread has chosen, and perhaps `reserveBytes`.
    */
   lease: 12,
   /** Lets the time of a lease begin anew. The key is as for `lease`. Arguments: `leaseId`. */
@@ -148,6 +149,11 @@ export const op = {
   checkSpan: 38,
   /** The last command of a commit that is done once (`once-record.ts`). */
   once: 39,
+  /**
+   * The last command of a commit. It renames the first keys that begin with its key: the value is
+   * their new prefix. Arguments: the most keys, and the most bytes of a new key.
+   */
+  move: 40,
 } as const;
 
 /** The argument `ifRevision` of a command for which every revision will do. */
@@ -175,6 +181,8 @@ export const commandFlag = {
   isOfBalsa: 16,
   /** cas: the arguments are the hash of the expected value. */
   expectsHash: 32,
+  /** atomic: the leader is short of disk, so the store counts as full. */
+  isFull: 16,
   /** A span: it has no end. */
   isOpen: 16,
   /** page: from the last key to the first one. */
@@ -268,6 +276,11 @@ export class BatchReader {
     return Number.isInteger(count) && count > 0 && count < this.#commandsLeft
       ? count
       : this.#commandsLeft;
+  }
+
+  /** Of `op.atomic`: by how much it may grow a full store. `undefined` if it does not say. */
+  get reserveBytes(): number | undefined {
+    return this.argumentsEnd - this.valueEnd >= 16 ? this.argument(1) : undefined;
   }
 
   /** Goes back to where `place` and `commandsLeft` were. */
@@ -392,6 +405,12 @@ export class BatchReader {
     return (this.flags & flag) !== 0;
   }
 
+  /** Changes the bytes of the command, which must have arguments. */
+  addFlag(flag: number): void {
+    this.flags |= flag;
+    this.bytes[this.keyStart - 11] = this.flags;
+  }
+
   /** The numeric argument at this position, or 0 if there is none. */
   argument(position: number): number {
     const at = this.valueEnd + 8 * position;
@@ -429,6 +448,3 @@ function isWholeNumber(value: number): boolean {
 function malformed(found: string): RaftError {
   return new RaftError('RAFT_BROKEN_INVARIANT', `malformed payload: ${found}`);
 }
-
-/** A move ends before the key that would take it above so many bytes, unless that is its first. */
-export const moveBytesMax: number = 1 << 18;

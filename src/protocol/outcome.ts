@@ -44,6 +44,8 @@ export const outcome = {
   recorded: 17,
   /** The key of `once` is used. Nothing changed. The answer to `op.once` has its record. */
   repeated: 18,
+  /** A move would make a key too long. Nothing changed. The answer to `op.move` has its length. */
+  keyTooLong: 19,
 } as const;
 
 export type Outcome = (typeof outcome)[keyof typeof outcome];

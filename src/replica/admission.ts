@@ -4,13 +4,21 @@
  *
  *     the store is at its limit     the state machine refuses, by the limit in the log (`quota.ts`)
  *     a disk or a memory is full    the leader refuses: there is no room for the command itself
+ *     a disk, and `reserveBytes`    the leader marks the commit, and the state machine judges it
  *     a snapshot is making room     the client tries again
  */
 
 import { isOneBatch } from '../protocol/batch-check.js';
 import { BatchWriter } from '../protocol/batch-writer.js';
 import { type ByteRange, copyOf, viewOf } from '../protocol/bytes.js';
-import { BatchReader, batchField, batchHeaderBytes, op, roundUp } from '../protocol/command.js';
+import {
+  BatchReader,
+  batchField,
+  batchHeaderBytes,
+  commandFlag,
+  op,
+  roundUp,
+} from '../protocol/command.js';
 import type { RefusalReason } from '../protocol/frames.js';
 import { hasQuorum } from '../raft/quorum.js';
 import { type Quota, storeBytesDefault } from '../store/capacity.js';
@@ -109,44 +117,69 @@ export class Admission {
     const reader = this.#reader;
     reader.reset(batch);
     reader.nextBatch();
-    const { calls, adding, isLastResort } = surveyOf(reader);
+    const hasReserves =
+      lack === shortage.disk && this.#space.hasSpaceFor(unstoredBytes + batch.end, 'free');
+    const { calls, adding, isLastResort } = surveyOf(reader, { hasReserves });
     const isFull = lack === shortage.disk || lack === shortage.memory;
     const refusal = !isFull ? 'log-full' : lack === shortage.disk ? 'disk-full' : 'memory-full';
     if (adding > 0 && (!isFull || adding === calls)) return refusal;
     reader.rewind();
-    const sifted = adding === 0 ? batch : withoutAdditions(reader);
+    const sifted = adding === 0 ? batch : withoutAdditions(reader, { hasReserves });
     const hasSpace = isLastResort || this.#space.hasSpaceFor(unstoredBytes + sifted.end, 'free');
     return hasSpace ? sifted : refusal;
   }
 }
 
-/** How many calls the batch at the reader has, and how many of them may add data. */
-function surveyOf(reader: BatchReader): { calls: number; adding: number; isLastResort: boolean } {
+/**
+ * Whether commits with `reserveBytes` come in. The reserve of the log bounds what they can add to
+ * a disk. Nothing would bound what they add to a memory.
+ */
+interface Sieve {
+  readonly hasReserves: boolean;
+}
+
+function usesReserve(call: BatchReader, { hasReserves }: Sieve): boolean {
+  return hasReserves && call.op === op.atomic && call.reserveBytes !== undefined;
+}
+
+/**
+ * How many calls the batch at the reader has, and how many of them may add data. It marks those
+ * that come in by their reserve.
+ */
+function surveyOf(
+  reader: BatchReader,
+  sieve: Sieve,
+): { calls: number; adding: number; isLastResort: boolean } {
   const survey = { calls: 0, adding: 0, isLastResort: false };
   while (reader.nextCommand()) {
     let partsLeft = reader.op === op.atomic ? reader.partCount : 0;
     let adds = false;
+    const isReserved = usesReserve(reader, sieve);
+    if (isReserved) reader.addFlag(commandFlag.isFull);
     do {
       survey.isLastResort ||= lastResorts.includes(reader.op);
       adds ||= mayAdd(reader);
       partsLeft -= 1;
     } while (partsLeft >= 0 && reader.nextCommand());
     survey.calls += 1;
-    if (adds) survey.adding += 1;
+    if (adds && !isReserved) survey.adding += 1;
   }
   return survey;
 }
 
 /** A copy of the batch at the reader, with `op.full` in the place of each command that may add. */
-function withoutAdditions(reader: BatchReader): ByteRange {
+function withoutAdditions(reader: BatchReader, sieve: Sieve): ByteRange {
   const bytes = Buffer.alloc(reader.batchEnd);
   let from = reader.bytes.copy(bytes, 0, 0, batchHeaderBytes);
   let at = from;
+  let reservedLeft = 0;
   while (reader.nextCommand()) {
+    if (reservedLeft <= 0 && usesReserve(reader, sieve)) reservedLeft = 1 + reader.partCount;
     const next = roundUp(reader.argumentsEnd, 4);
-    if (mayAdd(reader)) at = bytes.writeBigUInt64LE(BigInt(op.full), at);
+    if (reservedLeft <= 0 && mayAdd(reader)) at = bytes.writeBigUInt64LE(BigInt(op.full), at);
     else at += reader.bytes.copy(bytes, at, from, next);
     from = next;
+    reservedLeft -= 1;
   }
   const end = roundUp(at, 8);
   bytes.writeUInt32LE(end, batchField.byteLength);

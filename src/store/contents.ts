@@ -35,7 +35,7 @@ export class Contents {
   staged: StagedImport | undefined;
   /** What the last command has to say besides its outcome. */
   result: Buffer | undefined;
-  /** Of the values that `op.expire` has copied, until the node takes note. It is not replicated. */
+  /** Of the values that commands have copied, until the node takes note. It is not replicated. */
   copiedBytes = 0;
   /** That of the settings. */
   keysMax: number;

@@ -59,6 +59,10 @@ export const set = (key: string, value: Value, args?: readonly number[]): Comman
 };
 export const del = (key: string): Command => ({ kind: 'delete', key });
 export const get = (key: string): Command => ({ kind: 'get', key });
+/** The value of the command is the bytes of `to`. */
+export const move = (key: string, to: string | Buffer, limit: number, longest = 1_024): Command => {
+  return { kind: 'move', key, value: to, args: [limit, longest] };
+};
 /** The first command of a leader whose monotonic clock and calendar show these times. */
 export const clock = (run: string, clockMs = 0, calendarMs: number = clockMs): Command => {
   return { kind: 'clock', key: run, args: [clockMs, calendarMs - clockMs] };
@@ -68,6 +72,10 @@ export const register: Command = { kind: 'register', key: '' };
 export function addCommand(writer: BatchWriter, command: Command): boolean {
   const code = op[command.kind];
   if (command.kind === 'cas') return writer.cas(command.key, command);
+  if (command.kind === 'move') {
+    const { key, value, args } = command;
+    return writer.addBytes(code, Buffer.from(key), Buffer.from(value as string), args);
+  }
   if ('end' in command) {
     const { key, end, args, flags } = command;
     const span = { start: Buffer.from(key), end: end === undefined ? end : Buffer.from(end) };
@@ -160,11 +168,17 @@ const withNumbers: ReadonlySet<string | undefined> = new Set(['lease', 'deleteSp
 
 function resultOf(kind: Command['kind'] | undefined, outcome: string, bytes: Buffer): unknown {
   if (outcome === 'mismatch') return entriesOf(bytes, codecs.balsa)[0];
-  if (['registered', 'future', 'compacted'].includes(outcome) || withNumbers.has(kind)) {
+  if (
+    ['registered', 'future', 'compacted', 'key-too-long'].includes(outcome) ||
+    withNumbers.has(kind)
+  ) {
     return [...new Float64Array(Uint8Array.from(bytes).buffer)];
   }
   if (kind === 'lock') return [...readTicketUpdates({ bytes, start: 0, end: bytes.length })][0];
   if (kind === 'page') return bytes;
+  if (kind === 'move') {
+    return { moved: entriesOf(bytes, codecs.balsa, 8), hasMore: bytes.readDoubleLE() === 1 };
+  }
   return decodeValue(bytes, 0, bytes.length);
 }
 

@@ -7,7 +7,7 @@ import { Proposals } from '../../src/replica/proposals.js';
 import { nobody } from '../../src/replica/replies.js';
 import { shortage } from '../../src/replica/usage-monitor.js';
 import { StateMachine } from '../../src/store/state-machine.js';
-import { apply, del, payloadOf, set } from '../protocol/batches.js';
+import { apply, del, move, payloadOf, set } from '../protocol/batches.js';
 
 const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
 
@@ -30,6 +30,35 @@ test('with a full memory, a commit that only deletes passes, and no part of one 
 
   t.deepEqual([outcomes[0], outcomes[3]], ['full', 'ok']);
   t.deepEqual([...machine.entries().keys()], ['a']);
+});
+
+test('with a full disk, a commit passes by its reserve, as long as the log has room', (t) => {
+  const machine = new StateMachine();
+  apply(machine, 1, { commands: [set('a', 1), set('b', 1)] });
+  const reserved = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length, 0] }, ...parts];
+  const admit = (lack, commands, hasSpace = true) => {
+    const usage = { look() {}, shortageOf: () => lack };
+    const raft = { heardPeers: [], configuration: { voters: ['n1'] } };
+    const options = { machine, raft, self: { id: 'n1' } };
+    const admission = new Admission(options, usage, { hasSpaceFor: () => hasSpace });
+    return admission.admit(payloadOf([{ commands }]), 0);
+  };
+  const swap = reserved({ kind: 'deleteSpan', key: 'a', end: 'a\0', args: [] }, set('c', 1));
+  const others = [set('d', 1), ...reserved(set('e', 1)), ...reserved(move('b', 'f', 1))];
+
+  t.is(admit(shortage.memory, swap), 'memory-full');
+  t.is(admit(shortage.disk, swap, false), 'disk-full');
+  machine.apply(admit(shortage.disk, [...swap, ...others]), { index: 2, term: 1 });
+
+  t.deepEqual([...machine.entries().keys()], ['c', 'f']);
+});
+
+test('an entry ends with a batch that has a move', (t) => {
+  const proposals = new Proposals(2 ** 20);
+
+  proposals.add(payloadOf([{ commands: commit(move('a', 'b', 1)) }]), nobody, 0);
+
+  t.true(proposals.isFull);
 });
 
 test('an entry ends with a batch that copies stored values, and the copies are counted', (t) => {

@@ -53,6 +53,7 @@ test('no commit stops a node, and pauses change neither its answer nor the state
         args,
       }),
     },
+    fc.record({ kind: fc.constant('move'), key, value: fc.constantFrom('', 'a', 'bb'), args }),
     fc.record({
       kind: fc.constantFrom('checkSpan', 'deleteSpan'),
       key,

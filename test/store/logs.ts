@@ -1,6 +1,6 @@
 /** Arbitrary logs for a store, made of what clients write. */
 import fc from 'fast-check';
-import { type Batch, type Command, register } from '../protocol/batches.js';
+import { type Batch, type Command, move, register } from '../protocol/batches.js';
 import type { StoreModel } from './model.js';
 
 /** An entry of a log. */
@@ -75,13 +75,29 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   fc.constant(register),
 );
 
+/** A new key may be shorter, longer, one that exists, or above the limit of 3 bytes. */
+const moving = fc
+  .tuple(
+    fc.constantFrom('a', 'b', 'é'),
+    fc.constantFrom('c', 'é', 'a', '日'),
+    fc.integer({ min: 1, max: 2 }),
+  )
+  .filter(([from, to]) => from !== to);
+
 /** Each key is written once, as clients see to it. */
 const atomic = fc
   .tuple(
     fc.array(check, { maxLength: 2 }),
     fc.uniqueArray(part, { maxLength: 4, selector: (each) => each.key }),
+    fc.option(moving, { freq: 2 }),
   )
-  .map(([checks, parts]): Command[] => [{ kind: 'atomic', key: '' }, ...checks, ...parts]);
+  .map(([checks, parts, moves]): Command[] => {
+    const begin: Command[] = [{ kind: 'atomic', key: '' }, ...checks];
+    if (moves === null) return [...begin, ...parts];
+    const [from, to, limit] = moves;
+    const others = parts.filter(({ key }) => !key.startsWith(from) && !key.startsWith(to));
+    return [...begin, ...others, move(from, to, limit, 3)];
+  });
 
 const batch: fc.Arbitrary<Batch> = fc.record(
   {

@@ -138,6 +138,7 @@ export class StoreModel {
     if (first) {
       const found = commands.map((each) => {
         if (each.kind === 'check') return this.#mismatch(each);
+        if (each.kind === 'move') return first.outcome === 'key-too-long' ? first : refused;
         return { outcome: this.#problem(each)?.outcome ?? 'refused' };
       });
       return [{ outcome: first.outcome }, ...found];
@@ -194,6 +195,11 @@ export class StoreModel {
         const isOld = revision <= this.compacted;
         return isOld ? { outcome: 'compacted', result: [this.oldest] } : undefined;
       }
+      case 'move': {
+        const lengths = this.#renames(command).map(([, to]) => Buffer.byteLength(to));
+        const tooLong = lengths.find((length) => length > (command.args?.[1] ?? 0));
+        return tooLong ? { outcome: 'key-too-long', result: [tooLong] } : undefined;
+      }
       case 'deleteSpan':
       case 'lease':
         return undefined;
@@ -223,6 +229,8 @@ export class StoreModel {
         for (const each of keys) this.#delete(each);
         return { outcome: keys.length > 0 ? 'ok' : 'absent', result: [keys.length] };
       }
+      case 'move':
+        return this.#move(command);
       case 'lease':
         return { outcome: 'done', result: [this.leases.open(command.args?.[0] ?? 0, key)] };
       case 'renew':
@@ -236,6 +244,22 @@ export class StoreModel {
       default:
         return { outcome: 'done' };
     }
+  }
+
+  #renames({ key, value, args = [] }: Command): [from: string, to: string][] {
+    const keys = [...this.present.keys()].filter((each) => each.startsWith(key)).sort(byBytes);
+    return keys.slice(0, args[0]).map((from) => [from, value + from.slice(key.length)]);
+  }
+
+  #move(command: Command): Done {
+    const moved = this.#renames(command).map(([from, to]) => {
+      const { value, leaseId = '0' } = this.#next.get(from) as Row;
+      this.#set(to, value, Number.parseInt(leaseId, 16));
+      this.#delete(from);
+      return this.#next.get(to);
+    });
+    const hasMore = [...this.#next.keys()].some((key) => key.startsWith(command.key));
+    return { outcome: moved.length > 0 ? 'ok' : 'done', result: { moved, hasMore } };
   }
 
   #leaseOf([, leaseId = 0, ttlMs = 0]: readonly number[] = []): number {

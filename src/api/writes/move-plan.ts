@@ -6,10 +6,10 @@
  *                 └─────────────────────────────────────┘
  */
 import { invalidOption } from '../../options/options.js';
-import { moveBytesMax } from '../../protocol/command.js';
+import { moveBytesMax } from '../../protocol/prefix.js';
 import { remainderOf, type WriteCall } from '../call-options.js';
 import { Contender } from '../contention.js';
-import { anyKey, keyBytes, keyText, spanOf, spanOfKey } from '../key-range.js';
+import { anyKey, keyBytes, keyText, keyTooLong, spanOf, spanOfKey } from '../key-range.js';
 import type { KeySpan, Move, Page, PageQuery, RawEntry, StoreOperation } from '../operation.js';
 import { oneEntry } from '../pages.js';
 import type { StoreEntry } from '../store.js';
@@ -136,7 +136,7 @@ class MovePlan {
     const result = await engine.commit([...fencesOf(call), ...guards, ...writes], call);
     const { succeeded, revision, index, entries = [] } = result;
     if (succeeded) {
-      if (tooLong) keyBytes(tooLong.to, engine);
+      if (tooLong) throw keyTooLong(tooLong.to.length, engine.keyBytesMax);
       const moved = renames.map((rename) => this.#entryOf(rename, revision));
       const isLeft = hasMore || (!isExact && (await this.#hasKeys()));
       return { succeeded, revision, index, moved, hasMore: isLeft };
@@ -192,5 +192,5 @@ class MovePlan {
 
 function writesOf({ entry, from, to }: Rename): StoreOperation[] {
   const expiry = { ttlMs: undefined, leaseId: entry.leaseId, keepTtl: false };
-  return [{ kind: 'delete', span: spanOfKey(from) }, setOf(to, entry.value, expiry)];
+  return [setOf(to, entry.value, expiry), { kind: 'delete', span: spanOfKey(from) }];
 }

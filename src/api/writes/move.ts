@@ -1,5 +1,6 @@
 /** `move` of an atomic write: which arguments it accepts, and what all engines share. */
 import { checkOption, group, invalidOption, type Option, whole } from '../../options/options.js';
+import { beginsWith, isMovable, moveKeysMax, overlap } from '../../protocol/prefix.js';
 import type { Codec } from '../codec.js';
 import { type KeyOptions, keyBytes, keyText } from '../key-range.js';
 import type { Move, StoreOperation } from '../operation.js';
@@ -7,11 +8,8 @@ import type { Value } from '../store.js';
 
 const head = group<{ readonly prefix: unknown; readonly limit: number }>({
   prefix: { expected: 'a key', accept: (prefix) => prefix } as Option<unknown>,
-  limit: whole({ min: 1, max: 1_024 }),
+  limit: whole({ min: 1, max: moveKeysMax }),
 });
-
-/** The records of `once` begin so, and all that balsa keeps for itself in etcd. */
-const ownPrefix = Uint8Array.of(0xff, 0xff, 0xff);
 
 /** Throws `RAFT_INVALID_OPTION` or `RAFT_KEY_TOO_LONG`. */
 export function moveOf(range: unknown, target: unknown, { keyBytesMax }: KeyOptions): Move {
@@ -50,16 +48,7 @@ export function movedValue(codec: Codec, bytes: Uint8Array): Value {
 
 function prefixOf(prefix: unknown, options: KeyOptions & { readonly name: string }): Uint8Array {
   const bytes = keyBytes(prefix, options);
-  if (!overlap(bytes, ownPrefix)) return bytes;
+  if (isMovable(bytes)) return bytes;
   const found = 'covers keys that begin with the bytes ff ff ff';
   throw invalidOption(options.name, found, 'another prefix; these keys are taken');
-}
-
-function overlap(one: Uint8Array, other: Uint8Array): boolean {
-  return beginsWith(one, other) || beginsWith(other, one);
-}
-
-function beginsWith(key: Uint8Array, prefix: Uint8Array): boolean {
-  for (let at = prefix.length - 1; at >= 0; at -= 1) if (key[at] !== prefix[at]) return false;
-  return true;
 }

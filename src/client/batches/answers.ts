@@ -224,7 +224,7 @@ function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
     case outcome.resultLost:
       return resultLost(`${machineValue(bytes)}`, revision);
     default:
-      if (code >= outcome.ok && code <= outcome.repeated) return undefined;
+      if (code >= outcome.ok && code <= outcome.keyTooLong) return undefined;
       // Nobody knows what this outcome means.
       return new RaftError('RAFT_BROKEN_INVARIANT', `outcome ${outcomeName(code)}`, {
         details: { outcome: batch.failedOutcome },

@@ -34,6 +34,7 @@ export interface HoldingsParts {
 export interface HoldingRequest {
   readonly options: BatchOptions;
   readonly ttlMs: number;
+  readonly reserveBytes?: number | undefined;
   /** `undefined`: the caller waits without a limit. */
   readonly timeoutMs?: number | undefined;
 }
@@ -60,13 +61,15 @@ export class Holdings {
     this.#owner = new EncodedValue(Buffer.from(parts.core.owner));
   }
 
-  lease({ options, ttlMs }: HoldingRequest): Promise<Lease> {
+  lease(request: HoldingRequest): Promise<Lease> {
+    const { options, ttlMs } = request;
     const { core, tickets, clock } = this.#parts;
     const ticket = tickets.take();
     const holding = this.#holdingOf(ticket);
     const own = withoutSignal(options);
     const sinceMs = options.sinceMs ?? clock.nowMs();
-    const again = (): Promise<Lease> => this.lease({ options: { ...options, sinceMs }, ttlMs });
+    const again = (): Promise<Lease> =>
+      this.lease({ ...request, options: { ...options, sinceMs } });
     return this.#wait<Lease>(holding, options, ({ succeed, fail }) => {
       let isAnswered = false;
       let hasLapsed = false;
@@ -76,7 +79,7 @@ export class Holdings {
       };
       core.lapses.watch(ticket, { ttlMs, onLapse });
       const send = (): Promise<CommandAnswer> =>
-        core.writes.add(own, op.lease, core.owner, undefined, [ttlMs, ticket]);
+        core.writes.add(own, op.lease, core.owner, undefined, this.#argumentsOf(request, ticket));
       this.#opened(holding, send).then(({ bytes }) => {
         core.lapses.look();
         isAnswered = true;
@@ -91,7 +94,8 @@ export class Holdings {
    * A free lock needs no timer, because its write has the same time limit as the call. A timer is
    * set only for a wait in the line.
    */
-  lock(name: string, { options, ttlMs, timeoutMs }: HoldingRequest): Promise<Lock> {
+  lock(name: string, request: HoldingRequest): Promise<Lock> {
+    const { options, ttlMs, timeoutMs } = request;
     const { core, tickets, clock } = this.#parts;
     const ticket = tickets.take();
     const holding = this.#holdingOf(ticket);
@@ -100,7 +104,7 @@ export class Holdings {
     const sinceMs = isPatient ? undefined : (options.sinceMs ?? clock.nowMs());
     const endMs = (sinceMs ?? 0) + (timeoutMs ?? 0);
     const again = (): Promise<Lock> =>
-      this.lock(name, { options: { ...options, sinceMs }, ttlMs, timeoutMs });
+      this.lock(name, { ...request, options: { ...options, sinceMs } });
     const late = (): unknown => notFree(name, timeoutMs ?? 0);
     return this.#wait<Lock>(holding, options, ({ succeed, fail, failAfter }) => {
       let isAnswered = false;
@@ -130,7 +134,7 @@ export class Holdings {
         fail(core.isStopped ? stopped('rejected') : lockLost(name));
       });
       const send = (): Promise<CommandAnswer> =>
-        core.writes.add(own, op.lock, name, this.#owner, [ttlMs, ticket]);
+        core.writes.add(own, op.lock, name, this.#owner, this.#argumentsOf(request, ticket));
       this.#opened(holding, send, isPatient).then(
         ({ bytes }) => {
           if (!mayGoOn()) return;
@@ -158,6 +162,12 @@ export class Holdings {
   #again<T>(holding: Holding, begin: () => Promise<T>): Promise<T> {
     giveUp(holding);
     return begin();
+  }
+
+  /** An old host gets no reserve, because a later release may replay its log. */
+  #argumentsOf({ ttlMs, reserveBytes }: HoldingRequest, ticket: number): number[] {
+    const hasReserve = reserveBytes !== undefined && !this.#parts.core.hasOldHost();
+    return hasReserve ? [ttlMs, ticket, reserveBytes] : [ttlMs, ticket];
   }
 
   #holdingOf(ticket: number): Holding {

@@ -2,7 +2,7 @@
  * The way of every write of the embedded engine: its guards and operations become commands, which
  * share a batch with other calls. The state machine decides them together (`store/commands/commit.ts`).
  *
- *     op.atomic | locks | other guards | operations | op.once
+ *     op.atomic | locks | other guards | operations | op.once or op.move
  *
  * A commit of one operation is that command alone, with its guard among its arguments.
  */
@@ -24,6 +24,7 @@ import {
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, batchHeaderBytes, op } from '../../protocol/command.js';
 import { codecNames, onceNotes, storedRecord } from '../../protocol/once-record.js';
+import { moveBytesMax } from '../../protocol/prefix.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { CommandEncoder } from '../command-encoder.js';
@@ -52,7 +53,6 @@ export class CommitSender implements Decider {
   }
 
   decides(write: CalledWrite): boolean {
-    if (write.operations.at(-1)?.kind === 'move') return false;
     if (!this.#core.hasOldHost()) return true;
     if (write.use) return false;
     return write.operations.every(isBasic) || codeOfOne(write) === op.cas;
@@ -86,13 +86,17 @@ export class CommitSender implements Decider {
     for (const one of operations) {
       byteLength += commandBytesMax + bytesOf(one);
       if (one.kind === 'check' || one.kind === 'value' || one.kind === 'expire') values += 1;
+      if (one.kind === 'move') values += Math.ceil(moveBytesMax / engine.valueBytesMax);
     }
+    const isAlone = hasOldHost();
+    // A later release replays the log of an old host, and would then find a meaning in the reserve.
+    const reserveBytes = isAlone ? undefined : call.reserveBytes;
+    const numbers = reserveBytes === undefined ? [parts] : [parts, reserveBytes];
     const encode = (writer: BatchWriter): boolean =>
-      writer.add(op.atomic, '', undefined, [parts]) &&
+      writer.add(op.atomic, '', undefined, numbers) &&
       operations.every((one) => this.#add(writer, one, byteLength)) &&
       (!use || this.#addOnce(writer, use, method, record as Uint8Array));
-    const sent = new SentCommit(write, 1 + parts, engine.codec);
-    const isAlone = hasOldHost();
+    const sent = new SentCommit(write, 1 + parts, engine);
     return writes.addCommit(options, {
       code: op.atomic,
       encode,
@@ -121,7 +125,7 @@ export class CommitSender implements Decider {
       code,
       key: code === op.cas || code === op.deleteSpan ? '' : key,
       encode,
-      sent: new SentCommit(write, 1, engine.codec),
+      sent: new SentCommit(write, 1, engine),
       byteLength: 0,
       values: code === op.expire ? 1 : 0,
       isAlone: false,
@@ -162,7 +166,7 @@ export class CommitSender implements Decider {
           encoder.ttlArguments(one.ttlMs),
         );
       case 'move':
-        return false;
+        return writer.addBytes(op.move, one.from, one.to, [one.limit, writer.keyBytesMax]);
       case 'expire':
         return writer.add(op.expire, one.key, undefined, encoder.ttlArguments(one.ttlMs));
     }

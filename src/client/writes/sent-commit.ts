@@ -1,13 +1,15 @@
 /** A commit that waits for its answer, and what the answer means. It keeps none of the values. */
-import type { Codec } from '../../api/codec.js';
-import { keyText } from '../../api/key-range.js';
+import { type Codec, codecs } from '../../api/codec.js';
+import { keyText, keyTooLong } from '../../api/key-range.js';
 import type { StoreOperation } from '../../api/operation.js';
 import { leaseEnded, lockNotHeld, notANumber } from '../../api/refusal.js';
 import type { StoreEntry } from '../../api/store.js';
+import type { EngineOptions } from '../../api/store-methods.js';
 import type { CalledWrite } from '../../api/writes/commits.js';
+import { movedValue, moveIn } from '../../api/writes/move.js';
 import type { OnceUse } from '../../api/writes/once.js';
 import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.js';
-import type { RaftError } from '../../errors.js';
+import { orNothing, type RaftError } from '../../errors.js';
 import { numberAt } from '../../protocol/number.js';
 import { outcome } from '../../protocol/outcome.js';
 import { type CommandAnswer, entriesOf, entryThere } from '../batches/answers.js';
@@ -21,13 +23,21 @@ export class SentCommit implements CommitCallState {
   readonly #method: WriteMethod;
   readonly #use: OnceUse | undefined;
   readonly #codec: Codec;
+  readonly #keyBytesMax: number;
+  readonly #hasMove: boolean;
   /** By operation: its error, if it is the one that the store refuses. */
   #refusals: (Refusal | undefined)[] | undefined;
 
-  constructor(write: Omit<CalledWrite, 'call'>, commands: number, codec: Codec) {
+  constructor(
+    write: Omit<CalledWrite, 'call'>,
+    commands: number,
+    { codec, keyBytesMax }: Pick<EngineOptions, 'codec' | 'keyBytesMax'>,
+  ) {
     const { method, operations } = write;
     this.commands = commands;
-    this.needsParts = method === 'increment' || isDeletion(method);
+    this.#hasMove = moveIn(operations) !== undefined;
+    this.#keyBytesMax = keyBytesMax;
+    this.needsParts = this.#hasMove || method === 'increment' || isDeletion(method);
     this.#method = method;
     this.#use = write.use;
     this.#codec = codec;
@@ -51,6 +61,7 @@ export class SentCommit implements CommitCallState {
       code === outcome.done ||
       (code === outcome.absent && method === 'delete')
     ) {
+      if (this.#hasMove) return this.#moved(whole, parts.at(-1) as CommandAnswer);
       if (method === 'increment')
         return { succeeded: true, revision, index, total: totalIn(parts) };
       if (isDeletion(method))
@@ -67,13 +78,32 @@ export class SentCommit implements CommitCallState {
       const refusal = this.#refusals?.at(at);
       if (refusal) throw refusal();
     }
+    if (code === outcome.keyTooLong) {
+      throw keyTooLong((parts.at(-1) as CommandAnswer).bytes.readDoubleLE(), this.#keyBytesMax);
+    }
     const checks = parts.filter((part) => part.outcome === outcome.mismatch);
     // The many entries of an atomic write may lack their values.
     const entries = checks.map((check) =>
       method === 'atomic' ? entriesOf(check.bytes, this.#codec)[0] : entryThere(check, this.#codec),
     );
-    return { succeeded: false, revision, index, entries };
+    const failure = { succeeded: false, revision, index, entries };
+    return this.#hasMove ? { ...failure, moved: [], hasMore: false } : failure;
   }
+
+  #moved({ revision, index }: CommandAnswer, { bytes }: CommandAnswer): Outcome {
+    const moved = movedIn(bytes, this.#codec);
+    return { succeeded: true, revision, index, moved, hasMore: bytes.readDoubleLE() === 1 };
+  }
+}
+
+/** Only a value that cannot be decoded takes the slow way. */
+function movedIn(bytes: Buffer, codec: Codec): StoreEntry[] {
+  return (
+    orNothing(() => entriesOf(bytes, codec, 8)) ??
+    entriesOf(bytes, codecs.bytes, 8).map((entry) => {
+      return { ...entry, value: movedValue(codec, entry.value as Uint8Array) };
+    })
+  );
 }
 
 function refusalOf(operation: StoreOperation): Refusal | undefined {

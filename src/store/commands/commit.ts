@@ -1,13 +1,13 @@
 /**
  * A commit: all of its commands are judged first, and then all are done, or none.
  *
- *     op.atomic | locks | other guards | operations | op.once
+ *     op.atomic | locks | other guards | operations | op.once or op.move
  *
  * The loops stand outside the generator, where they run faster. Each returns false if it has to
- * pause, or has come to a span, and goes on at the reader when it is called again.
+ * pause, or has come to a span or a move, and goes on at the reader when it is called again.
  */
-import type { AnswerWriter } from '../../protocol/answer.js';
-import { type BatchReader, op } from '../../protocol/command.js';
+import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
+import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { numberAt } from '../../protocol/number.js';
 import { onceNotes } from '../../protocol/once-record.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
@@ -17,8 +17,10 @@ import { explain } from '../queries/explain.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { changeKey, deleteSpan, isNew, isSpanUnchanged, problemWith } from './key-commands.js';
+import { type Head, headOf, lengthening, moveKeys } from './move-command.js';
 import { isUsed, keepRecord, notes, recordOfFailure, recordOfSuccess } from './once-command.js';
 import { answerFull, exceeds, leaseBytes } from './quota.js';
+import { addGrowth, fitsReserve } from './reserve.js';
 
 /** What is known of the commands so far. */
 interface Progress {
@@ -26,6 +28,11 @@ interface Progress {
   readonly othersLeft: number;
   /** No limit of the store is within the reach of this batch. */
   readonly hasRoom: boolean;
+  readonly reserveBytes: number | undefined;
+  /** There is no room, unless the reserve has some. */
+  needsReserve: boolean;
+  /** What the move takes. */
+  head: Head | undefined;
   /** New keys. They are counted only if the room may not be enough. */
   added: number;
   problem: Outcome | undefined;
@@ -45,8 +52,8 @@ export function* doCommit(state: State, batch: BatchReader, answer: AnswerWriter
   const { contents, budget } = state;
   const { records } = contents;
   const { place, commandsLeft, partCount } = batch;
-  const hasRoom = hasRoomFor(batch, contents);
-  const progress = progressOf(commandsLeft - partCount, hasRoom);
+  const progress = progressOf(batch, contents);
+  const { hasRoom } = progress;
   // Only a lack of room can stop a `set` without arguments.
   if (hasRoom && partCount > 0 && batch.isFollowedBy(op.set, partCount)) {
     records.revision += 1;
@@ -60,9 +67,16 @@ export function* doCommit(state: State, batch: BatchReader, answer: AnswerWriter
     if (looks && !(yield* isSpanUnchanged(contents, batch, budget))) {
       progress.problem = outcome.mismatch;
     }
+    if (isMoveOf(batch, progress) && progress.problem === undefined) {
+      judgeMove(contents, batch, progress, yield* headOf(contents, batch, budget));
+    }
     if (budget.spend()) yield;
   }
   batch.returnTo(place, commandsLeft);
+  if (progress.needsReserve && progress.problem === undefined) {
+    judgeReserve(state, batch, progress);
+    batch.returnTo(place, commandsLeft);
+  }
   if (progress.problem !== undefined) {
     if (progress.problem === outcome.full) answerFull(state, answer);
     else answer.push(progress.problem);
@@ -83,10 +97,15 @@ export function* doCommit(state: State, batch: BatchReader, answer: AnswerWriter
   answer.fill(whole, progress.isChanged ? outcome.ok : outcome.done);
 }
 
-function progressOf(othersLeft: number, hasRoom: boolean): Progress {
+function progressOf(atomic: BatchReader, contents: Contents): Progress {
+  const { reserveBytes } = atomic;
+  const needsReserve = reserveBytes !== undefined && atomic.has(commandFlag.isFull);
   return {
-    othersLeft,
-    hasRoom,
+    othersLeft: atomic.commandsLeft - atomic.partCount,
+    hasRoom: !needsReserve && hasRoomFor(atomic, contents),
+    reserveBytes,
+    needsReserve,
+    head: undefined,
     added: 0,
     problem: undefined,
     isLockLost: false,
@@ -107,6 +126,11 @@ function isOnceOf(batch: BatchReader, { othersLeft }: Progress): boolean {
   return batch.op === op.once && batch.commandsLeft === othersLeft;
 }
 
+/** In any other place than the last one, `op.move` is refused. */
+function isMoveOf(batch: BatchReader, { othersLeft }: Progress): boolean {
+  return batch.op === op.move && batch.commandsLeft === othersLeft;
+}
+
 /** Whether the store has room even if each command adds a key, and all bytes are data. */
 function hasRoomFor(batch: BatchReader, { records, keysMax, bytesMax }: Contents): boolean {
   const wanted = records.byteLength + (batch.batchEnd - batch.batchStart) + leaseBytes;
@@ -125,7 +149,7 @@ function setAll({ contents, budget }: State, batch: BatchReader, progress: Progr
 
 function judge({ contents, budget }: State, batch: BatchReader, progress: Progress): boolean {
   while (nextPart(batch, progress)) {
-    if (batch.op === op.checkSpan) return false;
+    if (batch.op === op.checkSpan || isMoveOf(batch, progress)) return false;
     if (isOnceOf(batch, progress)) judgeOnce(contents, batch, progress);
     // It may stand for `op.once`, so a failed guard is no result either.
     else if (batch.op === op.full) progress.problem = outcome.full;
@@ -138,9 +162,40 @@ function judge({ contents, budget }: State, batch: BatchReader, progress: Progre
 function judgePart(contents: Contents, part: BatchReader, progress: Progress): void {
   progress.problem = problemWithPart(contents, part, progress.added);
   if (!progress.hasRoom && isNew(contents, part)) progress.added += 1;
+  if (progress.problem === outcome.full) lackRoom(progress);
   if (progress.problem === undefined) return;
   progress.isLockLost = part.op === op.checkLock;
   if (isCheck(part)) progress.failedKey = contents.keyOf(part);
+}
+
+function judgeMove(
+  { records, bytesMax }: Contents,
+  move: BatchReader,
+  progress: Progress,
+  head: Head | undefined,
+): void {
+  progress.head = head;
+  const added = head ? lengthening(move, head) : 0;
+  if (head === undefined) progress.problem = outcome.refused;
+  else if (head.tooLongBytes > 0) progress.problem = outcome.keyTooLong;
+  else if (added > 0 && records.byteLength + added > Math.min(bytesMax, stateBytesMax)) {
+    lackRoom(progress);
+  }
+}
+
+/** With a reserve, the verdict waits for the end: a later command may free the room. */
+function lackRoom(progress: Progress): void {
+  progress.needsReserve = progress.reserveBytes !== undefined;
+  progress.problem = progress.needsReserve ? undefined : outcome.full;
+}
+
+function judgeReserve({ contents, budget }: State, batch: BatchReader, progress: Progress): void {
+  const growth = { bytes: 0, keys: 0 };
+  while (nextPart(batch, progress)) {
+    addGrowth(growth, contents, batch, progress.head);
+    budget.spend();
+  }
+  if (!fitsReserve(contents, growth, progress.reserveBytes ?? 0)) progress.problem = outcome.full;
 }
 
 /** A repeat gets the first result, whatever has become of the keys since. */
@@ -186,7 +241,9 @@ function refuse(
   while (nextPart(batch, progress)) {
     const isOnce = isOnceOf(batch, progress);
     if (isRepeat ? isOnce : isCheck(batch)) explain(contents, outcome.mismatch, batch, answer);
-    else answer.push(problemWith(contents, batch) ?? outcome.refused);
+    else if (isMoveOf(batch, progress) && progress.problem === outcome.keyTooLong) {
+      answer.push(outcome.keyTooLong, numbersAsBytes(progress.head?.tooLongBytes ?? 0));
+    } else answer.push(problemWith(contents, batch) ?? outcome.refused);
     if (isOnce && progress.problem === outcome.recorded) {
       contents.records.revision += 1;
       keepRecord(contents, batch, time, progress.record);
@@ -208,6 +265,13 @@ function change(
     if (isOnceOf(batch, progress)) {
       keepRecord(contents, batch, time, completed(batch, progress));
       answer.push(asPart(outcome.ok, progress));
+    } else if (isMoveOf(batch, progress)) {
+      const head = progress.head as Head;
+      moveKeys(contents, batch, head);
+      answer.push(
+        asPart(head.keys.length > 0 ? outcome.ok : outcome.done, progress),
+        contents.result,
+      );
     } else {
       const code = changeKey(contents, batch, time);
       progress.total = contents.result ?? progress.total;

@@ -296,6 +296,11 @@ function sum(contents: Contents, command: BatchReader): number | undefined {
   return number !== undefined && Number.isFinite(number + by) ? number + by : undefined;
 }
 
+/** The length of the value after an increment. */
+export function incrementedBytes(contents: Contents, command: BatchReader): number {
+  return numberLike(command.bytes[command.keyEnd], sum(contents, command) ?? 0).length;
+}
+
 function increment(contents: Contents, command: BatchReader, time: StoreTime): Outcome {
   const { bytes, keyStart, keyEnd } = command;
   const number = numberLike(bytes[keyEnd], sum(contents, command) ?? 0);

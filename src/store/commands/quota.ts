@@ -25,7 +25,10 @@ export const leaseBytes = 128;
 /** The commands that have a key and its new value. */
 const valueOps: readonly number[] = [op.set, op.update, op.cas, op.increment, op.once];
 
-/** Whether the command at the reader may make the store larger. A full store accepts all others. */
+/**
+ * Whether the command at the reader may make the store larger. A full store accepts all others, and
+ * a lease whose `reserveBytes` pays for it.
+ */
 export function mayAdd(command: BatchReader): boolean {
   switch (command.op) {
     case op.set:
@@ -33,10 +36,12 @@ export function mayAdd(command: BatchReader): boolean {
     case op.once:
     case op.expire:
     case op.increment:
-    case op.lease:
-    case op.lock:
+    case op.move:
     case op.stage:
       return true;
+    case op.lease:
+    case op.lock:
+      return !(command.argument(2) >= leaseBytes);
     case op.cas:
       return !command.has(commandFlag.deletes);
     case op.command:

@@ -26,6 +26,8 @@ const sharedBytesMax = 1_024;
 
 export class KeyBlock {
   count = 0;
+  /** If true, all its keys are deleted. The reverse need not hold. */
+  isDeleted = false;
   readonly #ordering: Ordering;
   /** Head and address of each key. */
   #pairs: Uint32Array;
@@ -82,6 +84,7 @@ export class KeyBlock {
     this.#pairs[2 * this.count + 1] = key;
     this.count += 1;
     this.#headless += 1;
+    this.isDeleted = false;
   }
 
   /** Adds a key at its rank. */
@@ -95,6 +98,7 @@ export class KeyBlock {
     pairs[2 * at] = head;
     pairs[2 * at + 1] = key;
     this.count = count + 1;
+    this.isDeleted = false;
   }
 
   /** Puts a key in the place of another one. It must have the same rank. */

@@ -22,6 +22,8 @@ export class KeyOrder {
   readonly #blocks: KeyBlock[] = [];
   /** The first key of each block. */
   #firsts: KeyBlock;
+  /** Whether a block was ever marked as deleted. */
+  #hasMarks = false;
 
   constructor(ordering: Ordering) {
     this.#ordering = ordering;
@@ -73,6 +75,41 @@ export class KeyOrder {
     }
     position.at -= 1;
     return this.#blocks[position.block]?.keyAt(position.at) ?? 0;
+  }
+
+  /**
+   * Moves a position past deleted keys, which stay until their history is forgotten. It may pass
+   * `end`. It looks into one block at most, and returns false if it has to be called again.
+   *
+   * A block of only such keys is marked. So they are read once, however often a range is asked for
+   * its first key.
+   */
+  passDeleted(
+    position: KeyPosition,
+    end: KeyPosition,
+    isDeleted: (key: Address) => boolean,
+  ): boolean {
+    const blocks = this.#blocks;
+    while (position.block < end.block && blocks[position.block]?.isDeleted) {
+      position.block += 1;
+      position.at = 0;
+    }
+    const block = blocks[position.block];
+    if (block === undefined || !isBefore(position, end)) return true;
+    const isWhole = position.at === 0;
+    for (; position.at < block.count; position.at += 1) {
+      if (!isDeleted(block.keyAt(position.at))) return true;
+    }
+    if (isWhole) block.isDeleted = true;
+    this.#hasMarks ||= isWhole;
+    position.block += 1;
+    position.at = 0;
+    return false;
+  }
+
+  /** A key that was deleted has a value again. */
+  revive(key: Address): void {
+    if (this.#hasMarks) (this.#blocks[this.seek(key).block] as KeyBlock).isDeleted = false;
   }
 
   /** Adds a key if it comes after all others, as keys often do. False if it does not. */

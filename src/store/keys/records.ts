@@ -284,6 +284,13 @@ export class Records extends KeyView<Pages> {
     return isBefore(start, end) ? this.#order.next(start) : 0;
   }
 
+  /** Drops deleted keys from the start. False if there may be more; see `KeyOrder.passDeleted`. */
+  passDeleted({ start, end }: KeyCursor): boolean {
+    return this.#order.passDeleted(start, end, this.#isDeleted);
+  }
+
+  readonly #isDeleted = (key: Address): boolean => this.newest(key) === 0;
+
   /** Fills `keys` with the first keys, and gets their newest versions into the caches. */
   take(range: KeyCursor, keys: Uint32Array): number {
     const { words } = this.memory;
@@ -374,6 +381,7 @@ export class Records extends KeyView<Pages> {
       bytesBefore !== deleted && (words[2 * before + 7] !== 0 || (floats[before + 2] ?? 0) < 0);
     if (bytesBefore === deleted || valueBytes === deleted) {
       const change = Number(valueBytes !== deleted) - Number(bytesBefore !== deleted);
+      if (change > 0 && before !== 0) this.#order.revive(key);
       this.size += change;
       this.byteLength += change * (versionHeadBytes + (words[2 * key + 1] ?? 0));
     }

@@ -68,6 +68,37 @@ test.serial('a full store refuses every call that adds data', async (t) => {
   t.deepEqual(await cluster.get('file/0'), value);
 });
 
+test.serial('a full store accepts the calls whose reserveBytes pay for them', async (t) => {
+  await using cluster = await createCluster({ ...small, size: 1, storeBytesMax: 2 ** 13 });
+  await untilFull((at) => cluster.set(`file/${at}`, 0));
+  await cluster.atomic().set('ballast', value).commit({ reserveBytes: 20_000 });
+  const finish = (tx) => {
+    tx.delete('file/0');
+    tx.increment('done');
+  };
+  const move = (to: string) => cluster.atomic().move({ prefix: 'file/', limit: 2 }, to);
+
+  await t.throwsAsync(cluster.transaction(finish), full);
+  await cluster.transaction(finish, { reserveBytes: 0 });
+  await move('same/').commit();
+  await t.throwsAsync(move('longer/').commit(), full);
+  await t.throwsAsync(move('longer/').commit({ reserveBytes: 3 }), full);
+  await cluster.withLock(
+    'mover',
+    (locked) =>
+      locked.atomic().move({ prefix: 'file/', limit: 2 }, 'longer/').commit({ reserveBytes: 4 }),
+    { reserveBytes: 128 },
+  );
+  await t.throwsAsync(cluster.lease({ reserveBytes: 127 }), full);
+  await cluster.lease({ reserveBytes: 128 });
+  const count = (tx) => tx.increment('done');
+  await t.throwsAsync(cluster.transaction(count, { once: 'x', reserveBytes: 0 }), full);
+  await cluster.transaction(count, { once: 'x', reserveBytes: 200 });
+
+  t.is(await cluster.get('done'), 2);
+  t.is(await cluster.count({ prefix: 'longer/' }), 2);
+});
+
 test.serial('a store that is full of records of once says so, and can be emptied', async (t) => {
   await using cluster = await createCluster({ ...small, size: 1, storeBytesMax: 2 ** 13 });
   const write = (at: number) => cluster.set('key', 1, { once: `${at}`.padEnd(500, '.') });
