@@ -20,6 +20,7 @@ export const failedSeeds = {
   'store histories': [],
   'silent holders': [],
   'simulated programs': [],
+  queue: [],
   'lease reads': [],
   'order of writes': [],
   'failing disks': [],

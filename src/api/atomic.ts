@@ -18,6 +18,7 @@ import {
   bytesOfWrite,
   checkCount,
   type SizeLimits,
+  type StoreTraits,
   tooLarge,
   type WriteLimits,
 } from './write-limits.js';
@@ -28,6 +29,8 @@ import { setOf } from './writes/write.js';
 export interface AtomicEngine extends WriteLimits {
   readonly options: MethodOptions;
   readonly keyBytesMax: number;
+  /** Only etcd has none. */
+  readonly hasSessions?: boolean;
 }
 
 /** What `increment` adds. */
@@ -64,6 +67,12 @@ export class AtomicWrite implements BalsaAtomic {
   get sizeLimits(): SizeLimits {
     const { valueBytesMax, writeBytesMax } = this.#engine;
     return { valueBytesMax, writeBytesMax };
+  }
+
+  /** For `traitsOf`. */
+  get traits(): StoreTraits {
+    const { codec, operationsMax, hasSessions } = this.#engine;
+    return { ...this.sizeLimits, codec, operationsMax, isEtcd: !hasSessions };
   }
 
   check(

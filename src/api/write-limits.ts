@@ -21,6 +21,11 @@ export interface WriteLimits extends SizeLimits {
   readonly outstanding: OutstandingBytes;
 }
 
+/** What the queue has to know of a store, beyond its methods. */
+export interface StoreTraits extends Omit<WriteLimits, 'outstanding'> {
+  readonly isEtcd: boolean;
+}
+
 /** No cluster accepts more. */
 const highest: SizeLimits = { valueBytesMax: 2 ** 24, writeBytesMax: 2 ** 24 };
 
@@ -31,6 +36,11 @@ const highest: SizeLimits = { valueBytesMax: 2 ** 24, writeBytesMax: 2 ** 24 };
 export function sizeLimitsOf(store: Store | PromiseLike<Store>): SizeLimits {
   const write = 'atomic' in store ? (store.atomic() as { sizeLimits?: SizeLimits }) : undefined;
   return write?.sizeLimits ?? highest;
+}
+
+/** Asks an atomic write, as `sizeLimitsOf` does. `undefined` if balsa has not opened the store. */
+export function traitsOf(store: Store): StoreTraits | undefined {
+  return (store.atomic() as { traits?: StoreTraits }).traits;
 }
 
 /** The bytes of the value of an operation, if it has one. */

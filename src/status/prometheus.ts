@@ -1,14 +1,8 @@
 /** The metrics of a cluster in the text format of Prometheus. */
+import { type Figure, familyOf, quoted } from './prometheus-text.js';
 import type { ClusterMetrics, ClusterStatus, NodeMetrics, NodeStatus } from './status.js';
 
 type Node = NodeMetrics & Pick<NodeStatus, 'state' | 'id' | 'isLearner' | 'isDiverged'>;
-
-/** Name, help and value. A name that ends in `_total` is a counter, any other one a gauge. */
-type Figure<Subject> = readonly [
-  name: string,
-  help: string,
-  of: (subject: Subject) => number | undefined,
-];
 
 const nodeFigures: readonly Figure<Node>[] = [
   ['up', 'Whether the node runs: 1 or 0.', ({ state }) => Number(state === 'running')],
@@ -66,23 +60,4 @@ export function prometheusText(
     ...clusterFigures.map((figure) => familyOf('balsa_', figure, [whole])),
     ...nodeFigures.map((figure) => familyOf('balsa_node_', figure, nodes)),
   ].join('');
-}
-
-function familyOf<Subject>(
-  prefix: string,
-  [name, help, of]: Figure<Subject>,
-  measured: readonly { readonly labels: readonly string[]; readonly subject: Subject }[],
-): string {
-  const full = prefix + name;
-  const samples = measured.flatMap(({ labels, subject }) => {
-    const list = labels.length === 0 ? '' : `{${labels.join(',')}}`;
-    const value = of(subject);
-    return value === undefined ? [] : [`${full}${list} ${value}`];
-  });
-  const type = name.endsWith('_total') ? 'counter' : 'gauge';
-  return [`# HELP ${full} ${help}`, `# TYPE ${full} ${type}`, ...samples, ''].join('\n');
-}
-
-function quoted(label: string): string {
-  return `"${label.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')}"`;
 }

@@ -114,6 +114,17 @@ export const importTable: ImportTable = {
     'errors',
     'options',
   ],
+  // So does the queue. No module of the database knows of it.
+  queue: [
+    'api (types)',
+    'api/write-limits',
+    'api/write-outcome',
+    'protocol/encoding/json-writer',
+    'status/prometheus-text',
+    'errors',
+    'options',
+    'time',
+  ],
   // The laboratory imports the database, never the reverse.
   'lab/faults': [
     'cluster/membership/plan',

@@ -1,0 +1,209 @@
+/** Adds jobs: within a transaction, or in commits that the calls of one moment share. */
+
+import type { BalsaTransaction } from '../api/balsa-store.js';
+import { failureOf } from '../api/write-outcome.js';
+import { isRaftError, RaftError } from '../errors.js';
+import { newToken } from './ambient.js';
+import { JobWriter, Room } from './changes.js';
+import { isRank, rankOf } from './keys.js';
+import type { Ledger } from './ledger.js';
+import type { JobRecord, SizedBody } from './records.js';
+import type { AddResult } from './types.js';
+
+/** A job that has no rank yet. */
+export interface NewJob extends SizedBody {
+  readonly priority: number;
+  readonly fields: Pick<JobRecord, 'id' | 'addedAt' | 'dueAt' | 'schedule'>;
+  readonly isDelayed: boolean;
+}
+
+/** Jobs that commit together. One with an id of the user is alone in its part. */
+interface Part {
+  readonly jobs: readonly NewJob[];
+  readonly operations: number;
+  readonly bytes: number;
+}
+
+interface Call extends Part {
+  readonly resolve: (results: AddResult[]) => void;
+  readonly reject: (reason: unknown) => void;
+}
+
+/** What a new job takes beside its data: in a commit, and in the memory of a call that waits. */
+const jobBytes = 400;
+
+const waitingBytesMax = 128 * 2 ** 20;
+
+export class Adder {
+  readonly #ledger: Ledger;
+  readonly #token = newToken();
+  #serial = 0;
+  #calls: Call[] = [];
+  #waitingBytes = 0;
+  #isSending = false;
+  #lastRead: Promise<unknown> = Promise.resolve();
+  #nextRead: Promise<number> | undefined;
+
+  constructor(ledger: Ledger) {
+    this.#ledger = ledger;
+  }
+
+  /** Only a single job may have an id. */
+  async add(jobs: readonly NewJob[], tx: BalsaTransaction | undefined): Promise<AddResult[]> {
+    const id = jobs[0]?.fields.id;
+    // A job that has its rank as its id may have no key `id/ID`.
+    if (id !== undefined && isRank(id)) {
+      const found = await this.#ledger.find(id);
+      if (found && found.record.id === undefined) return [{ id, added: false }];
+    }
+    if (tx) return await this.#addWithin(tx, jobs);
+    const results: AddResult[] = [];
+    try {
+      for (const part of this.#partsOf(jobs)) results.push(...(await this.#send(part)));
+    } catch (error) {
+      throw jobs.length > 1 ? withCount(error, results.length) : error;
+    }
+    return results;
+  }
+
+  /** Writes a job behind all that were added before `position` was read. Returns its id. */
+  write(writer: JobWriter, job: NewJob, position: number): string {
+    const { body, fields, priority, isDelayed } = job;
+    const rank = rankOf(priority, position, this.#serial++, this.#token);
+    const id = fields.id ?? rank;
+    const record = isDelayed ? { ...body, ...fields, id } : { ...body, ...fields };
+    writer.add(rank, { state: isDelayed ? 'delayed' : 'waiting', record });
+    return id;
+  }
+
+  /** The position is read outside of the transaction, so two that add jobs do not conflict. */
+  async #addWithin(tx: BalsaTransaction, jobs: readonly NewJob[]): Promise<AddResult[]> {
+    const id = jobs[0]?.fields.id;
+    const position = await this.#position();
+    if (id !== undefined) {
+      const key = `${this.#ledger.prefix}id/${id}`;
+      const exists = (await tx.get(key)) !== undefined;
+      // Another call in the same transaction may have taken the id during that read.
+      const taken = takenIn.get(tx) ?? new Set();
+      if (exists || taken.has(key)) return [{ id, added: false }];
+      takenIn.set(tx, taken.add(key));
+    }
+    const writer = new JobWriter(this.#ledger, tx);
+    const results = jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
+    writer.count();
+    return results;
+  }
+
+  /** One read at a time, so later calls never get a lower position. */
+  #position(): Promise<number> {
+    this.#nextRead ??= this.#lastRead.then(() => {
+      const read = this.#ledger.position();
+      this.#nextRead = undefined;
+      this.#lastRead = read.catch(() => {});
+      return read;
+    });
+    return this.#nextRead;
+  }
+
+  *#partsOf(jobs: readonly NewJob[]): Generator<Part> {
+    for (let start = 0; start < jobs.length; ) {
+      const room = new Room(this.#ledger);
+      let [end, operations, bytes] = [start, 0, 0];
+      for (let job = jobs[end]; job !== undefined; job = jobs[++end]) {
+        const keys = job.isDelayed || job.fields.id !== undefined ? 2 : 1;
+        if (!room.take(keys, job.bytes + jobBytes)) break;
+        operations += keys;
+        bytes += job.bytes + jobBytes;
+      }
+      yield { jobs: jobs.slice(start, end), operations, bytes };
+      start = end;
+    }
+  }
+
+  #send(part: Part): Promise<AddResult[]> {
+    if (this.#waitingBytes + part.bytes > waitingBytesMax) throw overloaded();
+    this.#waitingBytes += part.bytes;
+    return new Promise((resolve, reject) => {
+      this.#calls.push({ ...part, resolve, reject });
+      if (!this.#isSending) void this.#sendAll();
+    });
+  }
+
+  /** One commit at a time keeps the order of the calls on every engine. */
+  async #sendAll(): Promise<void> {
+    this.#isSending = true;
+    while (this.#calls.length > 0) {
+      let calls: Call[] = [];
+      try {
+        const position = await this.#position();
+        calls = this.#takeCalls();
+        while (calls.length > 0) calls = await this.#commit(calls, position);
+      } catch (error) {
+        for (const { reject } of calls) reject(error);
+        // Each would wait for the same timeout, or overtake a write that may still be done.
+        const refusal = failureOf(error, 'rejected');
+        for (const { reject } of this.#calls.splice(0)) reject(refusal);
+        this.#waitingBytes = 0;
+      }
+    }
+    this.#isSending = false;
+  }
+
+  /** As many as fit into a commit. */
+  #takeCalls(): Call[] {
+    const room = new Room(this.#ledger);
+    const end = this.#calls.findIndex(({ operations, bytes }) => !room.take(operations, bytes));
+    const calls = this.#calls.splice(0, end < 0 ? this.#calls.length : end);
+    for (const { bytes } of calls) this.#waitingBytes -= bytes;
+    return calls;
+  }
+
+  /** Resolves to the calls that have to be sent again, because the id of another one was taken. */
+  async #commit(calls: readonly Call[], position: number): Promise<Call[]> {
+    const { store, prefix } = this.#ledger;
+    const write = store.atomic();
+    const writer = new JobWriter(this.#ledger, write);
+    const ids = new Set<string>();
+    const results = calls.map(({ jobs }) => {
+      const id = jobs[0]?.fields.id;
+      if (id !== undefined && ids.has(id)) return [{ id, added: false }];
+      if (id !== undefined) {
+        ids.add(id);
+        write.check({ key: `${prefix}id/${id}` });
+      }
+      return jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
+    });
+    writer.count();
+    const { succeeded, entries = [] } = await write.commit();
+    const taken = new Set([...ids].filter((_, at) => entries[at] !== undefined));
+    return calls.filter(({ jobs, resolve }, at) => {
+      const id = jobs[0]?.fields.id;
+      if (succeeded) resolve(results[at] as AddResult[]);
+      else if (id !== undefined && taken.has(id)) resolve([{ id, added: false }]);
+      else return true;
+      return false;
+    });
+  }
+}
+
+/** The keys of the ids that the jobs of a run of a transaction have got. */
+const takenIn = new WeakMap<BalsaTransaction, Set<string>>();
+
+function overloaded(): RaftError {
+  const message = `more than ${waitingBytesMax} bytes of jobs wait to be added; await some first`;
+  return new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
+}
+
+/** After the first part, the same call would add jobs twice. So it is not `rejected`. */
+function withCount(error: unknown, addedCount: number): unknown {
+  if (!isRaftError(error)) return error;
+  const { code, message, details } = error;
+  if (addedCount === 0) {
+    const settle = (): ReturnType<RaftError['settle']> => error.settle();
+    return new RaftError(code, message, { details: { ...details, addedCount }, settle });
+  }
+  return new RaftError(code, `the first ${addedCount} jobs were added, but then: ${message}`, {
+    cause: error,
+    details: { ...details, outcome: 'unknown', addedCount },
+  });
+}

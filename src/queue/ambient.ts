@@ -1,0 +1,54 @@
+/**
+ * Time and chance. The queue is code of the user's program, so it takes them from there, and not
+ * from a `Clock` or a `Prng`. Then `simulate` makes them follow the seed.
+ */
+import { randomBytes } from 'node:crypto';
+import timers from 'node:timers';
+import { unfaked } from '../time/real-timers.js';
+
+export type Cancel = () => void;
+
+/** `simulate` makes these virtual all the same. */
+const setRealTimeout = unfaked(timers, 'setTimeout');
+const clearRealTimeout = unfaked(timers, 'clearTimeout');
+
+/** The wall clock, in ms since 1970. */
+export function nowMs(): number {
+  return Date.now();
+}
+
+/** From 0 up to, but not including, 1. */
+export function random(): number {
+  return Math.random();
+}
+
+/** Names a worker, or whoever adds jobs. */
+export function newToken(): string {
+  return randomBytes(6).toString('hex');
+}
+
+/** For a time that the user has chosen. Fake timers control it. */
+export function after(ms: number, callback: () => void): Cancel {
+  const timer = setTimeout(callback, ms);
+  return () => clearTimeout(timer);
+}
+
+/** For a pause of the queue's own. Fake timers must not stall a worker. */
+export function afterReal(ms: number, callback: () => void): Cancel {
+  const timer = setRealTimeout(callback, ms);
+  return () => clearRealTimeout(timer);
+}
+
+/** Resolves after a time, or earlier if the signal is aborted. */
+export function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      cancel();
+      signal.removeEventListener('abort', end);
+      resolve();
+    };
+    const cancel = afterReal(ms, end);
+    signal.addEventListener('abort', end);
+    if (signal.aborted) end();
+  });
+}

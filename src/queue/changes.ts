@@ -1,0 +1,193 @@
+/** Every write of a job: it enters a state, leaves one, or both, together with the counters. */
+
+import type { BalsaAtomic } from '../api/balsa-store.js';
+import type { Value } from '../api/store.js';
+import { nowMs, random } from './ambient.js';
+import { timePart } from './keys.js';
+import type { CountedState, Ledger, StoredJob } from './ledger.js';
+import { brief, headBytes, type JobRecord } from './records.js';
+import type { JobError } from './types.js';
+
+/** Where a job goes. */
+export interface Target {
+  readonly state: CountedState;
+  readonly record: JobRecord;
+}
+
+/** Without a target, the job is removed. */
+export interface Change {
+  readonly job: StoredJob;
+  readonly to?: Target;
+}
+
+/** What an atomic write and a transaction have in common. */
+interface Writer {
+  set(key: string, value: Value): unknown;
+  delete(key: string): unknown;
+  increment(key: string, by: number): unknown;
+}
+
+/** So much data keeps a commit short. A larger job has a commit of its own. */
+const commitBytesMax = 256 * 1_024;
+
+/** Each counter may take one operation, and so may the key of a worker or of a schedule. */
+const otherOperations = 8;
+
+/** A job gains little on its way, so a full store lets it go on. New jobs get no reserve. */
+export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 20 };
+
+const backoffMsMax = 86_400_000;
+
+/** Writes jobs. Call `count` after the last one. */
+export class JobWriter {
+  readonly #ledger: Ledger;
+  readonly #writer: Writer;
+  readonly #counts = new Map<string, number>();
+
+  constructor(ledger: Ledger, writer: Writer) {
+    this.#ledger = ledger;
+    this.#writer = writer;
+  }
+
+  add(rank: string, to: Target): void {
+    const { prefix, records } = this.#ledger;
+    this.#writer.set(prefix + this.#enter(rank, to), records.toValue(to.record));
+  }
+
+  change({ job, to }: Change): void {
+    this.#writer.delete(job.key);
+    this.#depart(job);
+    if (to) this.add(job.rank, to);
+    else if (job.record.id !== undefined || job.state === 'failed') {
+      this.#writer.delete(`${this.#ledger.prefix}id/${job.id}`);
+    }
+  }
+
+  /** For a record that the caller moves as it is. Returns its new key. */
+  relocate(job: StoredJob, to: Target): string {
+    this.#depart(job);
+    return this.#ledger.prefix + this.#enter(job.rank, to);
+  }
+
+  count(): void {
+    const { prefix, shard } = this.#ledger;
+    for (const [name, by] of this.#counts) {
+      this.#writer.increment(`${prefix}meta/${name}-${shard}`, by);
+    }
+  }
+
+  #enter(rank: string, { state, record }: Target): string {
+    const { prefix, records } = this.#ledger;
+    const time = state === 'failed' ? nowMs() : (record.dueAt ?? record.addedAt);
+    const path = state === 'waiting' ? `waiting/${rank}` : `${state}/${timePart(time)}/${rank}`;
+    if (record.id !== undefined)
+      this.#writer.set(`${prefix}id/${record.id}`, records.toValue(path));
+    this.#note(`entered/${state}`);
+    return path;
+  }
+
+  #depart({ state }: StoredJob): void {
+    this.#note(`departed/${state === 'active' ? 'waiting' : state}`);
+  }
+
+  #note(counter: string): void {
+    this.#counts.set(counter, (this.#counts.get(counter) ?? 0) + 1);
+  }
+}
+
+/** What is left of one commit. Its first job always fits. */
+export class Room {
+  operations: number;
+  #bytes: number;
+  #isEmpty = true;
+
+  constructor({ traits, records }: Ledger) {
+    this.operations = traits.operationsMax - otherOperations;
+    this.#bytes = Math.min(commitBytesMax, records.bytesMax);
+  }
+
+  /** `bytes`: of the values. Returns false, and takes nothing, if they do not fit. */
+  take(operations: number, bytes: number): boolean {
+    const fits = operations <= this.operations && bytes <= this.#bytes;
+    if (!fits && !this.#isEmpty) return false;
+    this.operations -= operations;
+    this.#bytes -= bytes;
+    this.#isEmpty = false;
+    return true;
+  }
+}
+
+/** An atomic write with the first of some changes. */
+export interface Batch {
+  readonly write: BalsaAtomic;
+  /** How many of the changes it has: at least one, if there is one. */
+  readonly count: number;
+  /** How many operations a claim may add. None beside a record: on etcd it sends records, too. */
+  readonly operationsLeft: number;
+}
+
+/** It fails as a whole if one of its jobs has changed since it was read. */
+export function batchOf(ledger: Ledger, changes: readonly Change[]): Batch {
+  const { store, records } = ledger;
+  const write = store.atomic();
+  const writer = new JobWriter(ledger, write);
+  const room = new Room(ledger);
+  let count = 0;
+  for (const { job, to: wanted } of changes) {
+    const to = wanted && fitted(ledger, wanted);
+    const bytes = to ? records.sizeOf(to.record) : 0;
+    // The store may have been restarted with a lower `valueBytesMax`. Only `move` can help then.
+    const isTooLarge = bytes > records.bytesMax;
+    if (!room.take(isTooLarge ? Infinity : 3, bytes + headBytes)) break;
+    count += 1;
+    write.check(job);
+    if (to && isTooLarge) {
+      // Its attempts cannot be counted, so it gets no further one.
+      const state = to.state === 'delayed' ? 'failed' : to.state;
+      write.move({ prefix: job.key, limit: 1 }, writer.relocate(job, { ...to, state }));
+    } else writer.change(to ? { job, to } : { job });
+  }
+  writer.count();
+  const hasRecord = changes.slice(0, count).some(({ to }) => to);
+  return { write, count, operationsLeft: hasRecord ? 0 : room.operations };
+}
+
+/** Commits changes in batches. Resolves to false as soon as somebody else was faster. */
+export async function commitAll(ledger: Ledger, changes: readonly Change[]): Promise<boolean> {
+  for (let rest = changes; rest.length > 0; ) {
+    const { write, count } = batchOf(ledger, rest);
+    if (!(await write.commit(reserve)).succeeded) return false;
+    rest = rest.slice(count);
+  }
+  return true;
+}
+
+/** The job with some other fields, in another state. */
+export function moved(job: StoredJob, state: CountedState, fields?: Partial<JobRecord>): Change {
+  return { job, to: { state, record: { ...job.record, id: job.id, ...fields } } };
+}
+
+/** An attempt has failed. `threw`: the next one has to wait. `lost`: the job may be the cause. */
+export function afterFailure(
+  job: StoredJob,
+  error: JobError,
+  how: 'threw' | 'lost' | 'interrupted',
+): Change {
+  const { attempts: before = 0, losses = 0, attemptsMax, backoffMs } = job.record;
+  const fields = { attempts: before + 1, ...(how === 'lost' && { losses: losses + 1 }) };
+  if (fields.attempts >= attemptsMax) return moved(job, 'failed', { ...fields, error });
+  const grownMs = Math.min(
+    backoffMs * 2 ** Math.min(before, 40),
+    Math.max(backoffMs, backoffMsMax),
+  );
+  const pauseMs = how === 'threw' ? Math.ceil(grownMs * (1 + random() / 2)) : 0;
+  const next = { ...fields, error: brief(error), dueAt: nowMs() + pauseMs };
+  return moved(job, pauseMs > 0 ? 'delayed' : 'waiting', next);
+}
+
+/** Beside large data, an error has to be short. */
+function fitted({ records }: Ledger, to: Target): Target {
+  const { state, record } = to;
+  if (record.error === undefined || records.sizeOf(record) <= records.bytesMax) return to;
+  return { state, record: { ...record, error: brief(record.error) } };
+}

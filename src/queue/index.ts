@@ -1,0 +1,56 @@
+/**
+ * `balsa/queue`: a job queue whose jobs commit with the data. It stands on the public store, so it
+ * works embedded, shared, on etcd and in `simulate`.
+ */
+import type { BalsaStore } from '../api/balsa-store.js';
+import type { Value } from '../api/store.js';
+import { type StoreTraits, traitsOf } from '../api/write-limits.js';
+import { checkOption, checkOptions, invalidValue } from '../options/options.js';
+import { Ledger } from './ledger.js';
+import { metricsOf, namesIn, prometheusOf } from './metrics.js';
+import { nameOption, queueOptions } from './options.js';
+import { StoreQueue } from './queue.js';
+import type { Queue, QueueOptions } from './types.js';
+
+export type * from './types.js';
+
+/**
+ * Opens the queue of this name, which has up to 128 bytes. It reads and writes nothing, and needs
+ * no closing. All threads and processes of the store see the same jobs.
+ *
+ * @example
+ * const mails = openQueue<Mail>(store, 'mails');
+ * await mails.add({ to: 'ann@example.com' });
+ * const worker = mails.work((job) => send(job.data), { concurrency: 8 });
+ */
+export function openQueue<T = Value>(
+  store: BalsaStore,
+  name: string,
+  options: QueueOptions = {},
+): Queue<T> {
+  const traits = checkStore(store);
+  const ledger = new Ledger(store, checkOption(nameOption, 'name', name), traits);
+  return new StoreQueue<T>(ledger, checkOptions(queueOptions, options));
+}
+
+/** The names of the queues that have had a job, a schedule or a worker since their last `clear`. */
+export async function listQueues(store: BalsaStore): Promise<string[]> {
+  checkStore(store);
+  return await namesIn(store);
+}
+
+/** The metrics of all queues as text for Prometheus. Append it to that of the store. */
+export async function queuePrometheus(store: BalsaStore): Promise<string> {
+  const traits = checkStore(store);
+  const queues = [];
+  for (const name of await namesIn(store)) {
+    queues.push({ name, ...(await metricsOf(new Ledger(store, name, traits))) });
+  }
+  return prometheusOf(queues);
+}
+
+function checkStore(store: BalsaStore): StoreTraits {
+  const traits = typeof store?.lease === 'function' ? traitsOf(store) : undefined;
+  if (traits) return traits;
+  throw invalidValue('store', store, 'a store of balsa; await the result of openStore');
+}

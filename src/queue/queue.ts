@@ -1,0 +1,168 @@
+/** The methods of a queue. They check their arguments, and leave the rest to the other files. */
+
+import { orNothing } from '../errors.js';
+import { anyList, callback, checkOption, group, invalidValue } from '../options/options.js';
+import { Adder, type NewJob } from './adder.js';
+import { nowMs } from './ambient.js';
+import { type Change, commitAll, moved } from './changes.js';
+import { priorityIn, timeIn } from './keys.js';
+import type { Ledger, StoredJob } from './ledger.js';
+import { metricsOf } from './metrics.js';
+import * as tables from './options.js';
+import { declare, readSchedules, undeclare } from './schedules.js';
+import type * as api from './types.js';
+import { QueueWorker } from './worker/worker.js';
+
+const known = {
+  add: group(tables.addOptions, {}),
+  addMany: group(tables.addManyOptions, {}),
+  work: group(tables.workOptions, {}),
+  schedule: group(tables.scheduleOptions, {}),
+  page: group(tables.pageOptions, {}),
+};
+
+export class StoreQueue<T> implements api.Queue<T> {
+  readonly name: string;
+  readonly #ledger: Ledger;
+  readonly #adder: Adder;
+  readonly #failedMax: number;
+
+  constructor(ledger: Ledger, { failedMax }: Required<api.QueueOptions>) {
+    this.name = ledger.name;
+    this.#ledger = ledger;
+    this.#adder = new Adder(ledger);
+    this.#failedMax = failedMax;
+  }
+
+  async add(data: T, options?: api.AddOptions): Promise<api.AddResult> {
+    const call = checkOption(known.add, '', options);
+    const [result] = await this.#adder.add(this.#newJobs([data], call, call.id), call.tx);
+    return result as api.AddResult;
+  }
+
+  async addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
+    const all = checkOption(anyList<T>('a list with the data of each job'), 'list', list);
+    const call = checkOption(known.addMany, '', options);
+    return (await this.#adder.add(this.#newJobs(all, call), call.tx)).map(({ id }) => id);
+  }
+
+  work(handler: api.JobHandler<T>, options?: api.WorkOptions): api.Worker<T> {
+    checkOption(callback, 'handler', handler);
+    const { concurrency, leaseTtlMs } = checkOption(known.work, '', options);
+    return new QueueWorker<T>({
+      ledger: this.#ledger,
+      adder: this.#adder,
+      handler: handler as api.JobHandler,
+      concurrency,
+      // Only etcd needs renewals. Elsewhere the time passes only for a worker that is dead or cut off.
+      leaseTtlMs: leaseTtlMs ?? (this.#ledger.traits.isEtcd ? 10_000 : 1_000),
+      failedMax: this.#failedMax,
+    });
+  }
+
+  async schedule(name: string, cron: string, options?: api.ScheduleOptions<T>): Promise<void> {
+    checkOption(tables.nameOption, 'name', name);
+    await declare(this.#ledger, { name, cron }, checkOption(known.schedule, '', options));
+  }
+
+  async unschedule(name: string): Promise<boolean> {
+    return await undeclare(this.#ledger, checkOption(tables.nameOption, 'name', name));
+  }
+
+  async schedules(): Promise<api.ScheduleInfo[]> {
+    return (await readSchedules(this.#ledger)).map(({ name, record }) => {
+      return { name, cron: record.cron, timeZone: record.timeZone, nextAt: record.nextAt };
+    });
+  }
+
+  counts(): Promise<api.JobCounts> {
+    return this.#ledger.counts();
+  }
+
+  metrics(): Promise<api.QueueMetrics> {
+    return metricsOf(this.#ledger);
+  }
+
+  async job(id: string): Promise<api.JobInfo<T> | undefined> {
+    const job = await this.#ledger.find(checkOption(tables.idOption, 'id', id));
+    return job && this.#infoOf(job);
+  }
+
+  async jobs(state: api.JobState, options?: api.PageOptions): Promise<api.JobPage<T>> {
+    const prefix = `${checkOption(tables.stateOption, 'state', state)}/`;
+    const { limit, after } = checkOption(known.page, '', options);
+    if (after !== undefined && !after.startsWith(prefix)) {
+      throw invalidValue('after', after, `the next of a page of ${state} jobs`);
+    }
+    const found = await this.#ledger.jobs({ prefix, gt: after, limit: limit + 1 });
+    const last = found.length > limit ? found[limit - 1] : undefined;
+    const jobs = found.slice(0, limit).map((job) => this.#infoOf(job));
+    return { jobs, next: last && this.#ledger.pathOf(last.key) };
+  }
+
+  retry(id: string): Promise<boolean> {
+    return this.#change(id, (job) => {
+      const dueAt = nowMs();
+      if (job.state === 'failed') return moved(job, 'waiting', { dueAt, attempts: 0, losses: 0 });
+      return job.state === 'delayed' ? moved(job, 'waiting', { dueAt }) : undefined;
+    });
+  }
+
+  remove(id: string): Promise<boolean> {
+    return this.#change(id, async (job) => {
+      const runs = job.state === 'active' && (await this.#ledger.workers()).includes(job.group);
+      return runs ? undefined : { job };
+    });
+  }
+
+  async clear(): Promise<void> {
+    await this.#ledger.store.delete({ prefix: this.#ledger.prefix });
+  }
+
+  #newJobs(list: readonly T[], call: tables.CheckedAddMany, id?: string): NewJob[] {
+    const { priority, delayMs } = call;
+    const [addedAt, isDelayed] = [nowMs(), delayMs > 0];
+    const fields = {
+      addedAt,
+      ...(id !== undefined && { id }),
+      ...(isDelayed && { dueAt: addedAt + delayMs }),
+    };
+    return list.map((data) => {
+      const { body, bytes } = this.#ledger.records.bodyOf(data, call);
+      return { body, bytes, priority, fields, isDelayed };
+    });
+  }
+
+  /** Decides again if the job has moved meanwhile. */
+  async #change(
+    id: string,
+    decide: (job: StoredJob) => Promise<Change | undefined> | Change | undefined,
+  ): Promise<boolean> {
+    checkOption(tables.idOption, 'id', id);
+    for (;;) {
+      const job = await this.#ledger.find(id);
+      const change = job && (await decide(job));
+      if (change === undefined) return false;
+      if (await commitAll(this.#ledger, [change])) return true;
+    }
+  }
+
+  #infoOf(job: StoredJob): api.JobInfo<T> {
+    const { id, state, rank, record } = job;
+    const { attempts = 0, attemptsMax, addedAt, dueAt = addedAt, error, schedule } = record;
+    return {
+      id,
+      state,
+      // Data that this Node.js cannot create must not hide the other jobs.
+      data: orNothing(() => this.#ledger.records.dataOf<T>(record)) as T,
+      priority: priorityIn(rank),
+      attempts,
+      attemptsMax,
+      addedAt,
+      dueAt,
+      failedAt: state === 'failed' ? timeIn(job) : undefined,
+      error,
+      schedule,
+    };
+  }
+}

@@ -1,0 +1,128 @@
+/** What a queue stores of a job, and how that becomes a value under each codec. */
+import type { Codec } from '../api/codec.js';
+import type { Value } from '../api/store.js';
+import type { StoreTraits } from '../api/write-limits.js';
+import { orNothing, packError, RaftError } from '../errors.js';
+import { jsonToBytes } from '../protocol/encoding/json-writer.js';
+import type { CheckedJob } from './options.js';
+import type { JobError } from './types.js';
+
+/** What all attempts of a job, and all jobs of a schedule, have in common. */
+export interface JobBody {
+  /** Encoded by itself: only the handler pays for reading it, or fails if it cannot. */
+  readonly data?: Uint8Array | string;
+  readonly attemptsMax: number;
+  readonly backoffMs: number;
+  readonly timeoutMs?: number;
+}
+
+/** A field that is absent is 0, or has the value that its comment names. */
+export interface JobRecord extends JobBody {
+  /** Default: the rank. A job that has this field also has the key `id/ID`. */
+  readonly id?: string;
+  readonly addedAt: number;
+  /** Default: `addedAt`. */
+  readonly dueAt?: number;
+  /** Those that have failed. */
+  readonly attempts?: number;
+  /** Those among them whose worker was lost. */
+  readonly losses?: number;
+  readonly error?: JobError;
+  readonly schedule?: string;
+}
+
+/** A body, and a bound on the bytes of a new record with it. */
+export interface SizedBody {
+  readonly body: JobBody;
+  readonly bytes: number;
+}
+
+/** What a record may take beside its data, if it has a brief error. */
+export const headBytes = 1_024;
+
+/** etcd refuses a request of 1.5 MiB. A job just below that could be added, but never claimed. */
+const etcdBytesMax = 2 ** 20;
+
+export class Records {
+  /** Of one record. A commit needs room for the keys, too. */
+  readonly bytesMax: number;
+  readonly #codec: Codec;
+  /** The codec `bytes` stores no objects, so the queue writes JSON. */
+  readonly #isRaw: boolean;
+  readonly #hasBytes: boolean;
+
+  constructor({ codec, valueBytesMax, writeBytesMax, isEtcd }: StoreTraits) {
+    const commitBytes = writeBytesMax - Math.min(16_384, writeBytesMax / 4);
+    this.bytesMax = Math.min(valueBytesMax, commitBytes, isEtcd ? etcdBytesMax : Infinity);
+    this.#codec = codec;
+    this.#isRaw = orNothing(() => codec.encode(0)) === undefined;
+    this.#hasBytes = orNothing(() => codec.encode(0n)) !== undefined;
+  }
+
+  /** Copies the data. Throws `RAFT_VALUE_TOO_LARGE` and `RAFT_VALUE_NOT_CLONEABLE`. */
+  bodyOf(data: Value, { attemptsMax, backoffMs, timeoutMs }: CheckedJob): SizedBody {
+    const options = { attemptsMax, backoffMs, ...(timeoutMs !== undefined && { timeoutMs }) };
+    if (data === undefined) return { body: options, bytes: 0 };
+    const bytesMax = Math.floor(this.bytesMax - Math.min(headBytes, this.bytesMax / 4));
+    if (this.#hasBytes) {
+      const encoded = this.#codec.encode(data, bytesMax);
+      return { body: { data: encoded, ...options }, bytes: encoded.length };
+    }
+    const json = jsonToBytes(data, bytesMax).toString();
+    return { body: { data: json, ...options }, bytes: jsonToBytes(json, bytesMax).length };
+  }
+
+  dataOf<T>({ data }: JobBody): T {
+    if (data === undefined) return data as T;
+    return typeof data === 'string' ? JSON.parse(data) : (this.#codec.decode(data) as T);
+  }
+
+  toValue(record: object | string): Value {
+    return this.#isRaw ? jsonToBytes(record) : record;
+  }
+
+  fromValue<T>(value: Value): T {
+    return this.#isRaw ? JSON.parse(Buffer.from(value as Uint8Array).toString()) : (value as T);
+  }
+
+  sizeOf(record: object): number {
+    return this.#encode(record).length;
+  }
+
+  areEqual(one: object, other: object): boolean {
+    return Buffer.compare(this.#encode(one), this.#encode(other)) === 0;
+  }
+
+  #encode(record: object): Uint8Array {
+    return this.#codec.encode(this.toValue(record));
+  }
+}
+
+/** What a job keeps of anything that was thrown. */
+export function jobErrorOf(thrown: unknown): JobError {
+  const packed = orNothing(() => packError(thrown));
+  const { name, message, code, stack } = packed ?? { name: 'Error', message: '' };
+  // `packError` says little about a plain object, which many libraries throw.
+  const said = orNothing(() => Object(thrown).message);
+  return {
+    name: cut(name, 64),
+    message: cut(typeof said === 'string' && stack === undefined ? said : message, 2_000),
+    ...(code !== undefined && { code: cut(code, 64) }),
+    ...(stack !== undefined && { stack: cut(stack, 4_000) }),
+  };
+}
+
+/** For a job that will run again: there may be millions of those. */
+export function brief({ stack: _, message, ...rest }: JobError): JobError {
+  return { ...rest, message: cut(message, 200) };
+}
+
+/** The reason for a job that its worker no longer has. */
+export function lost(why: string): RaftError {
+  return new RaftError('RAFT_LEASE_ENDED', why, { details: { outcome: 'rejected' } });
+}
+
+function cut(text: unknown, lengthMax: number): string {
+  const whole = orNothing(() => String(text)) ?? '';
+  return whole.length > lengthMax ? `${whole.slice(0, lengthMax - 1)}…` : whole;
+}

@@ -1,0 +1,263 @@
+/** The public face of a queue. docs/guide/queues.md explains it. */
+import type { BalsaTransaction } from '../api/balsa-store.js';
+import type { Value } from '../api/store.js';
+
+/** The options of `openQueue`. */
+export interface QueueOptions {
+  /** How many failed jobs are kept. The workers remove the oldest ones beyond that. */
+  readonly failedMax?: number;
+}
+
+/** How a job is run. */
+export interface JobOptions {
+  /** Due jobs with a higher priority start first. It may be negative. */
+  readonly priority?: number;
+  /** The job is failed after so many attempts. */
+  readonly attemptsMax?: number;
+  /** The pause before the second attempt. It doubles up to a day, and gets up to 50 % of jitter. */
+  readonly backoffMs?: number;
+  /** An attempt fails with `RAFT_TIMEOUT` after this time. */
+  readonly timeoutMs?: number;
+}
+
+/** The options of `addMany`. They apply to each job. */
+export interface AddManyOptions extends JobOptions {
+  /** A running transaction of the queue's store. The job exists if and when that commits. */
+  readonly tx?: BalsaTransaction<never>;
+  /** The job is due after this time. */
+  readonly delayMs?: number;
+}
+
+/** The options of `add`. */
+export interface AddOptions extends AddManyOptions {
+  /** No job is added while one with this id exists, in any state. Up to 256 bytes. */
+  readonly id?: string;
+}
+
+/** What `add` resolves to. */
+export interface AddResult {
+  /** The id of the job: yours, or a generated one. */
+  readonly id: string;
+  /** False if a job with this id exists. That job stays as it is. */
+  readonly added: boolean;
+}
+
+/** The options of `work`. */
+export interface WorkOptions {
+  /** How many jobs run at the same time. */
+  readonly concurrency?: number;
+  /** The TTL of the worker's lease: it loses its jobs if it is cut off for so long. */
+  readonly leaseTtlMs?: number;
+}
+
+/** The options of `schedule`, and of the jobs that it adds. */
+export interface ScheduleOptions<T = Value> extends JobOptions {
+  /** An IANA time zone, such as `Europe/Berlin`. */
+  readonly timeZone?: string;
+  /** The data of each job. */
+  readonly data?: T;
+}
+
+/** Which page of jobs to read. */
+export interface PageOptions {
+  /** The most jobs of the page. */
+  readonly limit?: number;
+  /** The `next` of the page before. */
+  readonly after?: string | undefined;
+}
+
+/** The options of `Worker.close`. */
+export interface CloseOptions {
+  /** Ends the wait: the running jobs are aborted, and their attempts count as failed. */
+  readonly signal?: AbortSignal;
+}
+
+/** One attempt at a job, as its handler sees it. */
+export interface Job<T = Value> {
+  /** The same in every attempt. Use it as the idempotency key of effects outside the store. */
+  readonly id: string;
+  /** A copy of what was added. */
+  readonly data: T;
+  /** The number of this attempt, from 1. */
+  readonly attempt: number;
+  /** The number of the last attempt. */
+  readonly attemptsMax: number;
+  /** When the job was added, in ms since 1970. For the job of a schedule, its due time. */
+  readonly addedAt: number;
+  /** The name of the schedule that has added the job, if one has. */
+  readonly schedule: string | undefined;
+  /** Aborted when the job is lost or out of time, or when `close` gives up waiting for it. */
+  readonly signal: AbortSignal;
+  /**
+   * Runs a transaction that also completes the job, and resolves to what the code returns. It
+   * commits at most once, in all attempts together. Rejects with the reason of `signal` if the
+   * worker no longer has the job.
+   */
+  finish<R>(code: (tx: BalsaTransaction) => Promise<R> | R): Promise<R>;
+}
+
+/** Works on a job. If it returns, the job is completed. If it throws, the attempt has failed. */
+export type JobHandler<T = Value> = (job: Job<T>) => unknown;
+
+/** The arguments of the listeners of a worker, by event. */
+export interface WorkerEvents<T = Value> {
+  /** A call of the store has failed, or jobs were lost. Without a listener, it is a warning. */
+  error: [error: Error];
+  /** An attempt has thrown or run out of time. */
+  failed: [job: Job<T>, error: unknown];
+  /** The worker has stopped: by `close`, or because its store was closed. */
+  close: [];
+}
+
+/** Runs the jobs of a queue until it is closed. It is an `EventEmitter`. */
+export interface Worker<T = Value> extends AsyncDisposable {
+  /** Adds a listener. */
+  on<E extends keyof WorkerEvents>(event: E, listener: (...args: WorkerEvents<T>[E]) => void): this;
+  /** Adds a listener for the next such event. */
+  once<E extends keyof WorkerEvents>(
+    event: E,
+    listener: (...args: WorkerEvents<T>[E]) => void,
+  ): this;
+  /** Removes a listener. */
+  off<E extends keyof WorkerEvents>(
+    event: E,
+    listener: (...args: WorkerEvents<T>[E]) => void,
+  ): this;
+  /**
+   * Starts no more jobs, and waits for those that run. It also resolves if the signal ends that
+   * wait. Closing twice is allowed.
+   */
+  close(options?: CloseOptions): Promise<void>;
+}
+
+/** Where a job is. A completed job is removed. */
+export type JobState = 'waiting' | 'delayed' | 'active' | 'failed';
+
+/** How many jobs a queue has in each state. */
+export type JobCounts = Readonly<Record<JobState, number>>;
+
+/** What to watch of a queue. */
+export interface QueueMetrics extends JobCounts {
+  /** For how long the oldest due job has waited for a worker, in ms. 0 if none waits. */
+  readonly oldestDueMs: number;
+}
+
+/** What a job keeps of an error. Long texts are cut. */
+export interface JobError {
+  /** Such as `TypeError`. */
+  readonly name: string;
+  /** The message, or what else was thrown. */
+  readonly message: string;
+  /** The code, if the error had one. A lost worker gives `RAFT_LEASE_ENDED`. */
+  readonly code?: string;
+  /** The stack trace. Only a failed job has it. */
+  readonly stack?: string;
+}
+
+/** A job as it is stored. Times are in ms since 1970. */
+export interface JobInfo<T = Value> {
+  /** For `job`, `retry` and `remove`. */
+  readonly id: string;
+  /** Where the job is. */
+  readonly state: JobState;
+  /** What was added. */
+  readonly data: T;
+  /** A higher one starts first. */
+  readonly priority: number;
+  /** How many attempts have failed. */
+  readonly attempts: number;
+  /** The job is failed after so many attempts. */
+  readonly attemptsMax: number;
+  /** When it was added. */
+  readonly addedAt: number;
+  /** When its newest attempt became due, or will. */
+  readonly dueAt: number;
+  /** When its last attempt failed, if the job is failed. */
+  readonly failedAt: number | undefined;
+  /** Why its newest attempt has failed. */
+  readonly error: JobError | undefined;
+  /** The name of the schedule that has added it. */
+  readonly schedule: string | undefined;
+}
+
+/** A page of jobs. */
+export interface JobPage<T = Value> {
+  /** Waiting jobs in the order of their start, delayed and failed ones by time. */
+  readonly jobs: readonly JobInfo<T>[];
+  /** Give it as `after` to get the next page. `undefined` on the last one. */
+  readonly next: string | undefined;
+}
+
+/** A schedule as it is stored. */
+export interface ScheduleInfo {
+  /** The name that it was declared by. */
+  readonly name: string;
+  /** Its pattern. */
+  readonly cron: string;
+  /** The time zone of the pattern. */
+  readonly timeZone: string;
+  /** Its next due time, in ms since 1970. It is in the past if no worker has run since then. */
+  readonly nextAt: number;
+}
+
+/** A job queue in a store. `T` is the type of the jobs' data, which only the compiler checks. */
+export interface Queue<T = Value> {
+  /** The name that it was opened by. */
+  readonly name: string;
+
+  /**
+   * Adds a job. The data is copied within the call. Rejects as a write of the store does.
+   *
+   * @example
+   * await store.transaction(async (tx) => {
+   *   tx.set('order/7', order);
+   *   await mails.add({ to: order.email }, { tx });
+   * });
+   */
+  add(data: T, options?: AddOptions): Promise<AddResult>;
+
+  /**
+   * Adds jobs in the order of the list, and resolves to their ids. Bad data adds none. A long list
+   * takes several commits: if one fails, `details.addedCount` says how many jobs came before it.
+   */
+  addMany(list: Iterable<T>, options?: AddManyOptions): Promise<string[]>;
+
+  /** Starts a worker. It also adds the jobs of the queue's schedules. */
+  work(handler: JobHandler<T>, options?: WorkOptions): Worker<T>;
+
+  /**
+   * Stores a schedule, or replaces the one of this name. Each due time adds one job, as long as
+   * the queue has a worker. The pattern has five fields, or six with seconds first.
+   */
+  schedule(name: string, cron: string, options?: ScheduleOptions<T>): Promise<void>;
+
+  /** Deletes a schedule, but not the jobs that it has added. Resolves to false if there is none. */
+  unschedule(name: string): Promise<boolean>;
+
+  /** Lists the schedules by name. */
+  schedules(): Promise<ScheduleInfo[]>;
+
+  /** Counts the jobs of each state. Its time does not grow with the jobs that wait. */
+  counts(): Promise<JobCounts>;
+
+  /** The counts, and the age of the oldest due job. */
+  metrics(): Promise<QueueMetrics>;
+
+  /** Reads a job. Resolves to `undefined` if it is completed, removed or unknown. */
+  job(id: string): Promise<JobInfo<T> | undefined>;
+
+  /** Reads a page of the jobs in one state. */
+  jobs(state: JobState, options?: PageOptions): Promise<JobPage<T>>;
+
+  /**
+   * Makes a failed or delayed job due now. A failed one gets all its attempts again. Resolves to
+   * false for any other job.
+   */
+  retry(id: string): Promise<boolean>;
+
+  /** Removes a job. Resolves to false if there is none, or if a living worker runs it. */
+  remove(id: string): Promise<boolean>;
+
+  /** Deletes all jobs and schedules. The workers lose their running jobs, and continue. */
+  clear(): Promise<void>;
+}

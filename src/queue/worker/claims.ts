@@ -1,0 +1,189 @@
+/**
+ * The jobs that a worker has. One commit at a time ends those that are done, and claims as many as
+ * there are free slots. So nothing is claimed in advance, and busy workers share their commits.
+ */
+
+import type { BalsaAtomic, MoveResult, MovingAtomic } from '../../api/balsa-store.js';
+import { nowMs } from '../ambient.js';
+import { batchOf, type Change, commitAll, moved, reserve } from '../changes.js';
+import type { Ledger, StoredJob } from '../ledger.js';
+import { Attempt, type AttemptParts, takenOver } from './attempt.js';
+import type { Presence } from './presence.js';
+import { Task } from './task.js';
+
+export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
+  readonly concurrency: number;
+  /** From then on, no job starts. */
+  readonly closing: AbortSignal;
+}
+
+/** On etcd, a claimed job takes two writes of the commit. */
+const operationsOfClaim = 2;
+
+/** A job that has lost so many workers may be what kills them, or may only have run beside that. */
+const suspectLosses = 2;
+
+/** Such jobs start this far apart while they run, so that one does not take the others with it. */
+const suspectGapMs = 1_000;
+
+/** `drain` gives up on a store that fails so often in a row. */
+const drainFailuresMax = 3;
+
+export class Claims {
+  readonly #parts: AttemptParts & ClaimParts;
+  readonly #ledger: Ledger;
+  readonly #presence: Presence;
+  readonly #task: Task;
+  readonly #running = new Map<string, Attempt>();
+  #endings: Change[] = [];
+  /** Claimed. They start when the store has heard of all `#endings`. */
+  #held: StoredJob[] = [];
+  #suspect: { readonly key: string; readonly untilMs: number } | undefined;
+  #serial = 0;
+  /** `maybe`: a job was added, but it is the turn of another worker. */
+  #hasWork: 'yes' | 'maybe' | 'no' = 'no';
+  /** A commit has failed, so the store may disagree with what is kept here. */
+  #isUnsure = false;
+  #failures = 0;
+  #onDrained: (() => void) | undefined;
+
+  constructor(parts: ClaimParts, presence: Presence) {
+    this.#parts = { ...parts, onEnd: (attempt, change) => this.#ended(attempt, change) };
+    this.#ledger = parts.ledger;
+    this.#presence = presence;
+    this.#task = new Task(presence, () => this.#step());
+  }
+
+  /** Jobs may wait. Unless it is this worker's turn, it lets the others try first. */
+  wake(delayMs = 0): void {
+    if (this.#hasWork !== 'yes') this.#hasWork = delayMs > 0 ? 'maybe' : 'yes';
+    this.#task.wake(delayMs);
+  }
+
+  /** For a worker that closes. Resolves when no job runs, and the store knows what has become of each. */
+  drain(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onDrained = resolve;
+      this.#task.wake();
+    });
+  }
+
+  interrupt(reason: Error): void {
+    for (const attempt of [...this.#running.values()]) attempt.interrupt(reason);
+  }
+
+  /** The worker counts as dead. What has ended is still written, unless others were faster. */
+  async abandon(reason: Error): Promise<void> {
+    for (const attempt of [...this.#running.values()]) attempt.lose(reason);
+    await commitAll(this.#ledger, this.#endings.splice(0));
+  }
+
+  async #step(): Promise<void> {
+    try {
+      if (this.#isUnsure) await this.#reconcile();
+      await this.#exchange();
+      this.#failures = 0;
+    } catch (error) {
+      this.#isUnsure = true;
+      if (this.#hasWork === 'no') this.#hasWork = 'maybe';
+      if (this.#onDrained && this.#running.size === 0) this.#failures += 1;
+      if (this.#failures >= drainFailuresMax) this.#onDrained?.();
+      throw error;
+    }
+    if (this.#endings.length === 0) this.#startHeld();
+    const isBusy = this.#isUnsure || this.#endings.length > 0;
+    if (isBusy || (this.#hasWork === 'yes' && this.#free > 0)) this.#task.wake();
+    else if (this.#running.size === 0) this.#onDrained?.();
+  }
+
+  get #free(): number {
+    const { closing, concurrency } = this.#parts;
+    return closing.aborted ? 0 : concurrency - this.#running.size - this.#held.length;
+  }
+
+  async #exchange(): Promise<void> {
+    if (this.#hasWork === 'maybe' && this.#free > 0 && this.#endings.length === 0)
+      await this.#look();
+    const wanted = this.#hasWork === 'no' ? 0 : this.#free;
+    if (wanted === 0 && this.#endings.length === 0) return;
+    const { write, count, operationsLeft } = batchOf(this.#ledger, this.#endings);
+    const limit = Math.min(wanted, Math.floor(operationsLeft / operationsOfClaim));
+    const claim = limit > 0 ? this.#claim(write, limit) : write;
+    const result: Partial<MoveResult> = await claim.commit(reserve);
+    const { succeeded, moved: claimed = [], hasMore } = result;
+    if (hasMore || (!succeeded && limit > 0)) this.#hasWork = 'yes';
+    this.#isUnsure = !succeeded;
+    if (!succeeded) return;
+    this.#endings.splice(0, count);
+    this.#take(claimed.map((entry) => this.#ledger.jobOf(entry)));
+  }
+
+  /** Each claim has a prefix of its own, so no key of an active job is ever used again. */
+  #claim(write: BalsaAtomic, limit: number): MovingAtomic {
+    const { prefix } = this.#ledger;
+    const to = `${prefix}${this.#path}${(this.#serial++).toString(36)}/`;
+    this.#hasWork = 'no';
+    return write.check(this.#presence).move({ prefix: `${prefix}waiting/`, limit }, to);
+  }
+
+  /** A read costs less than a commit that finds nothing. */
+  async #look(): Promise<void> {
+    this.#hasWork = 'no';
+    const first = await this.#ledger.paths({ prefix: 'waiting/', limit: 1 });
+    if (first.length > 0) this.#hasWork = 'yes';
+  }
+
+  get #path(): string {
+    return `active/${this.#presence.name}/`;
+  }
+
+  /** Makes sure that no earlier claim can still commit, and then believes the store. */
+  async #reconcile(): Promise<void> {
+    await this.#presence.renew();
+    // A job that finishes during the read is in its result, and must not start again.
+    const known = new Set([...this.#running.keys(), ...this.#held.map(({ key }) => key)]);
+    for (const { job } of this.#endings) known.add(job.key);
+    const jobs = await this.#ledger.jobs({ prefix: this.#path });
+    const owned = new Set(jobs.map(({ key }) => key));
+    this.#endings = this.#endings.filter(({ job }) => owned.has(job.key));
+    this.#held = this.#held.filter(({ key }) => owned.has(key));
+    for (const [key, attempt] of [...this.#running]) {
+      if (!owned.has(key) && !attempt.hasCalledFinish) attempt.lose(takenOver(attempt.stored));
+    }
+    this.#isUnsure = false;
+    this.#take(jobs.filter(({ key }) => !known.has(key)));
+  }
+
+  #take(jobs: readonly StoredJob[]): void {
+    for (const job of jobs) {
+      if ((job.record.losses ?? 0) < suspectLosses) this.#start(job);
+      else if (this.#suspect && nowMs() < this.#suspect.untilMs) {
+        this.#endings.push(moved(job, 'delayed', { dueAt: this.#suspect.untilMs }));
+      } else {
+        this.#suspect = { key: job.key, untilMs: nowMs() + suspectGapMs };
+        this.#held.push(job);
+      }
+    }
+  }
+
+  #startHeld(): void {
+    for (const job of this.#held.splice(0)) this.#start(job);
+  }
+
+  #start(job: StoredJob): void {
+    if (this.#parts.closing.aborted || this.#presence.signal.aborted) {
+      this.#endings.push(moved(job, 'waiting'));
+      return;
+    }
+    const attempt = new Attempt(job, this.#parts);
+    this.#running.set(job.key, attempt);
+    void attempt.run();
+  }
+
+  #ended({ stored: { key } }: Attempt, change: Change | undefined): void {
+    this.#running.delete(key);
+    if (this.#suspect?.key === key) this.#suspect = undefined;
+    if (change) this.#endings.push(change);
+    this.#task.wake();
+  }
+}

@@ -1,0 +1,76 @@
+/** A step that runs when it is woken, one run at a time, and again after an error. */
+
+import { ExponentialBackoff } from '../../time/backoff.js';
+import { after, afterReal, type Cancel, nowMs, pause } from '../ambient.js';
+
+/** So often a long wait looks at the wall clock, which may jump. It calls no store for that. */
+const glanceMs = 60_000;
+
+export const pauses = { min: 50, max: 5_000 } as const;
+
+/** What the tasks of a worker share. */
+export interface Scope {
+  /** Ends all of them. */
+  readonly signal: AbortSignal;
+  readonly report: (error: unknown) => void;
+}
+
+export class Task {
+  readonly #step: () => Promise<void>;
+  readonly #scope: Scope;
+  readonly #backoff = new ExponentialBackoff(pauses);
+  #isWanted = false;
+  #isRunning = false;
+  #soon: Cancel | undefined;
+  #alarm: Cancel | undefined;
+
+  constructor(scope: Scope, step: () => Promise<void>) {
+    this.#step = step;
+    this.#scope = scope;
+    scope.signal.addEventListener('abort', () => {
+      this.#soon?.();
+      this.#alarm?.();
+    });
+  }
+
+  /** The step begins after this call: at once, or within about `delayMs`. */
+  wake(delayMs = 0): void {
+    if (this.#scope.signal.aborted) return;
+    if (delayMs > 0) {
+      this.#soon ??= afterReal(delayMs, () => this.wake());
+      return;
+    }
+    this.#isWanted = true;
+    if (!this.#isRunning) void this.#run();
+  }
+
+  /** Wakes it at a time of the program's clock, and no longer at the time given before. */
+  wakeAt(timeMs: number): void {
+    this.#alarm?.();
+    if (this.#scope.signal.aborted || timeMs === Infinity) return;
+    const leftMs = timeMs - nowMs();
+    if (leftMs <= 0) this.wake();
+    else this.#alarm = after(Math.min(leftMs, glanceMs), () => this.wakeAt(timeMs));
+  }
+
+  async #run(): Promise<void> {
+    const { signal, report } = this.#scope;
+    this.#isRunning = true;
+    // Handlers that end together get one commit.
+    await undefined;
+    while (this.#isWanted && !signal.aborted) {
+      this.#isWanted = false;
+      this.#soon?.();
+      this.#soon = undefined;
+      try {
+        await this.#step();
+        this.#backoff.reset();
+      } catch (error) {
+        if (!signal.aborted) report(error);
+        this.#isWanted = true;
+        await pause(this.#backoff.next(), signal);
+      }
+    }
+    this.#isRunning = false;
+  }
+}

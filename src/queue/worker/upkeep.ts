@@ -1,0 +1,191 @@
+/**
+ * What a queue needs beside its handlers: jobs that become due, those of dead workers, schedules,
+ * and the bound on failed jobs. One watch says when to look.
+ *
+ * Every worker may do all of it, because each write checks what it has read. To spare commits they
+ * take turns: each waits a little longer than the one before it in the list of workers. So nobody
+ * is elected, and one that is frozen delays the others only by a moment.
+ */
+
+import type { Change as KeyChange } from '../../api/store.js';
+import { isRaftError } from '../../errors.js';
+import type { Adder } from '../adder.js';
+import { nowMs } from '../ambient.js';
+import { afterFailure, type Change, commitAll, moved } from '../changes.js';
+import { placeOf, timeIn, timePart } from '../keys.js';
+import type { Ledger } from '../ledger.js';
+import { fire, readSchedules } from '../schedules.js';
+import type { Claims } from './claims.js';
+import { type Presence, workerPath } from './presence.js';
+import { Task } from './task.js';
+
+export interface UpkeepParts {
+  readonly ledger: Ledger;
+  readonly adder: Adder;
+  readonly failedMax: number;
+}
+
+/** The time between the turns of two workers: a few commits. */
+const turnMs = { claim: 5, upkeep: 25 } as const;
+
+/** Beyond so many workers, the turns are shared. */
+const turnsMax = 20;
+
+/** How many jobs are read at once. */
+const pageJobs = 250;
+
+/** A new worker moves up to so many pages of due jobs before its first claim: they may be first. */
+const firstPages = 20;
+
+const workerLost = {
+  name: 'RaftError',
+  code: 'RAFT_LEASE_ENDED',
+  message: 'the worker of this attempt has died, or has lost its lease',
+} as const;
+
+export class Upkeep {
+  readonly #parts: UpkeepParts;
+  readonly #ledger: Ledger;
+  readonly #presence: Presence;
+  readonly #claims: Claims;
+  readonly #tasks: Record<'follow' | 'recover' | 'promote' | 'fire' | 'trim', Task>;
+  readonly #sinceMs = nowMs();
+  /** Where the first watch begins. */
+  #since: number | undefined;
+  /** Among the living workers. */
+  #place = { index: 0, count: 1 };
+
+  constructor(parts: UpkeepParts, presence: Presence, claims: Claims) {
+    this.#parts = parts;
+    this.#ledger = parts.ledger;
+    this.#presence = presence;
+    this.#claims = claims;
+    this.#tasks = {
+      follow: new Task(presence, () => this.#follow()),
+      recover: new Task(presence, () => this.#recover()),
+      promote: new Task(presence, () => this.#promote(1)),
+      fire: new Task(presence, () => this.#fire()),
+      trim: new Task(presence, () => this.#trim()),
+    };
+  }
+
+  async start(): Promise<void> {
+    const { report, revision, signal } = this.#presence;
+    await Promise.all([this.#recover(), this.#promote(firstPages)]).catch((error) => {
+      if (!signal.aborted) report(error);
+    });
+    this.#since = revision;
+    this.#tasks.follow.wake();
+  }
+
+  /** Looks at everything once, and then at what the watch names. */
+  async #follow(): Promise<void> {
+    const { store, prefix } = this.#ledger;
+    const { signal } = this.#presence;
+    const since = this.#since ?? (await store.atomic().commit({ signal })).revision;
+    this.#since = undefined;
+    const { follow, ...others } = this.#tasks;
+    for (const task of Object.values(others)) task.wake();
+    this.#claims.wake();
+    const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/entered/` };
+    try {
+      for await (const { changes } of store.watch(range, { since, signal })) {
+        for (const change of changes) this.#hear(change);
+      }
+    } catch (error) {
+      if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
+      follow.wake();
+    }
+  }
+
+  #hear({ key, value }: KeyChange): void {
+    const path = this.#ledger.pathOf(key);
+    const { recover, promote, fire, trim } = this.#tasks;
+    if (path.startsWith('meta/entered/waiting')) {
+      // The counter says whose turn it is, so single jobs go to all workers alike.
+      const serial = value === undefined ? 0 : this.#ledger.records.fromValue<number>(value);
+      const { index, count } = this.#place;
+      this.#claims.wake(Math.min((index + serial) % count, turnsMax) * turnMs.claim);
+    } else if (path.startsWith('meta/entered/delayed')) promote.wake(this.#waitMs);
+    else if (path.startsWith('meta/entered/failed')) trim.wake(this.#waitMs);
+    else if (!path.startsWith(workerPath)) fire.wake(this.#waitMs);
+    else if (key === this.#presence.key && value === undefined) this.#presence.lose();
+    else recover.wake(this.#waitMs);
+  }
+
+  get #waitMs(): number {
+    return Math.min(this.#place.index, turnsMax) * turnMs.upkeep;
+  }
+
+  /** Runs the task again. Whoever has lost a race leaves the winner some time. */
+  #again(task: Task, hasWon: boolean): void {
+    task.wake(hasWon ? 0 : 4 * this.#waitMs);
+  }
+
+  /** A worker has its key before its jobs, and never gets it back. So the jobs are read first. */
+  async #recover(): Promise<void> {
+    const active = await this.#ledger.paths({ prefix: 'active/' });
+    const workers = await this.#ledger.workers();
+    const index = workers.indexOf(this.#presence.name);
+    if (index < 0) return this.#presence.lose();
+    this.#place = { index, count: workers.length };
+    const dead = new Set(active.map((path) => placeOf(path).group));
+    for (const worker of workers) dead.delete(worker);
+    for (const worker of dead) {
+      const jobs = await this.#ledger.jobs({ prefix: `active/${worker}/`, limit: pageJobs });
+      const hasWon = await this.#commit(jobs.map((job) => afterFailure(job, workerLost, 'lost')));
+      if (!hasWon || jobs.length === pageJobs) this.#again(this.#tasks.recover, hasWon);
+    }
+  }
+
+  async #promote(pages: number): Promise<void> {
+    const task = this.#tasks.promote;
+    for (let page = 0; page < pages; page += 1) {
+      const [first] = await this.#ledger.paths({ prefix: 'delayed/', limit: 1 });
+      const dueAt = first === undefined ? Infinity : timeIn(placeOf(first));
+      if (dueAt > nowMs()) return task.wakeAt(dueAt + this.#waitMs);
+      const lt = `delayed/${timePart(nowMs() + 1)}`;
+      const jobs = await this.#ledger.jobs({ prefix: 'delayed/', lt, limit: pageJobs });
+      const hasWon = await this.#commit(jobs.map((job) => moved(job, 'waiting')));
+      if (!hasWon) return this.#again(task, false);
+    }
+    task.wake();
+  }
+
+  /** The watch reports each commit of a schedule, and so wakes this again. */
+  async #fire(): Promise<void> {
+    const task = this.#tasks.fire;
+    let nextAt = Infinity;
+    const errors: unknown[] = [];
+    const schedules = await readSchedules(this.#ledger);
+    for (const schedule of schedules.sort((a, b) => a.record.nextAt - b.record.nextAt)) {
+      if (this.#presence.signal.aborted) return;
+      if (schedule.record.nextAt > nowMs()) {
+        nextAt = schedule.record.nextAt;
+        break;
+      }
+      // One that fails must not hold up the others.
+      const hasWon = await fire(this.#parts, schedule, this.#sinceMs).catch((e) => errors.push(e));
+      if (!hasWon) return this.#again(task, false);
+    }
+    task.wakeAt(nextAt + this.#waitMs);
+    if (errors.length > 0) throw errors[0];
+  }
+
+  /** It reads the jobs before their number, so it removes none that a faster worker has kept. */
+  async #trim(): Promise<void> {
+    const excess = async (): Promise<number> =>
+      (await this.#ledger.totals()).failed - this.#parts.failedMax;
+    const limit = Math.min(await excess(), pageJobs);
+    if (limit <= 0) return;
+    const oldest = await this.#ledger.jobs({ prefix: 'failed/', limit });
+    const jobs = oldest.slice(0, Math.max(0, await excess()));
+    if (jobs.length === 0) return;
+    this.#again(this.#tasks.trim, await this.#commit(jobs.map((job) => ({ job }))));
+  }
+
+  #commit(changes: readonly Change[]): Promise<boolean> {
+    this.#presence.signal.throwIfAborted();
+    return commitAll(this.#ledger, changes);
+  }
+}

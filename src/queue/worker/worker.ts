@@ -1,0 +1,167 @@
+/** The life of a worker: it joins the queue, joins again if it loses its lease, and closes. */
+
+import { EventEmitter } from 'node:events';
+import { isRaftError, RaftError } from '../../errors.js';
+import { checkOptions } from '../../options/options.js';
+import { ExponentialBackoff } from '../../time/backoff.js';
+import { onAbort } from '../../time/call-deadline.js';
+import { throwLater } from '../../time/real-timers.js';
+import { pause } from '../ambient.js';
+import { reserve } from '../changes.js';
+import { closeOptions } from '../options.js';
+import { jobErrorOf } from '../records.js';
+import type { CloseOptions, JobHandler, Worker } from '../types.js';
+import { Claims } from './claims.js';
+import { Presence } from './presence.js';
+import { pauses } from './task.js';
+import { Upkeep, type UpkeepParts } from './upkeep.js';
+
+export interface WorkerParts extends UpkeepParts {
+  readonly handler: JobHandler;
+  readonly concurrency: number;
+  readonly leaseTtlMs: number;
+}
+
+/** For its last writes, a worker that has to stop waits so long. */
+const graceMs = 1_000;
+
+export class QueueWorker<T> extends EventEmitter implements Worker<T> {
+  readonly #parts: WorkerParts;
+  /** Aborted by `close`, or because the store is closed. */
+  readonly #closing = new AbortController();
+  /** Aborted when `close` waits no longer for the handlers. */
+  readonly #hurry = new AbortController();
+  readonly #warned = new Set<string>();
+  readonly #ended: Promise<void>;
+  #presence: Presence | undefined;
+  #isStoreClosed = false;
+
+  constructor(parts: WorkerParts) {
+    super();
+    this.#parts = parts;
+    this.#ended = this.#run();
+  }
+
+  async close(options: CloseOptions = {}): Promise<void> {
+    const { signal } = checkOptions(closeOptions, options);
+    this.#closing.abort(new RaftError('RAFT_STOPPED', 'the worker is closed'));
+    const listener = signal && onAbort(signal, () => this.#hurry.abort(signal.reason));
+    await this.#ended;
+    listener?.[Symbol.dispose]();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #run(): Promise<void> {
+    const { ledger, leaseTtlMs: ttlMs } = this.#parts;
+    const { signal } = this.#closing;
+    const backoff = new ExponentialBackoff(pauses);
+    // The program adds its listeners first.
+    await undefined;
+    while (!signal.aborted) {
+      this.#presence = undefined;
+      try {
+        const lease = await ledger.store.lease({ ...reserve, ttlMs, signal });
+        const presence = new Presence(ledger, lease, (error) => this.#storeFailed(error));
+        this.#presence = presence;
+        await Promise.race([presence.renew(), aborted(signal, presence.signal)]);
+        backoff.reset();
+        if (!signal.aborted) await this.#serve(presence);
+      } catch (error) {
+        if (error !== signal.reason) this.#storeFailed(error);
+      }
+      if (this.#presence) await briefly(this.#presence.close());
+      await pause(backoff.next(), signal);
+    }
+    this.#tell('close');
+  }
+
+  /** Returns when the worker is closed, or has lost its lease. */
+  async #serve(presence: Presence): Promise<void> {
+    const { ledger, handler, concurrency } = this.#parts;
+    const report = (error: unknown): void => this.#report(error);
+    const onFailure = (job: unknown, error: unknown): void => this.#tell('failed', job, error);
+    const closing = this.#closing.signal;
+    const claims = new Claims(
+      { ledger, handler, concurrency, closing, report, onFailure },
+      presence,
+    );
+    void new Upkeep(this.#parts, presence, claims).start();
+    const isLost = aborted(presence.signal);
+    await aborted(presence.signal, closing);
+    const drained = Promise.race([claims.drain(), isLost]);
+    await Promise.race([drained, aborted(presence.signal, this.#hurry.signal)]);
+    if (presence.signal.aborted) {
+      const { reason } = presence.signal;
+      const written = claims.abandon(reason).catch(() => {});
+      // The lease also ends when the store is closed. Then a call rejects at once.
+      const asked = await ledger.store.has(presence.key, { timeoutMs: 50 }).catch((error) => error);
+      this.#storeFailed(isRaftError(asked, 'RAFT_STOPPED') ? asked : reason);
+      await briefly(written);
+    } else if (this.#hurry.signal.aborted) {
+      const why = 'the worker was closed before the job had ended';
+      claims.interrupt(new RaftError('RAFT_STOPPED', why, { cause: this.#hurry.signal.reason }));
+      await briefly(drained);
+    }
+  }
+
+  /** A store that is closed stays so. All else may pass, and the worker tries again. */
+  #storeFailed(error: unknown): void {
+    if (this.#isStoreClosed) return;
+    if (isRaftError(error, 'RAFT_STOPPED')) this.#stop(error);
+    else this.#report(error);
+  }
+
+  #stop(cause: unknown): void {
+    this.#isStoreClosed = true;
+    const queue = JSON.stringify(this.#parts.ledger.name);
+    const why = `the store of a worker of the queue ${queue} is closed; close the worker first`;
+    const reason = new RaftError('RAFT_STOPPED', why, { cause });
+    this.#closing.abort(reason);
+    this.#presence?.end(reason);
+    this.#report(reason);
+  }
+
+  /** An event `error` without a listener would end the process. */
+  #report(error: unknown): void {
+    if (this.listenerCount('error') > 0) this.#tell('error', error);
+    else this.#warn(error);
+  }
+
+  #warn(error: unknown): void {
+    const { name, code = name, message } = jobErrorOf(error);
+    if (this.#warned.has(code)) return;
+    this.#warned.add(code);
+    const advice = "Listen to the worker's event 'error' to get each one.";
+    const said = `A worker of the queue ${JSON.stringify(this.#parts.ledger.name)} has met ${code}`;
+    process.emitWarning(`${said}: ${message}`, { code: 'BALSA_WORKER_ERROR', detail: advice });
+  }
+
+  /** A listener that throws is an uncaught exception, as anywhere. It does not end a task. */
+  #tell(event: string, ...args: unknown[]): void {
+    try {
+      this.emit(event, ...args);
+    } catch (error) {
+      throwLater(error);
+    }
+  }
+}
+
+/** Resolves when one of the signals is aborted. Then it leaves no listener on the others. */
+function aborted(...signals: AbortSignal[]): Promise<void> {
+  const listeners: Disposable[] = [];
+  return new Promise<void>((resolve) => {
+    for (const signal of signals) listeners.push(onAbort(signal, resolve));
+  }).then(() => {
+    for (const listener of listeners) listener[Symbol.dispose]();
+  });
+}
+
+/** Waits for a step that never rejects, but not beyond the grace. The step goes on. */
+async function briefly(step: Promise<unknown>): Promise<void> {
+  const done = new AbortController();
+  void step.then(() => done.abort());
+  await pause(graceMs, done.signal);
+}
