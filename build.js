@@ -36,12 +36,13 @@ const smallEntries = {
   raft: 'raft/index.js',
 };
 
-/** The same for the adapters. They get their store from the program, and have none of its code. */
+/** The same for the adapters and the queue. They get their store from the program, not its code. */
 const adapters = {
   'express-rate-limit': 'adapters/express-rate-limit.js',
   'express-session': 'adapters/express-session.js',
   keyv: 'adapters/keyv.js',
   level: 'adapters/level/index.js',
+  queue: 'queue/index.js',
 };
 
 /** The commands and threads that use much of the library. They share its files. */

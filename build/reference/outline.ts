@@ -240,6 +240,27 @@ const test: PageOutline = {
   ],
 };
 
+const queue: PageOutline = {
+  file: 'queue.md',
+  title: '`balsa/queue`',
+  summary: 'Jobs that commit with the data: workers, retries and schedules',
+  introduction: 'A job queue in a store.',
+  entry: 'balsa/queue',
+  sections: [
+    section('Opening', 'Queue', 'openQueue QueueOptions Queue .name listQueues'),
+    section('Adding jobs', 'Queue', '.add .addMany AddOptions AddManyOptions JobOptions AddResult'),
+    section(
+      'Working',
+      'Queue',
+      '.work WorkOptions JobHandler Job Worker WorkerEvents CloseOptions',
+    ),
+    section('Schedules', 'Queue', '.schedule .unschedule .schedules ScheduleOptions ScheduleInfo'),
+    section('Looking at jobs', 'Queue', '.job .jobs PageOptions JobPage JobInfo JobState JobError'),
+    section('Retrying and removing', 'Queue', '.retry .remove .clear'),
+    section('Metrics', 'Queue', '.counts .metrics JobCounts QueueMetrics queuePrometheus'),
+  ],
+};
+
 function adapter(name: string, summary: string, names: string): PageOutline {
   return {
     file: `${name}.md`,
@@ -257,6 +278,7 @@ export const outline: readonly PageOutline[] = [
   options,
   events,
   faults,
+  queue,
   test,
   raft,
   actor,

@@ -10,6 +10,7 @@ const program = `
   import { Supervisor } from 'balsa/actor';
   import { checkHistory } from 'balsa/chaos';
   import { dashboard } from 'balsa/dashboard';
+  import { openQueue } from 'balsa/queue';
   import { Raft } from 'balsa/raft';
   import { simulate } from 'balsa/test';
 
@@ -30,7 +31,13 @@ const program = `
       const count: number = await sim.run('a', (store: Store) => store.increment('n'));
       await sim.cluster.set('count', count);
     });
-    return await createCluster();
+    const cluster = await createCluster();
+    const mails = openQueue<{ to: string }>(cluster, 'mails');
+    await cluster.transaction((tx) => mails.add({ to: 'ann' }, { tx }));
+    // @ts-expect-error
+    await mails.add({ to: 7 });
+    mails.work((job) => job.finish((tx) => tx.increment(job.data.to)));
+    return cluster;
   }
 `;
 

@@ -26,6 +26,7 @@ import { distributions } from '../../../src/network/distribution.js';
 import { partitionOptions, releaseOptions } from '../../../src/network/installed.js';
 import { effectOption, linkOptions, ruleOptions } from '../../../src/network/rule.js';
 import type { Option } from '../../../src/options/options.js';
+import * as queue from '../../../src/queue/options.js';
 import { onceOptions } from '../../../src/runtime/events.js';
 import { waitOptions } from '../../../src/time/waiting.js';
 import { type LimitTable, limitsOf } from './limits.js';
@@ -83,6 +84,15 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   SlowMotionOptions: limitsOf(slowMotionOptions),
   ...variantsOf('Effect', effectOption),
   ...variantsOf('Distribution', distributions),
+
+  QueueOptions: limitsOf(queue.queueOptions),
+  JobOptions: limitsOf(queue.jobOptions),
+  AddManyOptions: limitsOf(queue.addManyOptions),
+  AddOptions: limitsOf(queue.addOptions),
+  WorkOptions: limitsOf(queue.workOptions),
+  ScheduleOptions: limitsOf(queue.scheduleOptions),
+  PageOptions: limitsOf(queue.pageOptions),
+  CloseOptions: limitsOf(queue.closeOptions),
 
   RaftOptions: raftLimits(),
   ChangeOptions: changeLimits,

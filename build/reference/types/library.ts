@@ -23,6 +23,7 @@ export const entryFiles: Readonly<Record<string, string>> = {
   'balsa/express-session': 'src/adapters/express-session',
   'balsa/keyv': 'src/adapters/keyv',
   'balsa/level': 'src/adapters/level/index',
+  'balsa/queue': 'src/queue/index',
   'balsa/raft': 'src/raft/index',
   'balsa/test': 'src/lab/test/index',
 };
