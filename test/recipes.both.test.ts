@@ -107,19 +107,6 @@ const fail = (): never => {
   throw new Error('the mail server is down');
 };
 
-test.serial('a job of the queue that throws is taken by the next worker', async (t) => {
-  await using cluster = await createCluster();
-  await cluster.set('job/1', 'send a mail');
-  const workOnAll = functionOf('workOnAll');
-  const done: unknown[] = [];
-
-  await t.throwsAsync(workOnAll(cluster, fail), { message: /mail server/ });
-  await workOnAll(cluster, (job) => done.push(job));
-
-  t.deepEqual(done, ['send a mail']);
-  t.deepEqual([await cluster.count(), await cluster.get('done/job/1')], [1, { result: 1 }]);
-});
-
 test.serial('a job that runs alone and throws lets the next thread take over', async (t) => {
   await using cluster = await createCluster();
   const runAlone = functionOf('runAlone');

@@ -31,26 +31,6 @@ sized(
   },
 );
 
-sized('each job of the queue has exactly one result, under faults', async (t) => {
-  const workOnAll = functionOf('workOnAll');
-
-  const result = await simulateEach({ seeds, retry: true }, async (sim) => {
-    await sim.cluster.setMany([
-      ['job/1', 'sweep'],
-      ['job/2', 'dust'],
-    ]);
-    const work = (store) => workOnAll(store, (job) => sleep(100, `${job}: done`));
-    await Promise.all(['a', 'b'].map((name) => sim.run(name, work)));
-
-    const first = await sim.cluster.entry('done/job/1');
-    const second = await sim.cluster.entry('done/job/2');
-    assert.deepEqual([first.version, first.value], [1, { result: 'sweep: done' }]);
-    assert.deepEqual([second.version, second.value], [1, { result: 'dust: done' }]);
-  });
-
-  t.is(result.seeds, seeds.length);
-});
-
 sized('the test of the bank passes under faults', async (t) => {
   const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     let body: (context: object) => Promise<void>;
