@@ -244,7 +244,7 @@ const queue: PageOutline = {
   file: 'queue.md',
   title: '`balsa/queue`',
   summary: 'Jobs that commit with the data: workers, retries and schedules',
-  introduction: 'A job queue in a store.',
+  introduction: 'A job queue in a store. docs/guide/queues.md shows it at work.',
   entry: 'balsa/queue',
   sections: [
     section('Opening', 'Queue', 'openQueue QueueOptions Queue .name listQueues'),
