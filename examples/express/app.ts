@@ -1,16 +1,21 @@
 /**
- * A web server whose processes share their sessions and their rate limit. It needs the packages
- * express, express-session and express-rate-limit.
+ * A web server whose processes share their sessions, their rate limit and a job queue. It needs the
+ * packages express, express-session and express-rate-limit.
  *
  *     node app.js         # one process
  *     node cluster.js     # several, under node:cluster
  *     pm2 start app.js --instances 4 --listen-timeout 30000 --kill-timeout 30000
  *
+ *     curl localhost:3000/orders --json '{"email":"ann@example.com"}'
+ *     curl localhost:3000/orders/1
+ *
  * `PORT`, `DATA_DIR` and `RATE_LIMIT` in the environment replace the defaults.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { openStore } from 'balsa';
 import { RateLimitStore } from 'balsa/express-rate-limit';
 import { SessionStore } from 'balsa/express-session';
+import { openQueue } from 'balsa/queue';
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
 import session from 'express-session';
@@ -23,6 +28,29 @@ const store = await openStore({ dataDir: DATA_DIR, shared: true, requestTimeoutM
 // All processes must sign cookies with one secret. The first one that comes here chooses it.
 await store.set('secret', crypto.randomUUID(), { ifRevision: 0 });
 const secret = String(await store.get('secret'));
+
+interface Order {
+  readonly email: string;
+  readonly isConfirmed: boolean;
+}
+
+const mails = openQueue<{ orderId: number; to: string }>(store, 'mails');
+
+// Each process is a worker, too. If one dies, another one takes its jobs.
+const worker = mails.work(
+  async (job) => {
+    const { orderId, to } = job.data;
+    // This stands for a mail server. After a crash it may run again.
+    await sleep(100, undefined, { signal: job.signal });
+    // These writes commit with the end of the job, so they happen once.
+    await job.finish((tx) => {
+      tx.set(`order/${orderId}`, { email: to, isConfirmed: true } satisfies Order);
+      tx.increment('confirmations');
+    });
+  },
+  { concurrency: 8 },
+);
+worker.on('failed', (job, error) => console.error(`attempt ${job.attempt} at ${job.id}:`, error));
 
 const app = express();
 let isStopping = false;
@@ -45,6 +73,23 @@ app.get('/', (request, response) => {
   response.json({ visits: visitor.visits, pid: process.pid });
 });
 
+app.post('/orders', express.json(), async (request, response) => {
+  const email: unknown = request.body?.email;
+  if (typeof email !== 'string') return void response.status(400).json({ error: 'no email' });
+  const id = await store.increment('last-order');
+  // Both commit together: no order lacks its mail, and no mail its order.
+  await store.transaction(async (tx) => {
+    tx.set(`order/${id}`, { email, isConfirmed: false } satisfies Order);
+    await mails.add({ orderId: id, to: email }, { tx });
+  });
+  response.status(201).json({ id });
+});
+
+app.get('/orders/:id', async (request, response) => {
+  const order = await store.get<Order>(`order/${Number(request.params.id)}`);
+  response.status(order ? 200 : 404).json(order ?? { error: 'no such order' });
+});
+
 // It listens only when the store is open, so a reload does not stop the old process too early.
 const server = app.listen(Number(PORT), '127.0.0.1', (error) => {
   if (error) throw error;
@@ -52,11 +97,14 @@ const server = app.listen(Number(PORT), '127.0.0.1', (error) => {
   console.log(`process ${process.pid} serves http://127.0.0.1:${port}`);
 });
 
-/** Requests that are under way still need the store, so it closes last. */
+/** Requests and jobs that are under way still need the store, so it closes last. */
 function stop(): void {
   if (isStopping) return;
   isStopping = true;
+  // It starts no more jobs. One that runs for another 20 s is aborted, and left to other processes.
+  const jobsEnded = worker.close({ signal: AbortSignal.timeout(20_000) });
   server.close(async () => {
+    await jobsEnded;
     await store.close();
     // The channel to PM2 or to the primary would keep the process alive.
     process.exit();
