@@ -11,6 +11,7 @@ import { dashboardCommand } from './commands/dashboard.js';
 import { logCommand } from './commands/log/log.js';
 import { memberCommand } from './commands/member/member.js';
 import { migrateCommand } from './commands/migrate/migrate.js';
+import { queueCommand } from './commands/queue/queue.js';
 import { snapshotCommand } from './commands/snapshot.js';
 import { startCommand } from './commands/start/start.js';
 import { statusCommand } from './commands/status/status.js';
@@ -84,6 +85,7 @@ const makers: readonly CommandMaker[] = [
   keysCommand,
   watchCommand,
   lockCommand,
+  queueCommand,
   statusCommand,
   memberCommand,
   logCommand,
@@ -129,6 +131,7 @@ Examples:
   balsa report --length quick
   balsa get user/7 --data-dir data
   balsa lock backup --data-dir data -- ./backup.sh
+  balsa queue list --data-dir data
   balsa status --data-dir data
   balsa member list --data-dir data
   balsa log verify data
@@ -140,5 +143,5 @@ Exit codes:
   1    something failed, or a check did not pass
   2    the command line is wrong, or names something that cannot be used
   3    a check did not finish: not enough time or memory; or an outcome is not known
-  4    the key does not exist, a condition did not hold, or a lock was not free in time
+  4    no such key or job, a condition did not hold, or a lock was not free in time
   130  interrupted by Ctrl-C; for another signal 128 plus its number (SIGTERM: 143)`;

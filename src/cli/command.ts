@@ -15,7 +15,7 @@ export const exitCode = {
   badInput: 2,
   /** A check did not finish for lack of time or memory, or a change of members may be done. */
   unknown: 3,
-  /** The key does not exist, a condition did not hold, or a lock was not free in time. */
+  /** The key or job does not exist, a condition did not hold, or a lock was not free in time. */
   unmet: 4,
   /** `balsa lock` has lost its lock while the command ran. */
   lockLost: 5,

@@ -1,5 +1,6 @@
 /** Which store a command works on: the flags that name it, and how it is opened. */
 
+import type { BalsaStore } from '../../../api/balsa-store.js';
 import { type CodecName, codecOption } from '../../../api/codec.js';
 import type { Store } from '../../../api/store.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
@@ -16,6 +17,7 @@ import { type Setting, setting, type ValuesOf } from '../../../options/setting.j
 import { checkCodec } from '../../../storage/directory/identity.js';
 import { type OpenedDirectory, openDirectory } from '../../open-directory.js';
 import { readOptionsFile } from '../../options-file.js';
+import { codecOfBytes } from './value-json.js';
 
 export const targetFlags: {
   readonly dataDir: Setting<string | undefined>;
@@ -68,6 +70,29 @@ export async function openTarget(
   return { ...opened, codec: stored.codec ?? flags.codec };
 }
 
+/**
+ * Opens the store with its codec, for code that needs values and not their bytes. Where the codec
+ * is not recorded, the first value below `prefix` tells whether it is that of balsa or JSON.
+ */
+export async function openDecoded(
+  flags: TargetFlags,
+  { use, prefix }: { readonly use: 'read' | 'write'; readonly prefix: string },
+  signal: AbortSignal,
+): Promise<{ readonly store: BalsaStore } & AsyncDisposable> {
+  const place = placeOf(flags);
+  const sampled = async (): Promise<CodecName> => {
+    await using raw = await openTarget(flags, 'read', signal);
+    for await (const { value } of raw.store.entries<Uint8Array>({ prefix }, { limit: 1, signal })) {
+      return codecOfBytes(value);
+    }
+    return raw.codec ?? 'balsa';
+  };
+  if (flags.store !== undefined) return await openEtcd(place, flags, await sampled());
+  // A store that has not recorded its codec would take that of balsa.
+  const isRaw = storedClusterIn(place).codec === undefined && (await sampled()) !== 'balsa';
+  return await openDirectory(place, use, { timeoutMs: flags.timeoutMs, signal, isRaw });
+}
+
 /** The directory or the URL that the flags name. Throws `RAFT_INVALID_OPTION`. */
 export function placeOf({ dataDir, store: url, storeOptions }: TargetFlags): string {
   if (url !== undefined && dataDir === undefined) return url;
@@ -79,10 +104,14 @@ export function placeOf({ dataDir, store: url, storeOptions }: TargetFlags): str
   throw invalidOption('--store-options', 'is given beside --data-dir', '--store beside it');
 }
 
-async function openEtcd(url: string, flags: TargetFlags): Promise<OpenedTarget> {
+async function openEtcd(
+  url: string,
+  flags: TargetFlags,
+  readAs: CodecName = 'bytes',
+): Promise<OpenedTarget & { readonly store: BalsaStore }> {
   const given: { codec?: unknown } = await readOptionsFile('--store-options', flags.storeOptions);
   const codec = flags.codec ?? checkOption(optional(codecOption), 'codec', given.codec);
-  const options = { requestTimeoutMs: flags.timeoutMs, ...given, codec: 'bytes' } as const;
+  const options = { requestTimeoutMs: flags.timeoutMs, ...given, codec: readAs };
   const store = await openEtcdStore(url, options);
   return { store, codec, [Symbol.asyncDispose]: () => store.close() };
 }

@@ -1,0 +1,83 @@
+/** Jobs as text. Programs have written their ids, data and errors, so all of it is escaped. */
+import { alignedLines, withoutEmpty } from '../../../format/table.js';
+import type { JobError, JobInfo } from '../../../queue/index.js';
+import { printable } from '../../terminal/printable.js';
+import { wordOfKey } from '../store/key-word.js';
+import { jsonOfValue } from '../store/value-json.js';
+
+type Job = JobInfo<unknown>;
+
+/** Of an error or of data in a table. */
+const cellCharsMax = 60;
+
+const units = [
+  ['d', 86_400_000],
+  ['h', 3_600_000],
+  ['min', 60_000],
+  ['s', 1_000],
+] as const;
+
+/** In UTC, to the second. */
+export function timeText(ms: number | undefined): string {
+  return ms === undefined ? '' : (new Date(ms).toJSON()?.replace(/\.\d+Z$/, 'Z') ?? '');
+}
+
+/** In the largest unit of which it has two. */
+export function ageText(ms: number): string {
+  const [unit, unitMs] = units.find(([, one]) => ms >= 2 * one) ?? ['ms', 1];
+  return `${Math.floor(ms / unitMs)} ${unit}`;
+}
+
+/** One line. An absent field is `null`, and the data is marked as `balsa get` does it. */
+export function jsonOfJob({ data, ...fields }: Job): string {
+  const others = JSON.stringify(fields, (_, value) => value ?? null);
+  return printable(`${others.slice(0, -1)},"data":${jsonOfValue(data)}}`);
+}
+
+export function tableOfJobs(jobs: readonly Job[]): string[] {
+  const head = ['id', 'priority', 'attempts', 'added', 'due', 'failed', 'error', 'data'];
+  const rows = jobs.map((job) => [
+    wordOfKey(job.id),
+    job.priority === 0 ? '' : `${job.priority}`,
+    `${job.attempts}/${job.attemptsMax}`,
+    timeText(job.addedAt),
+    job.state === 'failed' ? '' : timeText(job.dueAt),
+    timeText(job.failedAt),
+    cell(errorText(job.error)),
+    cell(dataText(job.data)),
+  ]);
+  return jobs.length === 0 ? [] : alignedLines(withoutEmpty({ head, rows }));
+}
+
+/** A line for each field that the job has, and then the frames of its error. */
+export function linesOfJob(job: Job): string[] {
+  const fields = {
+    id: wordOfKey(job.id),
+    state: job.state,
+    priority: `${job.priority}`,
+    attempts: `${job.attempts}/${job.attemptsMax}`,
+    added: timeText(job.addedAt),
+    due: timeText(job.dueAt),
+    failed: timeText(job.failedAt),
+    schedule: job.schedule === undefined ? '' : wordOfKey(job.schedule),
+    data: dataText(job.data),
+    error: errorText(job.error),
+  };
+  const named = Object.entries(fields).filter(([, text]) => text !== '');
+  const frames = job.error?.stack?.split('\n').filter((line) => /^ +at /.test(line)) ?? [];
+  return [...named.map(([name, text]) => `${name.padEnd(10)}${text}`), ...frames].map(printable);
+}
+
+function dataText(data: unknown): string {
+  return data === undefined ? '' : jsonOfValue(data);
+}
+
+function errorText(error: JobError | undefined): string {
+  return error === undefined ? '' : `${error.code ?? error.name}: ${error.message}`;
+}
+
+function cell(text: string): string {
+  const characters = [...printable(text.slice(0, 2 * cellCharsMax + 2))];
+  const isLong = characters.length > cellCharsMax;
+  return isLong ? `${characters.slice(0, cellCharsMax - 1).join('')}…` : characters.join('');
+}

@@ -1,0 +1,65 @@
+/** `balsa queue jobs` and `job`. */
+import { invalidValue, type Option, optional, text } from '../../../options/options.js';
+import { setting } from '../../../options/setting.js';
+import { pageOptions, stateOption } from '../../../queue/options.js';
+import { untilAborted } from '../../../time/call-deadline.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../define-command.js';
+import { printable } from '../../terminal/printable.js';
+import { wordOfKey } from '../store/key-word.js';
+import { jsonOfJob, linesOfJob, tableOfJobs } from './job-text.js';
+import { idOfWord, namingFlags, queueWord, withQueue } from './queue-target.js';
+
+export const jobsCommand: CommandMaker = define({
+  name: 'jobs',
+  summary: 'list a page of the jobs in one state',
+  description:
+    'Lists waiting jobs in the order of their start, and delayed and failed ones by time. The ' +
+    'table cuts long errors and data; --json has all of them. Attempts are those that have failed.',
+  words: queueWord,
+  options: {
+    ...namingFlags,
+    state: setting('the state of the jobs', { ...stateOption, default: 'waiting' as const }),
+    limit: setting('the most jobs', pageOptions.limit as Option<number>),
+    after: setting('continue a list', optional(text('what the page before has printed'))),
+  },
+  run: async (flags, terminal, word: string) => {
+    const { state, limit, after } = flags;
+    if (after !== undefined && !after.startsWith(`${state}/`)) {
+      throw invalidValue('--after', after, `what a page of --state ${state} has printed`);
+    }
+    return await withQueue({ word, use: 'read', flags }, terminal, async (queue) => {
+      const { stdout, stderr, signal } = terminal;
+      const { jobs, next } = await untilAborted(queue.jobs(state, { limit, after }), signal);
+      if (flags.json) {
+        const cursor = printable(JSON.stringify(next ?? null));
+        stdout.write(`{"jobs":[${jobs.map(jsonOfJob).join()}],"next":${cursor}}\n`);
+        return exitCode.ok;
+      }
+      if (jobs.length === 0) stderr.write(`balsa: no ${after ? 'more ' : ''}${state} jobs\n`);
+      else stdout.write(`${tableOfJobs(jobs).join('\n')}\n`);
+      if (next !== undefined) stderr.write(`balsa: for more, add --after ${printable(next)}\n`);
+      return exitCode.ok;
+    });
+  },
+});
+
+export const jobCommand: CommandMaker = define({
+  name: 'job',
+  summary: 'show one job',
+  description: 'Prints a job with all its data, and with the stack trace if it is failed.',
+  words: { ...queueWord, '<id>': 'the id of the job; put -- before one that begins with a dash' },
+  options: namingFlags,
+  run: async (flags, terminal, word: string, idWord: string) => {
+    const id = idOfWord(idWord, flags);
+    return await withQueue({ word, use: 'read', flags }, terminal, async (queue) => {
+      const job = await untilAborted(queue.job(id), terminal.signal);
+      if (job === undefined) {
+        terminal.stderr.write(`balsa: there is no job ${wordOfKey(id)}\n`);
+        return exitCode.unmet;
+      }
+      terminal.stdout.write(`${flags.json ? jsonOfJob(job) : linesOfJob(job).join('\n')}\n`);
+      return exitCode.ok;
+    });
+  },
+});

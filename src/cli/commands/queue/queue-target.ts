@@ -1,0 +1,57 @@
+/** The flags and words that the commands of `balsa queue` share, and how they get at a queue. */
+import type { BalsaStore } from '../../../api/balsa-store.js';
+import { checkOption, flag } from '../../../options/options.js';
+import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
+import { openQueue, type Queue } from '../../../queue/index.js';
+import { prefixOf, rootPrefix } from '../../../queue/keys.js';
+import { idOption, nameOption } from '../../../queue/options.js';
+import { untilAborted } from '../../../time/call-deadline.js';
+import { exitCode } from '../../command.js';
+import type { Terminal } from '../../terminal/terminal.js';
+import { keyOfWord, quotedFlag, wordOfKey } from '../store/key-word.js';
+import { openDecoded, type TargetFlags, targetFlags } from '../store/target.js';
+
+export const queueFlags: typeof targetFlags & { readonly json: Setting<boolean> } = {
+  ...targetFlags,
+  json: setting('print one JSON object', flag(false)),
+};
+
+/** For a command whose words are names or ids. */
+export const namingFlags: typeof queueFlags & { readonly quoted: Setting<boolean> } = {
+  ...queueFlags,
+  quoted: { ...quotedFlag, help: 'read a name or an id that begins with " as a JSON string' },
+};
+
+export type NamingFlags = ValuesOf<typeof namingFlags>;
+
+export const queueWord = { '<queue>': 'the name of the queue' } as const;
+
+/** Throws `RAFT_INVALID_OPTION`. */
+export function idOfWord(word: string, flags: NamingFlags): string {
+  return checkOption(idOption, 'the id', keyOfWord('the id', word, flags));
+}
+
+/** Reads something of all queues. */
+export async function readQueues<T>(
+  flags: TargetFlags,
+  signal: AbortSignal,
+  read: (store: BalsaStore) => Promise<T>,
+): Promise<T> {
+  await using target = await openDecoded(flags, { use: 'read', prefix: rootPrefix }, signal);
+  return await untilAborted(read(target.store), signal);
+}
+
+/** Resolves to the exit code. A misspelt name must not look like an empty queue. */
+export async function withQueue(
+  { word, use, flags }: { word: string; use: 'read' | 'write'; flags: NamingFlags },
+  { stderr, signal }: Terminal,
+  code: (queue: Queue<unknown>) => Promise<number>,
+): Promise<number> {
+  const name = checkOption(nameOption, 'the queue', keyOfWord('the queue', word, flags));
+  const prefix = prefixOf(name);
+  await using target = await openDecoded(flags, { use, prefix }, signal);
+  const { done } = await target.store.keys({ prefix }, { limit: 1, signal }).next();
+  if (!done) return await code(openQueue<unknown>(target.store, name));
+  stderr.write(`balsa: there is no queue ${wordOfKey(name)}\n`);
+  return exitCode.unmet;
+}

@@ -1,0 +1,275 @@
+/** `balsa queue` on each kind of store. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { changeAll } from '../../../src/cli/commands/queue/change.js';
+import { ageText } from '../../../src/cli/commands/queue/job-text.js';
+import { createOutput } from '../../../src/cli/terminal/terminal.js';
+import { type BalsaStore, createCluster, openStore, RaftError } from '../../../src/index.js';
+import { openQueue, type Queue } from '../../../src/queue/index.js';
+import { directoryOf } from '../../directory.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
+import { soak, test } from '../../soak.js';
+import { until } from '../../until.js';
+import { balsa, type Ended } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+import { closedPlace, newPlace, patient } from './stores.js';
+
+type Run = (command: string, ...words: string[]) => Promise<Ended>;
+
+const etcd = etcdOfFile(quickEtcd);
+const time = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ/g;
+
+function commandOn(target: readonly string[], program = balsaHere): Run {
+  return (command, ...words) => program(['queue', command, ...target, ...patient, ...words]);
+}
+
+/** Works until so many jobs are failed. */
+async function failJobs(queue: Queue, count: number, message = 'no server'): Promise<void> {
+  await using _ = queue.work(() => Promise.reject(new TypeError(message)), { concurrency: 16 });
+  await until(async () => (await queue.counts()).failed === count);
+}
+
+async function fill(store: BalsaStore): Promise<void> {
+  const mails = openQueue(store, 'mails');
+  for (const id of ['f1', 'f2', 'f3']) await mails.add({ to: id }, { id, attemptsMax: 1 });
+  await failJobs(mails, 3);
+  await mails.add({ to: 'ann' }, { id: 'w1' });
+  await mails.add('x'.repeat(100), { id: 'w2', priority: 5 });
+  await mails.add(null, { id: 'd1', delayMs: 3_600_000 });
+  await mails.schedule('digest', '0 3 1 1 *', { timeZone: 'Europe/Berlin' });
+  await openQueue(store, 'a/b').add(1, { delayMs: 3_600_000 });
+}
+
+/** Reads and changes what `fill` has left. */
+async function tour(t: ExecutionContext, run: Run): Promise<void> {
+  const json = async (...words: Parameters<Run>) => {
+    const ended = await run(...words, '--json');
+    t.like(ended, { exitCode: 0, stderr: '' });
+    return JSON.parse(ended.stdout);
+  };
+  t.like(await json('jobs', 'mails', '--state', 'failed'), {
+    jobs: ['f1', 'f2', 'f3'].map((id) => ({ id, data: { to: id }, error: { name: 'TypeError' } })),
+    next: null,
+  });
+  t.deepEqual(await json('retry', 'mails', 'f1', 'd1'), { retried: 2, skipped: [] });
+  t.deepEqual(await json('remove', 'mails', '--all-failed'), { removed: 2, skipped: [] });
+  t.like((await json('list')).queues, [
+    { name: 'a/b', waiting: 0, delayed: 1, active: 0, failed: 0, oldestDueMs: 0 },
+    { name: 'mails', waiting: 4, delayed: 0, active: 0, failed: 0 },
+  ]);
+}
+
+/** The program can work on what the tour has written. */
+async function checkTour(t: ExecutionContext, store: BalsaStore): Promise<void> {
+  const mails = openQueue(store, 'mails');
+  const found: unknown[] = [];
+  await using _ = mails.work(({ data }) => found.push(data));
+  await until(async () => Object.values(await mails.counts()).every((count) => count === 0));
+  t.deepEqual(found, ['x'.repeat(100), { to: 'f1' }, { to: 'ann' }, null]);
+}
+
+test.serial('the queues, jobs and schedules of a running program are tables', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  await fill(cluster);
+  const run = commandOn(['--data-dir', place.dataDir]);
+  const lines = async (...words: Parameters<Run>): Promise<string[]> => {
+    const { stdout } = await run(...words);
+    return stdout.replace(time, 'TIME').replace(/ +/g, ' ').trimEnd().split('\n');
+  };
+
+  const [head, first, second = ''] = await lines('list');
+  t.deepEqual([head, first], ['queue waiting delayed active failed oldest due', 'a/b 0 1 0 0']);
+  t.regex(second, /^mails 2 1 0 3 \d+ m?s$/);
+  t.deepEqual(await lines('jobs', 'mails'), [
+    'id priority attempts added due data',
+    `w2 5 0/3 TIME TIME "${'x'.repeat(58)}…`,
+    'w1 0/3 TIME TIME {"to":"ann"}',
+  ]);
+  t.deepEqual(await lines('jobs', 'mails', '--state', 'failed', '--limit', '1'), [
+    'id attempts added failed error data',
+    'f1 1/1 TIME TIME TypeError: no server {"to":"f1"}',
+  ]);
+  t.deepEqual(await lines('schedules', 'mails'), [
+    'schedule time zone next pattern',
+    'digest Europe/Berlin TIME 0 3 1 1 *',
+  ]);
+  t.regex((await lines('job', 'mails', 'f2')).join('\n'), /^id f2\nstate failed\n.*server\n at /s);
+  t.true((await lines('metrics')).includes('balsa_queue_jobs{queue="mails",state="failed"} 3'));
+});
+
+test.serial('a command line of balsa queue that is wrong opens no store', async (t) => {
+  const run = commandOn(['--data-dir', join(directoryOf(t), 'none')]);
+  const cases = [
+    [['retry', 'mails'], /the ids are missing; expected either ids or --all-failed/],
+    [['remove', 'mails', 'a', '--all-failed'], /are given beside --all-failed/],
+    [['remove', 'mails', 'x'.repeat(257)], /the id is .* 1 to 256 bytes/],
+    [['jobs', 'x'.repeat(129)], /the queue is .* 1 to 128 bytes/],
+    [['jobs', 'mails', '--state', 'done'], /--state is 'done'/],
+    [['jobs', 'mails', '--limit', '1001'], /--limit is '1001'/],
+    [['jobs', 'mails', '--after', 'failed/1'], /--after .* a page of --state waiting/],
+    [['list', '--store', 'etcd://a'], /beside --store/],
+  ] as const;
+
+  for (const [[command, ...words], message] of cases) {
+    const { exitCode, stdout, stderr } = await run(command, ...words);
+    t.deepEqual([exitCode, stdout], [2, '']);
+    t.regex(stderr, message);
+  }
+});
+
+test('a change that is cut short says how far it has come, and begins no more', async (t) => {
+  const timeout = new RaftError('RAFT_TIMEOUT', 'late', { details: { outcome: 'unknown' } });
+  const outcomes = [
+    [() => Promise.reject(timeout), 'balsa: removed 2 jobs, and perhaps some more\n'],
+    [async (stop: AbortController) => stop.abort(timeout), 'balsa: removed 2 jobs\n'],
+  ] as const;
+
+  for (const [atB, expected] of outcomes) {
+    const [stop, said] = [new AbortController(), [] as unknown[]];
+    const stderr = createOutput({ write: (text) => void said.push(text) }, {});
+    const queue = { remove: async (id: string) => id !== 'b' || atB(stop) };
+    const work = { queue, verb: 'remove', batches: [['a', 'b', 'c'], ['d']] };
+
+    await t.throwsAsync(changeAll(work, { stderr, signal: stop.signal }), { is: timeout });
+    t.deepEqual(said, [expected]);
+  }
+});
+
+test('an age has the largest unit of which it has two', (t) => {
+  const ages = [1_999, 2_000, 119_999, 120_000, 7_200_000, 172_800_000].map(ageText);
+
+  t.deepEqual(ages, ['1999 ms', '2 s', '119 s', '2 min', '2 h', '2 d']);
+});
+
+soak(
+  'what does not exist or cannot be changed gives exit code 4, and the rest is done',
+  async (t) => {
+    const place = newPlace(t);
+    await using cluster = await place.open();
+    const run = commandOn(['--data-dir', place.dataDir]);
+    const bare = await balsaHere(['queue', '--data-dir', place.dataDir, '--json']);
+    t.deepEqual(bare, { exitCode: 0, stdout: '{"queues":[]}\n', stderr: '' });
+    await fill(cluster);
+    const mails = openQueue(cluster, 'mails');
+    const worker = mails.work(() => new Promise(() => {}));
+    await until(async () => (await mails.job('w2'))?.state === 'active');
+
+    const ended = [
+      await run('jobs', 'mail'),
+      await run('job', 'mails', 'gone'),
+      await run('retry', 'mails', 'f1', 'f1', 'w2', 'gone'),
+      await run('remove', 'mails', 'w2', 'f2', '--json'),
+    ];
+    await worker.close({ signal: AbortSignal.abort() });
+
+    const active = 'balsa: the job w2 is active, so it was not';
+    t.deepEqual(ended, [
+      { exitCode: 4, stdout: '', stderr: 'balsa: there is no queue mail\n' },
+      { exitCode: 4, stdout: '', stderr: 'balsa: there is no job gone\n' },
+      { exitCode: 4, stdout: '1\n', stderr: `balsa: there is no job gone\n${active} retried\n` },
+      { exitCode: 4, stdout: '{"removed":1,"skipped":["w2"]}\n', stderr: `${active} removed\n` },
+    ]);
+    t.like(await mails.counts(), { failed: 1 });
+  },
+);
+
+soak('pages list each job once, and --all-failed ends although the jobs fail again', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const run = commandOn(['--data-dir', place.dataDir]);
+  const queue = openQueue(cluster, 'q');
+  const ids = await queue.addMany(Array(100).fill(0), { attemptsMax: 1 });
+  await failJobs(queue, 100);
+
+  const listed: string[] = [];
+  for (let after: string[] | undefined = []; after; ) {
+    const page: Ended = await run('jobs', 'q', '--state', 'failed', '--limit', '40', ...after);
+    listed.push(...page.stdout.match(/^\S+-\S+/gm));
+    after = /--after \S+/.exec(page.stderr)?.[0].split(' ');
+  }
+  const again: string[] = [];
+  await using _ = queue.work(({ id }) => Promise.reject(again.push(id)), { concurrency: 16 });
+  const retried = await run('retry', 'q', '--all-failed');
+  await until(async () => (await queue.counts()).failed === 100);
+
+  t.deepEqual(listed.sort(), ids.toSorted());
+  t.deepEqual(retried, { exitCode: 0, stdout: '100\n', stderr: '' });
+  t.deepEqual(again.sort(), ids.toSorted());
+});
+
+soak('no name, id, error or data acts on the terminal, and --quoted reads them back', async (t) => {
+  const odd = '\u001b[2J\n    at \u009b\u202e"';
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const run = commandOn(['--data-dir', place.dataDir]);
+  const queue = openQueue(cluster, odd);
+  await queue.add([odd, 1n], { id: odd, attemptsMax: 1 });
+  await failJobs(queue, 1, odd);
+  await queue.schedule(odd, '0 0 1 1 *');
+  const word = /^".*"(?= )/m.exec((await run('list')).stdout)?.[0] ?? '';
+  const commands = [
+    ['list'],
+    ['jobs', '--quoted', word, '--state', 'failed'],
+    ['job', '--quoted', word, word],
+    ['schedules', '--quoted', word],
+  ];
+
+  const all = [['metrics'], ...commands, ...commands.map((words) => [...words, '--json'])];
+  for (const [command, ...words] of all) {
+    const { exitCode, stdout } = await run(command, ...words);
+    t.is(exitCode, 0);
+    t.regex(stdout, command === 'metrics' ? /"\\\\u001b\[2J\\n/ : /\\u001b\[2J/);
+    t.notRegex(stdout, /[^\n -~…]/);
+  }
+  const job = JSON.parse((await run('job', '--quoted', word, word, '--json')).stdout);
+  t.like(job, { id: odd, schedule: null, data: [odd, { $balsa: 'BigInt', value: '1' }] });
+  t.is((await run('remove', '--quoted', word, word)).stdout, '1\n');
+});
+
+for (const codec of ['balsa', 'json', 'bytes'] as const) {
+  soak(`the installed command works on a closed directory with the codec ${codec}`, async (t) => {
+    const place = await closedPlace(t, fill, { codec });
+
+    await tour(t, commandOn(['--data-dir', place.dataDir], balsa));
+
+    await using cluster = await place.open();
+    await checkTour(t, cluster);
+  });
+
+  soak(`it works on a shared store with the codec ${codec}`, async (t) => {
+    const { dataDir } = newPlace(t);
+    await using store = await openStore({ dataDir, codec, size: 1, shared: true });
+    await fill(store);
+
+    await tour(t, commandOn(['--data-dir', dataDir]));
+
+    await checkTour(t, store);
+  });
+
+  soakWithEtcd(`it tells the codec ${codec} on etcd, and after a migration`, async (t) => {
+    const [url, options] = [urlOf(await etcd()), { prefix: `queue-${codec}/` }];
+    const [file, dataDir] = ['options.json', 'data'].map((name) => join(directoryOf(t), name));
+    writeFileSync(file, JSON.stringify(options));
+    await using store = await openStore(url, { ...options, codec, requestTimeoutMs: 60_000 });
+    await fill(store);
+    const copied = await balsaHere([
+      'migrate',
+      '--from',
+      url,
+      '--from-options',
+      file,
+      '--to',
+      dataDir,
+    ]);
+    t.is(copied.exitCode, 0, copied.stderr);
+
+    await tour(t, commandOn(['--store', url, '--store-options', file]));
+    await tour(t, commandOn(['--data-dir', dataDir]));
+
+    await checkTour(t, store);
+    await using cluster = await createCluster({ dataDir, codec, requestTimeoutMs: 60_000 });
+    await checkTour(t, cluster);
+  });
+}
