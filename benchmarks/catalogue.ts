@@ -13,6 +13,7 @@ import { mailbox } from './mailbox.js';
 import { outgrow } from './outgrow.js';
 import { pauses } from './pauses.js';
 import { processes } from './processes.js';
+import { queue } from './queue.js';
 import { ratios } from './ratios.js';
 import { recovery } from './recovery.js';
 import { reelection } from './reelection.js';
@@ -39,6 +40,7 @@ export const benchmarks: readonly Benchmark[] = [
   idle,
   compare,
   processes,
+  queue,
   mailbox,
   sync,
   etcd,

@@ -1,6 +1,7 @@
 /** Starts participants (`../jobs/participant.ts`), gives them orders, and ends them. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Participant, ParticipantReply } from '../jobs/participant.js';
+import type { QueueDriver } from '../jobs/queues.js';
 import { jobWords } from './job-process.js';
 import { PeerFailure } from './peer-failure.js';
 
@@ -54,6 +55,14 @@ export class ParticipantProcess {
     this.#signal.throwIfAborted();
     if (failure !== undefined) throw new PeerFailure(`a measurement failed: ${failure}`);
     return result as Awaited<ReturnType<Participant[Order]>>;
+  }
+
+  /** The same for the queue that it has opened. */
+  askQueue<Order extends keyof QueueDriver>(
+    order: Order,
+    ...input: Parameters<QueueDriver[Order]>
+  ): ReturnType<QueueDriver[Order]> {
+    return this.ask('queue', order, input) as ReturnType<QueueDriver[Order]>;
   }
 
   /** Sends SIGKILL, and resolves when the process is gone. */

@@ -72,6 +72,7 @@ const ratiosByPart: Section = {
 const fixedSizes: Readonly<Record<string, string>> = {
   growth: '--rounds 1',
   processes: '--seconds 2 --rounds 2',
+  queue: '',
   backup: '--rounds 1',
   recovery: '--recoveries 1',
   simulate: '--seeds 500',

@@ -7,6 +7,7 @@ import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SharedStore } from '../../src/open-store.js';
 import { systemClock } from '../../src/time/clock.js';
 import { assertCount, fill, outstanding, type PublicEntry, patience, value } from './keys.js';
+import { driverOf, type QueueDriver, type QueueName } from './queues.js';
 import { type SafeCalls, safeCallsOf } from './safe-calls.js';
 import {
   type CallTarget,
@@ -58,6 +59,7 @@ export class Participant {
   #connected:
     | (CallTarget & { readonly server?: ServerCalls; readonly safe?: SafeCalls })
     | undefined;
+  #queue: QueueDriver | undefined;
   #sets = 0;
   #gets = 0;
   #ids = 0;
@@ -126,6 +128,20 @@ export class Participant {
 
   async connectEcho(path: string): Promise<void> {
     this.#connected = await connectEcho(path);
+  }
+
+  async revision(): Promise<number> {
+    return (await this.#store.atomic().commit()).revision;
+  }
+
+  async useQueue(name: QueueName): Promise<void> {
+    this.#queue = await driverOf(this.#store, name);
+  }
+
+  /** Passes an order on to the queue of `useQueue`. */
+  queue(order: keyof QueueDriver, input: readonly unknown[]): Promise<unknown> {
+    if (this.#queue === undefined) throw new Error('no queue is open');
+    return Reflect.apply(this.#queue[order], this.#queue, input);
   }
 
   /** Sets a second. It writes the keys in turn, and the first slice writes all of them. */

@@ -233,6 +233,7 @@ export const importTable: ImportTable = {
     'status (types)',
     'format',
     'open-store (types)',
+    'queue (types)',
     'lab/load',
     'lab/measure',
     'raft (types)',

@@ -1,0 +1,251 @@
+/** The job queue on a store that processes share, beside BullMQ. */
+
+import { join } from 'node:path';
+import { count, fixed, ms, ratioText } from '../src/format/figures.js';
+import { spreadOf } from '../src/format/spread.js';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
+import { stopwatch } from '../src/lab/measure/stopwatch.js';
+import { whole } from '../src/options/options.js';
+import { setting, type ValuesOf } from '../src/options/setting.js';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
+import { loadInstalled } from './harness/installed-package.js';
+import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
+import { PeerFailure } from './harness/peer-failure.js';
+import { isRedisInstalled, startRedis } from './harness/redis-server.js';
+import * as settings from './harness/settings.js';
+import { Subject } from './harness/subject.js';
+import { batchJobs, pauseMs, pollMs, type Worked } from './jobs/queues.js';
+
+const units = { ms, perSecond: count, perJob: (figure: number) => fixed(figure, 3) };
+
+interface QueueRow {
+  readonly what: string;
+  readonly unit: keyof typeof units;
+  readonly figure: number;
+  /** It has no figure if it is not installed. */
+  readonly reference?: { readonly what: string; readonly figure: number | undefined };
+  readonly ratio?: number | undefined;
+}
+
+const processCount = 4;
+const concurrencies = [2, 16] as const;
+const dayMs = 86_400_000;
+
+const options = {
+  nodes: settings.nodes,
+  jobs: setting('jobs of a round', whole({ min: 100, max: 1_000_000, default: 10_000 })),
+  backlog: setting(
+    'jobs of the long queues',
+    whole({ min: 100, max: 4_000_000, default: 1_000_000 }),
+  ),
+  rounds: setting('rounds for each speed', whole({ min: 1, max: 100, default: 5 })),
+  samples: setting(
+    'jobs whose time until the handler is measured',
+    whole({ min: 1, max: 100_000, default: 1_000 }),
+  ),
+  dataDir: settings.dataDir,
+};
+
+export const queue: Benchmark = benchmark({
+  name: 'queue',
+  question: 'How many jobs a second does the queue finish, beside BullMQ?',
+  method: [
+    `One process hosts a shared store on disk, and adds the jobs, ${batchJobs} at a time. Then ` +
+      `${processCount} other processes each start a worker whose handler does nothing. ` +
+      `\`${processCount} × 16\` means a \`concurrency\` of 16 in each. A round lasts until the ` +
+      `counts, which are read every ${pollMs} ms, show that \`--jobs\` jobs are gone. It fails ` +
+      'unless the handlers have run once for each job. A figure is the median of the rounds.',
+    'BullMQ takes turns with balsa in the same processes, after a warm-up of both, and removes ' +
+      'its completed jobs. Its redis is on a Unix socket, with `appendfsync always`. balsa has ' +
+      "`syncPolicy: 'always'`, and writes a copy for each node. The comparison needs the program " +
+      'redis-server, and bullmq and ioredis in the working directory or in `NODE_PATH`.',
+    'Commits for a job are the revisions of the store during a round, divided by its jobs. The ' +
+      'references of the long queues are measured before the store has those.',
+    `For the time from \`add\` to the handler, jobs are added one by one, with pauses of ` +
+      `${pauseMs} ms. It includes the commits that add and claim the job.`,
+  ].join('\n\n'),
+  options,
+  examples: { '3 nodes': '' },
+  tiny: '--jobs 100 --backlog 300 --rounds 1 --samples 5',
+  run: measure,
+  rows: (result: { readonly ratios: readonly QueueRow[] }) => result.ratios,
+  columns: [
+    { head: 'what', of: ({ what }) => what },
+    { head: 'figure', show: inUnit, of: ({ figure }) => figure },
+    { head: 'reference', of: ({ reference }) => reference?.what },
+    {
+      head: 'its figure',
+      show: inUnit,
+      of: ({ reference }) => reference && (reference.figure ?? 'not installed'),
+    },
+    { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
+  ],
+});
+
+function inUnit(figure: number, { unit }: QueueRow): string {
+  return units[unit](figure);
+}
+
+interface Run extends ValuesOf<typeof options>, Context {
+  readonly host: ParticipantProcess;
+  readonly workers: readonly ParticipantProcess[];
+  /** The socket, if BullMQ takes part. */
+  readonly redis: string | undefined;
+}
+
+async function measure(size: ValuesOf<typeof options>, context: Context) {
+  using subject = new Subject(size, context);
+  // The path of a socket must be short, whatever `--data-dir` is.
+  using sockets = new ScratchDirectory();
+  const socket = join(sockets.path, 'redis');
+  await using server =
+    loadInstalled('bullmq') && (await isRedisInstalled())
+      ? await startRedis({ directory: subject.path, socket }, context.signal)
+      : undefined;
+  await using group = new ParticipantGroup(context.signal);
+  const open = async (): Promise<ParticipantProcess> => {
+    const one = await group.start();
+    const dataDir = join(subject.path, 'shared');
+    await one.ask('open', { dataDir, shared: true, size: size.nodes, key: 'key0' });
+    return one;
+  };
+  const host = await open();
+  const workers = await Promise.all(Array.from({ length: processCount }, open));
+  const run = { ...size, ...context, host, workers, redis: server && socket };
+  run.tell(0, 'warming up');
+  for (const redis of [undefined, run.redis, undefined]) await freshRound(run, 4, redis);
+  const ratios = [...(await speeds(run)), ...(await waits(run)), ...(await longQueues(run))];
+  return { ratios, disk: subject.disk };
+}
+
+function rowOf(
+  own: Omit<QueueRow, 'reference' | 'ratio'>,
+  what: string,
+  figure: number | undefined,
+): QueueRow {
+  return { ...own, reference: { what, figure }, ratio: figure ? own.figure / figure : undefined };
+}
+
+function medianOf<Name extends string>(
+  rounds: readonly Record<Name, number>[],
+  name: Name,
+): number {
+  return spreadOf(rounds.map((one) => one[name])).median;
+}
+
+async function speeds(run: Run): Promise<QueueRow[]> {
+  const rows: QueueRow[] = [];
+  for (const [at, concurrency] of concurrencies.entries()) {
+    const workers = `${processCount} × ${concurrency}`;
+    run.tell(0.1 + 0.2 * at, `${workers} workers`);
+    const [ours, theirs] = [[] as Round[], [] as Round[]];
+    while (ours.length < run.rounds) {
+      ours.push(await freshRound(run, concurrency));
+      if (run.redis) theirs.push(await freshRound(run, concurrency, run.redis));
+    }
+    const [what, figure] = [`jobs a second, ${workers}`, medianOf(ours, 'perSecond')];
+    const reference = run.redis ? medianOf(theirs, 'perSecond') : undefined;
+    rows.push(rowOf({ what, unit: 'perSecond', figure }, 'BullMQ', reference), {
+      what: `commits for a job, ${workers}`,
+      unit: 'perJob',
+      figure: medianOf(ours, 'commits'),
+    });
+  }
+  return rows;
+}
+
+async function waits(run: Run): Promise<QueueRow[]> {
+  const { host, samples } = run;
+  run.tell(0.5, 'from add to the handler');
+  const spreadIn = async (redis?: string) => {
+    await useQueue(run, redis);
+    await startWorkers(run, concurrencies[0]);
+    // The first jobs find workers that are still starting.
+    await host.askQueue('fill', 2 * batchJobs);
+    await host.askQueue('untilLeft', 0);
+    await host.askQueue('trickle', samples);
+    await host.askQueue('untilLeft', 0);
+    const worked = await stopWorkers(run, 2 * batchJobs + samples);
+    await host.askQueue('clear');
+    return spreadOf(worked.flatMap(({ waitsMs }) => waitsMs));
+  };
+  const ours = await spreadIn();
+  const theirs = run.redis ? await spreadIn(run.redis) : undefined;
+  return (['median', 'p99'] as const).map((name) => {
+    const what = `from add to the handler, ${name === 'median' ? 'p50' : name}`;
+    return rowOf({ what, unit: 'ms', figure: ours[name] }, 'BullMQ', theirs?.[name]);
+  });
+}
+
+async function longQueues(run: Run): Promise<QueueRow[]> {
+  const { host, jobs, backlog } = run;
+  const withBacklog = async (waiting: number, delayed: number) => {
+    await useQueue(run);
+    await host.askQueue('fill', delayed, { delayMs: dayMs });
+    const rounds: Round[] = [];
+    while (rounds.length < run.rounds) rounds.push(await round(run, concurrencies[1], waiting));
+    await host.askQueue('clear');
+    return { perSecond: medianOf(rounds, 'perSecond'), countingMs: medianOf(rounds, 'countingMs') };
+  };
+  run.tell(0.6, 'short queues');
+  const short = await withBacklog(jobs, 0);
+  const rows: QueueRow[] = [];
+  for (const state of ['waiting', 'delayed'] as const) {
+    const jobsText = `${count(backlog)} ${state}`;
+    run.tell(state === 'waiting' ? 0.7 : 0.85, jobsText);
+    const long =
+      state === 'waiting'
+        ? await withBacklog(Math.max(jobs, backlog), 0)
+        : await withBacklog(jobs, backlog);
+    const speed = `jobs a second, ${processCount} × ${concurrencies[1]}, ${jobsText}`;
+    const [counts, reference] = [`counts(), ${jobsText}`, `${count(jobs)} waiting`];
+    rows.push(
+      rowOf({ what: speed, unit: 'perSecond', figure: long.perSecond }, reference, short.perSecond),
+      rowOf({ what: counts, unit: 'ms', figure: long.countingMs }, reference, short.countingMs),
+    );
+  }
+  return rows;
+}
+
+type Round = Readonly<Record<'perSecond' | 'commits' | 'countingMs', number>>;
+
+async function freshRound(run: Run, concurrency: number, redis?: string): Promise<Round> {
+  await useQueue(run, redis);
+  const figures = await round(run, concurrency, run.jobs);
+  await run.host.askQueue('clear');
+  return figures;
+}
+
+/** Fills the queue up to `waiting` jobs, and has the workers finish those of a round. */
+async function round(run: Run, concurrency: number, waiting: number): Promise<Round> {
+  const { host } = run;
+  const left = (countMax: number): Promise<number> => host.askQueue('untilLeft', countMax);
+  await host.askQueue('fill', waiting - (await left(waiting)));
+  const countingMs = await host.askQueue('countingMs');
+  const revision = await host.ask('revision');
+  const elapsed = stopwatch();
+  await startWorkers(run, concurrency);
+  const gone = waiting - (await left(waiting - run.jobs));
+  const perSecond = (1_000 * gone) / elapsed().ms;
+  const commits = ((await host.ask('revision')) - revision) / gone;
+  await stopWorkers(run, waiting);
+  return { perSecond, commits, countingMs };
+}
+
+/** From now on, all processes mean an empty queue of balsa, or of BullMQ on this redis. */
+async function useQueue({ host, workers }: Run, redis?: string): Promise<void> {
+  await Promise.all([host, ...workers].map((one) => one.ask('useQueue', { name: 'jobs', redis })));
+}
+
+async function startWorkers({ workers }: Run, concurrency: number): Promise<void> {
+  await Promise.all(workers.map((one) => one.askQueue('work', concurrency)));
+}
+
+/** `total`: the jobs that the queue has had since they started. */
+async function stopWorkers({ host, workers }: Run, total: number): Promise<Worked[]> {
+  const worked = await Promise.all(workers.map((one) => one.askQueue('stop')));
+  const gone = total - (await host.askQueue('untilLeft', total));
+  const calls = worked.reduce((sum, one) => sum + one.count, 0);
+  if (calls === gone) return worked;
+  throw new PeerFailure(`${count(gone)} jobs are gone after ${count(calls)} calls of a handler`);
+}

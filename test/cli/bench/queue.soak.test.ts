@@ -1,0 +1,35 @@
+/** This test starts processes, because every worker of `balsa bench queue` is one. */
+import { readdirSync } from 'node:fs';
+import test from 'ava';
+import { queue } from '../../../benchmarks/queue.js';
+import { directoryOf } from '../../directory.js';
+import { balsa } from '../balsa.js';
+import { checkFigures } from './figures.js';
+
+test.serial('without BullMQ its cells say so, and each figure of the queue is there', async (t) => {
+  const env = { PATH: directoryOf(t), TMPDIR: directoryOf(t) };
+
+  const ended = await balsa(['bench', 'queue', ...queue.tiny.split(' '), '--json'], { env });
+
+  checkFigures(t, queue, ended);
+  const report = JSON.parse(ended.stdout);
+  t.true(report.ratios.every(({ figure }: { figure: number }) => figure > 0));
+  t.deepEqual(
+    queue.table([report]).rows.map(([what, , reference, its, ratio]) => {
+      return [what, reference, ratio ? '' : its].filter(Boolean).join(' / ');
+    }),
+    [
+      'jobs a second, 4 × 2 / BullMQ / not installed',
+      'commits for a job, 4 × 2',
+      'jobs a second, 4 × 16 / BullMQ / not installed',
+      'commits for a job, 4 × 16',
+      'from add to the handler, p50 / BullMQ / not installed',
+      'from add to the handler, p99 / BullMQ / not installed',
+      'jobs a second, 4 × 16, 300 waiting / 100 waiting',
+      'counts(), 300 waiting / 100 waiting',
+      'jobs a second, 4 × 16, 300 delayed / 100 waiting',
+      'counts(), 300 delayed / 100 waiting',
+    ],
+  );
+  t.deepEqual(readdirSync(env.TMPDIR), []);
+});
