@@ -12,6 +12,8 @@ export type Cancel = () => void;
 const setRealTimeout = unfaked(timers, 'setTimeout');
 const clearRealTimeout = unfaked(timers, 'clearTimeout');
 
+const timerMsMax = 2 ** 31 - 1;
+
 /** The wall clock, in ms since 1970. */
 export function nowMs(): number {
   return Date.now();
@@ -37,6 +39,16 @@ export function after(ms: number, callback: () => void): Cancel {
 export function afterReal(ms: number, callback: () => void): Cancel {
   const timer = setRealTimeout(callback, ms);
   return () => clearRealTimeout(timer);
+}
+
+/** Keeps the thread alive, which a watch does not do for a client of `connect`. */
+export function keepAlive(): Cancel {
+  const renew = (): Cancel =>
+    afterReal(timerMsMax, () => {
+      cancel = renew();
+    });
+  let cancel = renew();
+  return () => cancel();
 }
 
 /** Resolves after a time, or earlier if the signal is aborted. */

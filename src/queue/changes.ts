@@ -65,8 +65,12 @@ export class JobWriter {
 
   /** For a record that the caller moves as it is. Returns its new key. */
   relocate(job: StoredJob, to: Target): string {
+    const { prefix } = this.#ledger;
     this.#depart(job);
-    return this.#ledger.prefix + this.#enter(job.rank, to);
+    // A record without an id would leave its `id/` key behind when the job is completed.
+    const hasNoKey = to.state === 'waiting' && job.record.id === undefined;
+    if (hasNoKey) this.#writer.delete(`${prefix}id/${job.id}`);
+    return prefix + this.#enter(job.rank, hasNoKey ? { ...to, record: job.record } : to);
   }
 
   count(): void {
@@ -143,7 +147,8 @@ export function batchOf(ledger: Ledger, changes: readonly Change[]): Batch {
     write.check(job);
     if (to && isTooLarge) {
       // Its attempts cannot be counted, so it gets no further one.
-      const state = to.state === 'delayed' ? 'failed' : to.state;
+      const hasFailed = (to.record.attempts ?? 0) > (job.record.attempts ?? 0);
+      const state = hasFailed || to.state === 'delayed' ? 'failed' : to.state;
       write.move({ prefix: job.key, limit: 1 }, writer.relocate(job, { ...to, state }));
     } else writer.change(to ? { job, to } : { job });
   }

@@ -110,7 +110,9 @@ export class Claims {
     const limit = Math.min(wanted, Math.floor(operationsLeft / operationsOfClaim));
     const claim = limit > 0 ? this.#claim(write, limit) : write;
     const result: Partial<MoveResult> = await claim.commit(reserve);
-    const { succeeded, moved: claimed = [], hasMore } = result;
+    const { succeeded, moved: entries = [], hasMore } = result;
+    // An ending may be a move, too.
+    const claimed = limit > 0 ? entries : [];
     if (hasMore || (!succeeded && limit > 0)) this.#hasWork = 'yes';
     this.#isUnsure = !succeeded;
     if (!succeeded) return;

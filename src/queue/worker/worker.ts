@@ -6,7 +6,7 @@ import { checkOptions } from '../../options/options.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
 import { onAbort } from '../../time/call-deadline.js';
 import { throwLater } from '../../time/real-timers.js';
-import { pause } from '../ambient.js';
+import { keepAlive, pause } from '../ambient.js';
 import { reserve } from '../changes.js';
 import { closeOptions } from '../options.js';
 import { jobErrorOf } from '../records.js';
@@ -39,7 +39,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   constructor(parts: WorkerParts) {
     super();
     this.#parts = parts;
-    this.#ended = this.#run();
+    this.#ended = this.#run().finally(keepAlive());
   }
 
   async close(options: CloseOptions = {}): Promise<void> {
@@ -70,7 +70,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
         backoff.reset();
         if (!signal.aborted) await this.#serve(presence);
       } catch (error) {
-        if (error !== signal.reason) this.#storeFailed(error);
+        if (!signal.aborted) this.#storeFailed(error);
       }
       if (this.#presence) await briefly(this.#presence.close());
       await pause(backoff.next(), signal);
