@@ -1,0 +1,113 @@
+/** The promises of the queue on a real etcd: without its leader, with lost workers, and when full. */
+import { openStore } from '../../src/index.js';
+import { openQueue } from '../../src/queue/index.js';
+import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
+import { trials } from '../seeds.js';
+import { until } from '../until.js';
+import { Fleet } from './fixtures/fleet.js';
+import { drained, gate, none } from './helpers.js';
+
+const three = etcdOfFile({
+  size: 3,
+  flags: ['--heartbeat-interval=50', '--election-timeout=500', '--pre-vote'],
+});
+const one = etcdOfFile(quickEtcd);
+const small = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--quota-backend-bytes=2000000'] });
+
+const leaseTtlMs = 2_000;
+
+for (const retry of [false, true]) {
+  const title = `no job is lost, and each finish happens once, on a hurt etcd (retry: ${retry})`;
+  withEtcd(title, async (t) => {
+    const etcd = await three();
+    const options = { retry, prefix: `${retry}/` };
+    const fleet = new Fleet(t, [urlOf(etcd), options], { concurrency: 4, leaseTtlMs });
+    const start = () => fleet.start('work', 'declare', 'sell');
+    const members = await Promise.all([start(), start()]);
+
+    for (let round = 0; round < trials(1, 10); round += 1) {
+      await fleet.progress(members);
+      const { port } = await etcd.leader();
+      await etcd.kill(port);
+      await fleet.progress(members);
+      await etcd.restart(port);
+
+      await fleet.kill(members.shift());
+      members.push(await start());
+      await fleet.progress(members);
+
+      const [frozen, other] = members;
+      frozen.child.kill('SIGSTOP');
+      await fleet.ask(other, 'workerLeaves', frozen.child.pid);
+      frozen.child.kill('SIGCONT');
+    }
+
+    await fleet.progress(members);
+    await fleet.checkBooks(t, members[0]);
+  });
+}
+
+withEtcd('a worker that is frozen beyond its lease cannot finish, and works again', async (t) => {
+  const fleet = new Fleet(t, [urlOf(await one()), { requestTimeoutMs: 60_000 }], { leaseTtlMs });
+  const [frozen, heir] = await Promise.all([fleet.start('work'), fleet.start()]);
+  await fleet.ask(heir, 'add', { kind: 'hold', name: 'held' }, { attemptsMax: 100 });
+  await fleet.heard({ event: 'started' });
+
+  frozen.child.kill('SIGSTOP');
+  await fleet.ask(heir, 'work', { leaseTtlMs: 600_000 });
+  await fleet.heard({ event: 'started', by: heir });
+  // It finds this message when it wakes up, perhaps before it knows of its loss.
+  const releasing = fleet.ask(frozen, 'release');
+  frozen.child.kill('SIGCONT');
+  await releasing;
+
+  const refusal = await fleet.heard({ event: 'refused' });
+  t.like(refusal, { key: 'sent/held', code: 'RAFT_LEASE_ENDED', isAborted: true });
+  await fleet.heard({ event: 'error', code: 'RAFT_LEASE_ENDED', by: frozen });
+  // The only slot of the heir is taken.
+  await fleet.ask(heir, 'add', { name: 'next' });
+  await fleet.heard({ event: 'finished', key: 'sent/next', by: frozen });
+  await fleet.ask(heir, 'release');
+  t.like(await fleet.ask(heir, 'closeBooks'), { sent: { held: 1, next: 1 }, counts: none });
+});
+
+withEtcd('workers report a full etcd, and continue when it is cured', async (t) => {
+  const etcd = await small();
+  await using store = await openStore(urlOf(etcd), { requestTimeoutMs: 60_000 });
+  const queue = openQueue(store, 'q');
+  const numbers = Array.from({ length: 20 }, (_, at) => at);
+  await queue.addMany(numbers, { attemptsMax: 100, backoffMs: 1 });
+  const [started, full] = [gate(), gate()];
+  const handler = async (job) => {
+    started.open();
+    await full;
+    await job.finish((tx) => tx.increment(`sent/${job.data}`));
+  };
+  const codes = [new Set(), new Set()];
+  const work = (at: number) =>
+    queue.work(handler, { concurrency: 2 }).on('error', ({ code }) => codes[at].add(code));
+  await using _early = work(0);
+  await started;
+
+  await t.throwsAsync(
+    async () => {
+      for (let at = 0; ; at += 1) await store.set(`log/${at}`, new Uint8Array(20_000));
+    },
+    { code: 'RAFT_OVERLOADED' },
+  );
+  await using _late = work(1);
+  full.open();
+  await until(() => codes.every((one) => one.has('RAFT_OVERLOADED')));
+  await t.throwsAsync(queue.add(-1), { code: 'RAFT_OVERLOADED' });
+
+  const { revision } = await store.delete({ prefix: 'log/' });
+  await store.compact(revision);
+  await ask(etcd, 'maintenance/defragment', {});
+  const { header } = await ask(etcd, 'maintenance/status', {});
+  const alarm = { action: 'DEACTIVATE', alarm: 'NOSPACE', memberID: header.member_id };
+  await ask(etcd, 'maintenance/alarm', alarm);
+  await drained(queue);
+
+  const sent = await store.getMany(numbers.map((number) => `sent/${number}`));
+  t.deepEqual([sent, await queue.counts()], [numbers.map(() => 1), none]);
+});
