@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.js';
 import { trials } from '../seeds.js';
-import { test } from '../soak.js';
+import { soak, test } from '../soak.js';
 
 const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
 const nameOf = (at: number): string => String(at).padStart(5, '0');
@@ -40,7 +40,18 @@ test('a move reads the deleted keys before its head once, and pauses meanwhile',
   t.is(machine.entries().get('b/09993'), 9_993);
 });
 
-test('a move finds keys that were set among deleted ones', (t) => {
+test('a move finds a key that is set among deleted ones which it has passed', (t) => {
+  for (const name of ['00600', '00600x']) {
+    const { run } = filled(1_200);
+    run(deleteBetween(0, 1_100), ...commit(move('a/', 'b/', 1)), set(`a/${name}`, 0));
+
+    const [, { result }] = run(...commit(move('a/', 'b/', 1)));
+
+    t.is(result.moved[0].key, `b/${name}`);
+  }
+});
+
+soak('a move takes the first keys, whatever was set, deleted and forgotten', (t) => {
   const place = fc.nat({ max: 1_199 });
   const step = fc.oneof(
     fc.record({ set: place, suffix: fc.constantFrom('', '', 'x'), count: fc.constantFrom(1, 300) }),
@@ -65,7 +76,7 @@ test('a move finds keys that were set among deleted ones', (t) => {
     }
   });
 
-  fc.assert(property, { numRuns: trials(2, 300) });
+  fc.assert(property, { numRuns: trials(20, 300) });
 });
 
 test('a move that no client writes is refused, and changes nothing', (t) => {

@@ -90,6 +90,10 @@ export function* doCommit(state: State, batch: BatchReader, answer: AnswerWriter
       const code = yield* deleteSpan(contents, batch, budget);
       progress.deleted += contents.result?.readDoubleLE() ?? 0;
       answer.push(asPart(code, progress), contents.result);
+    } else if (isMoveOf(batch, progress) && progress.head) {
+      yield* moveKeys(contents, batch, progress.head, budget);
+      const code = progress.head.keys.length > 0 ? outcome.ok : outcome.done;
+      answer.push(asPart(code, progress), contents.result);
     }
     if (budget.spend()) yield;
   }
@@ -261,17 +265,10 @@ function change(
 ): boolean {
   const { contents, time, budget } = state;
   while (nextPart(batch, progress)) {
-    if (batch.op === op.deleteSpan) return false;
+    if (batch.op === op.deleteSpan || isMoveOf(batch, progress)) return false;
     if (isOnceOf(batch, progress)) {
       keepRecord(contents, batch, time, completed(batch, progress));
       answer.push(asPart(outcome.ok, progress));
-    } else if (isMoveOf(batch, progress)) {
-      const head = progress.head as Head;
-      moveKeys(contents, batch, head);
-      answer.push(
-        asPart(head.keys.length > 0 ? outcome.ok : outcome.done, progress),
-        contents.result,
-      );
     } else {
       const code = changeKey(contents, batch, time);
       progress.total = contents.result ?? progress.total;

@@ -32,11 +32,12 @@ export interface Head {
 
 /** No command can name a longer key. */
 const keyBytesMax = 0xffff;
-/** What a look at a block of deleted keys costs, and what the move of one key does. */
-const steps = { block: 32, key: 4 } as const;
+/** What a look at a block of deleted keys costs. */
+const blockSteps = 32;
 
 /** Where a new key and its value are put together, unless they are longer. */
 const short = sourceOf(keyBytesMax + 1);
+/** All nodes of a thread share it, so nothing may pause while it is in use. */
 let answer = new PieceBuffer(2 ** 12);
 
 /** `undefined` for a command that no client writes. */
@@ -55,7 +56,7 @@ export function* headOf(
   const range = { start: records.from(from).start, end: records.from(end).start };
   const head: Head = { keys: [], hasMore: false, tooLongBytes: 0 };
   for (let bytesLeft = moveBytesMax; ; ) {
-    while (!records.passDeleted(range)) if (budget.spend(steps.block)) yield;
+    while (!records.passDeleted(range)) if (budget.spend(blockSteps)) yield;
     const key = records.next(range);
     if (key === 0) return head;
     const keyBytes = records.keyBytes(key) + longer;
@@ -64,7 +65,7 @@ export function* headOf(
     if (head.hasMore) return head;
     if (keyBytes > longest) head.tooLongBytes ||= keyBytes;
     head.keys.push(key);
-    budget.spend(steps.key);
+    if (budget.spend()) yield;
   }
 }
 
@@ -79,31 +80,40 @@ export function targetOf(records: Records, move: BatchReader, key: Address): Add
 }
 
 /** Moves the keys in the newest revision. The answer is in `contents.result`. */
-export function moveKeys(contents: Contents, move: BatchReader, { keys, hasMore }: Head): void {
+export function* moveKeys(contents: Contents, move: BatchReader, head: Head, budget: Budget): Work {
   const { records } = contents;
+  const targets: Address[] = [];
+  for (const key of head.keys) {
+    // An earlier command of its commit has deleted the key.
+    if (records.newest(key) === 0) continue;
+    // The copy comes first, because the lease of a write of data format 2 ends with its last key.
+    targets.push(copyKey(contents, move, key));
+    if (budget.spend()) yield;
+    records.delete(key);
+    if (budget.spend()) yield;
+  }
   // One long value should not hold its memory for ever.
   if (answer.bytes.length > 4 * moveBytesMax) answer = new PieceBuffer(2 ** 12);
-  answer.view.setFloat64(0, Number(hasMore), true);
+  answer.view.setFloat64(0, Number(head.hasMore), true);
   answer.at = 8;
-  for (const key of keys) {
-    const version = records.newest(key);
-    // An earlier command of its commit has deleted the key.
-    if (version === 0) continue;
-    const valueBytes = valueBytesOf(records.memory, version);
-    const room = records.keyBytes(key) + move.valueEnd - move.keyEnd + valueBytes;
-    const pair = room <= short.bytes.length ? short : sourceOf(room);
-    const at = writeNewKey(records, move, key, pair);
-    const start = valueStartOf(version);
-    records.memory.bytes.copy(pair.bytes, at, start, start + valueBytes);
-    const known = records.find(pair, 0, at);
-    // The set comes first, because the lease of a write of data format 2 ends with its last key.
-    records.set(known, pair, 0, at, at, at + valueBytes, records.leaseOf(version));
-    records.delete(key);
-    const target = known || records.find(pair, 0, at);
-    addEntry(answer, records, target, records.newest(target));
-    contents.copiedBytes += valueBytes;
-  }
+  for (const target of targets) addEntry(answer, records, target, records.newest(target));
   contents.result = answer.bytes.subarray(0, answer.at);
+}
+
+/** Returns the new key. */
+function copyKey(contents: Contents, move: BatchReader, key: Address): Address {
+  const { records } = contents;
+  const version = records.newest(key);
+  const valueBytes = valueBytesOf(records.memory, version);
+  const room = records.keyBytes(key) + move.valueEnd - move.keyEnd + valueBytes;
+  const pair = room <= short.bytes.length ? short : sourceOf(room);
+  const at = writeNewKey(records, move, key, pair);
+  const start = valueStartOf(version);
+  records.memory.bytes.copy(pair.bytes, at, start, start + valueBytes);
+  const known = records.find(pair, 0, at);
+  records.set(known, pair, 0, at, at, at + valueBytes, records.leaseOf(version));
+  contents.copiedBytes += valueBytes;
+  return known || records.find(pair, 0, at);
 }
 
 /** Returns its length. */
