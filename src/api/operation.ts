@@ -101,6 +101,6 @@ export interface Page {
   readonly entries: readonly StoreEntry[];
   /** Whether the range has more entries after these. */
   readonly hasMore: boolean;
-  /** Keys in the range. Only for `count`. */
+  /** Keys in the range. Only for `count`, but etcd always says it. */
   readonly count: number;
 }

@@ -52,6 +52,7 @@ import { TimeLimits } from './time-limits.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 import { withLock } from './with-lock.js';
 import type { WriteLimits } from './write-limits.js';
+import { HeadReader } from './writes/head-reader.js';
 import { type Decider, KeyWrites } from './writes/key-writes.js';
 import { isBasic } from './writes/plans.js';
 
@@ -126,6 +127,7 @@ export abstract class StoreMethods implements BalsaStore {
       ...engine,
       commit: (operations, call) => this.commit(operations, call),
       has: (operation) => this.hasOperation(operation),
+      heads: new HeadReader(),
       decider: () => this.decider,
     });
     this.#engine = {

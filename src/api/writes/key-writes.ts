@@ -9,9 +9,9 @@ import type { StoreOperation } from '../operation.js';
 import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
 import { bytesOfWrite, checkCount, tooLarge } from '../write-limits.js';
-import { type CalledWrite, carryOut, type PlanEngine } from './commits.js';
+import { type CalledWrite, carryOut } from './commits.js';
 import { moveIn } from './move.js';
-import { carryOutMove } from './move-plan.js';
+import { carryOutMove, type MoveEngine } from './move-plan.js';
 import { OnceUse } from './once.js';
 import { checkOf, footprintOf, type Outcome, setOf, type WriteMethod } from './write.js';
 
@@ -23,7 +23,7 @@ export interface Decider {
   commit(write: CalledWrite): Promise<Outcome>;
 }
 
-export interface WriteEngine extends PlanEngine, Pick<KeyOptions, 'hasEmptyKey'> {
+export interface WriteEngine extends MoveEngine, Pick<KeyOptions, 'hasEmptyKey'> {
   readonly options: MethodOptions;
   readonly decider: () => Decider | undefined;
   /** The keys of one `setMany` or `deleteMany`. Default: only their bytes limit them. */

@@ -10,13 +10,17 @@ import { moveBytesMax } from '../../protocol/prefix.js';
 import { remainderOf, type WriteCall } from '../call-options.js';
 import { Contender } from '../contention.js';
 import { anyKey, keyBytes, keyText, keyTooLong, spanOf, spanOfKey } from '../key-range.js';
-import type { KeySpan, Move, Page, PageQuery, RawEntry, StoreOperation } from '../operation.js';
-import { oneEntry } from '../pages.js';
+import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../operation.js';
 import type { StoreEntry } from '../store.js';
 import { failureOf } from '../write-outcome.js';
 import { type CalledWrite, fencesOf, type PlanEngine } from './commits.js';
+import type { HeadReader } from './head-reader.js';
 import { movedValue } from './move.js';
 import { checkOf, footprintOf, type Outcome, setOf } from './write.js';
+
+export interface MoveEngine extends PlanEngine {
+  readonly heads: HeadReader;
+}
 
 /** One key to move. */
 interface Rename {
@@ -35,7 +39,7 @@ interface Head {
   readonly guard: StoreOperation;
 }
 
-export function carryOutMove(engine: PlanEngine, write: CalledWrite, move: Move): Promise<Outcome> {
+export function carryOutMove(engine: MoveEngine, write: CalledWrite, move: Move): Promise<Outcome> {
   if (write.call.once) {
     const found = 'names a session for a move that has to read its keys';
     throw invalidOption('once', found, 'none while the host has a release before 0.4.0');
@@ -45,9 +49,8 @@ export function carryOutMove(engine: PlanEngine, write: CalledWrite, move: Move)
 }
 
 class MovePlan {
-  readonly #engine: PlanEngine;
+  readonly #engine: MoveEngine;
   readonly #move: Move;
-  readonly #span: KeySpan;
   readonly #checks: readonly Extract<StoreOperation, { readonly kind: 'check' }>[];
   readonly #writes: readonly StoreOperation[];
   readonly #left: () => WriteCall;
@@ -55,10 +58,9 @@ class MovePlan {
   /** The keys that are known to exist at the target. They decide the version of a moved key. */
   readonly #replaced = new Map<string, StoreEntry | undefined>();
 
-  constructor(engine: PlanEngine, { operations, call }: CalledWrite, move: Move) {
+  constructor(engine: MoveEngine, { operations, call }: CalledWrite, move: Move) {
     this.#engine = engine;
     this.#move = move;
-    this.#span = spanOf({ prefix: move.from }, anyKey);
     this.#checks = operations.filter((one) => one.kind === 'check');
     this.#writes = operations.filter(({ kind }) => kind !== 'check' && kind !== 'move');
     this.#left = remainderOf(call, engine.clock);
@@ -113,7 +115,7 @@ class MovePlan {
     const seen = page.entries.slice(0, renames.length + 1);
     const hasMore = page.hasMore || seen.length > renames.length;
     const last = hasMore ? seen.at(-1) : undefined;
-    const { end } = last ? spanOfKey(keyBytes(last.key, anyKey)) : this.#span;
+    const { end } = last ? spanOfKey(keyBytes(last.key, anyKey)) : spanOf({ prefix }, anyKey);
     const span = { start: prefix, end };
     const guard = { kind: 'range', span, revision: page.revision, count: seen.length } as const;
     return { renames, hasMore, guard };
@@ -180,10 +182,12 @@ class MovePlan {
   }
 
   /** No commit is under way meanwhile, whatever the reason of an abort claims. */
-  async #read(query: Partial<PageQuery>): Promise<Page> {
-    const call = { ...this.#left(), once: undefined, consistency: 'linearizable' } as const;
+  async #read(wanted: Partial<PageQuery>): Promise<Page> {
+    const { heads, readPage } = this.#engine;
     try {
-      return await this.#engine.readPage({ ...oneEntry(this.#span, 0), ...query }, call);
+      return await heads.read(this.#move.from, wanted, (query) =>
+        readPage(query, { ...this.#left(), consistency: 'linearizable' }),
+      );
     } catch (error) {
       throw failureOf(error, 'rejected');
     }

@@ -150,6 +150,8 @@ function callOf(prng: Prng, codec: string) {
         expiry,
       ),
     (store) => store.atomic().check({ key }).increment(other).commit(once),
+    (store) => store.atomic().increment('n').move({ prefix: key, limit: 2 }, other).commit(),
+    (store) => store.atomic().check({ key: other }).move({ prefix: key, limit: 1 }, other).commit(),
   ]);
 }
 

@@ -1,0 +1,81 @@
+/** The plan of a move on etcd. The suite of the store has its promises. */
+import { openEtcdStore } from '../../src/etcd/store.js';
+import { codeOf } from '../store/suite/stage.js';
+import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
+import { Relay } from './relay.js';
+
+const etcd = etcdOfFile(quickEtcd);
+
+async function open(t, options = {}, url?: string) {
+  const all = { requestTimeoutMs: 60_000, prefix: `${t.title}/`, ...options };
+  const store = await openEtcdStore(url ?? urlOf(await etcd()), all);
+  t.teardown(() => store.close());
+  return store;
+}
+
+async function fill(store, count: number): Promise<void> {
+  for (let at = 0; at < count; at += 100) {
+    await store.setMany(Array.from({ length: 100 }, (_, n) => [`a/${10_000 + at + n}`, at + n]));
+  }
+}
+
+const take = (store, limit: number) => store.atomic().move({ prefix: 'a/', limit }, 'b/').commit();
+
+withEtcd('a move takes a key that has come between its read and its commit', async (t) => {
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  const [store, other] = [await open(t, {}, relay.url), await open(t)];
+  await other.setMany(Object.entries({ 'a/2': 2, 'a/3': 3 }));
+  void relay.next(/Txn/, async (exchange) => {
+    const pass = await exchange.delay();
+    await other.set('a/1', 1);
+    pass();
+  });
+
+  t.like(await take(store, 1), { moved: [{ key: 'b/1' }], hasMore: true });
+});
+
+withEtcd('a move that a proxy sends twice is done once', async (t) => {
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  const store = await open(t, { exactlyOnce: true }, relay.url);
+  await store.setMany(Object.entries({ 'a/1': 1, 'a/2': 2 }));
+  void relay.next(/Txn/, (exchange) => exchange.passTwice());
+
+  t.like(await take(store, 1), { moved: [{ key: 'b/1' }], hasMore: true });
+  t.is(await store.count({ prefix: 'a/' }), 1);
+});
+
+withEtcd('moves read a long range in windows, and miss no key at their ends', async (t) => {
+  const store = await open(t);
+  await fill(store, 2_200);
+  const { readPage } = store;
+  const counted: number[] = [];
+  store.readPage = async (query, call) => {
+    const page = await readPage.call(store, query, call);
+    counted.push(page.count);
+    return page;
+  };
+
+  const values = [];
+  for (let hasMore = true; hasMore; ) {
+    const result = await take(store, 37);
+    values.push(...result.moved.map(({ value }) => value));
+    hasMore = result.hasMore;
+  }
+
+  t.deepEqual(values, [...Array(2_200).keys()]);
+  t.is(counted.filter((count) => count > 1_000).length, 4);
+});
+
+withEtcd('a move takes as many keys as the other writes leave room for', async (t) => {
+  const store = await open(t, { exactlyOnce: true });
+  await fill(store, 100);
+  const beside = (count: number) =>
+    Array.from({ length: count }, (_, at) => `c/${at}`)
+      .reduce((write, key) => write.check({ key }).delete(key), store.atomic())
+      .move({ prefix: 'a/', limit: 100 }, 'b/')
+      .commit();
+
+  t.is((await beside(0)).moved.length, 62);
+  t.is((await beside(123)).moved.length, 1);
+  t.is(await codeOf(() => beside(124)), 'RAFT_INVALID_OPTION');
+});
