@@ -147,8 +147,9 @@ export interface PlannedProgram {
     | 'polls'
     | 'locks'
     | 'queue'
-    | 'filling';
-  /** The most calls of a burst, keys of a group, or waiters of a lock. */
+    | 'filling'
+    | 'moves';
+  /** The most calls of a burst, keys of a group or a move, or waiters of a lock. */
   readonly count: number;
   readonly valueBytes: number;
   /** The longest pause between two rounds. */

@@ -108,6 +108,25 @@ sized('writes to one key keep their order, and the values of their calls', async
   t.true(Number(report.faults['slow-call']) > 0);
 });
 
+sized('a move that is held up keeps its place among the writes of its keys', async (t) => {
+  const report = await simulateEach({ ...slow, seeds }, (sim) =>
+    sim.run('a', async (store) => {
+      const [, { moved }] = await Promise.all([
+        store.set('a/2', 'before'),
+        store.atomic().move({ prefix: 'a/', limit: 8 }, 'b/').commit(),
+        store.set('a/1', 'after'),
+      ]);
+
+      assert.deepEqual(
+        moved.map(({ key }) => key),
+        ['b/2'],
+      );
+    }),
+  );
+
+  t.true(Number(report.faults['slow-call']) > 0);
+});
+
 test('a signal ends a call that is held up at once', async (t) => {
   const report = await simulate({ ...slow, seeds: 10 }, (sim) =>
     sim.run('a', async (store) => {

@@ -269,8 +269,8 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/commands/commit.js',
-        find: 'const hasRoom = hasRoomFor(batch, contents);',
-        replace: 'const hasRoom = true;',
+        find: '!needsReserve && hasRoomFor(atomic, contents)',
+        replace: 'true',
       },
     ],
   },
@@ -299,5 +299,12 @@ export const everyday: readonly Exhibit[] = [
         replace: 'if (false)',
       },
     ],
+  },
+  {
+    id: 'move-leaves-source',
+    title: 'a move copies its keys, so two workers take the same one',
+    seen: 'balsa’s own design',
+    scenario: running('moves'),
+    edits: [{ file: 'store/commands/move-command.js', find: 'records.delete(key);', replace: '' }],
   },
 ];

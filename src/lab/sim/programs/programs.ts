@@ -5,6 +5,7 @@ import { deadlines } from './deadlines.js';
 import { feed } from './feed.js';
 import { filling } from './filling.js';
 import { locks } from './locks.js';
+import { moves } from './moves.js';
 import { payments } from './payments.js';
 import { polls } from './polls.js';
 import { Program, type ProgramContext } from './program.js';
@@ -22,6 +23,7 @@ const byKind: Readonly<Record<PlannedProgram['kind'], (program: Program) => Prom
   locks,
   queue,
   filling,
+  moves,
 };
 
 export class Programs {

@@ -76,6 +76,16 @@ export function drawPrograms(prng: Prng, plain: Scenario): Scenario {
   };
 }
 
+/** Adds workers that move keys. Large values and a full store leave no room for them. */
+export function withMoves(scenario: Scenario): Scenario {
+  const { programs = [] } = scenario;
+  if (programs.some(({ kind, valueBytes }) => kind === 'filling' || valueBytes > kibibyte)) {
+    return scenario;
+  }
+  const moves = { kind: 'moves', count: 4, valueBytes: 0, pauseMs: 300 } as const;
+  return { ...scenario, programs: [...programs, moves] };
+}
+
 function drawKinds(prng: Prng, size: Size): PlannedProgram[] {
   if (size === 'large') return [prng.pick(large)];
   if (size === 'full') {

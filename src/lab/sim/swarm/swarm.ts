@@ -16,7 +16,7 @@ import { drawRestartOptions } from './option-swarm.js';
 import { drawOrderedScenario } from './order-swarm.js';
 import { drawOutcomes } from './outcome-swarm.js';
 import { type Draft, drawFamilyFaults, drawOptions, familiesOf } from './plain-swarm.js';
-import { drawPrograms } from './program-swarm.js';
+import { drawPrograms, withMoves } from './program-swarm.js';
 import { drawSafeCalls, withPaymentKeys } from './safe-swarm.js';
 import { drawStoreOperations } from './store-swarm.js';
 
@@ -30,6 +30,9 @@ const changing = { every: 12, remainder: 9 };
 
 /** Seeds with these remainders use `retry`, `once`, fences and the other safe calls. */
 const safe = { every: 11, remainders: [0, 9] };
+
+/** Of the seeds with programs, those with this remainder also move keys. */
+const moving = { every: 7, remainder: 6 };
 
 /** Which swarm a seed belongs to. */
 export interface SwarmKind {
@@ -59,7 +62,8 @@ function drawFixedScenario(seed: number): Scenario {
   const plain = drawPlainScenario(seed);
   const isSafe = safe.remainders.includes(seed % safe.every);
   if (seed % programsEvery === 0) {
-    const scenario = drawPrograms(prng.fork('programs'), plain);
+    const drawn = drawPrograms(prng.fork('programs'), plain);
+    const scenario = seed % moving.every === moving.remainder ? withMoves(drawn) : drawn;
     return isSafe ? withPaymentKeys(scenario) : scenario;
   }
   // In half of the other runs, too, the nodes pause within an entry.

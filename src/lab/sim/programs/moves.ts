@@ -1,0 +1,54 @@
+/** Workers that take keys from the head of one range, while another thread adds them. */
+import type { Client } from '../../../client/client.js';
+import { isRaftError } from '../../../errors.js';
+import { listOf, type Program, patient } from './program.js';
+
+const once = 'a key is moved once';
+
+export async function moves(program: Program): Promise<void> {
+  const { prng, plan } = program;
+  const acknowledged = new Set<unknown>();
+  /** By value: the key that a move has answered with. */
+  const taken = new Map<unknown, string>();
+  let added = 0;
+  const add = async (store: Client): Promise<void> => {
+    // Some come before keys that have been moved already.
+    const entries = [1, 2, 3].map(() => [`todo/${prng.int(0, 9)}/${++added}`, added] as const);
+    const result = await program.attempt(`add up to ${added}`, store.setMany(entries));
+    if (!isRaftError(result)) for (const [, value] of entries) acknowledged.add(value);
+  };
+  const takeFor = (worker: string) => async (store: Client) => {
+    const head = { prefix: 'todo/', limit: prng.int(1, plan.count) };
+    const write = store.atomic().move(head, `doing/${worker}/`);
+    const result = await program.attempt(`move to ${worker}`, write.commit());
+    for (const { key, value } of isRaftError(result) ? [] : result.moved) {
+      if (taken.has(value)) program.report(once, `${key} was also moved to ${taken.get(value)}`);
+      taken.set(value, key);
+    }
+  };
+
+  await Promise.all(
+    [add, takeFor('a'), takeFor('b')].map((one) => program.repeat(plan.pauseMs, one)),
+  );
+
+  await program.healed;
+  const { store } = program.anyThread();
+  const { revision } = await program.demand('a cluster at rest serves reads', 'revision', () => {
+    return store.atomic().commit(patient);
+  });
+  const found = new Set<unknown>();
+  for (const prefix of ['doing/', 'todo/']) {
+    const entries = await program.demand('a cluster at rest serves reads', prefix, () => {
+      return listOf(store.entries({ prefix, revision }, patient));
+    });
+    for (const { key, value } of entries) {
+      if (found.has(value)) program.report(once, `${key} has a copy`);
+      if ((taken.get(value) ?? key) !== key)
+        program.report(once, `${key} is not where it was moved`);
+      found.add(value);
+    }
+  }
+  for (const value of [...acknowledged, ...taken.keys()]) {
+    if (!found.has(value)) program.report(once, `the key with the value ${value} is gone`);
+  }
+}
