@@ -24,6 +24,8 @@ const typed = `
     await locked.set('ann', signal.aborted);
     return locked.token;
   });
+  const taking = store.atomic().move({ prefix: 'a/', limit: 1 }, 'b/').delete('ann');
+  (await taking.commit({ reserveBytes: 0 })).moved[0]?.value.name.length;
   await using watch = store.watch('ann');
   for await (const { changes } of watch) changes[0]?.value?.name.length;
   const plain: [Store, BalsaStore, Store<User>] = [store, store.unref(), await connect<User>()];

@@ -39,7 +39,7 @@ const program = `
 `;
 
 const wrappers = `
-  import type { BalsaStore, LockedStore, Store, Transaction, TransactionOptions } from 'balsa';
+  import type { Atomic, BalsaStore, LockedStore, Store, Transaction, TransactionOptions } from 'balsa';
 
   declare const store: BalsaStore;
   const tx: Transaction = {
@@ -56,6 +56,9 @@ const wrappers = `
       return store.transaction(run, options);
     },
   }) satisfies BalsaStore;
+  ({ ...store, atomic: (): Atomic => own.atomic() }) satisfies BalsaStore;
+  own satisfies Pick<LockedStore, 'atomic'>;
+  (own as Store | BalsaStore).atomic().set('a', 1) satisfies Atomic;
   own satisfies Pick<LockedStore, 'transaction'>;
 
   await store.transaction((given: Transaction) => given.get('a'));

@@ -58,6 +58,21 @@ for (const threads of [0, 1]) {
   );
 }
 
+test.serial('a full disk accepts the calls whose reserveBytes pay for them', async (t) => {
+  await using cluster = await createCluster({ ...patient, dataDir: directoryOf(t), threads: 0 });
+  await cluster.set('todo/1', 'a job');
+  await cluster.disk(cluster.nodes, { freeBytes: 0 });
+  await fill(cluster);
+  const take = (options) =>
+    cluster.atomic().move({ prefix: 'todo/', limit: 1 }, 'doing/').commit(options);
+
+  await t.throwsAsync(take({}), full);
+  await t.throwsAsync(take({ reserveBytes: 0 }), full);
+  await cluster.lease({ reserveBytes: 128 });
+
+  t.like(await take({ reserveBytes: 1 }), { moved: [{ key: 'doing/1' }] });
+});
+
 test.serial('a disk that others have filled serves deletes, and gets room back', async (t) => {
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ ...patient, dataDir, threads: 0 });
