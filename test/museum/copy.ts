@@ -10,6 +10,15 @@ const museum = new URL('../../museum/', import.meta.url);
 /** The simulator needs none of these. */
 const unused = ['adapters', 'cli', 'etcd'];
 
+/** The seeds of the queue are tests. A copy gets them, so that they import its sources. */
+const queueSeeds = [
+  'museum/queue-seeds',
+  'museum/queue-cases',
+  'queue/programs',
+  'queue/helpers',
+  'until',
+];
+
 /**
  * The changed files of an exhibit by their names, with their new texts. Rejects if an edit finds
  * its place not at all, or more than once.
@@ -38,6 +47,12 @@ export async function copyWith(exhibit: Exhibit): Promise<{ root: URL } & AsyncD
       recursive: true,
       filter: (path) => !/\.(?:d\.ts|map)$/.test(path),
     });
+  }
+  for (const name of exhibit.queue ? queueSeeds : []) {
+    const text = await readFile(new URL(`../${name}.js`, import.meta.url), 'utf8');
+    const file = new URL(`test/${name}.js`, root);
+    await mkdir(new URL('.', file), { recursive: true });
+    await writeFile(file, text.replaceAll("'../../src/", "'../../"));
   }
   for (const [file, text] of await editedFiles(exhibit)) await writeFile(new URL(file, root), text);
   return {

@@ -30,6 +30,8 @@ export interface Exhibit {
   readonly ownership?: true;
   /** The seeds of `lab/sim/directories/` look for it. */
   readonly directories?: true;
+  /** The seeds of the job queue look for it (`queue-seeds.ts`). */
+  readonly queue?: true;
   /** Why neither a seed nor a scenario may show it: another safeguard makes up for it. */
   readonly safeguard?: string;
   /** Shows the bug where random search takes long to reach it. */

@@ -11,6 +11,7 @@ import { members } from './bugs/members.js';
 import { memory } from './bugs/memory.js';
 import { outcomes } from './bugs/outcomes.js';
 import { ownership } from './bugs/ownership.js';
+import { queue } from './bugs/queue.js';
 import { safeCalls } from './bugs/safe-calls.js';
 import { settings } from './bugs/settings.js';
 import { sharing } from './bugs/sharing.js';
@@ -35,6 +36,7 @@ export const exhibits: readonly Exhibit[] = [
   ...everyday,
   ...settings,
   ...sharing,
+  ...queue,
 ];
 
 /** One share of a list. `'2/4'` is the second of four. Throws if the text names none. */

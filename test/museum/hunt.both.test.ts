@@ -169,3 +169,9 @@ soak('without a bug the same seeds break nothing', async (t) => {
 
   t.is((await hunt(poolOf(t), none, trials(2, 32))).seed, undefined);
 });
+
+soak('without a bug the seeds of the queue break nothing', async (t) => {
+  const none = { id: 'no-queue-bug', title: '', seen: '', edits: [], queue: true };
+
+  t.like(await hunt(poolOf(t), none, 2), { seed: undefined, seeds: 2 });
+});

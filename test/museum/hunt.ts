@@ -22,6 +22,7 @@ function kindOf({ changes, coordinator }: Exhibit): SwarmKind {
 
 /** The module whose `runSeeds` looks for a bug. */
 function seedsFileOf(exhibit: Exhibit, root: URL): string {
+  if (exhibit.queue) return new URL('test/museum/queue-seeds.js', root).href;
   const folder =
     (['sharing', 'ownership', 'directories'] as const).find((kind) => exhibit[kind]) ?? '.';
   return new URL(`lab/sim/${folder}/simulation.js`, root).href;

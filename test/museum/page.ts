@@ -11,6 +11,8 @@ import { searchSeedsMax } from './search.js';
 
 export const pageFile: URL = new URL('museum.md', scoreFile);
 
+const kinds = ['changes', 'coordinator', 'sharing', 'ownership', 'directories', 'queue'] as const;
+
 export function pageOf(score: MuseumScore): string {
   const { bugs, simulatedHours } = score;
   // `--renew` searches further than a measurement of all bugs.
@@ -34,8 +36,9 @@ export function pageOf(score: MuseumScore): string {
     'scenario breaks nothing. "(changes)" marks a seed of `balsa sim --changes`, and',
     '"(coordinator)" one of `balsa sim --coordinator`. "(sharing)" marks a seed of',
     '[a shared store](lab/simulator.md#shared-stores), "(ownership)" one of',
-    '[the simulated kernel](internals/directories.md#who-owns-a-directory), and "(directories)" one of',
-    '[harmed disks](internals/directories.md#how-it-is-opened).',
+    '[the simulated kernel](internals/directories.md#who-owns-a-directory), "(directories)" one of',
+    '[harmed disks](internals/directories.md#how-it-is-opened), and "(queue)" one of the',
+    '[job queue](guide/queues.md) under `simulate` (`test/museum/queue-seeds.ts`).',
     '',
     '`npm run museum` writes this page and its figures, [museum.json](museum.json); do not edit',
     'them. `npm run museum -- --check` runs the recorded seed and scenario of each bug. If a change',
@@ -69,9 +72,7 @@ export function pageOf(score: MuseumScore): string {
 
 function rowOf(bug: ScoredBug): string {
   const { pitfall, title, seen, swarm, simulatedMinutes, pinned, safeguard } = bug;
-  const kind = (['changes', 'coordinator', 'sharing', 'ownership', 'directories'] as const).find(
-    (one) => bug[one],
-  );
+  const kind = kinds.find((one) => bug[one]);
   const cells = [
     pitfall ?? '',
     title,

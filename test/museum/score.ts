@@ -120,6 +120,7 @@ async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
     ...(exhibit.sharing && { sharing: true }),
     ...(exhibit.directories && { directories: true }),
     ...(exhibit.ownership && { ownership: true }),
+    ...(exhibit.queue && { queue: true }),
     simulatedMinutes: rounded(60 * simulatedHours),
     pinned: exhibit.scenario === undefined ? null : { invariant: pinned?.invariant ?? null },
     safeguard,

@@ -28,7 +28,10 @@ export const testedBy = [
   ['src/raft/', ['replica/', 'lab/sim/', 'museum/']],
   ['src/replica/', ['cluster/faults/', 'cluster/limits/', 'lab/sim/', 'museum/']],
   ['src/runtime/', ['host/', 'package', 'platforms/']],
-  ['src/queue/', ['cli/store/queue', 'cli/bench/queue', 'package/queue', 'sharing/peer/express']],
+  [
+    'src/queue/',
+    ['cli/store/queue', 'cli/bench/queue', 'museum/', 'package/queue', 'sharing/peer/express'],
+  ],
   ['src/sharing/', ['cli/running/', 'lab/sim/', 'museum/']],
   ['src/status/', ['cli/running/', 'lab/live/']],
   ['src/storage/', ['cluster/directories/', 'releases/', 'lab/sim/', 'museum/']],

@@ -39,6 +39,8 @@ export interface ScoredBug {
   readonly ownership?: true;
   /** The seeds are those of `lab/sim/directories/`. */
   readonly directories?: true;
+  /** The seeds are those of the job queue. */
+  readonly queue?: true;
   /** Until that seed, or else of all seeds. */
   readonly simulatedMinutes: number;
   /** What the scenario of this bug broke, if anything. `null`: it has no scenario. */

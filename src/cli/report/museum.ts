@@ -69,6 +69,7 @@ function finderOf(bug: ScoredBug): Markup {
     (bug.sharing && ' of a shared store') ??
     (bug.ownership && ' of ownership') ??
     (bug.directories && ' of harmed disks') ??
+    (bug.queue && ' of the job queue') ??
     '';
   if (bug.swarm !== null) return verdictMarkup('good', `seed ${bug.swarm.seed}${kind}`);
   if (isCaught(bug)) return verdictMarkup('good', 'a scenario');

@@ -1,0 +1,78 @@
+/** Promises of the job queue that random faults would excuse, or hardly reach. They run without. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { openQueue } from '../../src/queue/index.js';
+import { gate } from '../queue/helpers.js';
+
+const ignore = () => {};
+
+/** The first claim through this store times out. It is committed when `arrives` resolves. */
+function withLateClaim(store, arrives: Promise<void>) {
+  let isFirst = true;
+  const atomic = () => {
+    const write = store.atomic();
+    const [move, commit] = [write.move.bind(write), write.commit.bind(write)];
+    write.move = (...args) => {
+      if (isFirst) {
+        write.commit = (options) => {
+          void arrives.then(() => commit(options));
+          return Promise.reject(new Error('timed out'));
+        };
+      }
+      isFirst = false;
+      return move(...args);
+    };
+    return write;
+  };
+  return new Proxy(store, {
+    get: (_, name) => (name === 'atomic' ? atomic : store[name].bind(store)),
+  });
+}
+
+export const cases = {
+  'a claim that arrives after its timeout takes no job': async ({ cluster }) => {
+    const arrives = gate();
+    const queue = openQueue(withLateClaim(cluster, arrives), 'q');
+    await queue.addMany([1, 2]);
+    const started = [];
+    const worker = queue.work(({ data }) => {
+      started.push(data);
+      arrives.open();
+      return sleep(100);
+    });
+    worker.on('error', ignore);
+    await sleep(1_000);
+    await worker.close();
+    assert.deepEqual(started, [1, 2]);
+  },
+
+  'a living worker keeps its job': async ({ cluster }) => {
+    const queue = openQueue(cluster, 'q');
+    await queue.add(1);
+    const attempts = [];
+    const work = () => queue.work(({ attempt }) => sleep(1_000, attempts.push(attempt)));
+    const workers = [work(), await sleep(200).then(work)];
+    await sleep(500);
+    await Promise.all(workers.map((worker) => worker.close()));
+    assert.deepEqual(attempts, [1]);
+  },
+
+  'no due time is skipped after downtime, or if an answer is lost': async (sim) => {
+    const queue = openQueue(sim.cluster, 'q');
+    await queue.schedule('tick', '* * * * * *');
+    const [{ nextAt }] = await queue.schedules();
+    await sleep(nextAt + 200 - Date.now());
+    await queue.schedule('tick', '* * * * * *');
+    const dueTimes = [];
+    await sim.run('a', async (store) => {
+      const worker = openQueue(store, 'q').work(({ addedAt }) => dueTimes.push(addedAt - nextAt));
+      worker.on('error', ignore);
+      await sleep(400);
+      sim.loseReply('a');
+      // The call whose answer is lost lasts until its timeout.
+      while (!dueTimes.some((ms) => ms >= 2_000)) await sleep(500);
+      await worker.close();
+    });
+    assert.deepEqual(dueTimes.slice(0, 3), [0, 1_000, 2_000]);
+  },
+};

@@ -1,0 +1,50 @@
+/** The seeds of the job queue, in the form of the other simulators. It runs in a copy (copy.ts). */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { SeedsTask } from '../../src/lab/sim/simulation.js';
+import { simulate } from '../../src/lab/test/index.js';
+import { faults, programs } from '../queue/programs.js';
+import { cases } from './queue-cases.js';
+
+/** What a hunt reads of a seed. The invariant is the title of the program that has failed. */
+interface Report {
+  readonly seed: number;
+  readonly counts: { simulatedMs: number };
+  readonly violation?: { readonly invariant: string; readonly text: string };
+}
+
+/** A program waits for ever for a lost job. This much virtual time passes sooner than `stepsMax`. */
+const stuckMs = 7 * 86_400_000;
+
+const runs = [
+  ...Object.entries(programs).map(([invariant, program]) => ({ invariant, program, faults })),
+  ...Object.entries(cases).map(([invariant, program]) => ({ invariant, program, faults: [] })),
+];
+
+/** Stops at the first seed that fails. */
+export async function runSeeds({ firstSeed, count }: SeedsTask): Promise<Report[]> {
+  const reports: Report[] = [];
+  for (let seed = firstSeed; seed < firstSeed + count && !reports.at(-1)?.violation; seed += 1) {
+    reports.push(await runPrograms(seed));
+  }
+  return reports;
+}
+
+async function runPrograms(seed: number): Promise<Report> {
+  const counts = { simulatedMs: 0 };
+  for (const { invariant, program, faults } of runs) {
+    try {
+      await simulate({ seed, faults, shrink: false }, async (sim) => {
+        const startMs = Date.now();
+        const running = program(sim).finally(() => {
+          counts.simulatedMs += Date.now() - startMs;
+        });
+        await Promise.race([running, sleep(stuckMs).then(() => assert.fail('it never ends'))]);
+      });
+    } catch (error) {
+      if (error.code !== 'RAFT_SIMULATION_FAILED') throw error;
+      return { seed, counts, violation: { invariant, text: error.message } };
+    }
+  }
+  return { seed, counts };
+}
