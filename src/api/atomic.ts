@@ -71,8 +71,8 @@ export class AtomicWrite implements BalsaAtomic {
 
   /** For `traitsOf`. */
   get traits(): StoreTraits {
-    const { codec, operationsMax, hasSessions } = this.#engine;
-    return { ...this.sizeLimits, codec, operationsMax, isEtcd: !hasSessions };
+    const { codec, operationsMax, hasSessions, outstanding: client } = this.#engine;
+    return { ...this.sizeLimits, codec, operationsMax, isEtcd: !hasSessions, client };
   }
 
   check(

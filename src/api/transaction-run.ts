@@ -82,6 +82,11 @@ export class TransactionRun implements BalsaTransaction {
     this.#from = known.from;
   }
 
+  /** See `StoreTraits`. */
+  get client(): object {
+    return this.#engine.outstanding;
+  }
+
   async get<T = Value>(key: Key): Promise<T | undefined> {
     const bytes = this.#keyOf(key);
     const name = nameOf(key, bytes);

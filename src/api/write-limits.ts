@@ -24,6 +24,8 @@ export interface WriteLimits extends SizeLimits {
 /** What the queue has to know of a store, beyond its methods. */
 export interface StoreTraits extends Omit<WriteLimits, 'outstanding'> {
   readonly isEtcd: boolean;
+  /** Stands for the client. Its transactions have the same one as `client`. */
+  readonly client: object;
 }
 
 /** No cluster accepts more. */

@@ -3,6 +3,7 @@
 import type { BalsaTransaction } from '../api/balsa-store.js';
 import { failureOf } from '../api/write-outcome.js';
 import { isRaftError, RaftError } from '../errors.js';
+import { invalidOption } from '../options/options.js';
 import { newToken } from './ambient.js';
 import { JobWriter, Room } from './changes.js';
 import { isRank, rankOf } from './keys.js';
@@ -51,19 +52,32 @@ export class Adder {
   /** Only a single job may have an id. */
   async add(jobs: readonly NewJob[], tx: BalsaTransaction | undefined): Promise<AddResult[]> {
     const id = jobs[0]?.fields.id;
+    if (tx) this.#checkOwn(tx);
     // A job that has its rank as its id may have no key `id/ID`.
-    if (id !== undefined && isRank(id)) {
-      const found = await this.#ledger.find(id);
-      if (found && found.record.id === undefined) return [{ id, added: false }];
+    const found = id !== undefined && isRank(id) ? await this.#ledger.find(id) : undefined;
+    // Within its own `finish`, it is gone.
+    if (found && found.record.id === undefined) {
+      const isGone = tx && (await tx.get(found.key)) === undefined && found.state === 'active';
+      if (!isGone) return [{ id: found.id, added: false }];
     }
     if (tx) return await this.#addWithin(tx, jobs);
-    const results: AddResult[] = [];
-    try {
-      for (const part of this.#partsOf(jobs)) results.push(...(await this.#send(part)));
-    } catch (error) {
-      throw jobs.length > 1 ? withCount(error, results.length) : error;
-    }
+    if (this.#waitingBytes > waitingBytesMax) throw overloaded();
+    // If one part fails, so do all behind it.
+    const parts = await Promise.allSettled(
+      Array.from(this.#partsOf(jobs), (part) => this.#send(part)),
+    );
+    const results = parts.flatMap((part) => (part.status === 'fulfilled' ? part.value : []));
+    const failure = parts.find((part) => part.status === 'rejected');
+    if (failure) throw jobs.length > 1 ? withCount(failure.reason, results.length) : failure.reason;
     return results;
+  }
+
+  /** The job would go to the store of the transaction, where no worker looks for it. */
+  #checkOwn(tx: BalsaTransaction): void {
+    const { client } = this.#ledger.traits;
+    if (((tx as { client?: object }).client ?? client) === client) return;
+    const expected = 'a transaction of the store that was given to openQueue';
+    throw invalidOption('tx', 'belongs to another store', expected);
   }
 
   /** Writes a job behind all that were added before `position` was read. Returns its id. */
@@ -121,7 +135,6 @@ export class Adder {
   }
 
   #send(part: Part): Promise<AddResult[]> {
-    if (this.#waitingBytes + part.bytes > waitingBytesMax) throw overloaded();
     this.#waitingBytes += part.bytes;
     return new Promise((resolve, reject) => {
       this.#calls.push({ ...part, resolve, reject });

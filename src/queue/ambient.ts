@@ -31,8 +31,9 @@ export function newToken(): string {
 
 /** For a time that the user has chosen. Fake timers control it. */
 export function after(ms: number, callback: () => void): Cancel {
-  const timer = setTimeout(callback, ms);
-  return () => clearTimeout(timer);
+  // Fakes may come or go before the timer is cancelled.
+  const [timer, clear] = [setTimeout(callback, Math.min(ms, timerMsMax)), clearTimeout];
+  return () => clear(timer);
 }
 
 /** For a pause of the queue's own. Fake timers must not stall a worker. */

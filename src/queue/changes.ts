@@ -38,6 +38,15 @@ export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 2
 
 const backoffMsMax = 86_400_000;
 
+/** The most time between two jobs in `afterLoss`, and for all of them. */
+const suspectMs = { gap: 1_000, all: 10_000 } as const;
+
+const workerLost: JobError = {
+  name: 'RaftError',
+  code: 'RAFT_LEASE_ENDED',
+  message: 'the worker of this attempt has died, or has lost its lease',
+};
+
 /** Writes jobs. Call `count` after the last one. */
 export class JobWriter {
   readonly #ledger: Ledger;
@@ -172,22 +181,37 @@ export function moved(job: StoredJob, state: CountedState, fields?: Partial<JobR
   return { job, to: { state, record: { ...job.record, id: job.id, ...fields } } };
 }
 
-/** An attempt has failed. `threw`: the next one has to wait. `lost`: the job may be the cause. */
+/** An attempt has failed. The next one, if there is one, is due after `pauseMs`. */
 export function afterFailure(
   job: StoredJob,
   error: JobError,
-  how: 'threw' | 'lost' | 'interrupted',
+  pauseMs: number,
+  fields?: Partial<JobRecord>,
 ): Change {
-  const { attempts: before = 0, losses = 0, attemptsMax, backoffMs } = job.record;
-  const fields = { attempts: before + 1, ...(how === 'lost' && { losses: losses + 1 }) };
-  if (fields.attempts >= attemptsMax) return moved(job, 'failed', { ...fields, error });
-  const grownMs = Math.min(
-    backoffMs * 2 ** Math.min(before, 40),
-    Math.max(backoffMs, backoffMsMax),
-  );
-  const pauseMs = how === 'threw' ? Math.ceil(grownMs * (1 + random() / 2)) : 0;
-  const next = { ...fields, error: brief(error), dueAt: nowMs() + pauseMs };
+  const counted = { ...fields, attempts: (job.record.attempts ?? 0) + 1 };
+  if (counted.attempts >= job.record.attemptsMax)
+    return moved(job, 'failed', { ...counted, error });
+  const next = { ...counted, error: brief(error), dueAt: nowMs() + pauseMs };
   return moved(job, pauseMs > 0 ? 'delayed' : 'waiting', next);
+}
+
+/** The pause after a handler has thrown. */
+export function backoffOf({ attempts = 0, backoffMs }: JobRecord): number {
+  const grownMs = backoffMs * 2 ** Math.min(attempts, 40);
+  return Math.ceil(Math.min(grownMs, Math.max(backoffMs, backoffMsMax)) * (1 + random() / 2));
+}
+
+/**
+ * The jobs of a dead worker. One of them may kill each worker, and must not take the others with
+ * it. So those that have lost a worker before become due one after the other.
+ */
+export function afterLoss(jobs: readonly StoredJob[]): Change[] {
+  const suspects = jobs.filter(({ record }) => record.losses);
+  const gapMs = Math.ceil(Math.min(suspectMs.gap, suspectMs.all / suspects.length));
+  return jobs.map((job) => {
+    const pauseMs = Math.max(0, suspects.indexOf(job)) * gapMs;
+    return afterFailure(job, workerLost, pauseMs, { losses: (job.record.losses ?? 0) + 1 });
+  });
 }
 
 /** Beside large data, an error has to be short. */

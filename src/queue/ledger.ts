@@ -27,6 +27,8 @@ export interface PathRange {
 /** A claim changes no counter, so an active job counts as waiting there. */
 export type CountedState = 'waiting' | 'delayed' | 'failed';
 
+export const workerPath = 'meta/worker/';
+
 /** etcd cannot add, so programs that share a counter have to take turns there. */
 const etcdShards = 8;
 
@@ -95,10 +97,14 @@ export class Ledger {
     }
   }
 
-  /** The names of the living workers, sorted. */
-  async workers(): Promise<string[]> {
-    const prefix = 'meta/worker/';
-    return (await this.paths({ prefix })).map((path) => path.slice(prefix.length));
+  /** The living workers, sorted by name. */
+  async workers(): Promise<{ name: string; startedAt: number }[]> {
+    const workers = [];
+    for await (const { key, value } of this.entries({ prefix: workerPath })) {
+      const { startedAt } = this.records.fromValue<{ startedAt: number }>(value);
+      workers.push({ name: this.pathOf(key).slice(workerPath.length), startedAt });
+    }
+    return workers;
   }
 
   /** Rises with each job that is added. No clock takes part, and a migration keeps it. */

@@ -107,6 +107,10 @@ export const pageOptions: OptionTable<{ limit: number; after: string | undefined
   after: optional(text('the `next` of a page')),
 };
 
+export const removeOptions: OptionTable<{ state: JobState | undefined }> = {
+  state: optional(stateOption),
+};
+
 export const closeOptions: OptionTable<{ signal: AbortSignal | undefined }> = {
   signal: optional(abortSignal),
 };

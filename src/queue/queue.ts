@@ -1,6 +1,6 @@
 /** The methods of a queue. They check their arguments, and leave the rest to the other files. */
 
-import { orNothing } from '../errors.js';
+import { isRaftError, orNothing, RaftError } from '../errors.js';
 import { anyList, callback, checkOption, group, invalidValue } from '../options/options.js';
 import { Adder, type NewJob } from './adder.js';
 import { nowMs } from './ambient.js';
@@ -18,6 +18,7 @@ const known = {
   addMany: group(tables.addManyOptions, {}),
   work: group(tables.workOptions, {}),
   schedule: group(tables.scheduleOptions, {}),
+  remove: group(tables.removeOptions, {}),
   page: group(tables.pageOptions, {}),
 };
 
@@ -34,14 +35,16 @@ export class StoreQueue<T> implements api.Queue<T> {
     this.#failedMax = failedMax;
   }
 
-  async add(data: T, options?: api.AddOptions): Promise<api.AddResult> {
+  async add(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
+    // In other queues a name comes first. Its options must not be ignored.
+    if (extra !== undefined) throw invalidValue('the third argument', extra, 'add(data, options)');
     const call = checkOption(known.add, '', options);
     const [result] = await this.#adder.add(this.#newJobs([data], call, call.id), call.tx);
     return result as api.AddResult;
   }
 
   async addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
-    const all = checkOption(anyList<T>('a list with the data of each job'), 'list', list);
+    const all = checkOption(anyList<T>('the data of each job'), 'list', list);
     const call = checkOption(known.addMany, '', options);
     return (await this.#adder.add(this.#newJobs(all, call), call.tx)).map(({ id }) => id);
   }
@@ -108,10 +111,12 @@ export class StoreQueue<T> implements api.Queue<T> {
     });
   }
 
-  remove(id: string): Promise<boolean> {
-    return this.#change(id, async (job) => {
-      const runs = job.state === 'active' && (await this.#ledger.workers()).includes(job.group);
-      return runs ? undefined : { job };
+  async remove(id: string, options?: api.RemoveOptions): Promise<boolean> {
+    const { state } = checkOption(known.remove, '', options);
+    return await this.#change(id, async (job) => {
+      if (state !== undefined && job.state !== state) return undefined;
+      const workers = job.state === 'active' ? await this.#ledger.workers() : [];
+      return workers.some(({ name }) => name === job.group) ? undefined : { job };
     });
   }
 
@@ -127,9 +132,15 @@ export class StoreQueue<T> implements api.Queue<T> {
       ...(id !== undefined && { id }),
       ...(isDelayed && { dueAt: addedAt + delayMs }),
     };
-    return list.map((data) => {
-      const { body, bytes } = this.#ledger.records.bodyOf(data, call);
-      return { body, bytes, priority, fields, isDelayed };
+    return list.map((data, at) => {
+      try {
+        const { body, bytes } = this.#ledger.records.bodyOf(data, call);
+        return { body, bytes, priority, fields, isDelayed };
+      } catch (error) {
+        if (list.length === 1 || !isRaftError(error)) throw error;
+        const details = { ...error.details, index: at };
+        throw new RaftError(error.code, `list[${at}]: ${error.message}`, { details });
+      }
     });
   }
 

@@ -1,8 +1,9 @@
 /** What a queue stores of a job, and how that becomes a value under each codec. */
+import { inspect } from 'node:util';
 import type { Codec } from '../api/codec.js';
 import type { Value } from '../api/store.js';
 import type { StoreTraits } from '../api/write-limits.js';
-import { orNothing, packError, RaftError } from '../errors.js';
+import { isRaftError, orNothing, RaftError } from '../errors.js';
 import { jsonToBytes } from '../protocol/encoding/json-writer.js';
 import type { CheckedJob } from './options.js';
 import type { JobError } from './types.js';
@@ -43,6 +44,8 @@ export const headBytes = 1_024;
 /** etcd refuses a request of 1.5 MiB. A job just below that could be added, but never claimed. */
 const etcdBytesMax = 2 ** 20;
 
+const causesMax = 3;
+
 export class Records {
   /** Of one record. A commit needs room for the keys, too. */
   readonly bytesMax: number;
@@ -60,16 +63,24 @@ export class Records {
   }
 
   /** Copies the data. Throws `RAFT_VALUE_TOO_LARGE` and `RAFT_VALUE_NOT_CLONEABLE`. */
-  bodyOf(data: Value, { attemptsMax, backoffMs, timeoutMs }: CheckedJob): SizedBody {
+  bodyOf(data: Value, job: CheckedJob, recordBytesMax: number = this.bytesMax): SizedBody {
+    const { attemptsMax, backoffMs, timeoutMs } = job;
     const options = { attemptsMax, backoffMs, ...(timeoutMs !== undefined && { timeoutMs }) };
     if (data === undefined) return { body: options, bytes: 0 };
-    const bytesMax = Math.floor(this.bytesMax - Math.min(headBytes, this.bytesMax / 4));
-    if (this.#hasBytes) {
-      const encoded = this.#codec.encode(data, bytesMax);
-      return { body: { data: encoded, ...options }, bytes: encoded.length };
+    const bytesMax = Math.floor(recordBytesMax - Math.min(headBytes, recordBytesMax / 4));
+    try {
+      if (this.#hasBytes) {
+        const encoded = this.#codec.encode(data, bytesMax);
+        return { body: { data: encoded, ...options }, bytes: encoded.length };
+      }
+      const json = jsonToBytes(data, bytesMax).toString();
+      return { body: { data: json, ...options }, bytes: jsonToBytes(json, bytesMax).length };
+    } catch (error) {
+      if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
+      const advice = 'keep large data elsewhere, and give the job its name';
+      const message = `the data of this job may take ${bytesMax} bytes, and takes more; ${advice}`;
+      throw new RaftError(error.code, message, { details: error.details });
     }
-    const json = jsonToBytes(data, bytesMax).toString();
-    return { body: { data: json, ...options }, bytes: jsonToBytes(json, bytesMax).length };
   }
 
   dataOf<T>({ data }: JobBody): T {
@@ -100,16 +111,26 @@ export class Records {
 
 /** What a job keeps of anything that was thrown. */
 export function jobErrorOf(thrown: unknown): JobError {
-  const packed = orNothing(() => packError(thrown));
-  const { name, message, code, stack } = packed ?? { name: 'Error', message: '' };
-  // `packError` says little about a plain object, which many libraries throw.
-  const said = orNothing(() => Object(thrown).message);
+  const field = (name: string): string | undefined => {
+    const value = orNothing(() => Object(thrown)[name]);
+    return typeof value === 'string' || typeof value === 'number' ? `${value}` : undefined;
+  };
+  const [code, stack] = [field('code'), field('stack')];
   return {
-    name: cut(name, 64),
-    message: cut(typeof said === 'string' && stack === undefined ? said : message, 2_000),
+    name: cut(field('name') ?? 'Error', 64),
+    message: cut(orNothing(() => messageOf(thrown, causesMax)) ?? '', 2_000),
     ...(code !== undefined && { code: cut(code, 64) }),
     ...(stack !== undefined && { stack: cut(stack, 4_000) }),
   };
+}
+
+/** With its causes: `fetch` only says that it has failed, and `connect` says nothing itself. */
+function messageOf(thrown: unknown, causes: number): string {
+  if (typeof thrown === 'string') return thrown;
+  const { message, errors, cause = errors?.[0] } = Object(thrown);
+  if (typeof message !== 'string') return inspect(thrown, { breakLength: Infinity });
+  const why = cause === undefined || causes === 0 ? '' : messageOf(cause, causes - 1);
+  return message.includes(why) ? message : [message, why].filter(Boolean).join(': ');
 }
 
 /** For a job that will run again: there may be millions of those. */
@@ -122,7 +143,6 @@ export function lost(why: string): RaftError {
   return new RaftError('RAFT_LEASE_ENDED', why, { details: { outcome: 'rejected' } });
 }
 
-function cut(text: unknown, lengthMax: number): string {
-  const whole = orNothing(() => String(text)) ?? '';
-  return whole.length > lengthMax ? `${whole.slice(0, lengthMax - 1)}…` : whole;
+function cut(text: string, lengthMax: number): string {
+  return text.length > lengthMax ? `${text.slice(0, lengthMax - 1)}…` : text;
 }

@@ -6,10 +6,10 @@ import { orNothing } from '../errors.js';
 import { checkOption, describe, invalidOption, invalidValue, text } from '../options/options.js';
 import type { Adder } from './adder.js';
 import { nowMs } from './ambient.js';
-import { JobWriter } from './changes.js';
+import { JobWriter, Room } from './changes.js';
 import type { Ledger } from './ledger.js';
 import { type CheckedSchedule, timeZoneOption } from './options.js';
-import type { JobBody } from './records.js';
+import { headBytes, type JobBody } from './records.js';
 
 interface Pattern {
   readonly cron: string;
@@ -38,6 +38,9 @@ const cronOption = text(
 /** A due time that is later than this is merged with the one before. */
 const lateMsMax = 60_000;
 
+/** Clocks that differ by more than this are wrong. */
+const skewMsMax = 3_600_000;
+
 export async function declare(
   { store, prefix, records }: Ledger,
   { name, cron }: { readonly name: string; readonly cron: string },
@@ -46,15 +49,17 @@ export async function declare(
   const { timeZone, priority, data } = options;
   const pattern = { cron: checkOption(cronOption, 'cron', cron).trim(), timeZone };
   checkPattern(pattern);
-  const { body } = records.bodyOf(data, options);
+  // The commit of a due time has the data twice.
+  const { body } = records.bodyOf(data, options, records.bytesMax / 2);
   const key = prefix + schedulePath + name;
   await store.transaction(async (tx) => {
     const value = await tx.get(key);
     const old = value === undefined ? undefined : records.fromValue<ScheduleRecord>(value);
-    const lastAt = old?.lastAt ?? 0;
+    const trusted = old && !isFromFuture(old) ? old : undefined;
+    const lastAt = trusted?.lastAt ?? 0;
     // A restart declares it again, and must not skip a due time of the downtime.
-    const isSame = old?.cron === pattern.cron && old.timeZone === timeZone;
-    const nextAt = isSame ? old.nextAt : nextAfter(pattern, Math.max(nowMs(), lastAt));
+    const isSame = trusted?.cron === pattern.cron && trusted.timeZone === timeZone;
+    const nextAt = isSame ? trusted.nextAt : nextAfter(pattern, Math.max(nowMs(), lastAt));
     const record = { ...pattern, priority, body, nextAt, lastAt };
     // Every process declares it, also in a full store.
     if (!old || !records.areEqual(record, old)) tx.set(key, records.toValue(record));
@@ -75,25 +80,76 @@ export async function readSchedules(ledger: Ledger): Promise<StoredSchedule[]> {
 }
 
 /**
- * Adds the job of a schedule that is due. The same job stands for the further due times before
- * `sinceMs`, when the worker began. Resolves to false if somebody else was faster.
+ * Adds a job for each schedule, which is due. The same job stands for the further due times before
+ * `sinceMs`. Resolves to false if somebody else was faster.
  */
 export async function fire(
-  { ledger, adder }: { readonly ledger: Ledger; readonly adder: Adder },
-  schedule: StoredSchedule,
+  parts: { readonly ledger: Ledger; readonly adder: Adder },
+  schedules: readonly StoredSchedule[],
   sinceMs: number,
 ): Promise<boolean> {
-  const { key, name, record } = schedule;
-  const { body, priority, nextAt: dueAt } = record;
+  const { ledger } = parts;
+  const atMs = nowMs();
+  const mergedMs = Math.max(Math.min(sinceMs, atMs), atMs - lateMsMax);
+  // One that fails, such as by a time zone that this Node.js lacks, must not hold up the others.
+  const errors: unknown[] = [];
+  const batches: Firing[][] = [];
+  const known = new Map<string, number>();
+  let room: Room | undefined;
+  for (const schedule of schedules) {
+    const { record } = schedule;
+    try {
+      const name = `${record.nextAt} ${record.timeZone} ${record.cron}`;
+      const nextAt = known.get(name) ?? nextAfter(record, Math.max(record.nextAt, mergedMs));
+      known.set(name, nextAt);
+      const bytes = 2 * ledger.records.sizeOf(record) + headBytes;
+      if (!room?.take(2, bytes)) {
+        room = new Room(ledger);
+        room.take(2, bytes);
+        batches.push([]);
+      }
+      batches.at(-1)?.push({ schedule, nextAt });
+    } catch (error) {
+      errors.push(error);
+    }
+  }
   const position = await ledger.position();
-  const nextAt = nextAfter(record, Math.max(dueAt, sinceMs, nowMs() - lateMsMax));
-  const write = ledger.store.atomic().check(schedule);
-  write.set(key, ledger.records.toValue({ ...record, nextAt, lastAt: dueAt }));
+  for (const batch of batches) {
+    if (!(await commit(parts, batch, position).catch((error) => errors.push(error)))) return false;
+  }
+  if (errors.length > 0) throw errors[0];
+  return true;
+}
+
+interface Firing {
+  readonly schedule: StoredSchedule;
+  readonly nextAt: number;
+}
+
+async function commit(
+  { ledger, adder }: Parameters<typeof fire>[0],
+  batch: readonly Firing[],
+  position: number,
+): Promise<boolean> {
+  const write = ledger.store.atomic();
   const writer = new JobWriter(ledger, write);
-  const fields = { addedAt: dueAt, schedule: name };
-  adder.write(writer, { body, bytes: 0, priority, fields, isDelayed: false }, position);
+  for (const { schedule, nextAt } of batch) {
+    const { key, name, record } = schedule;
+    const { body, priority, nextAt: dueAt } = record;
+    write.check(schedule).set(key, ledger.records.toValue({ ...record, nextAt, lastAt: dueAt }));
+    const fields = { addedAt: dueAt, schedule: name };
+    adder.write(writer, { body, bytes: 0, priority, fields, isDelayed: false }, position);
+  }
   writer.count();
   return (await write.commit()).succeeded;
+}
+
+/** A worker with a wrong clock has moved it on. It would be silent until that time. */
+function isFromFuture(record: ScheduleRecord): boolean {
+  const latestMs = nowMs() + skewMsMax;
+  return (
+    record.lastAt > latestMs || record.nextAt > (orNothing(() => nextAfter(record, latestMs)) ?? 0)
+  );
 }
 
 /** Croner only computes here. Without a function it starts no timer. */
@@ -120,7 +176,8 @@ function checkPattern(pattern: Pattern): void {
   try {
     nextAfter(pattern, nowMs());
   } catch (cause) {
-    const why = `${Object(cause).message}`.replace(/^Cron\w*: /, '');
+    const said = `${Object(cause).message}`.replace(/^Cron\w*: /, '');
+    const why = said.includes('seven') ? 'another number of fields' : said;
     throw invalidOption('cron', `is ${describe(cron)} (${why})`, cronOption.expected, cause);
   }
 }

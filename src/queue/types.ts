@@ -66,6 +66,12 @@ export interface PageOptions {
   readonly after?: string | undefined;
 }
 
+/** The options of `remove`. */
+export interface RemoveOptions {
+  /** Removes the job only if it is still in this state. */
+  readonly state?: JobState;
+}
+
 /** The options of `Worker.close`. */
 export interface CloseOptions {
   /** Ends the wait: the running jobs are aborted, and their attempts count as failed. */
@@ -93,7 +99,7 @@ export interface Job<T = Value> {
    * commits at most once, in all attempts together. Rejects with the reason of `signal` if the
    * worker no longer has the job.
    */
-  finish<R>(code: (tx: BalsaTransaction) => Promise<R> | R): Promise<R>;
+  finish<R, V = Value>(code: (tx: BalsaTransaction<V>) => Promise<R> | R): Promise<R>;
 }
 
 /** Works on a job. If it returns, the job is completed. If it throws, the attempt has failed. */
@@ -102,14 +108,14 @@ export type JobHandler<T = Value> = (job: Job<T>) => unknown;
 /** The arguments of the listeners of a worker, by event. */
 export interface WorkerEvents<T = Value> {
   /** A call of the store has failed, or jobs were lost. Without a listener, it is a warning. */
-  error: [error: Error];
+  error: [error: Error & { readonly code?: string }];
   /** An attempt has thrown or run out of time. */
   failed: [job: Job<T>, error: unknown];
   /** The worker has stopped: by `close`, or because its store was closed. */
   close: [];
 }
 
-/** Runs the jobs of a queue until it is closed. It is an `EventEmitter`. */
+/** Runs the jobs of a queue until it is closed. */
 export interface Worker<T = Value> extends AsyncDisposable {
   /** Adds a listener. */
   on<E extends keyof WorkerEvents>(event: E, listener: (...args: WorkerEvents<T>[E]) => void): this;
@@ -146,11 +152,11 @@ export interface QueueMetrics extends JobCounts {
 export interface JobError {
   /** Such as `TypeError`. */
   readonly name: string;
-  /** The message, or what else was thrown. */
+  /** The message with those of its causes, or what else was thrown. */
   readonly message: string;
   /** The code, if the error had one. A lost worker gives `RAFT_LEASE_ENDED`. */
   readonly code?: string;
-  /** The stack trace. Only a failed job has it. */
+  /** The stack trace. A job keeps it only after its last attempt. */
   readonly stack?: string;
 }
 
@@ -256,7 +262,7 @@ export interface Queue<T = Value> {
   retry(id: string): Promise<boolean>;
 
   /** Removes a job. Resolves to false if there is none, or if a living worker runs it. */
-  remove(id: string): Promise<boolean>;
+  remove(id: string, options?: RemoveOptions): Promise<boolean>;
 
   /** Deletes all jobs and schedules. The workers lose their running jobs, and continue. */
   clear(): Promise<void>;

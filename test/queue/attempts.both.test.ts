@@ -122,10 +122,8 @@ test('a long job stays with its worker, and one that kills workers fails alone',
       if (job.data === 'poison') sim.crash('a');
       else done.push(job.data);
     };
-    for (let life = 0; life < 3; life += 1) {
-      const living = (own) => once(own.work(handler, { concurrency: 3 }), 'close');
-      t.is(await codeOf(on('a', living)), 'RAFT_STOPPED');
-    }
+    const living = (own) => once(own.work(handler, { concurrency: 3 }), 'close');
+    for (let life = 0; life < 3; life += 1) t.is(await codeOf(on('a', living)), 'RAFT_STOPPED');
     const last = queue.work(handler);
     await drainedSoon(queue);
     await last.close();
@@ -212,4 +210,36 @@ test('only the newest failed jobs are kept', (t) =>
       [5, 6, 7].map((data) => ({ data, error: { message: 'a plain object' } })),
     );
     t.is(await store.count({ prefix: 'balsa-queue/v1/q/id/' }), 3);
+  }));
+
+test('a job with a generated id can add its successor, too', (t) =>
+  virtually(async ({ queue }) => {
+    await queue.add(1);
+    const added = [];
+    const worker = queue.work(async ({ id, data, finish }) => {
+      if (data === 1) added.push((await finish((tx) => queue.add(2, { id, tx }))).added);
+      else added.push((await queue.add(3, { id })).added);
+    });
+    await drainedSoon(queue);
+    await worker.close();
+
+    t.deepEqual(added, [true, false]);
+  }));
+
+test('many jobs that have lost two workers are all due within ten seconds', (t) =>
+  virtually(async ({ sim, on, queue }) => {
+    await queue.addMany(Array(30).fill(0));
+    const dying = (own) =>
+      once(
+        own.work(() => sleep(10).then(() => sim.crash('a')), { concurrency: 30 }),
+        'close',
+      );
+    for (let life = 0; life < 2; life += 1) await codeOf(on('a', dying));
+    const starts = [];
+    const worker = queue.work(() => sleep(10, starts.push(Date.now())), { concurrency: 30 });
+    await drainedSoon(queue, 2_000);
+    await worker.close();
+
+    const spanMs = starts.at(-1) - starts[0];
+    t.true(starts.length === 30 && spanMs > 9_000 && spanMs < 10_000, `${spanMs}`);
   }));

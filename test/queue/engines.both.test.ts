@@ -75,6 +75,7 @@ onEachStore('a failed job keeps its error, and can be retried or removed', async
 
   t.deepEqual([await queue.remove(second), await queue.remove(second)], [true, false]);
   t.deepEqual([await queue.retry(first), await queue.retry(first)], [true, false]);
+  t.false(await queue.remove(first, { state: 'failed' }));
   t.deepEqual(await queue.counts(), { ...none, waiting: 1 });
   const again = gate();
   const worker = queue.work(({ id, attempt }) => again.open([id, attempt]));

@@ -1,8 +1,10 @@
 /** Bad input, and errors that are not the handler's. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import test from 'ava';
 import { openStore } from '../../src/index.js';
 import { listQueues, openQueue } from '../../src/queue/index.js';
+import { jobErrorOf } from '../../src/queue/records.js';
 import { gate } from './helpers.js';
 
 const open = () => openStore({ threads: 0, size: 1, requestTimeoutMs: 60_000 });
@@ -10,6 +12,7 @@ const open = () => openStore({ threads: 0, size: 1, requestTimeoutMs: 60_000 });
 test('a wrong argument is refused by its name, and stores nothing', async (t) => {
   await using store = await open();
   const queue = openQueue(store, 'q');
+  await using other = await open();
   const ended = await store.transaction((tx) => tx);
   const calls = {
     store: [() => openQueue(Promise.resolve(store), 'q'), () => listQueues(undefined)],
@@ -29,7 +32,11 @@ test('a wrong argument is refused by its name, and stores nothing', async (t) =>
     priority: [0.5, 2 ** 31].map((priority) => () => queue.add(1, { priority })),
     attemptsMax: [() => queue.add(1, { attemptsMax: 0 })],
     timeoutMs: [0, 2 ** 31].map((timeoutMs) => () => queue.add(1, { timeoutMs })),
-    tx: [store, store.atomic(), ended, null].map((tx) => () => queue.add(1, { tx })),
+    tx: [
+      ...[store, store.atomic(), ended, null].map((tx) => () => queue.add(1, { tx })),
+      () => other.transaction((tx) => queue.add(1, { tx })),
+    ],
+    'the third argument': [() => queue.add('name', {}, { delayMs: 5 })],
     list: ['abc', { data: 1 }].map((list) => () => queue.addMany(list)),
     handler: [() => queue.work({ concurrency: 2 })],
     concurrency: [() => queue.work(() => {}, { concurrency: 0 })],
@@ -49,7 +56,10 @@ test('a wrong argument is refused by its name, and stores nothing', async (t) =>
     }
   }
   const huge = new Uint8Array(2 ** 19);
-  await t.throwsAsync(queue.addMany([1, () => {}]), { code: 'RAFT_VALUE_NOT_CLONEABLE' });
+  await t.throwsAsync(queue.addMany([1, () => {}]), {
+    code: 'RAFT_VALUE_NOT_CLONEABLE',
+    message: /^list\[1]/,
+  });
   await t.throwsAsync(queue.schedule('s', '@daily', { data: huge }), {
     code: 'RAFT_VALUE_TOO_LARGE',
   });
@@ -108,4 +118,37 @@ test.serial('a worker whose store is closed says so once, even without a listene
     )[0].code,
     'RAFT_STOPPED',
   );
+});
+
+test('a long list is not overtaken, and each job begins with the context of work', async (t) => {
+  await using store = await open();
+  const queue = openQueue(store, 'q');
+  const list = Array.from({ length: 700 }, (_, at) => at);
+  await Promise.all([queue.addMany(list), queue.add('last')]);
+  const [storage, contexts, started, last] = [new AsyncLocalStorage(), new Set(), [], gate()];
+  const handler = ({ data }) => {
+    contexts.add(storage.getStore());
+    storage.enterWith(data);
+    if (started.push(data) > list.length) last.open();
+  };
+  await using _ = storage.run('work', () => queue.work(handler, { concurrency: 400 }));
+  await last;
+  storage.disable();
+
+  t.deepEqual([started, [...contexts]], [[...list, 'last'], ['work']]);
+});
+
+test('a job keeps what an operator needs of anything that is thrown', (t) => {
+  const refused = new Error('ECONNREFUSED');
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  const cases = [
+    [new TypeError('fetch failed', { cause: refused }), { message: 'fetch failed: ECONNREFUSED' }],
+    [new AggregateError([refused]), { name: 'AggregateError', message: 'ECONNREFUSED' }],
+    [{ status: 429 }, { name: 'Error', message: '{ status: 429 }' }],
+    [Object.assign(new Error('gRPC'), { code: 14 }), { code: '14' }],
+    [undefined, { message: 'undefined' }],
+    [proxy, { name: 'Error' }],
+  ];
+  for (const [thrown, kept] of cases) t.like(jobErrorOf(thrown), kept);
 });

@@ -145,3 +145,34 @@ test('the oldest due job may have any priority, or still be delayed', (t) =>
     await queue.addMany([1, 2], { priority: 9 });
     t.is(await age(), 4);
   }));
+
+test('a worker that joins adds the due times that a living one owes', (t) =>
+  virtually(async ({ sim, on, queue }) => {
+    await on('a', (own) => void own.work(() => {}, { leaseTtlMs: 60_000 }));
+    await aligned();
+    sim.pause('a');
+    for (const name of ['x', 'y']) await queue.schedule(name, '* * * * * *');
+    await sleep(3_000);
+    const jobs = [];
+    const worker = queue.work((job) => jobs.push(job.schedule + ((job.addedAt / 1_000) % 10)));
+    await sleep(600);
+    await worker.close();
+
+    t.deepEqual(jobs.sort(), ['x1', 'x2', 'x3', 'y1', 'y2', 'y3']);
+  }));
+
+test('a declaration sets back a schedule that a wrong clock has moved on', (t) =>
+  virtually(async ({ sim, on, queue }) => {
+    const aheadMs = async () => (await queue.schedules())[0].nextAt - Date.now();
+    await queue.schedule('tick', '* * * * *');
+    await on('wrong', () => {});
+    sim.skewClock('wrong', 86_400_000);
+    await on('wrong', async (own) => {
+      await using _ = own.work(() => {});
+      await sleep(500);
+    });
+    t.true((await aheadMs()) > 86_000_000);
+
+    await queue.schedule('tick', '* * * * *');
+    t.true((await aheadMs()) <= 60_000);
+  }));

@@ -92,6 +92,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   WorkOptions: limitsOf(queue.workOptions),
   ScheduleOptions: limitsOf(queue.scheduleOptions),
   PageOptions: limitsOf(queue.pageOptions),
+  RemoveOptions: limitsOf(queue.removeOptions),
   CloseOptions: limitsOf(queue.closeOptions),
 
   RaftOptions: raftLimits(),

@@ -4,7 +4,7 @@ import type { BalsaTransaction } from '../../api/balsa-store.js';
 import { RaftError } from '../../errors.js';
 import { callback, checkOption, invalidOption } from '../../options/options.js';
 import { after, type Cancel } from '../ambient.js';
-import { afterFailure, type Change, JobWriter } from '../changes.js';
+import { afterFailure, backoffOf, type Change, JobWriter } from '../changes.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import { jobErrorOf, lost } from '../records.js';
 import type { Job, JobHandler } from '../types.js';
@@ -126,7 +126,13 @@ export class Attempt {
 
   #fail(error: unknown, how: 'threw' | 'interrupted'): void {
     if (this.#isOver) return;
-    this.#end(afterFailure(this.stored, jobErrorOf(error), how));
+    this.#end(
+      afterFailure(
+        this.stored,
+        jobErrorOf(error),
+        how === 'threw' ? backoffOf(this.stored.record) : 0,
+      ),
+    );
     // The job stays completed, so no stored error will tell of this one.
     if (this.#isFinished) this.#parts.report(error);
     else this.#parts.onFailure(this.#job, error);
@@ -174,6 +180,6 @@ class RunningJob implements Job {
   }
 
   get finish(): Job['finish'] {
-    return (code) => this.#attempt.finish(code);
+    return (code) => this.#attempt.finish(code as unknown as FinishCode<never>);
   }
 }

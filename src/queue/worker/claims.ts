@@ -4,7 +4,6 @@
  */
 
 import type { BalsaAtomic, MoveResult, MovingAtomic } from '../../api/balsa-store.js';
-import { nowMs } from '../ambient.js';
 import { batchOf, type Change, commitAll, moved, reserve } from '../changes.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import { Attempt, type AttemptParts, takenOver } from './attempt.js';
@@ -20,12 +19,6 @@ export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
 /** On etcd, a claimed job takes two writes of the commit. */
 const operationsOfClaim = 2;
 
-/** A job that has lost so many workers may be what kills them, or may only have run beside that. */
-const suspectLosses = 2;
-
-/** Such jobs start this far apart while they run, so that one does not take the others with it. */
-const suspectGapMs = 1_000;
-
 /** `drain` gives up on a store that fails so often in a row. */
 const drainFailuresMax = 3;
 
@@ -36,9 +29,6 @@ export class Claims {
   readonly #task: Task;
   readonly #running = new Map<string, Attempt>();
   #endings: Change[] = [];
-  /** Claimed. They start when the store has heard of all `#endings`. */
-  #held: StoredJob[] = [];
-  #suspect: { readonly key: string; readonly untilMs: number } | undefined;
   #serial = 0;
   /** `maybe`: a job was added, but it is the turn of another worker. */
   #hasWork: 'yes' | 'maybe' | 'no' = 'no';
@@ -90,7 +80,6 @@ export class Claims {
       if (this.#failures >= drainFailuresMax) this.#onDrained?.();
       throw error;
     }
-    if (this.#endings.length === 0) this.#startHeld();
     const isBusy = this.#isUnsure || this.#endings.length > 0;
     if (isBusy || (this.#hasWork === 'yes' && this.#free > 0)) this.#task.wake();
     else if (this.#running.size === 0) this.#onDrained?.();
@@ -98,7 +87,7 @@ export class Claims {
 
   get #free(): number {
     const { closing, concurrency } = this.#parts;
-    return closing.aborted ? 0 : concurrency - this.#running.size - this.#held.length;
+    return closing.aborted ? 0 : concurrency - this.#running.size;
   }
 
   async #exchange(): Promise<void> {
@@ -143,12 +132,11 @@ export class Claims {
   async #reconcile(): Promise<void> {
     await this.#presence.renew();
     // A job that finishes during the read is in its result, and must not start again.
-    const known = new Set([...this.#running.keys(), ...this.#held.map(({ key }) => key)]);
+    const known = new Set(this.#running.keys());
     for (const { job } of this.#endings) known.add(job.key);
     const jobs = await this.#ledger.jobs({ prefix: this.#path });
     const owned = new Set(jobs.map(({ key }) => key));
     this.#endings = this.#endings.filter(({ job }) => owned.has(job.key));
-    this.#held = this.#held.filter(({ key }) => owned.has(key));
     for (const [key, attempt] of [...this.#running]) {
       if (!owned.has(key) && !attempt.hasCalledFinish) attempt.lose(takenOver(attempt.stored));
     }
@@ -158,33 +146,18 @@ export class Claims {
 
   #take(jobs: readonly StoredJob[]): void {
     for (const job of jobs) {
-      if ((job.record.losses ?? 0) < suspectLosses) this.#start(job);
-      else if (this.#suspect && nowMs() < this.#suspect.untilMs) {
-        this.#endings.push(moved(job, 'delayed', { dueAt: this.#suspect.untilMs }));
-      } else {
-        this.#suspect = { key: job.key, untilMs: nowMs() + suspectGapMs };
-        this.#held.push(job);
+      if (this.#parts.closing.aborted || this.#presence.signal.aborted) {
+        this.#endings.push(moved(job, 'waiting'));
+        continue;
       }
+      const attempt = new Attempt(job, this.#parts);
+      this.#running.set(job.key, attempt);
+      void attempt.run();
     }
-  }
-
-  #startHeld(): void {
-    for (const job of this.#held.splice(0)) this.#start(job);
-  }
-
-  #start(job: StoredJob): void {
-    if (this.#parts.closing.aborted || this.#presence.signal.aborted) {
-      this.#endings.push(moved(job, 'waiting'));
-      return;
-    }
-    const attempt = new Attempt(job, this.#parts);
-    this.#running.set(job.key, attempt);
-    void attempt.run();
   }
 
   #ended({ stored: { key } }: Attempt, change: Change | undefined): void {
     this.#running.delete(key);
-    if (this.#suspect?.key === key) this.#suspect = undefined;
     if (change) this.#endings.push(change);
     this.#task.wake();
   }

@@ -8,11 +8,9 @@ import type { Lease } from '../../api/store.js';
 import { onAbort } from '../../time/call-deadline.js';
 import { newToken } from '../ambient.js';
 import { reserve } from '../changes.js';
-import type { Ledger } from '../ledger.js';
+import { type Ledger, workerPath } from '../ledger.js';
 import { lost } from '../records.js';
 import type { Scope } from './task.js';
-
-export const workerPath = 'meta/worker/';
 
 export class Presence implements Scope {
   readonly name: string = newToken();
@@ -23,14 +21,20 @@ export class Presence implements Scope {
   readonly report: Scope['report'];
   readonly #ledger: Ledger;
   readonly #lease: Lease;
+  readonly #startedAt: number;
   readonly #controller = new AbortController();
 
-  constructor(ledger: Ledger, lease: Lease, report: Scope['report']) {
+  constructor(
+    ledger: Ledger,
+    lease: Lease,
+    { report, startedAt }: Pick<Scope, 'report'> & { startedAt: number },
+  ) {
     this.key = ledger.prefix + workerPath + this.name;
     this.signal = this.#controller.signal;
     this.report = report;
     this.#ledger = ledger;
     this.#lease = lease;
+    this.#startedAt = startedAt;
     setMaxListeners(32, this.signal);
     onAbort(lease.signal, () => this.lose());
   }
@@ -39,7 +43,7 @@ export class Presence implements Scope {
   async renew(): Promise<void> {
     const { store, records } = this.#ledger;
     const { key, signal } = this;
-    const value = records.toValue({ pid: process.pid });
+    const value = records.toValue({ pid: process.pid, startedAt: this.#startedAt });
     for (let revision = this.revision; ; ) {
       const write = store.atomic().check({ key, revision });
       write.set(key, value, { leaseId: this.#lease.id });

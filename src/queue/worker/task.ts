@@ -22,14 +22,14 @@ export class Task {
   #isWanted = false;
   #isRunning = false;
   #soon: Cancel | undefined;
-  #alarm: Cancel | undefined;
+  #alarms: Cancel[] = [];
 
   constructor(scope: Scope, step: () => Promise<void>) {
     this.#step = step;
     this.#scope = scope;
     scope.signal.addEventListener('abort', () => {
       this.#soon?.();
-      this.#alarm?.();
+      for (const cancel of this.#alarms) cancel();
     });
   }
 
@@ -46,11 +46,14 @@ export class Task {
 
   /** Wakes it at a time of the program's clock, and no longer at the time given before. */
   wakeAt(timeMs: number): void {
-    this.#alarm?.();
+    for (const cancel of this.#alarms) cancel();
     if (this.#scope.signal.aborted || timeMs === Infinity) return;
     const leftMs = timeMs - nowMs();
-    if (leftMs <= 0) this.wake();
-    else this.#alarm = after(Math.min(leftMs, glanceMs), () => this.wakeAt(timeMs));
+    const look = (): void => this.wakeAt(timeMs);
+    // The real one also outlasts fake timers that are removed.
+    if (leftMs > 0)
+      this.#alarms = [after(leftMs, look), afterReal(Math.min(leftMs, glanceMs), look)];
+    else this.wake();
   }
 
   async #run(): Promise<void> {

@@ -11,12 +11,12 @@ import type { Change as KeyChange } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
 import type { Adder } from '../adder.js';
 import { nowMs } from '../ambient.js';
-import { afterFailure, type Change, commitAll, moved } from '../changes.js';
+import { afterLoss, type Change, commitAll, moved } from '../changes.js';
 import { placeOf, timeIn, timePart } from '../keys.js';
-import type { Ledger } from '../ledger.js';
+import { type Ledger, workerPath } from '../ledger.js';
 import { fire, readSchedules } from '../schedules.js';
 import type { Claims } from './claims.js';
-import { type Presence, workerPath } from './presence.js';
+import type { Presence } from './presence.js';
 import { Task } from './task.js';
 
 export interface UpkeepParts {
@@ -37,19 +37,14 @@ const pageJobs = 250;
 /** A new worker moves up to so many pages of due jobs before its first claim: they may be first. */
 const firstPages = 20;
 
-const workerLost = {
-  name: 'RaftError',
-  code: 'RAFT_LEASE_ENDED',
-  message: 'the worker of this attempt has died, or has lost its lease',
-} as const;
-
 export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #ledger: Ledger;
   readonly #presence: Presence;
   readonly #claims: Claims;
   readonly #tasks: Record<'follow' | 'recover' | 'promote' | 'fire' | 'trim', Task>;
-  readonly #sinceMs = nowMs();
+  /** When the oldest living worker began. What was due before that was missed in a downtime. */
+  #sinceMs = Infinity;
   /** Where the first watch begins. */
   #since: number | undefined;
   /** Among the living workers. */
@@ -108,7 +103,8 @@ export class Upkeep {
       this.#claims.wake(Math.min((index + serial) % count, turnsMax) * turnMs.claim);
     } else if (path.startsWith('meta/entered/delayed')) promote.wake(this.#waitMs);
     else if (path.startsWith('meta/entered/failed')) trim.wake(this.#waitMs);
-    else if (!path.startsWith(workerPath)) fire.wake(this.#waitMs);
+    // Each look reads all schedules, so many declarations should share one.
+    else if (!path.startsWith(workerPath)) fire.wake(this.#waitMs + turnMs.upkeep);
     else if (key === this.#presence.key && value === undefined) this.#presence.lose();
     else recover.wake(this.#waitMs);
   }
@@ -126,14 +122,15 @@ export class Upkeep {
   async #recover(): Promise<void> {
     const active = await this.#ledger.paths({ prefix: 'active/' });
     const workers = await this.#ledger.workers();
-    const index = workers.indexOf(this.#presence.name);
+    const index = workers.findIndex(({ name }) => name === this.#presence.name);
     if (index < 0) return this.#presence.lose();
     this.#place = { index, count: workers.length };
+    this.#sinceMs = workers.reduce((first, { startedAt }) => Math.min(first, startedAt), Infinity);
     const dead = new Set(active.map((path) => placeOf(path).group));
-    for (const worker of workers) dead.delete(worker);
+    for (const { name: worker } of workers) dead.delete(worker);
     for (const worker of dead) {
       const jobs = await this.#ledger.jobs({ prefix: `active/${worker}/`, limit: pageJobs });
-      const hasWon = await this.#commit(jobs.map((job) => afterFailure(job, workerLost, 'lost')));
+      const hasWon = await this.#commit(afterLoss(jobs));
       if (!hasWon || jobs.length === pageJobs) this.#again(this.#tasks.recover, hasWon);
     }
   }
@@ -155,21 +152,13 @@ export class Upkeep {
   /** The watch reports each commit of a schedule, and so wakes this again. */
   async #fire(): Promise<void> {
     const task = this.#tasks.fire;
-    let nextAt = Infinity;
-    const errors: unknown[] = [];
     const schedules = await readSchedules(this.#ledger);
-    for (const schedule of schedules.sort((a, b) => a.record.nextAt - b.record.nextAt)) {
-      if (this.#presence.signal.aborted) return;
-      if (schedule.record.nextAt > nowMs()) {
-        nextAt = schedule.record.nextAt;
-        break;
-      }
-      // One that fails must not hold up the others.
-      const hasWon = await fire(this.#parts, schedule, this.#sinceMs).catch((e) => errors.push(e));
-      if (!hasWon) return this.#again(task, false);
-    }
-    task.wakeAt(nextAt + this.#waitMs);
-    if (errors.length > 0) throw errors[0];
+    const atMs = nowMs();
+    const due = schedules.filter(({ record }) => record.nextAt <= atMs);
+    const later = schedules.map(({ record }) => (record.nextAt > atMs ? record.nextAt : Infinity));
+    task.wakeAt(later.reduce((first, next) => Math.min(first, next), Infinity) + this.#waitMs);
+    this.#presence.signal.throwIfAborted();
+    if (due.length > 0 && !(await fire(this.#parts, due, this.#sinceMs))) this.#again(task, false);
   }
 
   /** It reads the jobs before their number, so it removes none that a faster worker has kept. */

@@ -1,12 +1,13 @@
 /** The life of a worker: it joins the queue, joins again if it loses its lease, and closes. */
 
+import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
 import { isRaftError, RaftError } from '../../errors.js';
 import { checkOptions } from '../../options/options.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
 import { onAbort } from '../../time/call-deadline.js';
 import { throwLater } from '../../time/real-timers.js';
-import { keepAlive, pause } from '../ambient.js';
+import { keepAlive, nowMs, pause } from '../ambient.js';
 import { reserve } from '../changes.js';
 import { closeOptions } from '../options.js';
 import { jobErrorOf } from '../records.js';
@@ -38,7 +39,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
 
   constructor(parts: WorkerParts) {
     super();
-    this.#parts = parts;
+    this.#parts = { ...parts, handler: inOwnContext(parts.handler) };
     this.#ended = this.#run().finally(keepAlive());
   }
 
@@ -58,13 +59,15 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     const { ledger, leaseTtlMs: ttlMs } = this.#parts;
     const { signal } = this.#closing;
     const backoff = new ExponentialBackoff(pauses);
+    const report = (error: unknown): void => this.#storeFailed(error);
+    const startedAt = nowMs();
     // The program adds its listeners first.
     await undefined;
     while (!signal.aborted) {
       this.#presence = undefined;
       try {
         const lease = await ledger.store.lease({ ...reserve, ttlMs, signal });
-        const presence = new Presence(ledger, lease, (error) => this.#storeFailed(error));
+        const presence = new Presence(ledger, lease, { report, startedAt });
         this.#presence = presence;
         await Promise.race([presence.renew(), aborted(signal, presence.signal)]);
         backoff.reset();
@@ -147,6 +150,18 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       throwLater(error);
     }
   }
+}
+
+/**
+ * Each job begins with the `AsyncLocalStorage` of the call of `work`. It would else inherit that of
+ * the job before it, whose end has caused its claim.
+ */
+function inOwnContext(handler: JobHandler): JobHandler {
+  const origin = new AsyncResource('BalsaWorker');
+  return (job) =>
+    origin.runInAsyncScope(() =>
+      new AsyncResource('BalsaJob').runInAsyncScope(handler, undefined, job),
+    );
 }
 
 /** Resolves when one of the signals is aborted. Then it leaves no listener on the others. */

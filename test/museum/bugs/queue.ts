@@ -8,6 +8,7 @@ const attempt = editOf('worker/attempt');
 const claims = editOf('worker/claims');
 const upkeep = editOf('worker/upkeep');
 const schedules = editOf('schedules');
+const committed = '(await write.commit()).succeeded';
 const danger = 'a danger of this design';
 
 const bugs: readonly Exhibit[] = [
@@ -15,7 +16,7 @@ const bugs: readonly Exhibit[] = [
     id: 'job-outside-transaction',
     title: 'a job is added beside the transaction of its data',
     seen: 'every queue in a second store (dual write)',
-    edits: [editOf('adder')('if (tx)', 'if (false)')],
+    edits: [editOf('adder')('return await this.#addWithin(tx, jobs);', ';')],
   },
   {
     id: 'claim-not-fenced',
@@ -74,7 +75,7 @@ const bugs: readonly Exhibit[] = [
     id: 'schedule-fires-unchecked',
     title: 'each worker that finds a schedule due adds its job',
     seen: 'the cron hint of balsa 0.3.0',
-    edits: [schedules('.atomic().check(schedule)', '.atomic()')],
+    edits: [schedules('write.check(schedule).set(', 'write.set(')],
   },
   {
     id: 'schedule-job-lost',
@@ -82,12 +83,11 @@ const bugs: readonly Exhibit[] = [
     seen: danger,
     edits: [
       schedules(
-        'const writer = new JobWriter(ledger, write);',
-        `if (!(await write.commit()).succeeded) return false;
-        write = ledger.store.atomic();
-        const writer = new JobWriter(ledger, write);`,
+        'write = ledger.store.atomic();',
+        'write = ledger.store.atomic(), jobs = ledger.store.atomic();',
       ),
-      schedules('const write = ', 'let write = '),
+      schedules('new JobWriter(ledger, write)', 'new JobWriter(ledger, jobs)'),
+      schedules(committed, `${committed} && (await jobs.commit()).succeeded`),
     ],
   },
   {
@@ -95,18 +95,19 @@ const bugs: readonly Exhibit[] = [
     title: 'a schedule gets its job in one commit, and moves on in the next',
     seen: danger,
     edits: [
-      schedules('write.set(key,', 'const moving = ledger.store.atomic().check(schedule).set(key,'),
       schedules(
-        '(await write.commit()).succeeded',
-        '(await write.commit()).succeeded && (await moving.commit()).succeeded',
+        'write = ledger.store.atomic();',
+        'write = ledger.store.atomic(), moving = ledger.store.atomic();',
       ),
+      schedules('write.check(schedule).set(', 'write.check(schedule); moving.check(schedule).set('),
+      schedules(committed, `${committed} && (await moving.commit()).succeeded`),
     ],
   },
   {
     id: 'declaration-skips-due-time',
     title: 'a process that declares a schedule again drops the due time of its downtime',
     seen: danger,
-    edits: [schedules('isSame ? old.nextAt :', '')],
+    edits: [schedules('isSame ? trusted.nextAt :', '')],
   },
 ];
 

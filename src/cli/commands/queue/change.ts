@@ -48,7 +48,10 @@ function changeCommand(verb: Verb, texts: { summary: string; description: string
       }
       return await withQueue({ word, use: 'write', flags }, terminal, async (queue) => {
         const batches = flags.allFailed ? failedIds(queue) : inBatches(ids);
-        const { changed, refused } = await changeAll({ queue, verb, batches }, terminal);
+        const { changed, refused } = await changeAll(
+          { queue, verb, batches, ...(flags.allFailed && { state: 'failed' }) },
+          terminal,
+        );
         // Without ids, a job that somebody else has changed meanwhile is no failure.
         const skipped = flags.allFailed ? [] : refused;
         for (const id of skipped)
@@ -64,19 +67,22 @@ function changeCommand(verb: Verb, texts: { summary: string; description: string
 interface Work {
   readonly queue: Queue<unknown>;
   readonly verb: Verb;
+  /** Somebody may have retried a job since it was listed. */
+  readonly state?: 'failed';
   readonly batches: Iterable<string[]> | AsyncIterable<string[]>;
 }
 
 /** If it fails or is interrupted, it says how far it has come. */
 export async function changeAll(
-  { queue, verb, batches }: Work,
+  { queue, verb, batches, state }: Work,
   { stderr, signal }: Terminal,
 ): Promise<{ changed: number; refused: string[] }> {
   const refused: string[] = [];
   const errors: unknown[] = [];
   let changed = 0;
   const change = async (id: string): Promise<void> => {
-    if (await queue[verb](id)) changed += 1;
+    const isDone = verb === 'remove' ? queue.remove(id, state && { state }) : queue.retry(id);
+    if (await isDone) changed += 1;
     else refused.push(id);
   };
   try {
