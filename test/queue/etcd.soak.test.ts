@@ -1,27 +1,25 @@
 /** The promises of the queue on a real etcd: without its leader, with lost workers, and when full. */
 import { openStore } from '../../src/index.js';
 import { openQueue } from '../../src/queue/index.js';
-import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
+import { ask, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
 import { trials } from '../seeds.js';
 import { until } from '../until.js';
+import { etcdOf } from './fixtures/etcd.js';
 import { Fleet } from './fixtures/fleet.js';
 import { drained, gate, none } from './helpers.js';
 
-const three = etcdOfFile({
+const three = {
   size: 3,
   flags: ['--heartbeat-interval=50', '--election-timeout=500', '--pre-vote'],
-});
-const one = etcdOfFile(quickEtcd);
-const small = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--quota-backend-bytes=2000000'] });
-
+};
+const small = { size: 1, flags: [...quickEtcd.flags, '--quota-backend-bytes=2000000'] };
 const leaseTtlMs = 2_000;
 
 for (const retry of [false, true]) {
   const title = `no job is lost, and each finish happens once, on a hurt etcd (retry: ${retry})`;
   withEtcd(title, async (t) => {
-    const etcd = await three();
-    const options = { retry, prefix: `${retry}/` };
-    const fleet = new Fleet(t, [urlOf(etcd), options], { concurrency: 4, leaseTtlMs });
+    const etcd = await etcdOf(t, three);
+    const fleet = new Fleet(t, [urlOf(etcd), { retry }], { concurrency: 4, leaseTtlMs });
     const start = () => fleet.start('work', 'declare', 'sell');
     const members = await Promise.all([start(), start()]);
 
@@ -48,7 +46,9 @@ for (const retry of [false, true]) {
 }
 
 withEtcd('a worker that is frozen beyond its lease cannot finish, and works again', async (t) => {
-  const fleet = new Fleet(t, [urlOf(await one()), { requestTimeoutMs: 60_000 }], { leaseTtlMs });
+  const fleet = new Fleet(t, [urlOf(await etcdOf(t)), { requestTimeoutMs: 60_000 }], {
+    leaseTtlMs,
+  });
   const [frozen, heir] = await Promise.all([fleet.start('work'), fleet.start()]);
   await fleet.ask(heir, 'add', { kind: 'hold', name: 'held' }, { attemptsMax: 100 });
   await fleet.heard({ event: 'started' });
@@ -72,7 +72,7 @@ withEtcd('a worker that is frozen beyond its lease cannot finish, and works agai
 });
 
 withEtcd('workers report a full etcd, and continue when it is cured', async (t) => {
-  const etcd = await small();
+  const etcd = await etcdOf(t, small);
   await using store = await openStore(urlOf(etcd), { requestTimeoutMs: 60_000 });
   const queue = openQueue(store, 'q');
   const numbers = Array.from({ length: 20 }, (_, at) => at);

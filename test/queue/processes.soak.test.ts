@@ -10,9 +10,10 @@ import ava from 'ava';
 import { createCluster, openStore } from '../../src/index.js';
 import { openQueue } from '../../src/queue/index.js';
 import { directoryOf } from '../directory.js';
-import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../etcd/members.js';
+import { urlOf, withEtcd } from '../etcd/members.js';
 import { hangMs } from '../hang.js';
 import { trials } from '../seeds.js';
+import { etcdOf } from './fixtures/etcd.js';
 import { Fleet, type Member } from './fixtures/fleet.js';
 import { drained, gate, none } from './helpers.js';
 
@@ -20,7 +21,6 @@ const test = ava.serial;
 /** No test lasts so long. So whatever is taken over has not waited for a TTL. */
 const leaseTtlMs = 86_400_000;
 const patient = { requestTimeoutMs: 60_000 };
-const etcd = etcdOfFile(quickEtcd);
 
 function sharedFleet(t, work, options = {}) {
   const shared = { dataDir: directoryOf(t), shared: true, ...patient };
@@ -218,7 +218,7 @@ const idlers = [
   ['connect', test, () => 'connect'],
   ['the host of a shared store', test, (t) => [{ dataDir: directoryOf(t), shared: true }]],
   ['a guest of a shared store', test, guestOf],
-  ['etcd', withEtcd, async () => [urlOf(await etcd()), patient]],
+  ['etcd', withEtcd, async (t) => [urlOf(await etcdOf(t)), patient]],
 ] as const;
 
 async function guestOf(t) {

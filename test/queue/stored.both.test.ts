@@ -5,9 +5,10 @@ import { openStore } from '../../src/index.js';
 import { listQueues, openQueue } from '../../src/queue/index.js';
 import { balsaHere } from '../cli/in-process.js';
 import { directoryOf } from '../directory.js';
-import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
+import { soakWithEtcd, urlOf } from '../etcd/members.js';
 import { soak, test } from '../soak.js';
 import { until } from '../until.js';
+import { etcdOf } from './fixtures/etcd.js';
 import * as stored from './fixtures/stored.js';
 import { none } from './helpers.js';
 
@@ -16,7 +17,6 @@ const patient = { requestTimeoutMs: 60_000 };
 const small = { size: 1, threads: 0, ...patient };
 const workerPrefix = 'balsa-queue/v1/mails%2Feu/meta/worker/';
 const hourMs = 3_600_000;
-const etcd = etcdOfFile(quickEtcd);
 
 /** Checks what `writeJobs` has written, without a worker. `added`: the data of later jobs. */
 async function checkJobs(t, store, added: string[]): Promise<void> {
@@ -74,7 +74,7 @@ async function checkQueue(t, store, setCalendar, added: string[] = []): Promise<
 
 /** A store with the jobs of `writeJobs`, whose worker lives until the end of the test. */
 async function withJobs(t, options) {
-  const setCalendar = stored.holdStill(t);
+  const setCalendar = stored.calendarOf(t);
   const store = await openStore({ ...small, ...options });
   t.teardown(() => store.close());
   const worker = await stored.writeJobs(store, setCalendar);
@@ -92,7 +92,7 @@ for (const codec of stored.codecs) {
       if (!key.startsWith(workerPrefix)) await store.set(key, stored.decoded(store, codec, value));
     }
 
-    await checkQueue(t, store, stored.holdStill(t));
+    await checkQueue(t, store, stored.calendarOf(t));
   });
 
   // If this fails after a release, keep the fixture, and follow docs/formats.md.
@@ -121,7 +121,7 @@ soak('a backup keeps the jobs, their order and the schedules', async (t) => {
 });
 
 soakWithEtcd('balsa migrate keeps them on the way to etcd and back', async (t) => {
-  const url = urlOf(await etcd());
+  const url = urlOf(await etcdOf(t));
   const [dataDir, back] = [directoryOf(t), join(directoryOf(t), 'back')];
   const { setCalendar } = await withJobs(t, { dataDir, threads: 1 });
   const migrate = async (from: string, to: string): Promise<void> => {
@@ -132,8 +132,7 @@ soakWithEtcd('balsa migrate keeps them on the way to etcd and back', async (t) =
   await migrate(dataDir, url);
   await using onEtcd = await openStore(url, patient);
   // On etcd, this chooses other counters than those that came with the jobs.
-  Math.random = () => 0.5;
-  await openQueue(onEtcd, name).add('on etcd');
+  await stored.withRandom(0.5, () => openQueue(onEtcd, name).add('on etcd'));
   await migrate(url, back);
 
   await using returned = await openStore({ dataDir: back, ...patient });
