@@ -61,8 +61,9 @@ withEtcd('a worker that is frozen beyond its lease cannot finish, and works agai
   frozen.child.kill('SIGCONT');
   await releasing;
 
-  const refusal = await fleet.heard({ event: 'refused' });
-  t.like(refusal, { key: 'sent/held', code: 'RAFT_LEASE_ENDED', isAborted: true });
+  const ends = () => ['refused', 'finished'].flatMap((event) => fleet.all({ event }));
+  await fleet.until(() => ends().length > 0);
+  t.like(ends(), [{ event: 'refused', code: 'RAFT_LEASE_ENDED', isAborted: true }]);
   await fleet.heard({ event: 'error', code: 'RAFT_LEASE_ENDED', by: frozen });
   // The only slot of the heir is taken.
   await fleet.ask(heir, 'add', { name: 'next' });

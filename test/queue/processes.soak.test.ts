@@ -13,6 +13,7 @@ import { directoryOf } from '../directory.js';
 import { urlOf, withEtcd } from '../etcd/members.js';
 import { hangMs } from '../hang.js';
 import { trials } from '../seeds.js';
+import { until } from '../until.js';
 import { etcdOf } from './fixtures/etcd.js';
 import { Fleet, type Member } from './fixtures/fleet.js';
 import { drained, gate, none } from './helpers.js';
@@ -151,10 +152,16 @@ test('each due time of a schedule that three processes declare adds one job', as
   const askAll = (command) => Promise.all(members.map((member) => fleet.ask(member, command)));
   await askAll('release');
 
-  for (const count of [1, 2, 3]) {
-    await askAll('declare');
-    await fleet.until(() => fleet.ticks.length >= count);
-  }
+  await askAll('declare');
+  await fleet.until(() => fleet.ticks.length > 0);
+  await askAll('declare');
+  // The workers take turns. Behind a frozen host they all find the next two times due.
+  const [{ child: host }] = await byRole(fleet, members);
+  const dueAt = fleet.ticks.at(-1) + 2_000;
+  host.kill('SIGSTOP');
+  await until(() => Date.now() > dueAt);
+  host.kill('SIGCONT');
+  await fleet.until(() => fleet.ticks.includes(dueAt));
 
   const { ticks } = await fleet.ask(members[0], 'closeBooks');
   const jobs = Object.entries(ticks);
