@@ -33,7 +33,10 @@ interface Call extends Part {
 /** What a new job takes beside its data: in a commit, and in the memory of a call that waits. */
 const jobBytes = 400;
 
-const waitingBytesMax = 128 * 2 ** 20;
+/** What a call that waits takes beside its jobs. */
+const callBytes = 1_000;
+
+const waitingBytesMax = 192 * 2 ** 20;
 
 export class Adder {
   readonly #ledger: Ledger;
@@ -62,14 +65,9 @@ export class Adder {
     }
     if (tx) return await this.#addWithin(tx, jobs);
     if (this.#waitingBytes > waitingBytesMax) throw overloaded();
-    // If one part fails, so do all behind it.
-    const parts = await Promise.allSettled(
-      Array.from(this.#partsOf(jobs), (part) => this.#send(part)),
-    );
-    const results = parts.flatMap((part) => (part.status === 'fulfilled' ? part.value : []));
-    const failure = parts.find((part) => part.status === 'rejected');
-    if (failure) throw jobs.length > 1 ? withCount(failure.reason, results.length) : failure.reason;
-    return results;
+    const parts = Array.from(this.#partsOf(jobs), (part) => this.#send(part));
+    // Without an `await`, a burst of calls keeps no frames alive.
+    return jobs.length === 1 ? (parts[0] as Promise<AddResult[]>) : joined(parts);
   }
 
   /** The job would go to the store of the transaction, where no worker looks for it. */
@@ -134,10 +132,10 @@ export class Adder {
     }
   }
 
-  #send(part: Part): Promise<AddResult[]> {
-    this.#waitingBytes += part.bytes;
+  #send({ jobs, operations, bytes }: Part): Promise<AddResult[]> {
+    this.#waitingBytes += bytes + callBytes;
     return new Promise((resolve, reject) => {
-      this.#calls.push({ ...part, resolve, reject });
+      this.#calls.push({ jobs, operations, bytes, resolve, reject });
       if (!this.#isSending) void this.#sendAll();
     });
   }
@@ -167,7 +165,7 @@ export class Adder {
     const room = new Room(this.#ledger);
     const end = this.#calls.findIndex(({ operations, bytes }) => !room.take(operations, bytes));
     const calls = this.#calls.splice(0, end < 0 ? this.#calls.length : end);
-    for (const { bytes } of calls) this.#waitingBytes -= bytes;
+    for (const { bytes } of calls) this.#waitingBytes -= bytes + callBytes;
     return calls;
   }
 
@@ -205,6 +203,15 @@ const takenIn = new WeakMap<BalsaTransaction, Set<string>>();
 function overloaded(): RaftError {
   const message = `more than ${waitingBytesMax} bytes of jobs wait to be added; await some first`;
   return new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
+}
+
+/** If one part fails, so do all behind it. */
+async function joined(sent: readonly Promise<AddResult[]>[]): Promise<AddResult[]> {
+  const parts = await Promise.allSettled(sent);
+  const results = parts.flatMap((part) => (part.status === 'fulfilled' ? part.value : []));
+  const failure = parts.find((part) => part.status === 'rejected');
+  if (failure) throw withCount(failure.reason, results.length);
+  return results;
 }
 
 /** After the first part, the same call would add jobs twice. So it is not `rejected`. */

@@ -218,5 +218,7 @@ export function afterLoss(jobs: readonly StoredJob[]): Change[] {
 function fitted({ records }: Ledger, to: Target): Target {
   const { state, record } = to;
   if (record.error === undefined || records.sizeOf(record) <= records.bytesMax) return to;
-  return { state, record: { ...record, error: brief(record.error) } };
+  const error = brief(record.error);
+  const fits = records.sizeOf({ ...record, error }) <= records.bytesMax;
+  return { state, record: { ...record, error: fits ? error : { name: 'Error', message: '' } } };
 }

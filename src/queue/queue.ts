@@ -39,8 +39,7 @@ export class StoreQueue<T> implements api.Queue<T> {
     // In other queues a name comes first. Its options must not be ignored.
     if (extra !== undefined) throw invalidValue('the third argument', extra, 'add(data, options)');
     const call = checkOption(known.add, '', options);
-    const [result] = await this.#adder.add(this.#newJobs([data], call, call.id), call.tx);
-    return result as api.AddResult;
+    return this.#adder.add(this.#newJobs([data], call, call.id), call.tx).then(first);
   }
 
   async addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
@@ -176,4 +175,8 @@ export class StoreQueue<T> implements api.Queue<T> {
       schedule,
     };
   }
+}
+
+function first(results: readonly api.AddResult[]): api.AddResult {
+  return results[0] as api.AddResult;
 }

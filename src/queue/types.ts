@@ -54,7 +54,7 @@ export interface WorkOptions {
 export interface ScheduleOptions<T = Value> extends JobOptions {
   /** An IANA time zone, such as `Europe/Berlin`. */
   readonly timeZone?: string;
-  /** The data of each job. */
+  /** The data of each job. Without it, `job.data` is `undefined`. */
   readonly data?: T;
 }
 
