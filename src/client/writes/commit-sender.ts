@@ -92,9 +92,14 @@ export class CommitSender implements Decider {
     // A later release replays the log of an old host, and would then find a meaning in the reserve.
     const reserveBytes = isAlone ? undefined : call.reserveBytes;
     const numbers = reserveBytes === undefined ? [parts] : [parts, reserveBytes];
+    // A span has its key twice, and counts what it deletes. An atomic write needs neither.
+    const add = (writer: BatchWriter, one: StoreOperation): boolean =>
+      one.kind === 'delete' && method === 'atomic' && isOneKey(one.span)
+        ? writer.add(op.delete, one.span.start)
+        : this.#add(writer, one, byteLength);
     const encode = (writer: BatchWriter): boolean =>
       writer.add(op.atomic, '', undefined, numbers) &&
-      operations.every((one) => this.#add(writer, one, byteLength)) &&
+      operations.every((one) => add(writer, one)) &&
       (!use || this.#addOnce(writer, use, method, record as Uint8Array));
     const sent = new SentCommit(write, 1 + parts, engine);
     return writes.addCommit(options, {
