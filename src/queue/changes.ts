@@ -18,6 +18,8 @@ export interface Target {
 export interface Change {
   readonly job: StoredJob;
   readonly to?: Target;
+  /** Only its worker's key has to be checked: nobody else changes the job while that stays. */
+  readonly isOwned?: boolean;
 }
 
 /** What an atomic write and a transaction have in common. */
@@ -139,21 +141,26 @@ export interface Batch {
   readonly operationsLeft: number;
 }
 
-/** It fails as a whole if one of its jobs has changed since it was read. */
-export function batchOf(ledger: Ledger, changes: readonly Change[]): Batch {
+/** It fails as a whole if one of its jobs has changed since it was read, or the `owner` has. */
+export function batchOf(
+  ledger: Ledger,
+  changes: readonly Change[],
+  owner?: Pick<StoredJob, 'key' | 'revision'>,
+): Batch {
   const { store, records } = ledger;
   const write = store.atomic();
   const writer = new JobWriter(ledger, write);
   const room = new Room(ledger);
+  if (owner) write.check(owner);
   let count = 0;
-  for (const { job, to: wanted } of changes) {
+  for (const { job, to: wanted, isOwned } of changes) {
     const to = wanted && fitted(ledger, wanted);
     const bytes = to ? records.sizeOf(to.record) : 0;
     // The store may have been restarted with a lower `valueBytesMax`. Only `move` can help then.
     const isTooLarge = bytes > records.bytesMax;
     if (!room.take(isTooLarge ? Infinity : 3, bytes + headBytes)) break;
     count += 1;
-    write.check(job);
+    if (!owner || !isOwned) write.check(job);
     if (to && isTooLarge) {
       // Its attempts cannot be counted, so it gets no further one.
       const hasFailed = (to.record.attempts ?? 0) > (job.record.attempts ?? 0);

@@ -115,7 +115,11 @@ export async function fire(
   }
   const position = await ledger.position();
   for (const batch of batches) {
-    if (!(await commit(parts, batch, position).catch((error) => errors.push(error)))) return false;
+    try {
+      if (!(await commit(parts, batch, position))) return false;
+    } catch (error) {
+      errors.push(error);
+    }
   }
   if (errors.length > 0) throw errors[0];
   return true;

@@ -59,7 +59,7 @@ export class Attempt {
       if (this.#finishing) await this.#finishing.catch(() => {});
       return this.#fail(error, 'threw');
     }
-    this.#end({ job: this.stored });
+    this.#end({ job: this.stored, isOwned: !this.hasCalledFinish });
   }
 
   /** Somebody else decides about the job now. */

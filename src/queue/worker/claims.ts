@@ -30,7 +30,10 @@ export class Claims {
   readonly #running = new Map<string, Attempt>();
   #endings: Change[] = [];
   #serial = 0;
-  /** `maybe`: a job was added, but it is the turn of another worker. */
+  /**
+   * `yes`: the next commit claims. `maybe`: a job was added in the turn of another worker, so a
+   * read comes first. `no`: the last claim has left nothing, and the watch has been silent since.
+   */
   #hasWork: 'yes' | 'maybe' | 'no' = 'no';
   /** A commit has failed, so the store may disagree with what is kept here. */
   #isUnsure = false;
@@ -95,7 +98,7 @@ export class Claims {
       await this.#look();
     const wanted = this.#hasWork === 'no' ? 0 : this.#free;
     if (wanted === 0 && this.#endings.length === 0) return;
-    const { write, count, operationsLeft } = batchOf(this.#ledger, this.#endings);
+    const { write, count, operationsLeft } = batchOf(this.#ledger, this.#endings, this.#presence);
     const limit = Math.min(wanted, Math.floor(operationsLeft / operationsOfClaim));
     const claim = limit > 0 ? this.#claim(write, limit) : write;
     const result: Partial<MoveResult> = await claim.commit(reserve);
@@ -114,7 +117,7 @@ export class Claims {
     const { prefix } = this.#ledger;
     const to = `${prefix}${this.#path}${(this.#serial++).toString(36)}/`;
     this.#hasWork = 'no';
-    return write.check(this.#presence).move({ prefix: `${prefix}waiting/`, limit }, to);
+    return write.move({ prefix: `${prefix}waiting/`, limit }, to);
   }
 
   /** A read costs less than a commit that finds nothing. */

@@ -1,5 +1,5 @@
 /**
- * A worker's key, which ends with its lease. Its claims require the key, and the others take its
+ * A worker's key, which ends with its lease. Its commits require the key, and the others take its
  * jobs over when the key is gone. A worker that has lost it comes back under a new name.
  */
 

@@ -46,7 +46,7 @@ export class Upkeep {
   /** When the oldest living worker began. What was due before that was missed in a downtime. */
   #sinceMs = Infinity;
   /** Where the first watch begins. */
-  #since: number | undefined;
+  #firstRevision: number | undefined;
   /** Among the living workers. */
   #place = { index: 0, count: 1 };
 
@@ -69,7 +69,7 @@ export class Upkeep {
     await Promise.all([this.#recover(), this.#promote(firstPages)]).catch((error) => {
       if (!signal.aborted) report(error);
     });
-    this.#since = revision;
+    this.#firstRevision = revision;
     this.#tasks.follow.wake();
   }
 
@@ -77,8 +77,8 @@ export class Upkeep {
   async #follow(): Promise<void> {
     const { store, prefix } = this.#ledger;
     const { signal } = this.#presence;
-    const since = this.#since ?? (await store.atomic().commit({ signal })).revision;
-    this.#since = undefined;
+    const since = this.#firstRevision ?? (await store.atomic().commit({ signal })).revision;
+    this.#firstRevision = undefined;
     const { follow, ...others } = this.#tasks;
     for (const task of Object.values(others)) task.wake();
     this.#claims.wake();

@@ -22,7 +22,7 @@ const bugs: readonly Exhibit[] = [
     id: 'claim-not-fenced',
     title: 'a claim that has timed out can still commit after its worker has looked',
     seen: danger,
-    edits: [claims('write.check(this.#presence).move(', 'write.move(')],
+    edits: [claims('this.#endings, this.#presence)', 'this.#endings)')],
   },
   {
     id: 'claim-not-reconciled',
@@ -54,7 +54,7 @@ const bugs: readonly Exhibit[] = [
     id: 'job-moved-unchecked',
     title: 'a job is moved although another worker has moved it since it was read',
     seen: danger,
-    edits: [editOf('changes')('write.check(job);', '')],
+    edits: [editOf('changes')('!owner || !isOwned', 'false')],
   },
   {
     id: 'finish-not-fenced',
