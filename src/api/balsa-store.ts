@@ -101,7 +101,8 @@ export interface BalsaAtomic<V = Value> extends Atomic<V> {
    * another write under either prefix, and for a key in `once`.
    *
    * @example
-   * const { moved } = await store.atomic().move({ prefix: 'todo/', limit: 8 }, 'doing/').commit();
+   * const write = store.atomic<BalsaAtomic>();
+   * const { moved } = await write.move({ prefix: 'todo/', limit: 8 }, 'doing/').commit();
    */
   move<T = V>(range: MoveRange, to: Key): MovingAtomic<V, T>;
 }
@@ -143,8 +144,9 @@ export interface BalsaStore<V = Value> extends Store<V> {
 
   // The compiler ignores type parameters when it compares overloads. So a wrapper whose `atomic`
   // returns an `Atomic` is still a `BalsaStore`.
-  /** As `Store.atomic`, but the write can also move keys. */
-  atomic<Write extends BalsaAtomic<V> = BalsaAtomic<V>>(): Write;
+  // The default stays `Atomic`, so a variable that begins with this call accepts any `Atomic`.
+  /** As `Store.atomic`. The write can also move keys: in TypeScript, call `atomic<BalsaAtomic>()`. */
+  atomic<Write extends Atomic<V> = Atomic<V>>(): Write;
   atomic(): Atomic<V>;
 
   /** As `Store.transaction`, but `tx` can also read ranges, and increment. */

@@ -293,6 +293,8 @@ export abstract class StoreMethods implements BalsaStore {
     return this.keyWrites.persist(key, options);
   }
 
+  atomic<Write extends api.Atomic = api.Atomic>(): Write;
+  atomic(): api.Atomic;
   atomic(): BalsaAtomic {
     return new AtomicWrite(this.common, async (operations, options) => {
       const call = checkOption(this.common.options.commit, '', options);

@@ -148,7 +148,7 @@ export function batchOf(
   owner?: Pick<StoredJob, 'key' | 'revision'>,
 ): Batch {
   const { store, records } = ledger;
-  const write = store.atomic();
+  const write = store.atomic<BalsaAtomic>();
   const writer = new JobWriter(ledger, write);
   const room = new Room(ledger);
   if (owner) write.check(owner);

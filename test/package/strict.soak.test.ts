@@ -24,7 +24,9 @@ const typed = `
     await locked.set('ann', signal.aborted);
     return locked.token;
   });
-  const taking = store.atomic().move({ prefix: 'a/', limit: 1 }, 'b/').delete('ann');
+  let built = store.atomic();
+  built = (built as import('balsa').Atomic<User>).delete('bob');
+  const taking = store.atomic<import('balsa').BalsaAtomic<User>>().move({ prefix: 'a/', limit: 1 }, 'b/').delete('ann');
   (await taking.commit({ reserveBytes: 0 })).moved[0]?.value.name.length;
   await using watch = store.watch('ann');
   for await (const { changes } of watch) changes[0]?.value?.name.length;
@@ -122,6 +124,10 @@ const given = `
   declare const assert: typeof import('node:assert');
   declare const t: import('node:test').TestContext;
   declare const worker: URL, report: string;
+  type BalsaAtomic = import('balsa').BalsaAtomic;
+  type Mail = { to: string };
+  declare const mails: import('balsa/queue').Queue<Mail>, order: { email: string };
+  declare function send(mail: Mail): Promise<void>;
   declare function apply(changes: readonly import('balsa').Change[]): void;
   declare function build(signal: AbortSignal): Promise<string>;
   declare function save(report: string, options: { fence: number }): Promise<void>;

@@ -1,4 +1,5 @@
 /** Workers that take keys from the head of one range, while another thread adds them. */
+import type { BalsaAtomic } from '../../../api/balsa-store.js';
 import type { Client } from '../../../client/client.js';
 import { isRaftError } from '../../../errors.js';
 import { listOf, type Program, patient } from './program.js';
@@ -19,7 +20,7 @@ export async function moves(program: Program): Promise<void> {
   };
   const takeFor = (worker: string) => async (store: Client) => {
     const head = { prefix: 'todo/', limit: prng.int(1, plan.count) };
-    const write = store.atomic().move(head, `doing/${worker}/`);
+    const write = store.atomic<BalsaAtomic>().move(head, `doing/${worker}/`);
     const result = await program.attempt(`move to ${worker}`, write.commit());
     for (const { key, value } of isRaftError(result) ? [] : result.moved) {
       if (taken.has(value)) program.report(once, `${key} was also moved to ${taken.get(value)}`);
