@@ -6,7 +6,7 @@ import { isRaftError, RaftError } from '../errors.js';
 import { invalidOption } from '../options/options.js';
 import { newToken } from './ambient.js';
 import { JobWriter, Room } from './changes.js';
-import { isRank, rankOf } from './keys.js';
+import { generatedId, pathsOf, rankOf } from './keys.js';
 import type { Ledger } from './ledger.js';
 import type { JobRecord, SizedBody } from './records.js';
 import type { AddResult } from './types.js';
@@ -56,8 +56,9 @@ export class Adder {
   async add(jobs: readonly NewJob[], tx: BalsaTransaction | undefined): Promise<AddResult[]> {
     const id = jobs[0]?.fields.id;
     if (tx) this.#checkOwn(tx);
-    // A job that has its rank as its id may have no key `id/ID`.
-    const found = id !== undefined && isRank(id) ? await this.#ledger.find(id) : undefined;
+    // A job with a generated id may have no key `id/ID`.
+    const found =
+      id !== undefined && pathsOf(id).length > 0 ? await this.#ledger.find(id) : undefined;
     // Within its own `finish`, it is gone.
     if (found && found.record.id === undefined) {
       const isGone = tx && (await tx.get(found.key)) === undefined && found.state === 'active';
@@ -82,10 +83,9 @@ export class Adder {
   write(writer: JobWriter, job: NewJob, position: number): string {
     const { body, fields, priority, isDelayed } = job;
     const rank = rankOf(priority, position, this.#serial++, this.#token);
-    const id = fields.id ?? rank;
-    const record = isDelayed ? { ...body, ...fields, id } : { ...body, ...fields };
-    writer.add(rank, { state: isDelayed ? 'delayed' : 'waiting', record });
-    return id;
+    const state = isDelayed ? 'delayed' : 'waiting';
+    writer.add(rank, { state, record: { ...body, ...fields } });
+    return fields.id ?? generatedId(rank, fields.dueAt);
   }
 
   /** The position is read outside of the transaction, so two that add jobs do not conflict. */
@@ -122,7 +122,7 @@ export class Adder {
       const room = new Room(this.#ledger);
       let [end, operations, bytes] = [start, 0, 0];
       for (let job = jobs[end]; job !== undefined; job = jobs[++end]) {
-        const keys = job.isDelayed || job.fields.id !== undefined ? 2 : 1;
+        const keys = job.fields.id === undefined ? 1 : 2;
         if (!room.take(keys, job.bytes + jobBytes)) break;
         operations += keys;
         bytes += job.bytes + jobBytes;

@@ -183,6 +183,11 @@ export async function commitAll(ledger: Ledger, changes: readonly Change[]): Pro
   return true;
 }
 
+/** A delayed job is due. Its record stays, so a full store does not grow by it. */
+export function promoted(job: StoredJob): Change {
+  return { job, to: { state: 'waiting', record: job.record } };
+}
+
 /** The job with some other fields, in another state. */
 export function moved(job: StoredJob, state: CountedState, fields?: Partial<JobRecord>): Change {
   return { job, to: { state, record: { ...job.record, id: job.id, ...fields } } };

@@ -21,7 +21,7 @@ export const priorityMax: number = 2 ** 31 - 1;
 
 const priorityDigits = 7;
 const timeDigits = 9;
-const rankPattern = /^[\da-z]{7}-[\da-z]+-[\da-z]+-[\da-f]{12}$/;
+const generatedPattern = /^([\da-z]{7}-[\da-z]+-[\da-z]+-[\da-f]{12})(?:-([\da-z]{9}))?$/;
 
 /** A slash is escaped, so no queue's prefix is the beginning of another one. */
 export function prefixOf(name: string): string {
@@ -39,9 +39,16 @@ export function rankOf(priority: number, position: number, serial: number, token
   return `${priorityPart(priority)}-${sortable(position)}-${sortable(serial)}-${token}`;
 }
 
-/** A job that is added without an id has its rank as its id. */
-export function isRank(id: string): boolean {
-  return rankPattern.test(id);
+/** The id of a job that is added without one says where that is. So it needs no key `id/ID` yet. */
+export function generatedId(rank: string, dueAt: number | undefined): string {
+  return dueAt === undefined ? rank : `${rank}-${timePart(dueAt)}`;
+}
+
+/** Where a job with a generated id may be, in the order of its way. None for any other id. */
+export function pathsOf(id: string): string[] {
+  const [, rank, time] = generatedPattern.exec(id) ?? [];
+  if (rank === undefined) return [];
+  return time ? [`delayed/${time}/${rank}`, `waiting/${rank}`] : [`waiting/${rank}`];
 }
 
 export function priorityPart(priority: number): string {

@@ -4,7 +4,7 @@ import type { BalsaStore } from '../api/balsa-store.js';
 import type { StoreEntry } from '../api/store.js';
 import type { StoreTraits } from '../api/write-limits.js';
 import { random } from './ambient.js';
-import { isRank, type Place, placeOf, prefixOf } from './keys.js';
+import { generatedId, type Place, pathsOf, placeOf, prefixOf } from './keys.js';
 import { type JobRecord, Records } from './records.js';
 import type { JobCounts } from './types.js';
 
@@ -57,7 +57,15 @@ export class Ledger {
   jobOf({ key, revision, value }: StoreEntry): StoredJob {
     const { state, rank, group } = placeOf(this.pathOf(key));
     const record = this.records.fromValue<JobRecord>(value);
-    return { state, rank, group, key, revision, id: record.id ?? rank, record };
+    return {
+      state,
+      rank,
+      group,
+      key,
+      revision,
+      id: record.id ?? generatedId(rank, record.dueAt),
+      record,
+    };
   }
 
   entries(range: PathRange): AsyncIterable<StoreEntry> {
@@ -86,8 +94,10 @@ export class Ledger {
    * with a write of its `id/` key.
    */
   async find(id: string): Promise<StoredJob | undefined> {
-    const fresh = isRank(id) ? await this.#follow(`waiting/${id}`) : undefined;
-    if (fresh?.id === id) return fresh;
+    for (const path of pathsOf(id)) {
+      const job = await this.#follow(path);
+      if (job?.id === id) return job;
+    }
     for (let seen = 0; ; ) {
       const pointer = await this.store.entry(`${this.prefix}id/${id}`);
       if (pointer === undefined || pointer.revision === seen) return undefined;

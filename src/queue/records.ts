@@ -19,7 +19,7 @@ export interface JobBody {
 
 /** A field that is absent is 0, or has the value that its comment names. */
 export interface JobRecord extends JobBody {
-  /** Default: the rank. A job that has this field also has the key `id/ID`. */
+  /** Default: `generatedId`. A job that has this field also has the key `id/ID`. */
   readonly id?: string;
   readonly addedAt: number;
   /** Default: `addedAt`. */

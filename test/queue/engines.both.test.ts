@@ -113,12 +113,16 @@ onEachStore('an idle worker starts new, delayed and scheduled jobs', async (t, s
   const worker = queue.work((job) => started.set(job.data, { ...job, at: Date.now() }));
   await queue.add('now');
   await until(() => started.has('now'));
-  await queue.add('later', { delayMs: hourMs });
-  await queue.add('soon', { delayMs: 30 });
+  const { id } = await queue.add('later', { delayMs: hourMs });
+  t.false((await queue.add('again', { id })).added);
+  const soon = await queue.add('soon', { delayMs: 30 });
   await until(() => started.has('soon'));
+  t.is(started.get('soon').id, soon.id);
   t.true(started.get('soon').at >= started.get('soon').addedAt + 30);
-  t.true(await queue.retry((await queue.jobs('delayed')).jobs[0].id));
+  t.like((await queue.jobs('delayed')).jobs, [{ id }]);
+  t.true(await queue.retry(id));
   await until(() => started.has('later'));
+  t.is(started.get('later').id, id);
 
   await queue.schedule('tick', '* * * * * *', { data: 'tick' });
   t.like(await queue.schedules(), [{ name: 'tick', cron: '* * * * * *', timeZone: 'UTC' }]);

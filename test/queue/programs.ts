@@ -1,6 +1,7 @@
 /** The promises of the queue, as programs for `simulate`. The museum runs them, too. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { codecs } from '../../src/protocol/codecs.js';
 import { openQueue } from '../../src/queue/index.js';
 import { drainedSoon, gate, none } from './helpers.js';
 
@@ -89,7 +90,7 @@ export const programs = {
     for (const [path, record] of Object.entries(await valuesOf(at, 'balsa-queue/v1/q/'))) {
       assert.doesNotMatch(path, /^failed/);
       if (!/^(waiting|delayed|active)/.test(path)) continue;
-      const { data } = await queue.job(record.id ?? path.split('/').at(-1));
+      const data = codecs.balsa.decode(record.data);
       sent[data] = (sent[data] ?? 0) + 1;
     }
     assert.deepEqual(sent, await valuesOf(at, 'orders/'));

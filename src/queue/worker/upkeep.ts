@@ -11,7 +11,7 @@ import type { Change as KeyChange } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
 import type { Adder } from '../adder.js';
 import { nowMs } from '../ambient.js';
-import { afterLoss, type Change, commitAll, moved } from '../changes.js';
+import { afterLoss, type Change, commitAll, promoted } from '../changes.js';
 import { placeOf, timeIn, timePart } from '../keys.js';
 import { type Ledger, workerPath } from '../ledger.js';
 import { fire, readSchedules } from '../schedules.js';
@@ -143,7 +143,7 @@ export class Upkeep {
       if (dueAt > nowMs()) return task.wakeAt(dueAt + this.#waitMs);
       const lt = `delayed/${timePart(nowMs() + 1)}`;
       const jobs = await this.#ledger.jobs({ prefix: 'delayed/', lt, limit: pageJobs });
-      const hasWon = await this.#commit(jobs.map((job) => moved(job, 'waiting')));
+      const hasWon = await this.#commit(jobs.map(promoted));
       if (!hasWon) return this.#again(task, false);
     }
     task.wake();
