@@ -34,7 +34,7 @@ soak('a live run: a history that is linearizable, its faults, and a page', async
     t.is(ended.stderr, 'seed 3\n');
     t.regex(
       ended.stdout,
-      /^linearizable \S+: \d+ operations, [\d.]+ s\n {2}\d+ ok, \d+ fail, \d+ info; /,
+      /^linearizable \S+: [\d,]+ operations, [\d.]+ s\n {2}[\d,]+ ok, [\d,]+ fail, [\d,]+ info; /,
     );
     t.is(ended.exitCode, 0);
     const operations = await readHistory([await readFile(history)]);
