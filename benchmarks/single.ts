@@ -33,7 +33,7 @@ export const single: Benchmark = benchmark({
     'thread of the program.',
   options: { seconds: { ...settings.seconds, default: 2 }, dataDir: settings.dataDir },
   examples: { '3 nodes': '' },
-  tiny: '--seconds 0.05',
+  tiny: '--seconds 0.1',
   run: async ({ seconds, dataDir }, context) => {
     // This comes first, so that a directory that cannot be used is refused at once.
     using probe = new Subject({ dataDir }, context);
