@@ -179,10 +179,13 @@ async function buildLibrary() {
   const required = { ...modules, ...commonJs, outExtension: { '.js': '.cjs' } };
   const doors = doorsOf(clusterEntries);
   const sharing = [...doors, ...[...programs, ...lateModules].map(programAt)];
+  const whole = withWholeLibrary(sharing.map((file) => file.in));
+  const { define: texts, lineLimit } = textFiles();
+  const withTexts = { define: { ...version, ...texts }, lineLimit, plugins: [whole] };
   const shared = {
     ...chunks,
     define: version,
-    plugins: [withWholeLibrary(sharing.map((file) => file.in)), withThreadTexts],
+    plugins: [whole, withThreadTexts],
   };
   const entryPoints = [...doors, ...doorsOf(smallEntries), ...programs.map(programAt)];
   const split = splitForCommonJs({
@@ -192,7 +195,7 @@ async function buildLibrary() {
     alias: comlink.commonJs,
   });
   await Promise.all([
-    bundle({ ...modules, ...shared, entryPoints }),
+    bundle({ ...modules, ...shared, ...withTexts, entryPoints }),
     bundle({ ...modules, entryPoints: doorsOf(adapters) }),
     bundle({ ...modules, ...chunks, entryPoints: smallPrograms.map(programAt) }),
     split.then(({ entryPoints, plugins = [] }) => {
@@ -241,15 +244,14 @@ function removeBytecode() {
 
 rmSync('lib', { recursive: true, force: true });
 removeBytecode();
+const threads = Promise.all([buildNode('lib'), buildGateway('lib')]);
 await Promise.all([
   buildNode('dist'),
-  Promise.all([buildNode('lib'), buildGateway('lib')]).then(() =>
-    bundle({ ...published, ...textFiles() }),
-  ),
+  threads.then(() => bundle({ ...published, ...textFiles() })),
   buildGateway('dist'),
   buildPages('dist/web'),
   buildPages('lib/web'),
-  buildLibrary(),
+  threads.then(buildLibrary),
 ]);
 writeDeclarations({ ...clusterEntries, ...smallEntries, ...adapters });
 copyExamples();

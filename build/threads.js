@@ -1,10 +1,12 @@
 /**
- * The code of the threads. The package has it once as files, and once as text.
+ * The code of the threads. The package has it once as files, and as text for each kind of module.
  *
  *     workers/replica-bundle.js   a node: `balsa/worker`, and the script of the default threads
  *     workers/replica-start.cjs   starts a thread from that script
  *     workers/gateway-bundle.cjs  the gateway for other processes
  *     src/thread-*.cjs            node and gateway as text, for programs that are bundled
+ *
+ * The ES modules have those texts in themselves, because plain Rollup cannot import CommonJS.
  */
 import { readFileSync } from 'node:fs';
 import { modulePart } from '../dist/src/replica/node/node-script.js';

@@ -58,7 +58,7 @@ for (const extension of ['js', 'cjs']) {
   });
 }
 
-test('the code of a node is there once as a file, and once as text', (t) => {
+test('the code of a node is there once as a file, and as text for each kind of module', (t) => {
   const lib = join(root, 'lib');
   const scripts = filesIn(lib).filter((path) => /\.c?js$/.test(path));
 
@@ -67,7 +67,13 @@ test('the code of a node is there once as a file, and once as text', (t) => {
     return text.includes('function mustRefuse(');
   });
 
-  t.deepEqual(copies.sort(), ['src/thread-code.cjs', 'workers/replica-bundle.js']);
+  const names = copies.map((path) => path.replace(/chunk-\w+/, 'chunk')).sort();
+  t.deepEqual(names, ['src/chunk.js', 'src/thread-code.cjs', 'workers/replica-bundle.js']);
+  // Plain Rollup could not follow such an import.
+  const modules = scripts.filter((path) => path.endsWith('.js'));
+  const importsCommonJs = (path) =>
+    /^import .*\.cjs";$/m.test(readFileSync(join(lib, path), 'utf8'));
+  t.deepEqual(modules.filter(importsCommonJs), []);
 });
 
 test('the lock file names no registry', (t) => {
