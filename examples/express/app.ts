@@ -101,7 +101,7 @@ const server = app.listen(Number(PORT), '127.0.0.1', (error) => {
 function stop(): void {
   if (isStopping) return;
   isStopping = true;
-  // It starts no more jobs. One that runs for another 20 s is aborted, and left to other processes.
+  // The worker starts no more jobs. After 20 s it aborts the running ones, and others take them.
   const jobsEnded = worker.close({ signal: AbortSignal.timeout(20_000) });
   server.close(async () => {
     await jobsEnded;

@@ -1,6 +1,6 @@
 /**
- * Time and chance. The queue is code of the user's program, so it takes them from there, and not
- * from a `Clock` or a `Prng`. Then `simulate` makes them follow the seed.
+ * The queue's clock, timers and random numbers. It uses the global ones, as the user's program does.
+ * So `simulate` makes them follow the seed.
  */
 import { randomBytes } from 'node:crypto';
 import timers from 'node:timers';

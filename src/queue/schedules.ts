@@ -91,7 +91,7 @@ export async function fire(
   const { ledger } = parts;
   const atMs = nowMs();
   const mergedMs = Math.max(Math.min(sinceMs, atMs), atMs - lateMsMax);
-  // One that fails, such as by a time zone that this Node.js lacks, must not hold up the others.
+  // A schedule can fail, for example if this Node.js lacks its time zone. The others still run.
   const errors: unknown[] = [];
   const batches: Firing[][] = [];
   const known = new Map<string, number>();

@@ -166,7 +166,7 @@ export interface JobInfo<T = Value> {
   readonly id: string;
   /** Where the job is. */
   readonly state: JobState;
-  /** What was added. */
+  /** The data that was given to `add`. */
   readonly data: T;
   /** A higher one starts first. */
   readonly priority: number;

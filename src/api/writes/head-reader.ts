@@ -1,5 +1,5 @@
 /**
- * Reads the first keys under a prefix, for the plan of a move.
+ * Reads the first keys under a prefix, when the client has to carry out a move itself.
  *
  * etcd counts all keys of a range for each read, whatever its limit is. So this remembers a key some
  * way behind the head, and reads only up to there while that gives enough keys.

@@ -4,7 +4,7 @@
  *
  * Every worker may do all of it, because each write checks what it has read. To spare commits they
  * take turns: each waits a little longer than the one before it in the list of workers. So nobody
- * is elected, and one that is frozen delays the others only by a moment.
+ * is elected, and a frozen worker delays the others only by a moment.
  */
 
 import type { Change as KeyChange } from '../../api/store.js';
