@@ -5,15 +5,19 @@ import os from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
+import type { Command } from 'commander';
 import { limitsOf } from '../build/reference/options/limits.js';
 import { optionRow } from '../build/reference/options/option-row.js';
 import { anchorOf } from '../build/reference/pages/markdown.js';
+import { phraseTable } from '../build/reference/pages/phrase-table.js';
 import { whole } from '../src/options/options.js';
 
 // The pages are made as on another machine. So a default that shows the machine makes them stale.
 Object.assign(os, { availableParallelism: () => 61, tmpdir: () => '/elsewhere' });
 syncBuiltinESMExports();
 const { makeReference } = await import('../build/reference/reference.js');
+const { createProgram } = await import('../src/cli/command-line.js');
+const { createOutput } = await import('../src/cli/terminal/terminal.js');
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const { pages, problems } = await makeReference(root);
@@ -42,7 +46,7 @@ test('the link of a type or a method leads to the heading that has its name', (t
 
   const links = [...pages].flatMap(([path, text]) =>
     Array.from(
-      text.matchAll(/\[`(\w+)`\]\((\w+\.md)?(#.*?|undefined)\)/g),
+      text.matchAll(/\[`(\w+)`\]\((\w+\.md)?(#(?!balsa-).*?|undefined)\)/g),
       ([, name, file, at]) => {
         return { name, target: `${file ? `docs/reference/${file}` : path}${at}` };
       },
@@ -59,18 +63,100 @@ test('the link of a type or a method leads to the heading that has its name', (t
   t.deepEqual(wrong, []);
 });
 
-test('each method of a store says which types have it', (t) => {
+test('a method of a store names the types that lack it, and one of a cluster those that share it', (t) => {
   const text = `${pages.get('docs/reference/store.md')}${pages.get('docs/reference/cluster.md')}`;
-  const sections = text.split(/^#+ /m).filter((one) => /^`(store|cluster|client)\./.test(one));
-  const ownersOf = (section = '') => /^- Member of (.*)/m.exec(section)?.[1].match(/(?<=\[`)\w+/g);
-  const of = (head: string) =>
-    ownersOf(sections.find((one) => one.startsWith(`\`${head}(`)))?.join(' ');
+  const sections = text.split(/^#+ /m);
+  const of = (head: string) => {
+    const section = sections.find((one) => one.startsWith(`\`${head}(`)) ?? t.fail(head);
+    return seen(section).match(/(?:Not|Also) in .*/)?.[0];
+  };
 
-  t.true(sections.length > 40 && sections.every((section) => ownersOf(section)));
-  t.is(of('store.get'), 'Store BalsaStore LockedStore Client SharedStore Cluster');
-  t.is(of('store.expire'), 'BalsaStore LockedStore Client SharedStore Cluster');
-  t.is(of('store.lock'), 'Store BalsaStore Client SharedStore Cluster');
-  t.is(of('cluster.waitForLeader'), 'Cluster');
+  t.is(of('store.get'), undefined);
+  t.is(of('store.expire'), 'Not in Store.');
+  t.is(of('store.lock'), 'Not in LockedStore.');
+  t.is(of('cluster.waitForLeader'), undefined);
+  t.is(of('cluster.machine'), 'Also in Client, SharedStore.');
+});
+
+/** What a reader sees of Markdown. */
+function seen(text: string): string {
+  return text.replace(/\[((?:`[^`]*`|[^[\]`])*)\]\([^)]*\)/g, '$1').replace(/[`\\]/g, '');
+}
+
+test('a table cell is one phrase of at most 90 characters', (t) => {
+  const rows = [...pages.values()].flatMap((text) => text.match(/^\|(?! -).*/gm) ?? []);
+  const cells = rows.flatMap((row) => row.split(/(?<!\\)\|/).map((cell) => seen(cell.trim())));
+
+  t.true(rows.length > 300);
+  t.deepEqual(
+    cells.filter((cell) => cell.length > 90 || /\. [A-Z]|<br>/.test(cell)),
+    [],
+  );
+});
+
+test('what does not fit a cell goes below the table, under the name of its row', (t) => {
+  const long = 'word '.repeat(20).trim();
+
+  const text = phraseTable(
+    ['Name', 'Type', 'Description'],
+    [
+      ['a', 'T', 'Reads `x. y` (see 1. there).'],
+      ['b', 'T', 'First. Second.\n\nThird.\n- one\n- two'],
+      ['c', long, `A clause; ${long}.`],
+      ['d', 'T', `${long}.`],
+    ],
+  );
+
+  t.deepEqual(text.split('\n').slice(2), [
+    '| a | T | Reads `x. y` (see 1. there) |',
+    '| b | T | First† |',
+    '| c | see below | A clause† |',
+    '| d | T | See below† |',
+    '',
+    '- b: Second. Third.',
+    '  - one',
+    '  - two',
+    `- c: Type: ${long}. W${long.slice(1)}.`,
+    `- d: ${long}.`,
+  ]);
+});
+
+test('a few rows are a list, with their defaults', (t) => {
+  const text = phraseTable(
+    ['Option', 'Accepts', 'Default', 'Description'],
+    [
+      ['a', 'T', '3', 'First. Second.'],
+      ['b', 'T', 'required', 'Third.'],
+      ['c', '', 'none', 'Fourth.'],
+    ],
+  );
+
+  t.is(text, '- a: T; default 3. First. Second.\n- b: T; required. Third.\n- c: Fourth.');
+});
+
+test('every flag of a command is in its table, or in the shared table that it links to', (t) => {
+  const sections = (pages.get('docs/reference/commands.md') ?? '').split(/^#+ (?=`balsa|Shared)/m);
+  const at = (anchor: string) => sections.find((one) => anchorOf(one.split('\n')[0]) === anchor);
+  const flagsIn = (text = '') => text.match(/(?<=^[|-] `(?:-\w, )?)--[\w-]+/gm) ?? [];
+  const output = createOutput({ write: () => undefined }, {});
+  const terminal = { stdout: output, stderr: output, signal: AbortSignal.abort() };
+  const check = (command: Command, name: string): void => {
+    const section = at(name) ?? '';
+    const shared = [...section.matchAll(/\(#(shared-[\w-]+)\): ([^.]*)/g)].flatMap(([, to, list]) =>
+      flagsIn(at(to)).filter((flag) => list.split(/[` ]/).includes(flag)),
+    );
+    const flags = command.options.filter(({ hidden }) => !hidden).map(({ long }) => long);
+    t.deepEqual([...new Set([...flagsIn(section), ...shared])].sort(), flags.sort(), name);
+    const visible = command.createHelp().visibleCommands(command);
+    for (const one of command.commands)
+      if (visible.includes(one)) check(one, `${name}-${one.name()}`);
+  };
+
+  check(
+    createProgram(terminal, () => undefined),
+    'balsa',
+  );
+  t.notRegex(at('balsa-get') ?? '', /^\| `--data-dir/m);
 });
 
 const limits = limitsOf({
@@ -85,7 +171,7 @@ function rowOf(name: string, doc: string): ReturnType<typeof optionRow> {
 
 test('an option has the range and the default of its table, and they are said once', (t) => {
   t.deepEqual(rowOf('waitMs', 'How long it waits. Whole ms > 0, default 50.'), {
-    range: '1 ms to 1,000 ms',
+    range: '1 to 1,000 ms',
     standard: '50 ms',
     description: 'How long it waits.',
     problems: [],

@@ -40,7 +40,8 @@ const store: PageOutline = {
   introduction:
     'The methods of the key-value store. `BalsaStore` has all of them: it is what `openStore` ' +
     'resolves to, and a `Cluster` and a `Client` are one. `Store` is the part that an adapter ' +
-    'needs. Each method lists the types that have it. The [guide](../guide/README.md) shows them at work, and ' +
+    'needs. These types, `SharedStore` and `LockedStore` have each method, unless it says "Not in". ' +
+    'The [guide](../guide/README.md) shows them at work, and ' +
     '[Outcomes](../guide/outcomes.md) says what a write that failed may have done.',
   entry: 'balsa',
   sections: [
@@ -301,7 +302,7 @@ export const commandsOutline: PageHead = {
   introduction:
     'The package has three programs: [`balsa`](#balsa), ' +
     '[`balsa-chistributed`](#balsa-chistributed) and [`balsa-node`](#balsa-node). Each prints ' +
-    'its help with `--help`. The commands within a script are in ' +
+    'its help with `--help`. An option takes a value if it says what it accepts. How a benchmark measures is in its help and in [docs/benchmarks.md](../benchmarks.md). The commands within a script are in ' +
     '[docs/chistributed/README.md](../chistributed/README.md).',
 };
 
@@ -313,6 +314,8 @@ export const indexOutline: Omit<PageHead, 'summary'> & { readonly conventions: s
     '[docs/errors.md](../errors.md).',
   conventions: `
 - A \`?\` marks a parameter or a field that may be left out. \`readonly\` is not shown.
+- An option is not set by default, unless it has a default or is required.
+- A † marks a row that has a note below its table.
 - A range includes both ends. Numbers are whole, unless the range says "with fractions".
 - Options take plain numbers: milliseconds if the name has \`Ms\`, and bytes if it has \`Bytes\`.
   1 KiB is 1,024 bytes.

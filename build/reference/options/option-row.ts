@@ -75,7 +75,8 @@ function standardOf(option: Member, limits: Limits | undefined, doc: string): St
     const isSame = stated === `${value}` || amountOf(stated ?? '') === value;
     const isWrong = stated !== undefined && typeof value !== 'object' && !isSame;
     const problem = isWrong ? `says default ${stated}, but its table has ${standard}` : undefined;
-    return { standard, rest: without(onlyLiteral), problem };
+    const rest = without(typeof value === 'object' ? statedWords : onlyLiteral);
+    return { standard, rest, problem };
   }
   if (!option.isOptional) return { standard: 'required', rest: doc };
   const words = statedWords.exec(doc)?.[2];

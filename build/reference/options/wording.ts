@@ -19,7 +19,10 @@ export function rangeInWords(name: string, expected: string): string | undefined
   const from = min === undefined ? `above ${amount(name, 0)}` : end(min);
   const hasEnd = max !== undefined && max.replaceAll(',', '') !== `${Number.MAX_SAFE_INTEGER}`;
   const open = min === undefined ? from : `${from} or more`;
-  const range = hasEnd ? `${from} to ${end(max)}` : open;
+  // A unit that both ends have is said once.
+  const range = hasEnd
+    ? `${from} to ${end(max)}`.replace(/(?<!above 0)( \w+)( to \S+\1)$/, '$2')
+    : open;
   // The type of the option names the distribution.
   const otherwise = other === undefined || other === 'a distribution' ? '' : `, or ${other}`;
   return `${range}${isWhole ? '' : ', with fractions'}${otherwise}`;

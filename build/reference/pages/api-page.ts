@@ -1,6 +1,6 @@
 /** A page of functions and types. */
 import { limitTables } from '../options/tables.js';
-import type { Declaration, Inheritance } from '../types/model.js';
+import type { Declaration } from '../types/model.js';
 import {
   entriesOf,
   isDeprecated,
@@ -21,10 +21,10 @@ import {
   type Writer,
   within,
 } from './members.js';
-import { ownerLines } from './owners.js';
+import { ownerNote } from './owners.js';
 import { linked, prose } from './prose.js';
 import { callOf, type Item, titleOf } from './titles.js';
-import { variantSections, variantTable } from './variants.js';
+import { variantList, variantSections } from './variants.js';
 
 export function apiPage(page: Page, layout: Layout, report: Writer['report']): string {
   const links = new Links(layout, page);
@@ -48,7 +48,7 @@ export function apiPage(page: Page, layout: Layout, report: Writer['report']): s
           ? memberBody(
               item.member,
               within(writer, item.member.name),
-              ownerLines(item, layout.library, links),
+              ownerNote(item, layout.library, links),
             )
           : declarationBody(item.declaration, { page, layout }, writer);
         return blocks(heading(3, titleOf(item)), body);
@@ -70,22 +70,22 @@ interface Place {
 }
 
 function declarationBody(declaration: Declaration, place: Place, writer: Writer): string {
-  const { name, kind, type, signatures, variants, inherited } = declaration;
+  const { name, kind, type, signatures, variants } = declaration;
   if (kind === 'function') return functionBody(declaration, writer);
   const members = membersBelow(declaration, place.layout);
   const fields = members.filter((member) => member.signature === undefined);
   const methods = members.filter((member) => member.signature !== undefined);
   return blocks(
-    type.length > 0 && !isDeprecated(declaration) ? list([`Type: ${writer.links.type(type)}`]) : '',
+    type.length > 0 && !isDeprecated(declaration) ? `Type: ${writer.links.type(type)}` : '',
     described(declaration, writer),
     notesOn(declaration, place).join(' '),
     isOptions(declaration)
       ? optionTable(fields, limitTables[name], writer)
       : fieldTable(fields, writer),
-    inheritanceLine(inherited, writer),
+    inheritanceLine(declaration, place, writer),
     place.page.unfolded?.includes(name)
       ? variantSections(variants, writer)
-      : variantTable(variants, writer),
+      : variantList(variants, writer),
     signatures.flatMap((signature) => [
       heading(4, code(`new ${callOf(name, signature)}`)),
       callBody(signature, signature, within(writer, 'constructor')),
@@ -95,7 +95,7 @@ function declarationBody(declaration: Declaration, place: Place, writer: Writer)
       memberBody(
         member,
         within(writer, member.name),
-        ownerLines({ declaration, member }, place.layout.library, writer.links),
+        ownerNote({ declaration, member }, place.layout.library, writer.links),
       ),
     ]),
   );
@@ -119,14 +119,24 @@ function notesOn(declaration: Declaration, { page, layout: { library } }: Place)
     ...(typeParameters === '' ? [] : [`Generic: ${code(name + typeParameters)}.`]),
     ...(disposal === undefined ? [] : [`Works with ${code(disposal)}.`]),
     ...others.map(([alias]) => `${code(alias)} is a deprecated name of it.`),
-    ...(entriesOf(declaration, library).length === 0 ? ['The name is not exported.'] : []),
+    ...(entriesOf(declaration, library).length === 0 ? ['Not exported.'] : []),
   ];
 }
 
-function inheritanceLine(inherited: readonly Inheritance[], { links }: Writer): string {
+/** Names the members that a type takes from another, or else the few that it lacks. */
+function inheritanceLine(
+  { members, inherited }: Declaration,
+  { layout }: Place,
+  { links }: Writer,
+): string {
+  const all = [...members.map(({ name }) => name), ...inherited.flatMap(({ names }) => names)];
   const parts = inherited.map(({ from, names }) => {
-    const some = names.length > 8 ? 'the members' : names.map(code).join(', ');
-    return `${some} of ${links.type([from])}`;
+    const base = layout.library.declarations.get(from.key) as Declaration;
+    const lacks = base.members.map(({ name }) => name).filter((name) => !all.includes(name));
+    const type = links.type([from]);
+    if (names.length < 4 || lacks.length >= names.length)
+      return `${names.map(code).join(', ')} of ${type}`;
+    return `the members of ${type}${lacks.length === 0 ? '' : ` except ${lacks.map(code).join(', ')}`}`;
   });
-  return parts.length === 0 ? '' : `It also has ${parts.join(', and ')}.`;
+  return parts.length === 0 ? '' : `Also has ${parts.join('; ')}.`;
 }

@@ -1,24 +1,15 @@
 /** The page of the commands, from the definitions that parse their words. */
-import type { Command, Option as Flag } from 'commander';
+import type { Command } from 'commander';
 import { createTool } from '../../../src/cli/chi/chistributed-program.js';
 import { nodeHelp } from '../../../src/cli/chi/node-arguments.js';
 import { createProgram } from '../../../src/cli/command-line.js';
-import { ValueFlag } from '../../../src/cli/define-command.js';
 import { createOutput, type Terminal } from '../../../src/cli/terminal/terminal.js';
-import { choiceInWords, rangeInWords, valueInWords } from '../options/wording.js';
 import { commandsOutline } from '../outline.js';
+import { type FlagRow, flagRows, isSame, sharedRows } from './flags.js';
 import type { Links } from './links.js';
-import {
-  anchorOf,
-  blocks,
-  code,
-  escaped,
-  fenced,
-  heading,
-  outsideCode,
-  table,
-} from './markdown.js';
+import { anchorOf, blocks, code, escaped, fenced, heading, list, outsideCode } from './markdown.js';
 import type { Writer } from './members.js';
+import { phraseTable } from './phrase-table.js';
 import { linked } from './prose.js';
 
 const silence = createOutput({ write: () => undefined }, {});
@@ -38,48 +29,80 @@ export function commandPage(writer: CommandWriter): string {
   );
 }
 
-function sectionsOf(command: Command, writer: CommandWriter): string[] {
+/** The flags that the commands below one command share, and the title of their table. */
+interface Shared {
+  readonly title: string;
+  readonly rows: readonly FlagRow[];
+}
+
+function sectionsOf(
+  command: Command,
+  writer: CommandWriter,
+  above: readonly Shared[] = [],
+): string[] {
   const name = nameOf(command);
   const text = (help: string, what: string): string => {
     if (help === '') writer.report(`${name} ${what} has no description`);
     return sentence(help, writer.links);
   };
+  const flagTable = (rows: readonly FlagRow[]): string =>
+    phraseTable(
+      ['Option', 'Accepts', 'Default', 'Description'],
+      rows.map(([flag, accepts, standard, help]) => [flag, accepts, standard, text(help, flag)]),
+    );
   const below = command.commands.filter((one) => isListed(one, command));
-  const flags = command.options.filter(({ hidden }) => !hidden);
+  const shared: Shared = {
+    title: command.parent ? `Shared options of ${code(command.name())}` : 'Shared options',
+    rows: sharedRows(below.map((one) => unshared(flagRows(one), above))),
+  };
+  const scopes = [...above, shared];
+  const rows = flagRows(command);
   return [
     heading(command.parent?.parent ? 3 : 2, code(name)),
-    fenced('text', `${name} ${command.usage()}`),
-    ...command
-      .description()
-      .split('\n\n')
-      .map((paragraph) => text(paragraph, 'itself')),
-    table(
-      ['Command', 'Description'],
-      below.map((one) => [
-        `[${code(nameOf(one))}](#${anchorOf(nameOf(one))})`,
-        text(one.summary() || one.description(), one.name()),
-      ]),
+    usageOf(command),
+    ...paragraphsOf(command).map((paragraph) => text(paragraph, 'itself')),
+    list(
+      command.registeredArguments.map(
+        (one) => `${code(one.name())}: ${text(one.description, one.name())}`,
+      ),
     ),
-    table(
-      ['Argument', 'Description'],
-      command.registeredArguments.map((one) => [
-        code(one.name()),
-        text(one.description, one.name()),
-      ]),
-    ),
-    table(
-      ['Option', 'Accepts', 'Default', 'Description'],
-      flags.map((flag) => {
-        const help = flag instanceof ValueFlag ? flag.setting.help : flag.description;
-        const [rest, stated] = splitDefault(help);
-        const standard =
-          defaultOf(flag) ?? stated ?? (flag.isBoolean() || flag.negate ? '' : 'not set');
-        return [code(flag.flags), acceptedBy(flag), standard, text(rest, flag.flags)];
-      }),
-    ),
-    ...afterHelp(command).map((paragraph) => helpBlock(paragraph, writer.links)),
-    ...below.flatMap((one) => sectionsOf(one, writer)),
+    command.parent && below.length > 0
+      ? `Commands: ${below.map((one) => linkTo(one)).join(', ')}.`
+      : phraseTable(
+          ['Command', 'Description'],
+          below.map((one) => [linkTo(one), text(one.summary() || one.description(), one.name())]),
+        ),
+    flagTable(unshared(rows, scopes)),
+    scopes.flatMap((scope) => sharedLine(rows, scope)).join(' '),
+    ...afterHelp(command).map((paragraph) => helpBlock(paragraph, command, writer.links)),
+    shared.rows.length === 0 ? '' : blocks(heading(3, shared.title), flagTable(shared.rows)),
+    ...below.flatMap((one) => sectionsOf(one, writer, scopes)),
   ];
+}
+
+/** A benchmark has only its question here. docs/benchmarks.md has its method. */
+function paragraphsOf(command: Command): string[] {
+  const paragraphs = command.description().split('\n\n');
+  const isBenchmark = command.parent?.name() === 'bench' && paragraphs[0] === command.summary();
+  return isBenchmark ? paragraphs.slice(0, 1) : paragraphs;
+}
+
+function linkTo(command: Command): string {
+  return `[${code(command.name())}](#${anchorOf(nameOf(command))})`;
+}
+
+function unshared(rows: readonly FlagRow[], scopes: readonly Shared[]): FlagRow[] {
+  return rows.filter((row) => !scopes.some((scope) => scope.rows.some((one) => isSame(row, one))));
+}
+
+function sharedLine(rows: readonly FlagRow[], { title, rows: shared }: Shared): string[] {
+  const flags = rows.filter((row) => shared.some((one) => isSame(row, one))).map(([flag]) => flag);
+  return flags.length === 0 ? [] : [`[${title}](#${anchorOf(title)}): ${flags.join(', ')}.`];
+}
+
+/** The heading says it all if a command has only options. */
+function usageOf(command: Command): string {
+  return command.usage() === '[options]' ? '' : code(`${nameOf(command)} ${command.usage()}`);
 }
 
 function nameOf(command: Command): string {
@@ -88,31 +111,6 @@ function nameOf(command: Command): string {
 
 function isListed(command: Command, parent: Command): boolean {
   return parent.createHelp().visibleCommands(parent).includes(command);
-}
-
-function acceptedBy(flag: Flag): string {
-  if (!(flag instanceof ValueFlag)) return '';
-  const { expected } = flag.setting;
-  return (
-    rangeInWords(flag.attributeName(), expected) ?? choiceInWords(expected, '') ?? escaped(expected)
-  );
-}
-
-function defaultOf(flag: Flag): string | undefined {
-  if (flag.mandatory) return 'required';
-  const setting = flag instanceof ValueFlag ? flag.setting : undefined;
-  const value = setting ? setting.default : flag.defaultValue;
-  if (setting?.defaultInWords) return setting.defaultInWords;
-  if (value === undefined) return undefined;
-  return typeof value === 'number' && setting
-    ? valueInWords(flag.attributeName(), value)
-    : code(`${value}`);
-}
-
-/** A help may tell a default that no value stands for. */
-function splitDefault(help: string): [rest: string, stated: string | undefined] {
-  const match = / \(default: (.*)\)$|[;,] (?:by default|default:?) (.*)$/.exec(help);
-  return [help.slice(0, match?.index), match?.[1] ?? match?.[2]];
 }
 
 /** The paragraphs that `--help` prints below the options. */
@@ -128,14 +126,14 @@ function afterHelp(command: Command): string[] {
   return printed.split(/\n\n+/).flatMap((part) => part.replace(/^\n+/, '').trimEnd() || []);
 }
 
-function helpBlock(paragraph: string, links: Links): string {
+function helpBlock(paragraph: string, command: Command, links: Links): string {
   const [title = '', ...lines] = paragraph.split('\n');
   const body = lines.map((line) => line.replace(/^ {2}/, '')).join('\n');
   if (title === 'Exit codes:') {
     const rows = columnsOf(body).map(([exit, meaning]) => [exit, sentence(meaning, links)]);
-    return table(['Exit code', 'Meaning'], rows);
+    return phraseTable(['Exit code', 'Meaning'], rows);
   }
-  if (/^Examples?:$/.test(title)) return fenced('sh', body);
+  if (/^Examples?:$/.test(title)) return examplesIn(body, command);
   if (body.startsWith('balsa ')) return blocks(withFlags(title), fenced('sh', body));
   if (!title.endsWith(':') || !lines[0]?.startsWith('  ')) return sentence(paragraph, links);
   return blocks(
@@ -144,15 +142,26 @@ function helpBlock(paragraph: string, links: Links): string {
   );
 }
 
+/** Leaves out what only repeats the heading, and what the section of a subcommand shows. */
+function examplesIn(body: string, command: Command): string {
+  const withExamples = command.commands.filter((one) =>
+    afterHelp(one).some((part) => /^Examples?:/.test(part)),
+  );
+  const lines = body
+    .split('\n')
+    .filter((line) => !withExamples.some((one) => `${line} `.startsWith(`${nameOf(one)} `)));
+  const isBare = lines.every((line) => line.replace(/ +#.*/, '') === nameOf(command));
+  return isBare ? '' : fenced('sh', lines.join('\n'));
+}
+
 /** `balsa-node` parses its words without a definition, so its help is the source. */
 function nodeSection(links: Links): string {
-  const [usage = '', description = '', options = ''] = nodeHelp.trim().split('\n\n');
+  const [, description = '', options = ''] = nodeHelp.trim().split('\n\n');
   const rows = columnsOf(options.replace(/^.*\n/, '').replace(/^ {2}/gm, ''));
   return blocks(
     heading(2, code('balsa-node')),
-    fenced('text', usage.replace('Usage: ', '')),
     sentence(description, links),
-    table(
+    phraseTable(
       ['Option', 'Description'],
       rows.map(([flag, help]) => [code(flag), sentence(help, links)]),
     ),

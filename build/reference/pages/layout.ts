@@ -8,6 +8,7 @@ import {
   namesInHead,
   namesInMember,
 } from '../types/model.js';
+import { withoutRepeats } from './repeats.js';
 import type { Item } from './titles.js';
 
 export interface Section extends Omit<SectionOutline, 'items'> {
@@ -29,7 +30,11 @@ export interface Layout {
 /** The titles of the sections that end each page. */
 export const leftovers: readonly string[] = ['Other types', 'Deprecated names'];
 
-export function layOut(library: Library): Layout {
+export function layOut(whole: Library): Layout {
+  const named = outline.flatMap((page) =>
+    page.sections.flatMap(({ items }) => items.map((path) => itemAt(path, page, whole))),
+  );
+  const library = withoutRepeats(whole, [...new Set(named.map((one) => one.declaration.key))]);
   const pages = outline.map((page): Page => {
     const sections = page.sections.map((section) => {
       return { ...section, items: section.items.map((path) => itemAt(path, page, library)) };

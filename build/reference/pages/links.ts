@@ -41,13 +41,23 @@ export class Links {
   /** A type, with a link at each name that has a heading. */
   type(type: TypeText): string {
     if (type.every((piece) => typeof piece === 'string')) return code(plainText(type));
-    const pieces = type.map((piece) => {
+    const pieces = joined(type).map((piece) => {
       if (typeof piece !== 'string') return `[${code(piece.name)}](${this.#byKey.get(piece.key)})`;
       const [, before = '', text = '', after = ''] = joints.exec(piece) ?? [];
       return text === '' ? piece : `${before}${code(text)}${after}`;
     });
     return pieces.join('');
   }
+}
+
+/** Neighbouring strings become one, and so one code span. */
+function joined(type: TypeText): TypeText {
+  const pieces: TypeText[number][] = [];
+  for (const piece of type) {
+    const isText = typeof pieces.at(-1) === 'string' && typeof piece === 'string';
+    pieces.push(isText ? `${pieces.pop()}${piece}` : piece);
+  }
+  return pieces;
 }
 
 function keyOf({ declaration, member }: Item): string {

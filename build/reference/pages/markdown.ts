@@ -29,7 +29,7 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
 }
 
 function cell(text: string): string {
-  return text.replaceAll('|', '\\|').replace(/\n- /g, '\n• ').replace(/\n+/g, '<br>');
+  return text.replaceAll('|', '\\|');
 }
 
 /** Joins blocks, and leaves out the empty ones. */

@@ -1,4 +1,4 @@
-/** Methods as a list of their parameters; fields and options as tables. */
+/** Methods with their signatures; fields and options as tables. */
 import type { LimitTable } from '../options/limits.js';
 import { optionRow } from '../options/option-row.js';
 import { limitTables } from '../options/tables.js';
@@ -11,7 +11,8 @@ import {
   type TypeText,
 } from '../types/model.js';
 import type { Links } from './links.js';
-import { blocks, code, list, table } from './markdown.js';
+import { blocks, code } from './markdown.js';
+import { phraseTable } from './phrase-table.js';
 import { prose } from './prose.js';
 import { labelOf } from './titles.js';
 
@@ -34,32 +35,23 @@ export function described({ doc, source }: Documented, { links, path, report }: 
   return prose(doc, links);
 }
 
-/** What stands below the heading of a method or a property. `facts` end its list. */
-export function memberBody(member: Member, writer: Writer, facts: readonly string[]): string {
+/** What stands below the heading of a method or a property. `note` follows its type. */
+export function memberBody(member: Member, writer: Writer, note: string): string {
   const { type, signature } = member;
-  if (signature !== undefined) return callBody(signature, member, writer, facts);
-  return blocks(list([`Type: ${writer.links.type(type)}`, ...facts]), described(member, writer));
+  if (signature !== undefined) return callBody(signature, member, writer, note);
+  return blocks(`Type: ${writer.links.type(type)}. ${note}`, described(member, writer));
 }
 
 export function callBody(
   signature: Signature,
   docstring: Documented,
   writer: Writer,
-  facts: readonly string[] = [],
+  note = '',
 ): string {
-  const { parameters, typeParameters, result } = signature;
+  const { parameters } = signature;
   const { links, path } = writer;
-  const isVoid = ['', 'void'].includes(plainText(result));
   return blocks(
-    list([
-      ...parameters.map((one) => {
-        const otherwise = one.standard ? `; default ${code(one.standard)}` : '';
-        return `${code(labelOf(one))}: ${links.type(one.type)}${otherwise}`;
-      }),
-      ...(isVoid ? [] : [`Returns ${links.type(result)}`]),
-      ...(typeParameters === '' ? [] : [`Generic: ${code(typeParameters)}`]),
-      ...facts,
-    ]),
+    [links.type(signatureText(signature)), note].join(' '),
     described(docstring, writer),
     parameters.map(({ name, fields }) =>
       name === 'options'
@@ -67,6 +59,20 @@ export function callBody(
         : fieldTable(fields, writer),
     ),
   );
+}
+
+/** As TypeScript writes it: `<T>(key: Key, by?: number): T`. */
+function signatureText({ typeParameters, parameters, result }: Signature): TypeText {
+  return [
+    `${typeParameters}(`,
+    ...parameters.flatMap((one, at) => [
+      `${at === 0 ? '' : ', '}${one.standard ? one.name : labelOf(one)}: `,
+      ...one.type,
+      one.standard ? ` = ${one.standard}` : '',
+    ]),
+    result.length === 0 ? ')' : '): ',
+    ...result,
+  ];
 }
 
 export function fieldTable(fields: readonly Member[], writer: Writer): string {
@@ -81,7 +87,7 @@ export function fieldTable(fields: readonly Member[], writer: Writer): string {
       ...field.fields.flatMap((inner) => rowsOf(inner, `${name}.`)),
     ];
   };
-  return table(
+  return phraseTable(
     ['Field', 'Type', 'Description'],
     fields.flatMap((field) => rowsOf(field, '')),
   );
@@ -102,7 +108,7 @@ export function optionTable(
       described({ ...option, doc: description }, inner),
     ];
   });
-  return table(['Option', 'Accepts', 'Default', 'Description'], rows);
+  return phraseTable(['Option', 'Accepts', 'Default', 'Description'], rows);
 }
 
 export function optionCells(
@@ -113,7 +119,7 @@ export function optionCells(
   const { range, standard, description, problems } = optionRow(option, limits?.get(option.name));
   for (const problem of problems) report(`${option.source}: ${path} ${problem}`);
   const type = links.type(option.type);
-  const isUnion = plainText(option.type).startsWith('number |');
+  const isUnion = plainText(option.type).startsWith('number |') && !range?.includes(' or a ');
   const accepts =
     isUnion && range ? `${range}; or ${links.type(withoutNumber(option.type))}` : (range ?? type);
   return { accepts, standard: prose(standard, links), description };

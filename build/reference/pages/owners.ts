@@ -1,23 +1,26 @@
-/** Which types have a member. The headings say `store.` for several of them. */
+/** Which types have a member of a store, where that is more or less than its heading says. */
 import type { Declaration, Library } from '../types/model.js';
 import type { Links } from './links.js';
-import type { Item } from './titles.js';
+import { type Item, receiverOf } from './titles.js';
 
 /** The types of stores, from the one with the fewest members. */
 const storeTypes = ['Store', 'BalsaStore', 'LockedStore', 'Client', 'SharedStore', 'Cluster'];
 
-/** A line for a member of a store. Members of other types stand below their type, and get none. */
-export function ownerLines(
-  { declaration, member }: Item,
-  library: Library,
-  links: Links,
-): string[] {
-  if (member === undefined || !storeTypes.includes(declaration.name)) return [];
+/** `store.` in a heading stands for all these types, and `cluster.` for one. */
+export function ownerNote({ declaration, member }: Item, library: Library, links: Links): string {
+  if (member === undefined || !storeTypes.includes(declaration.name)) return '';
   const exports = library.entries.get('balsa')?.exports;
-  const owners = storeTypes
-    .map((name) => library.declarations.get(exports?.get(name) ?? '') as Declaration)
-    .filter((type) => namesOf(type).includes(member.name));
-  return [`Member of ${owners.map((type) => links.type([type])).join(', ')}`];
+  const types = storeTypes.map(
+    (name) => library.declarations.get(exports?.get(name) ?? '') as Declaration,
+  );
+  const has = (type: Declaration): boolean => namesOf(type).includes(member.name);
+  const [words, named] =
+    receiverOf(declaration) === 'store'
+      ? ['Not in', types.filter((type) => !has(type))]
+      : ['Also in', types.filter((type) => has(type) && type.key !== declaration.key)];
+  return named.length === 0
+    ? ''
+    : `${words} ${named.map((type) => links.type([type])).join(', ')}.`;
 }
 
 function namesOf({ members, inherited }: Declaration): string[] {

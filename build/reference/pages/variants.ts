@@ -1,26 +1,27 @@
-/** The variants of a union: as a table, or with a heading each. */
+/** The variants of a union: as a list, or with a heading each. */
 import { limitTables } from '../options/tables.js';
 import { isTag, type Member, plainText, type Variant } from '../types/model.js';
-import { blocks, code, heading, list, table } from './markdown.js';
+import { blocks, code, heading, list } from './markdown.js';
 import { described, optionCells, type Writer, within } from './members.js';
 import { prose } from './prose.js';
 import { labelOf, tagOf } from './titles.js';
 
-export function variantTable(variants: readonly Variant[], writer: Writer): string {
-  const rows = variants.map(({ doc, type, fields }) => {
+export function variantList(variants: readonly Variant[], writer: Writer): string {
+  const items = variants.map(({ doc, type, fields }) => {
     const [tag] = fields.filter(isTag);
     const inner = within(writer, tag ? wordOf(tag) : plainText(type));
-    if (fields.length === 0) return [writer.links.type(type), '', prose(doc, writer.links)];
-    const others = fields.filter((field) => field !== tag);
-    return [
-      tag
-        ? code(`${tag.name}: ${plainText(tag.type)}`)
-        : code(`{ ${fields.map(labelOf).join(', ')} }`),
-      others.map((field) => fieldLine(field, inner)).join('\n'),
-      prose(doc, writer.links),
-    ];
+    const shape = fields.toSorted((a, b) => Number(b === tag) - Number(a === tag));
+    const pieces = shape.flatMap((one, at) => [
+      `${at === 0 ? '{' : ','} ${labelOf(one)}: `,
+      ...one.type,
+    ]);
+    const head = writer.links.type(fields.length === 0 ? type : [...pieces, ' }']);
+    const notes = fields
+      .filter((field) => field.doc !== '')
+      .map((field) => `\n  - ${code(field.name)}: ${described(field, inner)}`);
+    return [head, doc === '' ? '' : `: ${prose(doc, writer.links)}`, ...notes].join('');
   });
-  return table(['One of', 'Fields', 'Description'], rows);
+  return items.length === 0 ? '' : blocks('One of:', list(items));
 }
 
 /** For events and faults, which readers look up by their kind. */

@@ -89,8 +89,10 @@ function memberOf(node: Declared, given: Compiler): Member {
     return { ...head, type: [], fields: [], signature: signatureOf(node, compiler) };
   }
   const type = node.type ? typeTextOf(node.type, compiler.resolve) : inferredType(node, compiler);
-  // `{}` only makes the options optional.
-  const standard = isParameter ? node.initializer?.getText().replace('{}', '') : undefined;
+  // `{}` only makes the options optional, and a private field says nothing to a caller.
+  const standard = isParameter
+    ? node.initializer?.getText().replace(/^\{\}$|^this\..*/, '')
+    : undefined;
   return { ...head, type, standard, fields: fieldsIn(node.type, compiler) };
 }
 
