@@ -1,0 +1,28 @@
+/** The changelog is for users: each release is short, and has the same three groups. */
+import test from 'ava';
+import { pages } from './markdown.js';
+
+const wordsMax = 400;
+
+const changelog = pages.find(({ path }) => path === 'CHANGELOG.md')?.text ?? '';
+const releases = changelog
+  .split(/^## /m)
+  .slice(1)
+  .map((text) => ({ version: text.slice(0, text.indexOf('\n')), text }));
+
+test('each release in the changelog says what is new, what is fixed and how to upgrade', (t) => {
+  t.is(releases.at(-1)?.version, '0.1.0');
+  for (const { version, text } of releases) {
+    const groups = Array.from(text.matchAll(/^### (.*)\n\n(?!#)\S/gm), ([, title]) => title);
+
+    t.deepEqual(groups, ['New', 'Fixed', 'To upgrade'], version);
+  }
+});
+
+test(`each release in the changelog has at most ${wordsMax} words`, (t) => {
+  for (const { version, text } of releases) {
+    const words = text.trim().split(/\s+/).length;
+
+    t.true(words <= wordsMax, `${version} has ${words} words`);
+  }
+});
