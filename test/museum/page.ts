@@ -29,31 +29,33 @@ export function pageOf(score: MuseumScore): string {
   const lines = [
     '# The museum of bugs',
     '',
-    'Each row is a bug that somebody has had, or a danger of balsa’s own design. The museum (`test/museum/`) puts it into a copy of',
-    'the compiled sources; the product itself has no switch for any of them. The simulator then',
-    'runs seeds 1, 2, … on the copy until something breaks. A bug that random search takes long',
-    'to reach also has a pinned scenario, which plays its exact sequence. Without the bug, the',
-    'scenario breaks nothing. "(changes)" marks a seed of `balsa sim --changes`, and',
-    '"(coordinator)" one of `balsa sim --coordinator`. "(sharing)" marks a seed of',
-    '[a shared store](lab/simulator.md#shared-stores), "(ownership)" one of',
-    '[the simulated kernel](internals/directories.md#who-owns-a-directory), "(directories)" one of',
-    '[harmed disks](internals/directories.md#how-it-is-opened), and "(queue)" one of the',
-    '[job queue](guide/queues.md) under `simulate` (`test/museum/queue-seeds.ts`).',
+    'These are mutation tests. Each row is a bug that somebody has had, or a risk of balsa’s own design.',
+    '`test/museum/` puts it into a copy of the compiled sources, and the simulator runs seeds 1, 2, … until',
+    'an invariant breaks. A bug that random search rarely reaches also has a pinned scenario, which plays',
+    'its exact sequence, and passes without the bug.',
     '',
-    '`npm run museum` writes this page and its figures, [museum.json](museum.json); do not edit',
-    'them. `npm run museum -- --check` runs the recorded seed and scenario of each bug. If a change',
-    `of timing has moved them, it searches on, and fails only if none of ${searchSeedsMax} seeds finds the bug.`,
-    '`--renew --only ID,…` measures some bugs again, which saves that search.',
-    '',
-    `Of ${bugs.length} bugs the swarm found ${found} within ${seedsMax} seeds each ` +
-      `(${10 * seedsMax} of the short seeds of harmed disks), in ` +
-      `${simulatedHours.toFixed(1)} simulated hours in all. A pinned scenario shows ${shown} more` +
+    `Of ${bugs.length} bugs, random search finds ${found} within ${seedsMax} seeds each ` +
+      `(${10 * seedsMax} of the short seeds of damaged disks), in ` +
+      `${simulatedHours.toFixed(1)} simulated hours in all. Pinned scenarios show ${shown} more` +
       `${missed === 0 ? '' : `; neither shows ${missed}`}.`,
-    '',
     `Measured by ${methodOf(score)}.`,
     '',
-    '| pitfall | bug | seen in | by seed | simulated minutes | what broke | pinned scenario |',
-    '| ---: | --- | --- | ---: | ---: | --- | --- |',
+    '`npm run museum` writes this page and [museum.json](museum.json), which also has the simulated time of',
+    'each bug. With `-- --check` it runs the recorded seed and scenario of each bug. If they miss it, it',
+    `searches on, and fails only if none of ${searchSeedsMax} seeds finds the bug. \`--renew --only ID,…\` measures some bugs again.`,
+    '',
+    '## Bugs',
+    '',
+    'A seed is one of `balsa sim`, unless it is marked:',
+    '',
+    '- changes, coordinator: `balsa sim --changes`, `balsa sim --coordinator`',
+    '- sharing: [a shared store](lab/simulator.md#shared-stores)',
+    '- ownership: [the simulated kernel](internals/directories.md#who-owns-a-directory)',
+    '- directories: [damaged disks](internals/directories.md#how-it-is-opened)',
+    '- queue: the [job queue](guide/queues.md) under `simulate` (`test/museum/queue-seeds.ts`)',
+    '',
+    '| pitfall | bug | seen in | found by seed | what broke |',
+    '| ---: | --- | --- | --- | --- |',
     ...bugs.map(rowOf),
     '',
     '## Pitfalls',
@@ -71,16 +73,17 @@ export function pageOf(score: MuseumScore): string {
 }
 
 function rowOf(bug: ScoredBug): string {
-  const { pitfall, title, seen, swarm, simulatedMinutes, pinned, safeguard } = bug;
+  const { pitfall, title, seen, swarm, pinned, safeguard } = bug;
   const kind = kinds.find((one) => bug[one]);
+  const seeds = swarm === null ? [] : [`${swarm.seed}${kind === undefined ? '' : ` (${kind})`}`];
+  const finders = pinned?.invariant ? [...seeds, 'pinned'] : seeds;
+  const broken = [...new Set([swarm?.invariant, pinned?.invariant])].filter(Boolean);
   const cells = [
     pitfall ?? '',
     title,
     seen,
-    swarm === null ? 'no seed' : `${swarm.seed}${kind === undefined ? '' : ` (${kind})`}`,
-    simulatedMinutes.toFixed(1),
-    swarm?.invariant ?? (safeguard === null ? '' : `nothing: ${safeguard}`),
-    pinned === null ? '' : (pinned.invariant ?? 'nothing broke'),
+    finders.join(', ') || 'none',
+    broken.join('; pinned: ') || (safeguard === null ? '' : `nothing: ${safeguard}`),
   ];
   return `| ${cells.join(' | ')} |`;
 }

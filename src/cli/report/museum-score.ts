@@ -62,13 +62,7 @@ export function isCaught({ swarm, pinned }: ScoredBug): boolean {
   return swarm !== null || typeof pinned?.invariant === 'string';
 }
 
-/** The command, the commit and the machine. Code stands between backticks. */
-export function methodOf(score: MuseumScore): string {
-  const { seedsMax, threads, commit, minutes, machine, bugs } = score;
-  const command = `npm run museum -- --seeds ${seedsMax} --threads ${threads}`;
-  const renewed = bugs.filter(({ renewedAt }) => renewedAt !== undefined).length;
-  return (
-    `\`${command}\` at commit \`${commit}\`, in ${minutes.toFixed(1)} minutes on ${machine}` +
-    (renewed === 0 ? '' : `; ${renewed} of the bugs at a later commit, with \`--renew\``)
-  );
+/** The command and the machine. Code stands between backticks. Each bug may have its own commit. */
+export function methodOf({ machine }: MuseumScore): string {
+  return `\`npm run museum\` on ${machine}; docs/museum.json has the commits`;
 }
