@@ -63,14 +63,14 @@ export type ErrorCode = (typeof errorCodes)[number];
 /**
  * What is known about the request that failed.
  *
- * `rejected`: it was not done and never will be; it may be sent again.
- * `unknown`: it may have been done, or may still be.
+ * `rejected`: it has not taken effect and never will, so a retry is safe. `unknown`: it may have
+ * taken effect, or still may.
  */
 export type FailedOutcome = 'rejected' | 'unknown';
 
-/** What a program may read besides the code. Plain data only: the details cross threads. */
+/** Structured details of an error. They are plain data, so that they can cross threads. */
 export interface ErrorDetails {
-  /** Present where something was asked for; absent where a thread or a disk failed by itself. */
+  /** What became of the request. Absent if there was none, as when a thread or a disk fails. */
   readonly outcome?: FailedOutcome;
   /** The node, or another actor, that the error is about. */
   readonly nodeId?: string;
@@ -78,7 +78,7 @@ export interface ErrorDetails {
   readonly leaderId?: string;
   /** The option that was refused, by its full name. */
   readonly option?: string;
-  /** The time that was allowed, in ms. */
+  /** The timeout, in ms. */
   readonly timeoutMs?: number;
   readonly [name: string]: unknown;
 }
@@ -147,11 +147,9 @@ const passingCodes: ReadonlySet<ErrorCode> = new Set([
  * });
  */
 export class RaftError extends Error {
-  /**
-   * What kind of failure it is. Compare this, and not the message. docs/errors.md has all codes.
-   */
+  /** The error code. Compare this, not the message. docs/errors.md has all codes. */
   readonly code: ErrorCode;
-  /** What a program may read besides the code. */
+  /** Structured details of the error. */
   readonly details: ErrorDetails;
   /** A private field: it is neither printed nor cloned. */
   readonly #settle: (() => Promise<Settled>) | undefined;
@@ -166,8 +164,8 @@ export class RaftError extends Error {
   }
 
   /**
-   * Whether to make the same call again: its cause usually passes by itself, and a repeat does no
-   * harm. After an unknown outcome, that needs a key in `once`.
+   * Whether the failure is transient and a retry is safe. After an unknown outcome, that needs an
+   * idempotency key (`once`).
    */
   get retryable(): boolean {
     const { outcome, once, resource, answer, failures, heals, isUnproven } = this.details;
@@ -177,10 +175,10 @@ export class RaftError extends Error {
   }
 
   /**
-   * Finds out whether the request was done: resolves once that is certain, and never guesses.
+   * Finds out whether the request took effect, and resolves once that is certain.
    *
-   * Rejects with the same code if it is still unknown. An error that came from another thread does
-   * not know whom to ask.
+   * Rejects with the same code if it is still unknown. An error that came from another thread
+   * cannot find out.
    */
   async settle(): Promise<Settled> {
     if (this.details.outcome === 'rejected') return { done: false, revision: undefined };

@@ -16,8 +16,9 @@ export type { EtcdCredentials, EtcdOptions, SharedStatus, SharedStore };
 /** The options of `openStore` without a URL. */
 export interface OpenOptions extends ClusterOptions {
   /**
-   * Whether all processes of the machine that open this `dataDir` use one store. One of them runs
-   * the nodes, and another one takes over when that ends. Default false: a second one is refused.
+   * Whether all local processes that open this `dataDir` share one store. One of them, the host,
+   * runs the nodes, and another one takes over when it exits. Default false: a second one is
+   * refused.
    */
   readonly shared?: boolean;
 }
@@ -93,7 +94,11 @@ function clusterOptionsOf(
   options: OpenOptions | undefined,
 ): OpenOptions {
   if (target instanceof URL) {
-    throw invalidOption('target', 'is a URL object', "the text 'etcd://HOST:PORT', or a directory");
+    throw invalidOption(
+      'target',
+      'is a URL object',
+      "the string 'etcd://HOST:PORT', or a directory",
+    );
   }
   const isPath = typeof target === 'string';
   if (!isPath && target !== undefined) {

@@ -131,7 +131,7 @@ test('a few rows are a list, with their defaults', (t) => {
     ],
   );
 
-  t.is(text, '- a: T; default 3. First. Second.\n- b: T; required. Third.\n- c: Fourth.');
+  t.is(text, '- a: T; default: 3. First. Second.\n- b: T; required. Third.\n- c: Fourth.');
 });
 
 test('every flag of a command is in its table, or in the shared table that it links to', (t) => {

@@ -28,9 +28,9 @@ export interface ActorContext<Data = unknown> {
   link(peer: ActorId): LinkWriter | undefined;
   /** Who is connected, the supervisor not counted. */
   peers(): ActorId[];
-  /** Has `listener` called at every death of a connected peer, until disposed. */
+  /** Calls `listener` at every death of a connected peer, until disposed. */
   monitor(peer: ActorRef | ActorId, listener: DownListener): Disposable;
-  /** Has the behavior's `turn` called soon: for work that no frame announces, as a timer's. */
+  /** Schedules a `turn` of the behavior, for work that no frame announces, such as a timer. */
   wake(): void;
   /** Ends this actor: normally, or with an error that its monitors and its supervisor see. */
   exit(reason?: Error): void;
@@ -58,8 +58,8 @@ export interface Behavior {
   /** A connected peer has died; its successor, if it gets one, has the same id. */
   peerDown?(notice: DownNotice): void;
   /**
-   * The actor is stopped: what it has to do first, within the shutdown time of its child spec. What
-   * it sends now, and what nobody has read yet, may be dropped as that of a dead actor.
+   * Cleans up when the actor is stopped, within `shutdownTimeoutMs`. Frames that it has sent and
+   * that are still unread may be dropped.
    */
   close?(): void | Promise<void>;
   /**

@@ -4,8 +4,8 @@ import type { ActorId } from './space.js';
 
 /**
  * `normal`: it ended by itself or was told to stop. `crashed`: its thread was killed by the `crash`
- * method, or vanished under a guest. `error`: an error was not caught, or the thread ended with an
- * exit code. `gave-up`: it died too often and is not restarted any more.
+ * method, or the thread of a guest has exited. `error`: an error was not caught, or the thread
+ * ended with an exit code. `gave-up`: it died too often and is not restarted any more.
  */
 export type DownReason = 'normal' | 'crashed' | 'error' | 'gave-up';
 

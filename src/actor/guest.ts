@@ -49,9 +49,8 @@ export interface Guest extends AsyncDisposable {
   /** The runtime, with which it tells and asks. */
   readonly context: ActorContext;
   /**
-   * Leaves: the links are taken down at all peers, and what was asked rejects with `RAFT_STOPPED`.
-   * Idempotent. The same happens when the supervisor is disposed; either way the behavior's `close`
-   * is called.
+   * Removes its links at all peers. Pending requests reject with `RAFT_STOPPED`. Idempotent. The
+   * same happens when the supervisor is disposed; either way the behavior's `close` is called.
    */
   close(): Promise<void>;
 }
@@ -66,8 +65,8 @@ export const guestLeft = 'guest-left';
  * Runs a guest in this thread, beside whatever else runs in it.
  *
  * `start` makes its behavior; by default it only tells and asks. A guest does not keep its process
- * alive, except for the time limit of a question that is open. It cannot be paused. `clock`
- * measures these time limits.
+ * alive, except while an `ask` is pending. It cannot be paused. `clock` measures the timeouts of
+ * `ask`.
  *
  * The promise is a `Guest` itself, for programs that do not await it. Its `context` blocks the
  * thread until the supervisor has answered, for at most 10 s. Prefer `await`.

@@ -1,9 +1,10 @@
 /**
  * The actor runtime: `import { Supervisor } from 'balsa/actor'`.
  *
- * Actors live in worker threads and talk through rings in shared memory. A supervisor starts them,
- * connects them, watches them, and restarts them; it can also hurt them. Nothing here knows of
- * Raft.
+ * Actors live in worker threads and talk through ring buffers in shared memory. A supervisor starts
+ * them, connects them, watches them, and restarts them; it can also pause and crash them. An
+ * incarnation is one life of an actor, from a start to its death. A frame is one binary message.
+ * The runtime is independent of Raft.
  */
 import '../runtime/disposal.js';
 

@@ -31,14 +31,15 @@ export type TransactionRangeOptions = Pick<RangeOptions, 'limit' | 'reverse'>;
 /** A range to read in a transaction. It may include the options. Those of the call override them. */
 export type TransactionRange = KeyRange & TransactionRangeOptions;
 
-/** What the code of a transaction gets from a store that balsa has opened. */
+/** The `tx` of a transaction on a `BalsaStore`. */
 export interface BalsaTransaction<V = Value> extends Transaction<V> {
   /**
-   * Reads a range in the order of its keys, at the revision of the run. The code runs again if a
-   * key appears, changes or is deleted in the part that it has read.
+   * Reads a range in the order of its keys, at the revision of the attempt. The transaction is
+   * retried if a key appears, changes or is deleted in the part that it has read.
    *
-   * It sees the writes that the run had made when the loop began. Their entries have `revision` 0.
-   * On etcd, a transaction that writes may read about 125 keys in ranges (`RAFT_INVALID_OPTION`).
+   * It sees the writes that the attempt had made when the loop began. Their entries have `revision`
+   * 0. On etcd, a transaction that writes may read about 125 keys in ranges
+   * (`RAFT_INVALID_OPTION`).
    *
    * @example
    * for await (const { key } of tx.entries({ prefix: 'job/', limit: 1 })) tx.delete(key);
@@ -51,7 +52,7 @@ export interface BalsaTransaction<V = Value> extends Transaction<V> {
   /** Reads the keys of a range, as `entries` does, without their values. */
   keys(range?: TransactionRange, options?: TransactionRangeOptions): AsyncIterableIterator<string>;
 
-  /** Counts the keys that `keys` would give, and guards them in the same way. */
+  /** Counts the keys that `keys` would give, with the same conflict detection. */
   count(range?: TransactionRange, options?: TransactionRangeOptions): Promise<number>;
 
   /**
@@ -64,7 +65,7 @@ export interface BalsaTransaction<V = Value> extends Transaction<V> {
 
 // The type of a method, within an intersection, is compared bivariantly even as a callback. So a
 // wrapper whose `transaction` is typed with `Transaction` is still a `BalsaStore`.
-/** The code of a transaction: `(tx: BalsaTransaction<V>) => Promise<T> | T`. */
+/** The callback of a transaction: `(tx: BalsaTransaction<V>) => Promise<T> | T`. */
 export type TransactionCode<T, V = Value> = {
   run(tx: BalsaTransaction<V>): Promise<T> | T;
 }['run'] &
@@ -72,7 +73,7 @@ export type TransactionCode<T, V = Value> = {
 
 /** The first keys that begin with a prefix. */
 export interface MoveRange {
-  /** A key that equals it counts, too. */
+  /** The prefix, which also matches a key equal to it. */
   readonly prefix: Key;
   /** The most keys to move. A whole number from 1 to 1,024. */
   readonly limit: number;
@@ -89,11 +90,12 @@ export interface MoveResult<T = Value> extends AtomicResult {
   readonly hasMore: boolean;
 }
 
-/** An atomic write of a store that balsa has opened. */
+/** An atomic write on a `BalsaStore`. */
 export interface BalsaAtomic<V = Value> extends Atomic<V> {
   /**
-   * Adds a write that renames the first keys of a range: `to` replaces their prefix. They keep their
-   * values and their TTLs or leases, and replace keys that exist. A range without keys is no failure.
+   * Adds a write that renames the first keys of a range: `to` replaces their prefix. They keep
+   * their values and their TTLs or leases, and replace keys that exist. An empty range is not an
+   * error.
    *
    * It moves fewer than `limit` keys, but at least one, to stay below about 256 KiB, or within
    * etcd's limit of operations. `commit` rejects with `RAFT_KEY_TOO_LONG` if a new key would be too
@@ -114,16 +116,16 @@ export interface MovingAtomic<V = Value, T = V> extends Atomic<V> {
 }
 
 /**
- * A store that balsa has opened: embedded, shared or on etcd. `V` is the type of its values, which
- * only the compiler checks.
+ * What `openStore` resolves to: an embedded store, a shared one, or one on etcd. `V` is the type of
+ * its values, which only the compiler checks.
  */
 export interface BalsaStore<V = Value> extends Store<V> {
   /** Whether a key exists. It does not decode the value. */
   has(key: Key, options?: ReadOptions): Promise<boolean>;
 
   /**
-   * Deletes several keys at once, in one revision. They must be strings: anything else is refused,
-   * and never treated as a range. On etcd there may be at most 128.
+   * Deletes several keys atomically, in one revision. They must be strings: anything else is
+   * refused, and never treated as a range. On etcd there may be at most 128.
    */
   deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<DeleteResult>;
 
@@ -156,8 +158,8 @@ export interface BalsaStore<V = Value> extends Store<V> {
   watch<T = V>(target: Key | KeyRange, options?: WatchOptions): Watch<T>;
 
   /**
-   * Waits for a lock as `lock` does, runs the code, and releases the lock. Resolves or rejects as
-   * the code does, which runs once.
+   * Acquires a lock as `lock` does, runs `code` once, and releases the lock. Resolves or rejects as
+   * `code` does.
    *
    * A holder that pauses may lose its lock. From then on the store refuses each write through
    * `locked` with `RAFT_LEASE_ENDED`, even before the holder knows.
@@ -179,7 +181,9 @@ export interface BalsaStore<V = Value> extends Store<V> {
   ref(): this;
 }
 
-/** The code of `withLock`. `signal` is aborted when the lock is lost, or the call is aborted. */
+/**
+ * The callback of `withLock`. `signal` is aborted when the lock is lost, or the call is aborted.
+ */
 export type LockedCode<T, V = Value> = (
   locked: LockedStore<V>,
   signal: AbortSignal,

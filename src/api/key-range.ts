@@ -170,7 +170,7 @@ const expectedRange = 'a range with any of prefix, gt or gte, and lt or lte';
 const ends: readonly string[] = ['prefix', 'gt', 'gte', 'lt', 'lte'];
 const anyRange = rangeFields(
   [...ends, 'limit', 'reverse', 'revision'],
-  `${expectedRange}; a key is a text or bytes`,
+  `${expectedRange}; a key is a string or bytes`,
 );
 
 function isEnd(name: string): name is End {

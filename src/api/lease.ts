@@ -1,29 +1,31 @@
 /** Leases and locks, as their holders see them. */
 
-/** The name of a lease. */
+/** The id of a lease. */
 export type LeaseId = string;
 
-/** Something that keys can depend on. It ends with the thread that opened it. */
+/**
+ * A lease, as in etcd: its keys are deleted when it ends. It ends with the thread that opened it.
+ */
 export interface Lease extends AsyncDisposable {
-  /** Give it to `set` as `leaseId`. */
+  /** The `leaseId` for `set`. */
   readonly id: LeaseId;
-  /** How long it may outlive its thread, in ms. */
+  /** Its TTL: how long it may outlive its thread, in ms. */
   readonly ttlMs: number;
   /** Aborted when the lease has ended. */
   readonly signal: AbortSignal;
   /**
-   * Ends the lease, and deletes its keys. Closing twice is allowed. If it rejects, the lease ends
-   * as soon as the cluster can be reached.
+   * Revokes the lease, and deletes its keys. Closing twice is allowed. If it rejects, the lease
+   * ends as soon as the cluster can be reached.
    */
   close(): Promise<void>;
 }
 
-/** A lock that is held. It ends with its scope (`await using`), and when its thread ends. */
+/** A held lock. It is released at the end of its `await using` scope, or when its thread ends. */
 export interface Lock extends AsyncDisposable {
-  /** The name that it was taken by. */
+  /** The name of the lock. */
   readonly name: string;
   /**
-   * Rises with each holder. Give it to whatever the lock protects, and let that refuse lower
+   * The fencing token, which rises with each holder. Let the protected resource refuse lower
    * tokens: then a holder that was thought dead can do no harm.
    */
   readonly token: number;
@@ -35,9 +37,9 @@ export interface Lock extends AsyncDisposable {
 
 /** A lock that somebody holds. */
 export interface LockInfo {
-  /** The name that it was taken by. */
+  /** The name of the lock. */
   readonly name: string;
-  /** The token of its holder. */
+  /** The fencing token of its holder. */
   readonly token: number;
   /** How many others wait for it. */
   readonly waiters: number;

@@ -3,8 +3,8 @@ import { onceStart } from '../protocol/once-keys.js';
 import { keyText } from './key-range.js';
 
 /**
- * The range of the records of `once`, which other ranges leave out. `store.count(onceRange)` counts
- * them, and `store.delete(onceRange)` frees their room, also in a full store. After that, a repeat
- * of an earlier write is done again.
+ * The range of the idempotency records (`once`), which other ranges leave out.
+ * `store.count(onceRange)` counts them, and `store.delete(onceRange)` frees their space, even in a
+ * full store. After that, a retry of an earlier write is applied again.
  */
 export const onceRange: { readonly prefix: string } = Object.freeze({ prefix: keyText(onceStart) });

@@ -7,41 +7,45 @@ import type { LeaseId, Lock } from './lease.js';
 /** The options of every call. Calls that are made together share a batch if these are equal. */
 export interface CallOptions {
   /**
-   * The call settles within this time. The option `requestTimeoutMs` sets the default. Whole ms >
-   * 0, default 5,000, or none in a store with `retry`.
+   * The timeout of the call. Whole ms > 0, default 5,000. `requestTimeoutMs` changes that, and a
+   * store with `retry` has none.
    */
   readonly timeoutMs?: number;
   /**
-   * Rejects the call with the signal's reason when aborted. A write that was not sent yet is not
-   * done. If it was sent, its outcome is unknown.
+   * Rejects the call with the signal's reason when aborted. A write that was not sent yet has no
+   * effect. If it was sent, its outcome is unknown.
    */
   readonly signal?: AbortSignal;
   /**
-   * Asks this node, and no other. It passes a write or a linearizable read on to the leader, so any
-   * node will do; the call fails if this one does not answer. Default: the leader, as far as it is
-   * known, and others when it does not answer.
+   * Sends the call only to this node. It forwards a write or a linearizable read to the leader, so
+   * any node will do; the call fails if this one does not answer. Default: the leader, as far as it
+   * is known, and others when it does not answer.
    */
   readonly node?: NodeId;
 }
 
-/** What guards a transaction, or any other write. */
+/** The options of a transaction, which other writes also have. */
 export interface TransactionOptions extends CallOptions, ReserveOptions {
   /**
-   * An idempotency key, of 1 to 1,000 bytes. The write is done once, however often any client
-   * repeats it within a day, and a repeat gets the first result. Another plain write under a used
-   * key rejects with `RAFT_INVALID_OPTION`. Default: none.
+   * An idempotency key, of 1 to 1,000 bytes. The write takes effect once, however often any client
+   * retries it within a day, and a retry gets the first result. Outside a transaction, a different
+   * write with a used key rejects with `RAFT_INVALID_OPTION`. Default: none.
    */
   readonly once?: string | IdempotencyKey;
-  /** The write rejects with `RAFT_LEASE_ENDED` unless these locks are held when it is done. Default: none. */
+  /**
+   * Locks that must still be held at the commit, or it rejects with `RAFT_LEASE_ENDED`. Default:
+   * none.
+   */
   readonly lock?: Lock | readonly Lock[];
 }
 
-/** How to write. */
+/** The options of a write. */
 export interface WriteOptions extends Omit<TransactionOptions, 'once' | 'reserveBytes'> {
   /**
-   * An idempotency key, as in `TransactionOptions`. A `WriteName` costs less in a long row of
-   * writes. The cluster remembers the newest 65,536 numbers of a session, and a session for a day
-   * after its last write (`outstandingMax`, `sessionTtlMs`). A store in etcd refuses a `WriteName`.
+   * An idempotency key, as in `TransactionOptions`. A `WriteName` is cheaper for a long sequence of
+   * writes. The cluster remembers the newest 65,536 serial numbers of a session, and a session for
+   * a day after its last write (`outstandingMax`, `sessionTtlMs`). A store in etcd refuses a
+   * `WriteName`.
    */
   readonly once?: ((string | IdempotencyKey) & Partial<Record<keyof WriteName, never>>) | WriteName;
 }
@@ -49,40 +53,43 @@ export interface WriteOptions extends Omit<TransactionOptions, 'once' | 'reserve
 /** The options of `Atomic.commit`. */
 export interface CommitOptions extends WriteOptions, ReserveOptions {}
 
-/** For work that empties a full store. */
+/** For writes that help to empty a full store. */
 export interface ReserveOptions {
   /**
-   * A full store accepts the call if it makes the store larger by at most so many bytes, less what
-   * it deletes or replaces. A whole number from 0 to 1,048,576. etcd ignores it. Default: none.
+   * How many bytes the call may add even to a full store. What it deletes or replaces is
+   * subtracted. A whole number from 0 to 1,048,576. etcd ignores it. Default: none.
    */
   readonly reserveBytes?: number;
 }
 
 /** An idempotency key with its options. */
 export interface IdempotencyKey {
-  /** A text of 1 to 1,000 bytes. */
+  /** A string of 1 to 1,000 bytes. */
   readonly key: string;
-  /** How long a repeat is recognized. Whole ms > 0, default a day. */
+  /** The TTL of the key: how long a retry is recognized. Whole ms > 0. Default: a day. */
   readonly ttlMs?: number;
   /**
-   * Any value that describes the request, such as its body. A call with another fingerprint under
-   * the same key rejects with `RAFT_INVALID_OPTION`, also a transaction. If the first call and its
-   * repeat both have one, their arguments are not compared. Default: none.
+   * Any value that describes the request, such as its body. A call with another fingerprint and the
+   * same key rejects with `RAFT_INVALID_OPTION`, even if it is a transaction. If the first call and
+   * its repeat both have one, their arguments are not compared. Default: none.
    */
   readonly fingerprint?: Value;
   /** Called before the call resolves, if it was a repeat and has changed nothing. Default: none. */
   readonly onRepeat?: () => void;
 }
 
-/** Whoever repeats a write has to find the same name again: the line of a file, for example. */
+/**
+ * Identifies a write by a session and a serial number, such as a file and a line. A retry must use
+ * the same pair.
+ */
 export interface WriteName {
-  /** A text that no other program uses, of 1 to 1,024 bytes. */
+  /** A string of 1 to 1,024 bytes that no other program uses. */
   readonly session: string;
-  /** The number of the write in its session. Give them roughly in order. Whole number > 0. */
+  /** The number of the write in its session. Use the numbers roughly in order. Whole number > 0. */
   readonly serial: number;
 }
 
-/** How to read. */
+/** The options of a read. */
 export interface ReadOptions extends CallOptions {
   /**
    * How fresh the result has to be.
@@ -94,32 +101,35 @@ export interface ReadOptions extends CallOptions {
    *   off; two reads of one node that does not restart never go back in time.
    */
   readonly consistency?: Consistency;
-  /** Reads the past: the state after this revision. Default: the present. */
+  /** Reads the state as of this revision. Default: the present. */
   readonly revision?: number;
 }
 
-/** How to read a range. */
+/** The options of a range read. */
 export interface RangeOptions extends ReadOptions {
-  /** The most entries. Whole number > 0. Default: all. */
+  /** The maximum number of entries. Whole number > 0. Default: all. */
   readonly limit?: number;
-  /** From the last key to the first one. Default false. */
+  /** Reads in descending key order. Default false. */
   readonly reverse?: boolean;
 }
 
-/** How long a key stays. Without any of these it stays for ever, whatever end it had. */
+/** When a key expires. Without any of these options, a write removes the key's TTL or lease. */
 export interface ExpiryOptions {
   /**
-   * The key is deleted after this time, unless it is set again before. The time in which the store
-   * is closed counts. Whole ms > 0. Default: no end.
+   * The TTL: the key is deleted after this time, unless it is set again. It also runs while the
+   * store is closed. Whole ms > 0. Default: no TTL.
    */
   readonly ttlMs?: number;
   /** The key is deleted when this lease ends. Not together with `ttlMs`. Default: none. */
   readonly leaseId?: LeaseId;
-  /** A key that exists keeps its end or its lease. Not together with the other two. Default false. */
+  /**
+   * An existing key keeps its TTL or lease, as with `KEEPTTL` in Redis. Not together with the other
+   * two. Default false.
+   */
   readonly keepTtl?: boolean;
 }
 
-/** When to write, and for how long. */
+/** The conditions and the TTL of `set`. */
 export interface SetOptions extends WriteOptions, ExpiryOptions {
   /** Sets the key only if it does not exist. */
   readonly ifAbsent?: boolean;
@@ -129,22 +139,22 @@ export interface SetOptions extends WriteOptions, ExpiryOptions {
   readonly ifRevision?: number;
 }
 
-/** When to delete. */
+/** The condition of `delete`. */
 export interface DeleteOptions extends WriteOptions {
   /** Deletes the key only if this is its revision. Not for a range. */
   readonly ifRevision?: number;
 }
 
-/** How long a new counter stays. */
+/** The TTL of a new counter. */
 export interface IncrementOptions extends WriteOptions {
   /**
-   * If the call creates the key, it is deleted after this time. A key that exists keeps the end
-   * that it has, or stays without one. Whole ms > 0.
+   * The TTL, if the call creates the key. An existing key keeps its TTL, or stays without one.
+   * Whole ms > 0.
    */
   readonly ttlMs?: number;
 }
 
-/** Where a watch begins, and what ends it. */
+/** The options of `watch`. */
 export interface WatchOptions {
   /**
    * The watch yields the changes after this revision. Without it, the watch yields every change
@@ -152,20 +162,24 @@ export interface WatchOptions {
    * It fails with `RAFT_INVALID_OPTION` if the store has not reached this revision.
    */
   readonly since?: number;
-  /** Asks only this node. The watch is silent while the node is cut off. Default: the leader. */
+  /**
+   * Watches only through this node. No changes arrive while it is partitioned. Default: the leader.
+   */
   readonly node?: NodeId;
-  /** Ends the watch with the reason of the signal. */
+  /** Aborts the watch with the reason of the signal. */
   readonly signal?: AbortSignal;
 }
 
 /** The options of `lease` and `lock`. */
 export interface LeaseOptions extends CallOptions, ReserveOptions {
-  /** How long the lease may outlive its thread, or its process. Whole ms > 0, default 10,000. */
+  /**
+   * The TTL: how long the lease may outlive its thread or process. Whole ms > 0, default 10,000.
+   */
   readonly ttlMs?: number;
 }
 
-/** Which holder to end. */
+/** The condition of `breakLock`. */
 export interface BreakLockOptions extends CallOptions {
-  /** Ends the holder only if it has this token. Default: whoever holds the lock. */
+  /** Breaks the lock only if its holder has this fencing token. Default: whoever holds the lock. */
   readonly token?: number;
 }

@@ -40,8 +40,8 @@ export type Key = string | Uint8Array;
 /**
  * The keys that begin with a prefix, that lie within bounds, or both. `{ prefix: '' }` is all keys.
  *
- * A bound that is `undefined` is refused. Only `entries`, `keys` and `count` ignore it, and only
- * beside a prefix: the first page of a list has no cursor.
+ * A bound that is `undefined` is refused. With a prefix, `entries`, `keys` and `count` ignore it
+ * instead, so that the first page needs no cursor.
  */
 export type KeyRange =
   | {
@@ -143,9 +143,11 @@ export interface Atomic<V = Value> {
   commit(options?: CommitOptions): Promise<AtomicResult>;
 }
 
-/** The view of the store within one run of a transaction. */
+/** The store as one attempt of a transaction sees it. */
 export interface Transaction<V = Value> {
-  /** Reads a key. All reads of one run see the same revision, and the run's earlier writes. */
+  /**
+   * Reads a key. All reads of one attempt see the same revision, and the attempt's earlier writes.
+   */
   get<T = V>(key: Key): Promise<T | undefined>;
   /** Reads several keys, as `get` does. Resolves to their values, in the order of the keys. */
   getMany<T = V>(keys: Iterable<Key>): Promise<(T | undefined)[]>;
@@ -176,12 +178,13 @@ export interface RevisionChanges<T = Value> {
 /**
  * A replicated map from keys to values.
  *
- * Keys have up to 1,024 bytes. docs/guide/values.md says what a value may be. It has at most
- * 1,000 levels and `valueBytesMax` encoded bytes. Values are encoded within the call, so later
+ * Keys have up to 1,024 bytes. docs/guide/values.md says what a value may be. It has at most 1,000
+ * levels of nesting and `valueBytesMax` encoded bytes. Values are encoded within the call, so later
  * changes to them do not matter. A `Buffer` comes back as a `Uint8Array`.
  *
- * One revision counts the changes of the whole store. A write takes one revision, however many keys
- * it changes. Reads, and writes that change nothing, take none. A `lock` takes one as its token.
+ * The revision is one counter for the whole store, as in etcd. A write takes one revision, however
+ * many keys it changes. Reads, and writes that change nothing, take none. A `lock` takes one as its
+ * token.
  *
  * Every call can reject with these codes; a call with a wrong argument changes nothing:
  *
@@ -191,27 +194,27 @@ export interface RevisionChanges<T = Value> {
  * - `RAFT_LEASE_ENDED`: the lease or the lock that the call names has ended;
  * - `RAFT_OVERLOADED`: too many calls or bytes are in flight, or the store is full;
  * - `RAFT_TIMEOUT`: not answered within `timeoutMs`; the message tells what was tried, and the
- *   cause what the last node said (`RAFT_NO_LEADER` when there is no leader or no quorum);
+ *   cause what the last node said (`RAFT_NO_LEADER` without a leader or quorum);
  * - `RAFT_LOG_FULL`: the leader's log had no room for it within `timeoutMs`;
  * - `RAFT_NO_QUORUM`: so many nodes have failed permanently that no majority comes back by itself;
  * - `RAFT_NODE_DOWN`: the node that the call was for is down, or died with it;
  * - `RAFT_SESSION_EXPIRED`: the client's session expired while a write was pending;
  * - `RAFT_STOPPED`: the store is closed.
  *
- * Calls of one tick are sent as a batch, so many calls at once cost little more than one. One
- * client's writes to one key happen in the order of the calls (docs/guide/outcomes.md). Other
- * concurrent calls may take effect in either order.
+ * Calls made in the same event loop tick are sent as a batch, so many calls at once cost little
+ * more than one. One client's writes to one key happen in the order of the calls
+ * (docs/guide/outcomes.md). Other concurrent calls may take effect in either order.
  */
 export interface Store<V = Value> extends AsyncDisposable {
   /** Reads a key; resolves to `undefined` if it does not exist. Linearizable by default. */
   get<T = V>(key: Key, options?: ReadOptions): Promise<T | undefined>;
 
   /**
-   * Reads a key at once, from any thread, without a promise. Linearizable, as `get` is.
+   * Reads a key synchronously, from any thread. Linearizable, as `get` is.
    *
    * It never blocks, and never returns an old value. Throws `RAFT_TRY_GET` if it cannot answer now:
-   * `get` will. An etcd in other processes cannot be read this way: there it always throws. It may
-   * return an expired key until that is deleted, for at most half a second.
+   * `get` will. On etcd it always throws. It may return an expired key until that is deleted, for
+   * at most half a second.
    */
   peek<T = V>(key: Key): T | undefined;
 
@@ -248,7 +251,7 @@ export interface Store<V = Value> extends AsyncDisposable {
    */
   set(key: Key, value: V, options?: SetOptions): Promise<SetResult>;
 
-  /** Deletes a key or a range, which may have no keys. `{}` is deprecated: use `{ prefix: '' }`. */
+  /** Deletes a key or a range, which may be empty. `{}` is deprecated: use `{ prefix: '' }`. */
   delete(target: Key | KeyRange, options?: DeleteOptions): Promise<DeleteResult>;
 
   /**
@@ -258,12 +261,12 @@ export interface Store<V = Value> extends AsyncDisposable {
   increment(key: Key, by?: number, options?: IncrementOptions): Promise<number>;
 
   /**
-   * Sets a key if it has the `expected` value. `undefined` stands for a key that does not exist: as
-   * `expected` it requires this, and as `value` it deletes the key.
+   * Compare-and-swap: sets a key if it has the `expected` value. `undefined` stands for a key that
+   * does not exist: as `expected` it requires this, and as `value` it deletes the key.
    *
    * Values are compared as encoded; docs/guide/values.md says which ones are equal. `set` with
-   * `ifRevision` compares without the value. As with `set`, the key loses its TTL, unless the
-   * options give or keep one.
+   * `ifRevision` compares without the value. Like `set`, it removes the key's TTL, unless you pass
+   * `ttlMs` or `keepTtl`.
    */
   cas(
     key: Key,
@@ -273,8 +276,8 @@ export interface Store<V = Value> extends AsyncDisposable {
   ): Promise<CasResult>;
 
   /**
-   * Sets several keys at once, in one revision. If a key is there twice, its last value counts. All
-   * entries must fit into one log entry (`RAFT_VALUE_TOO_LARGE`).
+   * Sets several keys atomically, in one revision. If a key is listed twice, its last value wins.
+   * All entries must fit into one log entry (`RAFT_VALUE_TOO_LARGE`).
    */
   setMany(
     entries: Iterable<readonly [key: Key, value: V]>,
@@ -282,7 +285,7 @@ export interface Store<V = Value> extends AsyncDisposable {
   ): Promise<SetResult>;
 
   /**
-   * Begins a write of several keys that depends on their revisions.
+   * Begins an atomic write of several keys, with conditions on their revisions.
    *
    * @example
    * const ann = await store.entry('ann');
@@ -292,14 +295,12 @@ export interface Store<V = Value> extends AsyncDisposable {
   atomic(): Atomic<V>;
 
   /**
-   * Runs code that reads and writes, as if nobody else used the store meanwhile. Resolves to what
-   * the code returns.
+   * Runs a function as a serializable, optimistic transaction, and resolves to its result.
    *
-   * The writes are committed together, unless something that the code has read has changed: then
-   * the code runs again. So it should do nothing that cannot be repeated. If it throws, nothing is
-   * written. Transactions of one client that touch the same keys wait for each other. Rejects with
-   * `RAFT_TIMEOUT` if it does not succeed in time, and with `RAFT_INVALID_OPTION` if the code
-   * begins another transaction of this store.
+   * The writes commit together. If something that the function has read has changed, it runs again,
+   * so it should have no other side effects. If it throws, nothing is written. Transactions of one
+   * client that touch the same keys wait for each other. Rejects with `RAFT_TIMEOUT` if it does not
+   * succeed in time, and with `RAFT_INVALID_OPTION` for a nested transaction on this store.
    *
    * @example
    * await store.transaction(async (tx) => {
@@ -329,16 +330,16 @@ export interface Store<V = Value> extends AsyncDisposable {
   ): AsyncIterableIterator<RevisionChanges<T>>;
 
   /**
-   * Opens a lease. Keys that are set with its id are deleted when it ends. The store renews it as
-   * long as its thread lives. In a cluster, it outlasts a thread that is blocked. On etcd, it ends
-   * if its thread is blocked for `ttlMs`.
+   * Opens a lease. Keys that are set with its id are deleted when it ends. It is kept alive
+   * automatically as long as its thread lives. In a cluster it survives a blocked event loop. On
+   * etcd it expires if the thread is blocked for `ttlMs`.
    */
   lease(options?: LeaseOptions): Promise<Lease>;
 
   /**
-   * Takes a lock, and waits for it in a fair order. It excludes all other holders of the same name,
-   * until it is released or its thread ends. Rejects with `RAFT_TIMEOUT` only if `timeoutMs` is
-   * given. A lock has nothing to do with a key of the same name.
+   * Acquires an exclusive lock; waiters get it in FIFO order. It is held until it is released or
+   * its thread ends. Rejects with `RAFT_TIMEOUT` only if `timeoutMs` is given. Lock names are
+   * separate from keys.
    *
    * @example
    * await using lock = await store.lock('report');
@@ -346,7 +347,7 @@ export interface Store<V = Value> extends AsyncDisposable {
    */
   lock(name: string, options?: LeaseOptions): Promise<Lock>;
 
-  /** Lists the held locks by name. Above 2,000 locks, the list is not of one moment. */
+  /** Lists the held locks by name. Above 2,000 locks, the list is not a consistent snapshot. */
   locks(options?: CallOptions): Promise<LockInfo[]>;
 
   /**

@@ -7,7 +7,10 @@ import type { ReadOptions, SubmitResult, Value, WriteOptions } from '../api/stor
  * `cluster.client` is the one on the thread of the cluster.
  */
 export interface Client<V = Value> extends BalsaStore<V> {
-  /** Its name in faults: the `id` that `connect` got, or `c` and a number. Handles share it. */
+  /**
+   * Its name as a target of faults: the `id` that `connect` got, or `c` and a number. Handles share
+   * it.
+   */
   readonly id: string;
   /** Whether every call is refused. */
   readonly isClosed: boolean;
@@ -26,9 +29,9 @@ export interface Client<V = Value> extends BalsaStore<V> {
    * `RAFT_WRONG_MACHINE` if the cluster has none of that name.
    */
   machine(name: string): MachineClient;
-  /** Sends a command to the machine of the option `stateMachine`; see `MachineClient`. */
+  /** Sends a command to the machine of the option `stateMachine`. */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
-  /** Asks the machine of the option `stateMachine`. */
+  /** Queries the machine of the option `stateMachine`. */
   query(question: Value, options?: ReadOptions): Promise<Value>;
   /** @deprecated Use `close`. */
   stop(): void;
@@ -49,13 +52,13 @@ export interface MachineClient {
    */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
   /**
-   * Asks the machine; linearizable by default, as `get` is. Rejects as `get` does, and with
+   * Queries the machine; linearizable by default, as `get` is. Rejects as `get` does, and with
    * `RAFT_MACHINE_FAILED` if the machine threw or if its answer cannot be encoded.
    */
   query(question: Value, options?: ReadOptions): Promise<Value>;
 }
 
-/** Since the client was opened. */
+/** The counters of a client since it was opened. */
 export interface ClientCounters {
   /** Calls that are not settled. */
   readonly pendingCalls: number;
@@ -65,10 +68,10 @@ export interface ClientCounters {
   readonly attempts: number;
   /** Attempts that still need an answer. */
   readonly awaited: number;
-  /** Times that a batch found its ring full. */
+  /** How often a batch found its ring buffer full. */
   readonly blocked: number;
   /** Attempts that a node refused. */
   readonly refusals: number;
-  /** Attempts that nobody answered in time. */
+  /** Attempts that timed out without an answer. */
   readonly silences: number;
 }

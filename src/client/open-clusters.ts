@@ -34,16 +34,18 @@ export interface ConnectOptions extends WaitOptions {
   /** The `name` that `createCluster` got. Default: the only cluster of the process. */
   readonly name?: string;
   /**
-   * Opens a separate client, which faults know by this name: `cluster.isolate('worker')`. It has 1
-   * to 100 characters, and is not that of a node, a role or an open client. Default: a handle to
-   * the client of this thread, whose id is `c` and a number.
+   * Opens a separate client with this name, so that faults can target it:
+   * `cluster.isolate('worker')`. It has 1 to 100 characters, and is not that of a node, a role or
+   * an open client. Default: a handle to the client of this thread, whose id is `c` and a number.
    */
   readonly id?: string;
   /** As in `openStore`. It needs a separate client if it differs. Default: as the cluster has it. */
   readonly retry?: boolean;
 }
 
-/** Opens a client that faults know by `options.id`. Rejects as `connect(port)` does. */
+/**
+ * Opens a client named `options.id`, so that faults can target it. Rejects as `connect(port)` does.
+ */
 export function connect<V = Value>(
   port: ClientPort,
   options: Pick<ConnectOptions, 'id' | 'retry'>,

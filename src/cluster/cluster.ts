@@ -100,11 +100,14 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   readonly locks: Client['locks'] = this.#method('locks');
   readonly breakLock: Client['breakLock'] = this.#method('breakLock');
   readonly compact: Client['compact'] = this.#method('compact');
-  /** A custom state machine of the cluster, by its name in `createCluster({ machines })`. */
+  /**
+   * A custom state machine, by its name in `createCluster({ machines })`. Throws
+   * `RAFT_WRONG_MACHINE` if the cluster has none of that name.
+   */
   readonly machine: Client['machine'] = this.#method('machine');
   /** Sends a command to the machine of the option `stateMachine`. */
   readonly submit: Client['submit'] = this.#method('submit');
-  /** Asks the machine of the option `stateMachine`. */
+  /** Queries the machine of the option `stateMachine`. */
   readonly query: Client['query'] = this.#method('query');
 
   /** The client on the thread that created the cluster. */
@@ -122,7 +125,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   // ── observation ──
 
-  /** The options that the cluster runs with. Its random choices repeat with the seed among them. */
+  /** The options that the cluster runs with. Their `seed` reproduces its random choices. */
   get options(): ResolvedOptions {
     return this.#assembly.options;
   }
@@ -152,7 +155,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#observer.traffic();
   }
 
-  /** All counters. Nodes that do not answer at once have none of their own in the result. */
+  /** All counters. A node that does not answer at once lacks those that only it knows. */
   metrics(): Promise<ClusterMetrics> {
     return this.#observer.metrics();
   }
@@ -167,18 +170,14 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#observer.describe();
   }
 
-  /**
-   * Asks a node for the digest of its state, between two of its turns. Rejects with
-   * `RAFT_NODE_DOWN`.
-   */
+  /** Asks a node for a hash of its state. Rejects with `RAFT_NODE_DOWN`. */
   inspect(node: NodeId, options: WaitOptions = {}): Promise<Inspection> {
     return this.#observer.inspect(node, options);
   }
 
   /**
-   * The leases that a node knows, each with the ms until it ends. A lease whose thread lives has
-   * its whole time. Keys with the same deadline count as one lease.
-   * Rejects with `RAFT_NODE_DOWN`.
+   * The leases that a node knows, each with its remaining TTL in ms. A lease whose thread lives has
+   * its full TTL. Keys with the same deadline count as one lease. Rejects with `RAFT_NODE_DOWN`.
    */
   leases(node: NodeId, options: WaitOptions = {}): Promise<ReadonlyMap<LeaseId, number>> {
     return this.#observer.leases(node, options);
@@ -190,7 +189,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   log(
     node: NodeId,
     options: WaitOptions & {
-      /** The most entries. 1 to 1,000, default 20. */
+      /** The maximum number of entries. 1 to 1,000, default 20. */
       readonly entriesMax?: number;
     } = {},
   ): Promise<LogTail> {
@@ -198,9 +197,9 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * How long the turns of a node were since the last call. The first call starts the measurement,
-   * whose timer then wakes the thread of the node every ms.
-   * Rejects with `RAFT_NODE_DOWN`.
+   * How long the turns of a node took since the last call. A turn is one uninterrupted batch of
+   * work. The first call starts the measurement, whose timer then wakes the thread of the node
+   * every ms. Rejects with `RAFT_NODE_DOWN`.
    */
   turns(node: NodeId, options: WaitOptions = {}): Promise<TurnReport> {
     return this.#observer.turns(node, options);
@@ -252,10 +251,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * acknowledged before the call. `createCluster({ restoreFrom })` begins a new cluster of any size
    * with it.
    *
-   * The file gets its name once it is complete and durable, and replaces an older file of that
-   * name. Resolves to the last entry that it contains. Rejects with `RAFT_STORAGE_FAILED` if it
-   * cannot be written. No partial file remains. Can also reject with `RAFT_INVALID_OPTION`, or as
-   * a read does.
+   * The file appears atomically once it is complete and durable, and replaces an older one.
+   * Resolves to the last entry that it contains. Rejects with `RAFT_STORAGE_FAILED` if it cannot be
+   * written. No partial file remains. Can also reject with `RAFT_INVALID_OPTION`, or as a read
+   * does.
    */
   exportSnapshot(path: string, options: BackupOptions = {}): Promise<ExportedSnapshot> {
     const waitForLeader = (limit: WaitOptions): Promise<NodeId> => this.waitForLeader(limit);
@@ -285,30 +284,30 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * Starts a new node, and resolves to its name when it has caught up and votes. A `learner` does
    * not have to catch up. The default name is `n` and the next number.
    *
-   * Every change of members that fails is `rejected` or `unknown`, as a write is. It rejects with
-   * `RAFT_CHANGE_IN_PROGRESS` beside another one, with `RAFT_NO_QUORUM` if the old or the new
+   * A failed membership change has the outcome `rejected` or `unknown`, like a write. It rejects
+   * with `RAFT_CHANGE_IN_PROGRESS` during another one, with `RAFT_NO_QUORUM` if the old or the new
    * voters have no majority, with `RAFT_INVALID_OPTION`, and as `ChangeLimit` says.
    */
   addNode(name?: string, options?: AddNodeOptions): Promise<NodeId> {
     return this.#changes.addNode(name, options);
   }
 
-  /** Gives a learner the vote, once it has caught up. Rejects as `addNode` does. */
+  /** Promotes a learner to a voter, once it has caught up. Rejects as `addNode` does. */
   promoteNode(name: NodeId, options?: ChangeLimit): Promise<void> {
     return this.#changes.promoteNode(name, options);
   }
 
   /**
-   * Removes these nodes for good, deletes their data, and resolves to their names. A leader hands
-   * over first. Rejects with `RAFT_UNKNOWN_NODE`, and as `addNode` does.
+   * Removes these nodes permanently, deletes their data, and resolves to their names. A leader
+   * hands over first. Rejects with `RAFT_UNKNOWN_NODE`, and as `addNode` does.
    */
   removeNode(who: Selector, options?: ChangeLimit): Promise<NodeId[]> {
     return this.#changes.removeNode(who, options);
   }
 
   /**
-   * Puts a new node in the place of one node, which may be down or have lost its disk. Resolves to
-   * the new name. Rejects as `removeNode` does.
+   * Replaces one node by a new one. The old node may be down or have lost its disk. Resolves to the
+   * new name. Rejects as `removeNode` does.
    */
   replaceNode(who: Selector, options?: ReplaceNodeOptions): Promise<NodeId> {
     return this.#changes.replaceNode(who, options);
@@ -325,7 +324,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   // ── leadership and faults ──
 
   /**
-   * Hands leadership over and resolves when `to` leads. Rejects with `RAFT_UNKNOWN_NODE`, and as
+   * Transfers leadership, and resolves when `to` leads. Rejects with `RAFT_UNKNOWN_NODE`, and as
    * `WaitOptions` say.
    */
   transferLeadership(to: NodeId, options: WaitOptions = {}): Promise<void> {
@@ -334,8 +333,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Ends the threads of these nodes at any instruction, and resolves to the names of the nodes when
-   * the threads are gone.
+   * Kills the threads of these nodes at any instruction, and resolves to the names of the nodes
+   * when the threads are gone.
    *
    * If `who` needs a leader during an election, `crash`, `restart`, `pause` and `disk` wait for it.
    * They reject with `RAFT_NO_LEADER` if none can be elected, or after `requestTimeoutMs`.
@@ -355,13 +354,13 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Stops these nodes as SIGSTOP would, and resolves when they stand still. Their messages wait.
+   * Pauses these nodes as SIGSTOP would, and resolves when they have stopped. Their messages wait.
    */
   pause(who: Selector): Promise<NodeId[]> {
     return this.#nodeFaults.pause(who);
   }
 
-  /** Lets paused nodes go on, and returns the names of the selected nodes. */
+  /** Resumes paused nodes, and returns the names of the selected nodes. */
   resume(who: Selector): NodeId[] {
     return this.#nodeFaults.resume(who);
   }
@@ -392,8 +391,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Ends all leases and locks of a client, and its waits for locks. Resolves when the nodes have
-   * ended them. The client learns it by itself. Rejects with `RAFT_UNKNOWN_NODE`, and as
+   * Revokes all leases and locks of a client, and cancels its waits for locks. Resolves when the
+   * nodes have done so. The client finds out by itself. Rejects with `RAFT_UNKNOWN_NODE`, and as
    * `WaitOptions` say; after a timeout they still end as soon as there is a leader.
    */
   endLeases(client: Client | string, options: WaitOptions = {}): Promise<void> {
@@ -403,8 +402,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   /**
    * Shows the cluster in slow motion, until the result is disposed: each message between two nodes
    * takes `hopMs`, from 0 to 60,000. All clocks of the cluster run slower, too, also those of its
-   * clients. So the leader stays, and time limits and leases last longer. Another call replaces
-   * this one. `heal` does not end it.
+   * clients. So the leader stays, and timeouts and leases last longer. Another call replaces this
+   * one. `heal` does not end it.
    */
   slowMotion(options: SlowMotionOptions): Disposable {
     this.#assembly.assertOpen();
@@ -433,7 +432,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   }
 
   /**
-   * Hands a message that was written by hand to a node, past every rule and partition. It may break
+   * Delivers a handcrafted message to a node, bypassing every rule and partition. It may break
    * guarantees that hold between honest nodes. Returns false, and does nothing, for a type that
    * nodes do not know and for a node that is down. Throws `RAFT_INVALID_OPTION` for invalid fields,
    * `RAFT_UNKNOWN_NODE`, and `RAFT_OVERLOADED` when the node's mailbox is full.

@@ -31,7 +31,7 @@ import type { MemoryLimit } from './memory-limit.js';
 
 export type { SyncPolicy };
 
-/** The range of `electionTimeout`, in ms. Both ends are possible values. */
+/** The range of `electionTimeout`, in ms. Both bounds are inclusive. */
 export interface TimeoutRange {
   /** The shortest time. At least two heartbeats. Default 150 ms. */
   readonly minMs: number;
@@ -39,9 +39,7 @@ export interface TimeoutRange {
   readonly maxMs: number;
 }
 
-/**
- * How often a node's thread may die before the cluster gives it up (OTP's intensity and period).
- */
+/** How often a node's thread may die before it is no longer restarted, as in OTP. */
 export interface RestartOptions {
   /** Deaths within `periodMs` that lead to a restart. Whole number >= 0, default 100. */
   readonly intensity?: number;
@@ -69,8 +67,8 @@ export interface ClusterOptions {
   /** Whether the nodes start at once. Otherwise each is down until `restart`. Default true. */
   readonly autostart?: boolean;
   /**
-   * How long a follower waits for a leader before it campaigns. Each wait is drawn anew from this
-   * range (§5.2). Default: 150 to 300 ms.
+   * How long a follower waits for a leader before it campaigns. Each timeout is picked at random
+   * from this range (§5.2). Default: 150 to 300 ms.
    */
   readonly electionTimeout?: Partial<TimeoutRange>;
   /** Time between heartbeats of an idle leader. Whole ms >= 10, default 50. */
@@ -91,15 +89,15 @@ export interface ClusterOptions {
    * reads for this much less time. Whole ms >= 0, default 20.
    */
   readonly leaseDriftMs?: number;
-  /** Time limit of a call that states no `timeoutMs`. Whole ms > 0, default 5,000. */
+  /** The timeout of a call without `timeoutMs`. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /**
-   * Calls outlast passing faults, such as an election or a takeover, and are done exactly once.
-   * Only their own `signal` or `timeoutMs` ends them. A burst above `outstandingMax` waits. Default
-   * false.
+   * Retries calls through transient faults, such as an election or a takeover. Each takes effect
+   * exactly once. Only their own `signal` or `timeoutMs` ends them. A burst above `outstandingMax`
+   * waits. Default false.
    */
   readonly retry?: boolean;
-  /** Operations that one client may have under way. 1 to 1,048,576, default 65,536. */
+  /** Operations that one client may have in flight. 1 to 1,048,576, default 65,536. */
   readonly outstandingMax?: number;
   /**
    * Encoded bytes of the writes that one client may have in flight. Further ones reject with
@@ -109,11 +107,11 @@ export interface ClusterOptions {
   readonly outstandingBytesMax?: number;
   /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */
   readonly watchesMax?: number;
-  /** Sessions of clients that the nodes remember. 1 to 1,000,000, default 10,000. */
+  /** Client sessions that the nodes keep. 1 to 1,000,000, default 10,000. */
   readonly sessionsMax?: number;
-  /** The longest value, encoded, in bytes. 64 to half of `entryBytesMax`; default 512 KiB. */
+  /** The maximum encoded size of a value. 64 bytes to half of `entryBytesMax`; default 512 KiB. */
   readonly valueBytesMax?: number;
-  /** The longest payload of a log entry, in bytes. 4 KiB to 16 MiB, default 1 MiB. */
+  /** The maximum payload of a log entry, in bytes. 4 KiB to 16 MiB, default 1 MiB. */
   readonly entryBytesMax?: number;
   /**
    * Log bytes that one node may hold. Default: 256 MiB; with a `dataDir`, twice the size of its
@@ -124,41 +122,41 @@ export interface ClusterOptions {
    */
   readonly logBytesMax?: number;
   /**
-   * Log bytes after which a node saves its state and trims its log. Default 16 MiB. A large state
+   * Log bytes after which a node takes a snapshot and trims its log. Default 16 MiB. A large state
    * on disk is saved less often, and one in memory more often. If you do not set it, a small state
    * is saved sooner, so that a start has little to replay.
    */
   readonly checkpointBytes?: number;
   /**
-   * This option limits the size of the store. Keys, values, leases, locks and custom state machines
-   * count, and each key adds 32 bytes. You can set 4 KiB to 2 GiB. Keys and values can use at most
-   * 1.75 GiB, which is also the default. A container or `ulimit -v` can lower that default. In a
-   * container, keys then count what they take in memory. The store takes memory only as it grows.
+   * The size limit of the store. Keys, values, leases, locks and custom state machines count, and
+   * each key adds 32 bytes. 4 KiB to 2 GiB. Keys and values can use at most 1.75 GiB, which is also
+   * the default. A container or `ulimit -v` can lower that default. In a container, keys then count
+   * what they take in memory. The store takes memory only as it grows.
    *
-   * A full store refuses writes that add data with `RAFT_OVERLOADED`. All else goes on. The limit
-   * may differ at each start, and may be less than the store has.
+   * A full store refuses writes that add data with `RAFT_OVERLOADED`. All other calls still work.
+   * The limit may differ at each start, and may be less than the store has.
    */
   readonly storeBytesMax?: number;
   /** @deprecated Use `storeBytesMax`, whose default this sets. */
   readonly snapshotBytesMax?: number;
   /**
-   * Bytes of recent changes that each node always remembers, for watches and reads of the past.
-   * 0 to 256 MiB, default 4 MiB.
+   * Bytes of history that each node always keeps, for watches and reads at a revision. 0 to 256
+   * MiB, default 4 MiB.
    */
   readonly historyBytes?: number;
   /**
-   * Bytes of changes that each node remembers at most for a watch or a scan that lags. A reader
-   * that lags further gets `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 256 MiB.
-   * A container's memory limit lowers the default.
+   * The most bytes of history that each node keeps for a watch or a scan that lags. A reader that
+   * lags further gets `RAFT_COMPACTED`. From `historyBytes` to 512 MiB, default 256 MiB. A
+   * container's memory limit lowers the default.
    */
   readonly historyBytesMax?: number;
   /**
    * Where the nodes keep their data. One directory, in which each node gets its own; or a directory
-   * for each node by its name, so that they can be on different disks. Missing ones are made. A
+   * for each node by its name, so that they can be on different disks. Missing ones are created. A
    * relative path starts at the current working directory, even if the process changes it later.
    *
-   * Default: none. Without it, the nodes keep their data in memory, and it ends with the process.
-   * See `docs/operations/durability.md`.
+   * Default: none. Without it, the nodes keep their data in memory, and lose it when the process
+   * exits. See `docs/operations/durability.md`.
    */
   readonly dataDir?: string | Readonly<Record<string, string>>;
   /**
@@ -167,26 +165,26 @@ export interface ClusterOptions {
    */
   readonly restoreFrom?: string;
   /**
-   * When a node waits for its disk: `always` (default) before it answers; `interval` and `none`
-   * may lose acknowledged writes when the power of a majority fails at once.
+   * When a node calls fsync: `always` (default) before it answers; `interval` and `none` may lose
+   * acknowledged writes when the power of a majority fails at once.
    */
   readonly syncPolicy?: SyncPolicy;
   /**
-   * How often a node waits for its disk with the `syncPolicy` `interval`. Whole ms from 1 to
-   * 60,000, default 100.
+   * The time between two fsyncs with the `syncPolicy` `interval`. Whole ms from 1 to 60,000,
+   * default 100.
    */
   readonly syncIntervalMs?: number;
-  /** Seeds election timeouts, back-off and the network's draws. Default: a random one. */
+  /** Seeds election timeouts, backoff and random network faults. Default: a random one. */
   readonly seed?: number;
   /** How often a node that dies is restarted. */
   readonly restart?: RestartOptions;
   /**
-   * A directory in which each incarnation of a node leaves a log of all its input. The
-   * command `balsa sim playback` plays it back. This costs a write for every turn of a node, and
-   * works for key-value stores in memory only. Default: no input logs.
+   * A directory in which each node records all its input, one log for each start. The command
+   * `balsa sim playback` plays it back. This costs a write for every turn of a node, and works for
+   * key-value stores in memory only. Default: no input logs.
    */
   readonly recordTo?: string;
-  /** Time that a node's thread may take to start. Whole ms > 0, default 30,000. */
+  /** The startup timeout of a node's thread. Whole ms > 0, default 30,000. */
   readonly startTimeoutMs?: number;
   /**
    * Custom state machines beside the store, in the same log. Each has a name in the cluster, and
@@ -202,7 +200,7 @@ export interface ClusterOptions {
    * is the default, and another one is refused.
    */
   readonly codec?: CodecName;
-  /** A session of a client ends after this time without a write. Default: a day. */
+  /** A client session expires after this time without a write. Default: a day. */
   readonly sessionTtlMs?: number;
   /**
    * How often the nodes compare their states while clients write, in ms. A node that differs from
@@ -213,8 +211,8 @@ export interface ClusterOptions {
   /**
    * Number of worker threads for the nodes, 0 to `size`. If there are fewer threads than nodes,
    * nodes share them. Single calls are quicker with `1`. They are quickest with `0`: the nodes run
-   * on the thread of the caller, and stand still while it is busy. docs/guide/cluster.md says
-   * which to choose. Default: one thread for each node.
+   * on the thread of the caller, and are blocked while it is busy. docs/guide/cluster.md says which
+   * to choose. Default: one thread for each node.
    */
   readonly threads?: number;
   /**
@@ -228,7 +226,7 @@ export interface ClusterOptions {
 interface ChangedOptions {
   /** The name by which other threads find the cluster. */
   readonly name: string | undefined;
-  /** Both ends of the election timeout. */
+  /** The minimum and maximum election timeout. */
   readonly electionTimeout: TimeoutRange;
   /** How often a node that dies is restarted. */
   readonly restart: Required<RestartOptions>;
@@ -256,11 +254,11 @@ type CheckedOptions = Required<
 export interface ResolvedOptions extends Omit<CheckedOptions, 'nodes' | 'stateMachine'> {
   /** The names of the nodes at the start. */
   readonly nodes: readonly string[];
-  /** The name of a cluster that is founded now. It is random, whatever the seed. */
+  /** The id that the cluster gets if it is new. It is random, whatever the seed. */
   readonly newClusterId: string;
-  /** The codec of the values, if the caller or the stored data says it. */
+  /** The codec of the values, if the caller or the stored data sets it. */
   readonly statedCodec: CodecName | undefined;
-  /** `logBytesMax`, if the caller says it. Otherwise a log on disk grows with its snapshot. */
+  /** `logBytesMax`, if the caller has set it. Otherwise a log on disk grows with its snapshot. */
   readonly statedLogBytesMax: number | undefined;
   /** @internal `checkpointBytes`, if the caller says it. If not, a small state is saved sooner. */
   readonly statedCheckpointBytes: number | undefined;
@@ -414,7 +412,7 @@ function machineUrls(): Option<Readonly<Record<string, string>>> {
     accept: (machines, name) => {
       if (!isRecord(machines)) return;
       const entries = Object.entries(machines).map(([at, value]) => {
-        if (at === '') throw invalidValue(`${name} name`, at, 'a text that is not empty');
+        if (at === '') throw invalidValue(`${name} name`, at, 'a non-empty string');
         return [at, checkOption(url, `${name}.${at}`, value)] as const;
       });
       return Object.fromEntries(entries);

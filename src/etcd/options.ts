@@ -16,9 +16,9 @@ import {
 
 /** TLS. All files are in the PEM format. */
 export interface EtcdCredentials {
-  /** Who signs the certificates of the members. Default: whom Node.js trusts. */
+  /** The CA certificate that signs those of the members. Default: the CAs that Node.js trusts. */
   readonly rootCertificate?: string | Uint8Array;
-  /** For members that ask for a certificate of the client (`--client-cert-auth`). */
+  /** The client certificate, for members that require one (`--client-cert-auth`). */
   readonly certChain?: string | Uint8Array;
   /** The key of `certChain`. Give both or neither. */
   readonly privateKey?: string | Uint8Array;
@@ -32,24 +32,25 @@ export interface EtcdOptions {
   readonly username?: string;
   /** The password of `username`. Give both or neither. */
   readonly password?: string;
-  /** Stands before all keys in etcd, and is not seen in the store. Default: nothing. */
+  /** A namespace: it is prepended to all keys in etcd, and hidden in the store. */
   readonly prefix?: string;
   /**
-   * How values become bytes. Default `balsa`, which other programs cannot read; they can read
+   * How values are serialized. Default `balsa`, which other programs cannot read; they can read
    * `json` and `bytes`.
    */
   readonly codec?: CodecName;
-  /** Time limit of a call that states none, and of `openStore`. Whole ms > 0, default 5,000. */
+  /** The timeout of `openStore`, and of a call without `timeoutMs`. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /**
-   * Calls outlast passing faults, such as a lost member, and are done exactly once: it turns
-   * `exactlyOnce` on. Only their own `signal` or `timeoutMs` ends them. Default false.
+   * Retries calls through transient faults, such as a lost member. Each takes effect exactly once,
+   * because this turns `exactlyOnce` on. Only their own `signal` or `timeoutMs` ends them. Default
+   * false.
    */
   readonly retry?: boolean;
   /**
-   * Encoded bytes of a value, or of all values of one write, at which the client stops encoding.
-   * etcd does not tell its own limit, `--max-request-bytes`, so set this to the same. 64 to
-   * 256 MiB; default 10 MiB, the most that etcd recommends.
+   * The maximum encoded size of a value, or of all values of one write. etcd does not report its
+   * own limit, `--max-request-bytes`, so set this to the same. 64 to 256 MiB. Default 10 MiB. That
+   * default is the most that etcd recommends.
    */
   readonly valueBytesMax?: number;
   /**
@@ -61,9 +62,9 @@ export interface EtcdOptions {
   /** Watches that one client may have open. 1 to 8,388,608, default 250,000. */
   readonly watchesMax?: number;
   /**
-   * Gives each write an idempotency key, so that it can be repeated without being done twice, and
-   * `error.settle()` can find out what happened. Without one, a write has an unknown outcome if its
-   * member is lost. With one, it takes longer; docs/benchmarks.md has figures. Default false.
+   * Gives each write an idempotency key. Then a retry is safe, and `error.settle()` can find out
+   * what happened. Without one, a write has an unknown outcome if its member is lost. With one, it
+   * takes longer; docs/benchmarks.md has figures. Default false.
    */
   readonly exactlyOnce?: boolean;
   /**
@@ -73,7 +74,7 @@ export interface EtcdOptions {
    */
   readonly separateLocks?: boolean;
   /**
-   * Connects through the HTTP proxy in the variable `grpc_proxy`, `https_proxy` or `http_proxy`,
+   * Connects through an HTTP proxy. It is taken from `grpc_proxy`, `https_proxy` or `http_proxy`,
    * unless `no_proxy` names the host. Default false: the store connects directly.
    */
   readonly httpProxy?: boolean;
@@ -137,7 +138,7 @@ export const etcdOptions: OptionTable<Omit<ResolvedEtcdOptions, 'callBudget'>> =
   username: optional(text('the name of a user')),
   password: ({ username }) => together(username, 'username', text('the password of the user')),
   prefix: {
-    expected: 'a text',
+    expected: 'a string',
     default: '',
     accept: (prefix) => (typeof prefix === 'string' ? prefix : undefined),
   },

@@ -7,17 +7,17 @@
 
 import { group, type Option, text } from '../options/options.js';
 
-/** An ordered pair of ends. */
+/** A one-way link between two endpoints: nodes or clients. */
 export interface Link {
-  /** The end that sends. */
+  /** The sender. */
   readonly source: string;
-  /** The end that receives. */
+  /** The receiver. */
   readonly destination: string;
 }
 
 export const linkOption: Option<Link> = group<Link>({
-  source: text('the id of an end'),
-  destination: text('the id of an end'),
+  source: text('the id of a node or a client'),
+  destination: text('the id of a node or a client'),
 });
 
 /**

@@ -18,9 +18,9 @@ import {
   selectorOption,
 } from './selector.js';
 
-/** A partition by shape and role, as a script or a nemesis says it. */
+/** The shape of a network partition. */
 export type PartitionShape =
-  /** Groups that do not hear each other. One group alone is cut off from all other nodes. */
+  /** Groups that cannot reach each other. One group alone is cut off from all other nodes. */
   | { readonly kind: 'symmetric'; readonly groups: readonly Selector[] }
   /** `to` hears nothing from `from`. The default of each is all other nodes. */
   | { readonly kind: 'one-way'; readonly from?: Selector; readonly to?: Selector }

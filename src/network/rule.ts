@@ -79,22 +79,26 @@ export type Effect =
 /**
  * On which links a rule acts. 'nodes': all links between nodes, so clients are not affected.
  * 'everyone': all links. A list: exactly these links. A direction: all links that lead `from` some
- * ends `to` others.
+ * endpoints `to` others.
  */
 export type Between = 'nodes' | 'everyone' | Direction | readonly Link[];
 
-/** Links by their ends. A cluster refuses a `from` or `to` that is `undefined` or an empty list. */
+/**
+ * Links by their endpoints. A cluster refuses a `from` or `to` that is `undefined` or an empty
+ * list.
+ */
 export interface Direction {
-  /** The ends that send. Default: 'nodes'. */
+  /** The senders. Default: 'nodes'. */
   readonly from?: Ends;
-  /** The ends that receive. Default: 'nodes'. */
+  /** The receivers. Default: 'nodes'. */
   readonly to?: Ends;
   /** Also the links of the opposite direction. Default: false. */
   readonly bothWays?: boolean;
 }
 
 /**
- * Some ends: a group, an id, or a list of ids. If an end has the name of a group, put it in a list.
+ * Endpoints of links: a group, an id, or a list of ids. If an endpoint has the name of a group, put
+ * it in a list.
  */
 export type Ends = 'nodes' | 'clients' | 'everyone' | (string & {}) | readonly string[];
 
@@ -272,7 +276,7 @@ function checkEnd(end: string, participants: Participants): void {
   throw unknownNode(end, [...participants.nodes, ...participants.clients]);
 }
 
-/** Everything that can be wrong with links at once. Each option that is given adds one `Rule`. */
+/** Several faults of links at once. Each option that is given adds one `Rule`. */
 export interface LinkOptions extends Pick<Rule, 'between' | 'kinds' | 'content'> {
   /** The share of frames that is lost. Default: 0. */
   readonly lossRate?: number;

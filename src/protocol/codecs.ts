@@ -34,8 +34,8 @@ export interface Codec {
 }
 
 /**
- * How values become bytes. `balsa` accepts the values of `structuredClone`, and only balsa reads
- * it. `json` keeps what JSON can say. `bytes` stores a `Uint8Array` as it is.
+ * How values are serialized. `balsa` accepts the values of `structuredClone`, and only balsa reads
+ * it. `json` keeps what JSON can represent. `bytes` stores a `Uint8Array` as it is.
  */
 export type CodecName = 'balsa' | 'json' | 'bytes';
 

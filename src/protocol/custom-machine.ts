@@ -41,10 +41,9 @@ export interface Machine {
   /**
    * Changes the state and returns the result of the command, which `submit` resolves to.
    *
-   * It is called once for each command, even if the client had to repeat it. `index` is that of the
-   * log entry; commands that travelled together have the same one. Commands and results are values
-   * like those of the store. A result has at most 4,096 encoded bytes, because the nodes keep it
-   * for repeats.
+   * It is called once for each command, even if the client had to resend it. `index` is that of the
+   * log entry; commands of one batch have the same one. Commands and results are values like those
+   * of the store. A result has at most 4,096 encoded bytes, because the nodes keep it for retries.
    *
    * If a command cannot be done, say so in the result. An error that is thrown here rejects
    * `submit` with `RAFT_MACHINE_FAILED`. It must leave the state as it was, on every node alike.
@@ -88,7 +87,7 @@ export interface MachineContext {
   readonly nowMs: number;
   /** The version of the machine when the command was submitted, if it had one. */
   readonly version?: string | undefined;
-  /** A random number from 0 up to 1, another one at each call. */
+  /** A deterministic replacement for `Math.random()`. */
   random(): number;
 }
 

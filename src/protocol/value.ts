@@ -30,7 +30,7 @@ import { readStructured } from './encoding/structured-reader.js';
 import { StructuredWriter } from './encoding/structured-writer.js';
 import { isWellFormed, readLatin1, readUtf8, readUtf16, writeUtf8, writeUtf16 } from './text.js';
 
-/** Any value that `structuredClone` accepts, except objects of the platform, such as a Blob. */
+/** Any value that `structuredClone` accepts, except platform objects such as a Blob. */
 export type Value = unknown;
 
 /** A value in bytes that somebody else has encoded. They are stored as they are. */

@@ -12,9 +12,9 @@ export interface QueueOptions {
 export interface JobOptions {
   /** Due jobs with a higher priority start first. It may be negative. */
   readonly priority?: number;
-  /** The job is failed after so many attempts. */
+  /** The job fails permanently after this many attempts. */
   readonly attemptsMax?: number;
-  /** The pause before the second attempt. It doubles up to a day, and gets up to 50 % of jitter. */
+  /** The delay before the first retry. It doubles up to a day, and gets up to 50 % of jitter. */
   readonly backoffMs?: number;
   /** An attempt fails with `RAFT_TIMEOUT` after this time. */
   readonly timeoutMs?: number;
@@ -30,7 +30,7 @@ export interface AddManyOptions extends JobOptions {
 
 /** The options of `add`. */
 export interface AddOptions extends AddManyOptions {
-  /** No job is added while one with this id exists, in any state. Up to 256 bytes. */
+  /** Deduplicates: no job is added while one with this id exists, in any state. Up to 256 bytes. */
   readonly id?: string;
 }
 
@@ -60,9 +60,9 @@ export interface ScheduleOptions<T = Value> extends JobOptions {
 
 /** Which page of jobs to read. */
 export interface PageOptions {
-  /** The most jobs of the page. */
+  /** The page size. */
   readonly limit?: number;
-  /** The `next` of the page before. */
+  /** The cursor: `next` of the previous page. */
   readonly after?: string | undefined;
 }
 
@@ -92,7 +92,7 @@ export interface Job<T = Value> {
   readonly addedAt: number;
   /** The name of the schedule that has added the job, if one has. */
   readonly schedule: string | undefined;
-  /** Aborted when the job is lost or out of time, or when `close` gives up waiting for it. */
+  /** Aborted when the job is lost or times out, or when `close` stops waiting for it. */
   readonly signal: AbortSignal;
   /**
    * Runs a transaction that also completes the job, and resolves to what the code returns. It
@@ -109,7 +109,7 @@ export type JobHandler<T = Value> = (job: Job<T>) => unknown;
 export interface WorkerEvents<T = Value> {
   /** A call of the store has failed, or jobs were lost. Without a listener, it is a warning. */
   error: [error: Error & { readonly code?: string }];
-  /** An attempt has thrown or run out of time. */
+  /** An attempt has thrown or timed out. */
   failed: [job: Job<T>, error: unknown];
   /** The worker has stopped: by `close`, or because its store was closed. */
   close: [];
@@ -142,13 +142,13 @@ export type JobState = 'waiting' | 'delayed' | 'active' | 'failed';
 /** How many jobs a queue has in each state. */
 export type JobCounts = Readonly<Record<JobState, number>>;
 
-/** What to watch of a queue. */
+/** The metrics of a queue, with the fields of `JobCounts`. */
 export interface QueueMetrics extends JobCounts {
   /** For how long the oldest due job has waited for a worker, in ms. 0 if none waits. */
   readonly oldestDueMs: number;
 }
 
-/** What a job keeps of an error. Long texts are cut. */
+/** What a job keeps of an error. Long strings are truncated. */
 export interface JobError {
   /** Such as `TypeError`. */
   readonly name: string;
@@ -172,7 +172,7 @@ export interface JobInfo<T = Value> {
   readonly priority: number;
   /** How many attempts have failed. */
   readonly attempts: number;
-  /** The job is failed after so many attempts. */
+  /** The job fails permanently after this many attempts. */
   readonly attemptsMax: number;
   /** When it was added. */
   readonly addedAt: number;
@@ -190,15 +190,15 @@ export interface JobInfo<T = Value> {
 export interface JobPage<T = Value> {
   /** Waiting jobs in the order of their start, delayed and failed ones by time. */
   readonly jobs: readonly JobInfo<T>[];
-  /** Give it as `after` to get the next page. `undefined` on the last one. */
+  /** The cursor to pass as `after` for the next page. `undefined` on the last one. */
   readonly next: string | undefined;
 }
 
 /** A schedule as it is stored. */
 export interface ScheduleInfo {
-  /** The name that it was declared by. */
+  /** The name of the schedule. */
   readonly name: string;
-  /** Its pattern. */
+  /** Its cron pattern. */
   readonly cron: string;
   /** The time zone of the pattern. */
   readonly timeZone: string;
@@ -208,7 +208,7 @@ export interface ScheduleInfo {
 
 /** A job queue in a store. `T` is the type of the jobs' data, which only the compiler checks. */
 export interface Queue<T = Value> {
-  /** The name that it was opened by. */
+  /** The name of the queue. */
   readonly name: string;
 
   /**
@@ -223,8 +223,9 @@ export interface Queue<T = Value> {
   add(data: T, options?: AddOptions): Promise<AddResult>;
 
   /**
-   * Adds jobs in the order of the list, and resolves to their ids. Bad data adds none. A long list
-   * takes several commits: if one fails, `details.addedCount` says how many jobs came before it.
+   * Adds jobs in the order of the list, and resolves to their ids. If any data is invalid, no job
+   * is added. A long list takes several commits: if one fails, `details.addedCount` says how many
+   * jobs came before it.
    */
   addMany(list: Iterable<T>, options?: AddManyOptions): Promise<string[]>;
 
@@ -232,8 +233,8 @@ export interface Queue<T = Value> {
   work(handler: JobHandler<T>, options?: WorkOptions): Worker<T>;
 
   /**
-   * Stores a schedule, or replaces the one of this name. Each due time adds one job, as long as
-   * the queue has a worker. The pattern has five fields, or six with seconds first.
+   * Stores a schedule, or replaces the one of this name. Each due time adds one job, as long as the
+   * queue has a worker. The cron pattern has five fields, or six with seconds first.
    */
   schedule(name: string, cron: string, options?: ScheduleOptions<T>): Promise<void>;
 
@@ -243,7 +244,7 @@ export interface Queue<T = Value> {
   /** Lists the schedules by name. */
   schedules(): Promise<ScheduleInfo[]>;
 
-  /** Counts the jobs of each state. Its time does not grow with the jobs that wait. */
+  /** Counts the jobs of each state. Its cost does not grow with the number of waiting jobs. */
   counts(): Promise<JobCounts>;
 
   /** The counts, and the age of the oldest due job. */

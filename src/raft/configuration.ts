@@ -8,7 +8,7 @@ export type NodeId = string;
 /**
  * A simple or a joint configuration.
  *
- * Invariant: no id stands twice in `voters`, twice in `outgoing`, or in `learners` and a voter
+ * Invariant: no id appears twice in `voters`, twice in `outgoing`, or in `learners` and a voter
  * list. Each of `demoted` is in `outgoing` and not in `voters`.
  */
 export interface Configuration {
@@ -16,7 +16,7 @@ export interface Configuration {
   readonly voters: readonly NodeId[];
   /** Set while a joint configuration is in force (§6): a majority of these is needed as well. */
   readonly outgoing?: readonly NodeId[];
-  /** Nodes that receive the log and count for nothing. */
+  /** Nodes that receive the log and do not vote. */
   readonly learners: readonly NodeId[];
   /** The outgoing voters that stay as learners when the joint phase ends. Absent if none does. */
   readonly demoted?: readonly NodeId[];

@@ -1,10 +1,9 @@
 /**
  * The pure core of Raft: one node's protocol as a deterministic state machine.
  *
- * It has no clock, no chance, no promise, no I/O and no import from outside this folder (the
- * compiler proves it: see `tsconfig.json`). Whatever happens to a node comes in as a call, whatever
- * it wants done goes out in a `Ready`. The same calls give the same batches, on threads and under
- * virtual time.
+ * It has no clock, no randomness, no promises, no I/O and no dependencies. Whatever happens to a
+ * node comes in as a call, whatever it wants done goes out in a `Ready`. The same calls give the
+ * same batches, on threads and under virtual time.
  *
  * ## The loop of the caller
  *
@@ -23,10 +22,10 @@
  *     }
  *
  * Steps 4 and 5 may come later. While the caller waits in step 3 it may go on with new calls and
- * new batches: many may be on their way to the disk at once. Handling many
- * messages before one `ready()` is how batching happens: AppendEntries are made in `ready()`, so
- * all proposals since the last one travel in one message, and acknowledgements to one leader melt
- * into the newest.
+ * new batches: many may be on their way to the disk at once. Handling many messages before one
+ * `ready()` is how batching happens: AppendEntries are made in `ready()`, so all proposals since
+ * the last one travel in one message, and acknowledgements to one leader are merged into the
+ * newest.
  *
  * A call comes from one thread, never from within another. A caller that asks for a read by lease
  * says how many ticks have passed since the last `elapse` or `tick`, because the core cannot know
@@ -74,15 +73,14 @@
  *
  * ## Replication
  *
- * `progress.ts` has the two states of a peer and its window. A refused append names the index where
- * terms can agree, and both sides skip whole terms. `Ready.entries` that start at or before the end
- * of the log replace it from there on. A commit causes no message: the next append carries it, or
- * else the next tick does.
+ * A refused append names the index where terms can agree, and both sides skip whole terms.
+ * `Ready.entries` that start at or before the end of the log replace it from there on. A commit
+ * causes no message: the next append carries it, or else the next tick does.
  *
  * `replicatedByAll` is what every member has stored: nobody will ask for it again. A caller may
  * compact whatever is in a snapshot; a follower that needs what is gone is sent the snapshot in
- * parts (§7, `snapshot.ts`). The core says which part is to go and to come; the bytes, and what
- * they mean, are the caller's, who keeps the snapshot that `transfer` names until it is through.
+ * parts (§7). The core says which part to send or store. The caller owns the bytes, and keeps the
+ * snapshot that `transfer` names until it has been sent.
  *
  * ## Members
  *

@@ -34,7 +34,7 @@ export interface EntryHeader {
   readonly kind: EntryKind;
   /** Size of the payload; 0 for a noop. */
   readonly byteLength: number;
-  /** Of a `configuration` entry: the members from here on. Store and send it with the header. */
+  /** The new members, in a `configuration` entry. Store and send it with the header. */
   readonly configuration?: Configuration;
 }
 

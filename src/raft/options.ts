@@ -25,7 +25,7 @@ export interface RecoveredLog {
    */
   readonly entries: readonly EntryHeader[];
   /**
-   * Term of the entry just before `entries`, wanted only when these begin at or below
+   * The term of the entry just before `entries`. It is needed only if these begin at or below
    * `snapshotIndex`. Without it the first of them serves as the base of the log and can no longer
    * be sent.
    */
@@ -59,28 +59,26 @@ export interface RaftOptions {
   /** Time between two heartbeats of a leader. */
   readonly heartbeatTicks: number;
   /**
-   * Draws an election timeout, a whole number from min to max. The only source of chance; nodes
-   * must not share one sequence, or they collide for ever (§5.2).
+   * Draws an election timeout, a whole number from min to max. It is the only source of randomness.
+   * Nodes must not share one sequence, or they collide for ever (§5.2).
    */
   readonly drawElectionTicks: (min: number, max: number) => number;
   /**
-   * Makes the payload of a configuration entry, for a caller that stores and sends only payloads.
-   * Default: the payload is empty.
+   * Makes the payload of a configuration entry. It is for a caller that stores and sends only
+   * payloads. Default: the payload is empty.
    */
   readonly encodeConfiguration?: (configuration: Configuration) => Uint8Array;
   /** Ask before campaigning (dissertation 9.6); default true. */
   readonly preVote?: boolean;
   /**
-   * A leader that hears no quorum for electionTicksMin resigns, and voters refuse to depose a
+   * A leader that hears no quorum for `electionTicksMin` steps down. Voters refuse to depose a
    * leader that they hear (dissertation 4.2.3, 6.2). Leases need it. The same on all nodes; default
    * true.
    */
   readonly checkQuorum?: boolean;
-  /**
-   * Entries under way to one follower; default 1,024.
-   */
+  /** Entries in flight to one follower; default 1,024. */
   readonly inflightEntriesMax?: number;
-  /** Payload bytes under way to one follower; default 8 MiB. One entry always fits. */
+  /** Payload bytes in flight to one follower; default 8 MiB. One entry always fits. */
   readonly inflightBytesMax?: number;
   /** Payload bytes in one AppendEntries; default 1 MiB. One entry always fits. */
   readonly appendBytesMax?: number;
@@ -89,25 +87,25 @@ export interface RaftOptions {
   /** Reads waiting at this node, its own and those of its followers; default 65,536. */
   readonly readsMax?: number;
   /**
-   * How many ticks the clocks of two nodes may drift apart during electionTicksMin, taken off the
-   * lease; default 2. The rounding of ticks is accounted for on top of it.
+   * The clock drift between two nodes during `electionTicksMin`, in ticks; default 2. It is
+   * subtracted from the lease, on top of the rounding of ticks.
    */
   readonly leaseDriftTicks?: number;
   /**
-   * Whether a leader that lives may hold a promise of this node to depose nobody for a while
-   * (`reads/lease.ts`). False where all that may have led are known to be gone: then the node votes
-   * and campaigns from its first tick on. Default: true for a node that ran before.
+   * Whether a live leader may still rely on this node not to vote for another (`reads/lease.ts`).
+   * Pass false if all possible leaders are known to be gone: then the node votes and campaigns from
+   * its first tick on. Default: true for a node that ran before.
    */
   readonly mayHavePromised?: boolean;
   /**
-   * For so long the node does not campaign by itself, unless it has heard a leader. A caller that
-   * starts all nodes can so choose the first candidate with `leaderEnded`, which leaves at most
-   * three election timeouts of this wait. Default 0.
+   * The delay before the first campaign, unless the node has heard a leader. It lets a caller that
+   * starts all nodes choose the first candidate with `leaderEnded`, which leaves at most three
+   * election timeouts of this wait. Default 0.
    */
   readonly startTicks?: number;
   /**
-   * Differs between two runs of one node, so that the ids of reads do, too: a late answer to the
-   * previous run must not be taken for one to this. From 0 to 1,000,000; default 0.
+   * A number that differs at each start of the node. It keeps read ids unique, so that a late
+   * answer to an earlier run is not mistaken for a new one. From 0 to 1,000,000; default 0.
    */
   readonly incarnation?: number;
 }

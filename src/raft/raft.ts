@@ -66,8 +66,8 @@ export class Raft {
   }
 
   /**
-   * Lets time pass and does what is due. Call it with 0 if `elapse` has counted the ticks. The
-   * cluster may be quiescent while it is not awaited (`quiescence.ts`).
+   * Lets time pass and does what is due. Call it with 0 if `elapse` has counted the ticks. With
+   * `isAwaited: false`, the cluster may be quiescent (`quiescence.ts`).
    */
   tick(elapsedTicks: number = 1, { isAwaited = true }: TickOptions = {}): void {
     const state = this.#state;
@@ -121,8 +121,8 @@ export class Raft {
   }
 
   /**
-   * Campaigns as by an election timeout now. Does nothing at a leader and at a learner, nor under
-   * CheckQuorum while a leader is heard: this node has promised that leader not to (see
+   * Starts an election now, as a timeout would. Does nothing at a leader and at a learner, nor
+   * under CheckQuorum while a leader is heard: this node has promised that leader not to (see
    * `reads/lease.ts`); `transferLeadership` is the way to replace it.
    */
   campaign(): void {
@@ -243,7 +243,7 @@ export class Raft {
     completeInstall(this.#state, { index, term }, membership);
   }
 
-  /** Reports that what was received is of no use; the leader is asked for it from the start. */
+  /** Reports that the received snapshot is unusable. The leader is asked to send it again. */
   installRefused(): void {
     refuseInstall(this.#state);
   }
@@ -256,14 +256,14 @@ export class Raft {
   }
 
   /**
-   * The oldest snapshot that a peer is being sent which was heard lately. It is needed until it is
-   * through, and the entries behind it next.
+   * The oldest snapshot that is being sent to a responsive peer. Keep it until it has been sent,
+   * and also the entries after it.
    */
   get transfer(): SnapshotPosition | undefined {
     return oldestTransfer(this.#state);
   }
 
-  /** The voters and learners that this node counts with. */
+  /** The voters and learners in force at this node. */
   get configuration(): Configuration {
     return this.#state.configuration;
   }
@@ -281,17 +281,17 @@ export class Raft {
     return membershipAt(this.#state.log, index);
   }
 
-  /** The peers that a leader has heard lately. None if this node does not lead. */
+  /** The peers that a leader has heard from recently. None if this node does not lead. */
   get heardPeers(): NodeId[] {
     return heardPeers(this.#state);
   }
 
-  /** The newest index behind which the log still holds at least so many payload bytes. */
+  /** The newest index after which the log still holds at least `byteLength` payload bytes. */
   indexLeaving(byteLength: number): number {
     return indexLeaving(this.#state.log, byteLength);
   }
 
-  /** Everything that people and tests want to know, as plain data. */
+  /** The state of this node, as plain data. */
   status(): RaftStatus {
     return statusOf(this.#state);
   }

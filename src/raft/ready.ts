@@ -61,8 +61,8 @@ export interface Ready {
   /** Present when role, leader or term differ from the batch before. */
   readonly leadership?: Leadership;
   /**
-   * Present when the configuration in force differs from the batch before, also when one was taken
-   * back. Act on it first: the messages, commits and reads of this batch may depend on it.
+   * The configuration in force, if it has changed since the last batch, even by a rollback. Act on
+   * it first: the messages, commits and reads of this batch may depend on it.
    */
   readonly membership?: RaftMembership;
 }

@@ -30,15 +30,15 @@ const counts = {
   replicatedByAll: 0,
   /** The size of its log. */
   logBytes: 0,
-  /** Commands applied since this incarnation began. */
+  /** Commands applied since the node last started. */
   commandsApplied: 0,
-  /** Entries that this incarnation has proposed as a leader. */
+  /** Entries proposed as leader since that start. */
   entriesProposed: 0,
-  /** Reads that this incarnation has answered. A read from shared memory is not counted. */
+  /** Reads answered since that start, except those from shared memory. */
   readsServed: 0,
-  /** Campaigns that this incarnation began. */
+  /** Election campaigns since that start. */
   campaigns: 0,
-  /** Elections that this incarnation won. */
+  /** Elections won since that start. */
   electionsWon: 0,
   /** Client batches that were passed on to the leader. */
   forwarded: 0,
@@ -48,18 +48,20 @@ const counts = {
   pending: 0,
   /** Bytes of the store that count against `storeBytesMax`. */
   storeBytes: 0,
-  /** How full the fullest of these is: bytes, keys, memory, disk. At 1, new data is refused. */
+  /** The highest usage of bytes, keys, memory and disk, as a ratio. At 1, new data is refused. */
   usedRatio: 0,
 };
 
 export interface Gauges extends Readonly<typeof counts> {
-  /** What it is in its term. */
+  /** Its Raft role. */
   readonly role: Role;
   /** `undefined` while this replica knows of no leader. */
   readonly leaderId: NodeId | undefined;
   /** Whom it has voted for in its term. */
   readonly votedFor: NodeId | undefined;
-  /** How many records of `once` the store has. Absent if the host is of release 0.3.0 or earlier. */
+  /**
+   * The number of idempotency records (`once`). Absent if the host is of release 0.3.0 or earlier.
+   */
   readonly onceRecords?: number;
   /** Their part of `storeBytes`. Absent as `onceRecords` is. */
   readonly onceBytes?: number;

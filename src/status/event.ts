@@ -22,11 +22,11 @@ export type ClusterEvent = At &
     | { readonly kind: 'node-down'; readonly nodeId: NodeId; readonly reason: DownReason }
     /** `Cluster.pause` has stopped a node. */
     | { readonly kind: 'node-paused'; readonly nodeId: NodeId }
-    /** `Cluster.resume` has let a node go on. */
+    /** `Cluster.resume` has resumed a node. */
     | { readonly kind: 'node-resumed'; readonly nodeId: NodeId }
     /** A node died more often than the restart intensity allows: it stays down. */
     | { readonly kind: 'node-given-up'; readonly nodeId: NodeId }
-    /** A node's disk or directory refused it: it stays down until it is restarted. */
+    /** The disk or directory of a node has failed: it stays down until it is restarted. */
     | {
         readonly kind: 'storage-failed';
         readonly nodeId: NodeId;
@@ -40,7 +40,10 @@ export type ClusterEvent = At &
         readonly nodeId: NodeId;
         /** The log index at which the states were compared. */
         readonly index: number;
-        /** True: a majority has another state, and the node stays down. False: none has one. */
+        /**
+         * True if a majority agrees on another state: the node stays down. False if no state has a
+         * majority.
+         */
         readonly isStopped: boolean;
       }
     /** A resource is 80 % full. It warns again only after it was below 70 %. */
@@ -51,7 +54,7 @@ export type ClusterEvent = At &
     | { readonly kind: 'node-promoted'; readonly nodeId: NodeId }
     /** A node is gone for good: it was removed, or the change that added it has failed. */
     | { readonly kind: 'node-removed'; readonly nodeId: NodeId }
-    /** A leader counts with another configuration. A later leader may take it back. */
+    /** A leader uses a new membership. A later leader may roll it back. */
     | { readonly kind: 'configuration-changed'; readonly configuration: Configuration }
     /** A node won an election. */
     | { readonly kind: 'leader-elected'; readonly nodeId: NodeId; readonly term: number }

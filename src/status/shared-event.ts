@@ -9,7 +9,7 @@ export type HostEvent = {
   | { readonly kind: 'host-found'; readonly isHost: boolean; readonly hostPid: number | undefined }
   /** The connection to the host has ended. Calls wait for the next host. */
   | { readonly kind: 'host-lost' }
-  /** This process gives the directory up, because its nodes keep failing for this reason. */
+  /** This process stops hosting, because its nodes keep failing for this reason. */
   | { readonly kind: 'host-stepped-down'; readonly code: string; readonly message: string }
   /** This process could neither reach a host nor become one. It tries again. */
   | { readonly kind: 'takeover-failed'; readonly code: string; readonly message: string }

@@ -11,7 +11,7 @@ export type { TurnReport } from '../replica/node/turn-meter.js';
 /** `starting` includes the wait for a restart. A node that is `down` stays so until `restart`. */
 export type NodeState = 'starting' | 'running' | 'paused' | 'down';
 
-/** One node, as its gauges in shared memory show it, even if it is paused or down. */
+/** The state of one node, read from shared memory, even if it is paused or down. */
 export interface NodeStatus extends Gauges {
   /** The name of the node. */
   readonly id: NodeId;
@@ -35,7 +35,7 @@ export interface ClusterStatus {
   readonly leaderId: NodeId | undefined;
   /** The newest term that any node knows. */
   readonly currentTerm: number;
-  /** Who votes and who learns. In the joint phase of a change, `outgoing` has the old voters. */
+  /** The voters and the learners. In the joint phase of a change, `outgoing` has the old voters. */
   readonly configuration: Configuration;
   /** Each node, whether it runs or not. */
   readonly nodes: readonly NodeStatus[];
@@ -47,21 +47,21 @@ export interface LinkTraffic extends Link {
   readonly messages: number;
 }
 
-/** The answer of a replica to `inspect`, from one moment between two of its turns. */
+/** What `inspect` resolves to: the state of a node at one moment. */
 export interface Inspection {
   /** The index of the last entry that it has applied. */
   readonly lastApplied: number;
-  /** Equal on all replicas that have applied the same entries. */
+  /** A hash of the state, equal on all nodes that have applied the same entries. */
   readonly digest: string;
-  /** Keys in the map. */
+  /** The number of keys. */
   readonly keys: number;
 }
 
-/** Counters since the cluster began, or since an incarnation began where the comment says so. */
+/** Counters since the cluster began, or since the last start of a node where a field says so. */
 export interface ClusterMetrics {
   /** The time since the cluster was created. */
   readonly uptimeMs: number;
-  /** Elections won, over all nodes and incarnations. */
+  /** Elections won, over all nodes and restarts. */
   readonly elections: number;
   /** Starts of nodes after their first one. */
   readonly restarts: number;
@@ -75,7 +75,7 @@ export interface ClusterMetrics {
   readonly learners: number;
   /** The counters of each node, by its name. */
   readonly nodes: Readonly<Record<NodeId, NodeMetrics>>;
-  /** What the network did to routed frames. */
+  /** Counters of what injected faults did to messages. */
   readonly network: Readonly<Record<string, number>>;
   /** Resident memory of the process, in bytes. */
   readonly rssBytes: number;
@@ -87,6 +87,6 @@ export interface NodeMetrics extends Gauges {
   readonly incarnation: number;
   /** Absent while the node cannot answer. */
   readonly mailbox?: MailboxCounters;
-  /** Frames that found a full ring, over all links of the node. */
+  /** Messages refused by a full ring buffer, over all links of the node. */
   readonly refusedFull: number;
 }

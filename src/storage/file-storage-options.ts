@@ -3,12 +3,12 @@ import type { GradualRemoval } from './directory/gradual-removal.js';
 import type { FileSystem } from './file-system/file-system.js';
 
 /**
- * When a node waits for its disk.
+ * When a node calls fsync.
  *
- * `always`: each time; a loss of power loses no acknowledged write. `interval`: when
+ * `always`: before it answers; a loss of power loses no acknowledged write. `interval`: when
  * `syncIntervalMs` have passed since the last time. `none`: never; the operating system decides.
- * With these two, a loss of power may lose acknowledged writes. The end of the process alone never
- * loses any, and term and vote always wait for the disk.
+ * With these two, a loss of power may lose acknowledged writes. A crash of the process alone never
+ * loses any, and term and vote are always synced.
  */
 export type SyncPolicy = 'always' | 'interval' | 'none';
 

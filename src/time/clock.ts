@@ -10,7 +10,7 @@ import { monotonicMs } from './thread-time.js';
 
 export { afterInput, type Cancel, mainProcess, nextTick, throwLater } from './real-timers.js';
 
-/** A source of time and of calls that come later. */
+/** A source of time and timers. */
 export interface Clock {
   /**
    * Monotonic time in ms, with a fraction. Its zero means nothing, but all threads of one process
@@ -27,7 +27,7 @@ export interface Clock {
    */
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer;
 
-  /** A clock for time limits has this variant, which also runs while the process is frozen. */
+  /** A variant of a timeout clock that also runs while the process is frozen. */
   readonly steady?: Clock;
 }
 
@@ -39,8 +39,8 @@ export interface TimerOptions {
    */
   readonly keepsAlive?: boolean;
   /**
-   * Whether it only asks for news that a fault may have lost. A simulation then asks less often.
-   * Default false.
+   * Whether it only polls for news that a fault may have lost. A simulation then fires it less
+   * often. Default false.
    */
   readonly isPoll?: boolean;
 }

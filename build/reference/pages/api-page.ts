@@ -57,11 +57,14 @@ export function apiPage(page: Page, layout: Layout, report: Writer['report']): s
   );
 }
 
-/** A section with its items. Those that the outline does not name are reached by other links. */
+/** A section with its functions and members. Types are reached by their links, and by the index. */
 function contentsLine(title: string, items: readonly Item[], links: Links): string {
   const section = `[${title}](#${anchorOf(title)})`;
-  if (items.length === 0 || leftovers.includes(title)) return section;
-  return `${section}: ${items.map((item) => links.item(item)).join(', ')}`;
+  const named = items.filter(
+    ({ declaration, member }) => member || ['function', 'class'].includes(declaration.kind),
+  );
+  if (named.length === 0 || leftovers.includes(title)) return section;
+  return `${section}: ${named.map((item) => links.item(item)).join(', ')}`;
 }
 
 interface Place {

@@ -20,18 +20,22 @@ type CommandWriter = Omit<Writer, 'path'>;
 export function commandPage(writer: CommandWriter): string {
   const program = createProgram(terminal, () => undefined);
   const tool = createTool(terminal, () => undefined);
+  const chiRows = program.commands.filter((one) => one.name() === 'chi').flatMap(flagRows);
   return blocks(
     heading(1, commandsOutline.title),
     commandsOutline.introduction,
     sectionsOf(program, writer),
-    sectionsOf(tool, writer),
+    sectionsOf(tool, writer, [
+      { title: 'Options of `balsa chi`', anchor: 'balsa-chi', rows: chiRows },
+    ]),
     nodeSection(writer.links),
   );
 }
 
-/** The flags that the commands below one command share, and the title of their table. */
+/** Flags that several commands have, and the section that describes them. */
 interface Shared {
   readonly title: string;
+  readonly anchor: string;
   readonly rows: readonly FlagRow[];
 }
 
@@ -51,8 +55,10 @@ function sectionsOf(
       rows.map(([flag, accepts, standard, help]) => [flag, accepts, standard, text(help, flag)]),
     );
   const below = command.commands.filter((one) => isListed(one, command));
+  const title = command.parent ? `Shared options of ${code(command.name())}` : 'Shared options';
   const shared: Shared = {
-    title: command.parent ? `Shared options of ${code(command.name())}` : 'Shared options',
+    title,
+    anchor: anchorOf(title),
     rows: sharedRows(below.map((one) => unshared(flagRows(one), above))),
   };
   const scopes = [...above, shared];
@@ -75,7 +81,7 @@ function sectionsOf(
     flagTable(unshared(rows, scopes)),
     scopes.flatMap((scope) => sharedLine(rows, scope)).join(' '),
     ...afterHelp(command).map((paragraph) => helpBlock(paragraph, command, writer.links)),
-    shared.rows.length === 0 ? '' : blocks(heading(3, shared.title), flagTable(shared.rows)),
+    shared.rows.length === 0 ? '' : blocks(heading(3, title), flagTable(shared.rows)),
     ...below.flatMap((one) => sectionsOf(one, writer, scopes)),
   ];
 }
@@ -95,9 +101,9 @@ function unshared(rows: readonly FlagRow[], scopes: readonly Shared[]): FlagRow[
   return rows.filter((row) => !scopes.some((scope) => scope.rows.some((one) => isSame(row, one))));
 }
 
-function sharedLine(rows: readonly FlagRow[], { title, rows: shared }: Shared): string[] {
+function sharedLine(rows: readonly FlagRow[], { title, anchor, rows: shared }: Shared): string[] {
   const flags = rows.filter((row) => shared.some((one) => isSame(row, one))).map(([flag]) => flag);
-  return flags.length === 0 ? [] : [`[${title}](#${anchorOf(title)}): ${flags.join(', ')}.`];
+  return flags.length === 0 ? [] : [`[${title}](#${anchor}): ${flags.join(', ')}.`];
 }
 
 /** The heading says it all if a command has only options. */

@@ -26,7 +26,7 @@ export function phraseTable(head: readonly string[], rows: readonly (readonly st
 function itemOf(head: readonly string[], [name = '', ...others]: readonly string[]): string {
   const facts = others.slice(0, -1).flatMap((text, at) => {
     if (head[at + 1] !== 'Default' || text === 'required') return text || [];
-    return ['', 'none'].includes(text) ? [] : `default ${text}`;
+    return ['', 'none'].includes(text) ? [] : `default: ${text}`;
   });
   const sentences = [facts.join('; '), others.at(-1)].filter((part) => part !== '');
   return indented(`${name}: ${sentences.join('. ')}`);

@@ -234,7 +234,7 @@ export class LinkWriter {
   destinationIncarnation = 0;
   /** After a refused `begin`: why. */
   refusal: Refusal = 'full';
-  /** Set before `begin`: this frame does not ring the destination's bell. */
+  /** Set before `begin`: this frame does not wake the destination. */
   isQuiet = false;
 
   readonly #space: Space;
@@ -269,7 +269,7 @@ export class LinkWriter {
     this.#ring = this.#rings.bulk;
   }
 
-  /** Whether the frame that was begun last goes by the supervisor. */
+  /** Whether the frame that was begun last is routed through the supervisor. */
   get isDetoured(): boolean {
     return this.#isRouted;
   }
@@ -307,7 +307,7 @@ export class LinkWriter {
     return true;
   }
 
-  /** Sends what was begun, with the body's true length, and rings the destination's bell. */
+  /** Sends what was begun, with the body's true length, and wakes the destination. */
   end(bodyBytes: number): void {
     const at = this.offset - envelopeBytes;
     const byteLength = bodyBytes + envelopeBytes;

@@ -23,7 +23,7 @@ export interface Frame {
   readonly kind: number;
   /** The ring that it came through. */
   readonly lane: Lane;
-  /** Answers carry the id of their question; 0 for a plain `tell`. */
+  /** The id of the request that it answers; 0 for a plain `tell`. */
   readonly correlationId: number;
   /** The body is `bytes[start…end)`; the envelope stands before it. Valid until `release`. */
   readonly bytes: Buffer;
@@ -108,7 +108,7 @@ export class Mailbox {
     this.#taken = this.#taken.filter((link) => link.source !== source);
   }
 
-  /** Lets go of all links. */
+  /** Detaches all links. */
   close(): void {
     this.#links = [];
     this.#taken.length = 0;
@@ -116,8 +116,9 @@ export class Mailbox {
   }
 
   /**
-   * Leaves the bulk frames of one source unread until `unhold`: its producer is pushed back.
-   * What comes by the detour is handed out all the same, since it shares its ring with others.
+   * Leaves the bulk frames of one source unread until `unhold`: this is backpressure on its
+   * producer. Frames routed through the supervisor are still delivered, since they share a ring
+   * with others.
    */
   hold(source: ActorId): void {
     const link = this.#linkOf(source);
@@ -169,7 +170,7 @@ export class Mailbox {
     return this.#counters.frames - before;
   }
 
-  /** Gives the room of all drained frames back, and rings the producers that wait for it. */
+  /** Frees the space of all drained frames, and wakes the producers that wait for it. */
   release(): void {
     for (let link = this.#taken.pop(); link !== undefined; link = this.#taken.pop()) {
       if (link.release()) this.#space.remind(link.source);

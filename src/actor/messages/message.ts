@@ -29,7 +29,7 @@ export interface Delivery {
 
 declare const understands: unique symbol;
 
-/** An actor's address. It survives the actor's restart: incarnations are the runtime's business. */
+/** An actor's address. It stays valid when the actor restarts. */
 // biome-ignore lint/suspicious/noExplicitAny: an untyped reference understands anything.
 export interface ActorRef<H = any> {
   /** The id of the actor. */
@@ -46,7 +46,7 @@ export type MessageTo<H> = {
       : unknown);
 }[keyof H & string];
 
-/** What such a message is answered with. */
+/** The type of the answer to message `M` from handlers `H`. */
 export type AnswerTo<H, M> = M extends { readonly kind: infer K extends keyof H }
   ? H[K] extends (...args: never[]) => infer R
     ? Awaited<R>

@@ -30,7 +30,7 @@ import {
 } from './message.js';
 import { type AskOptions, Wait } from './wait.js';
 
-/** A message that arrived. `answer` or `fail` is called once if it was asked, never if told. */
+/** A message that arrived. `answer` or `fail` is called once for an `ask`, never for a `tell`. */
 export interface Delivered {
   /** What was sent. */
   readonly message: unknown;
@@ -46,13 +46,13 @@ export interface Delivered {
 
 /** What a messenger holds now, and what it has dropped. */
 export interface MessengerCounters {
-  /** Questions that wait for their answer. */
+  /** Requests that wait for their answer. */
   readonly asksPending: number;
   /** Answers that wait for room in a full ring. */
   readonly answersWaiting: number;
-  /** Answers that were given up because too many waited; their questions time out. */
+  /** Answers dropped because too many waited; their requests time out. */
   readonly answersDropped: number;
-  /** Frames that were no messages, in an actor that lives on messages: dropped. */
+  /** Frames that a message actor dropped because they held no message. */
   readonly unhandled: number;
 }
 
@@ -80,7 +80,7 @@ export const askOptions: OptionTable<{ timeoutMs: number; signal: AbortSignal | 
   signal: optional(abortSignal),
 };
 
-/** Sends and receives the messages of one actor, and pairs answers with their questions. */
+/** Sends and receives the messages of one actor, and matches answers to requests. */
 export class Messenger {
   readonly #clock: Clock;
   readonly #linkTo: (peer: ActorId) => LinkWriter | undefined;
@@ -98,7 +98,7 @@ export class Messenger {
     this.#linkTo = linkTo;
   }
 
-  /** Who takes what is told and asked from now on; without anybody, questions are refused. */
+  /** Sets the receiver of `tell` and `ask` messages. Without one, `ask` is refused. */
   onReceive(receive: (delivered: Delivered) => void): void {
     this.#receive = receive;
   }
@@ -131,7 +131,7 @@ export class Messenger {
    * Sends a message and resolves to its answer.
    *
    * Rejects with what the handler threw; with `RAFT_NODE_DOWN` at once when the actor is down or
-   * dies, `RAFT_OVERLOADED` when its ring is full or too many questions are open, `RAFT_TIMEOUT`,
+   * dies, `RAFT_OVERLOADED` when its ring is full or too many requests are pending, `RAFT_TIMEOUT`,
    * the signal's reason, `RAFT_STOPPED` when this side is disposed; and like `tell`.
    */
   async ask<H, const M extends MessageTo<H>>(
@@ -157,7 +157,7 @@ export class Messenger {
     return (await wait.promise) as AnswerTo<H, M>;
   }
 
-  /** Takes a frame of a message; false when the frame is none. The frame is not kept. */
+  /** Handles a frame; returns false if it holds no message. The frame is not kept. */
   accept(frame: Frame): boolean {
     switch (frame.kind) {
       case messageKinds.tell:
@@ -194,7 +194,7 @@ export class Messenger {
     return sent > 0;
   }
 
-  /** Rejects the open questions to an actor that has died. */
+  /** Rejects the pending requests to an actor that has died. */
   peerDown({ actor, incarnation }: DownNotice): void {
     for (const question of [...this.#questions.values()]) {
       if (question.peer !== actor || question.incarnation > incarnation) continue;
@@ -202,7 +202,7 @@ export class Messenger {
     }
   }
 
-  /** Rejects what is open, and what comes, with `error`. */
+  /** Rejects pending and future requests with `error`. */
   close(error: RaftError): void {
     if (this.#closed) return;
     this.#closed = error;

@@ -11,7 +11,7 @@ export interface AskOptions {
    * waits for as long as the actor lives.
    */
   readonly timeoutMs?: number;
-  /** Rejects with the signal's reason; what was asked is not taken back. */
+  /** Rejects with the signal's reason; the request itself is not cancelled. */
   readonly signal?: AbortSignal;
 }
 

@@ -49,7 +49,7 @@ export interface LinkReport extends LinkCounters {
 /** A child as plain data. */
 export type ChildReport = Pick<Child, 'id' | 'actor' | 'incarnation' | 'state'>;
 
-/** Nothing is dropped or refused without a number here. */
+/** The counters of a supervisor. Every dropped or refused frame is counted. */
 export interface SupervisorCounters {
   /** The state of each child. */
   readonly children: readonly ChildReport[];
@@ -57,8 +57,8 @@ export interface SupervisorCounters {
   readonly guests: number;
   /** The counters of each link. */
   readonly links: readonly LinkReport[];
-  /** The supervisor's own mailbox: what it was told, and what took the detour through it. */
+  /** The supervisor's own mailbox: its messages, and the frames routed through it. */
   readonly own: ActorCounters;
-  /** Routed frames that came while nobody routed: dropped. */
+  /** Routed frames that were dropped because `onRouted` was not set. */
   readonly unrouted: number;
 }

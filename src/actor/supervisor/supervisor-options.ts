@@ -43,7 +43,7 @@ export interface SupervisorOptions extends Partial<Omit<RestartLimits, 'backoff'
   readonly backoff?: Partial<Backoff>;
   /** Ids for children and guests, the supervisor's own included. 2 to 65,536. Default 256. */
   readonly actorsMax?: number;
-  /** Measures time limits and waits. Default: the clock of the machine. */
+  /** The clock for timeouts and backoff. Default: the clock of the machine. */
   readonly clock?: Clock;
   /** The ring sizes of all links that are not given their own. */
   readonly linkOptions?: RingOptions;

@@ -164,7 +164,7 @@ export class Supervisor implements AsyncDisposable {
     }
   }
 
-  /** Takes in a child that is down until `restart` starts it for the first time. */
+  /** Registers a child that is down until `restart` starts it for the first time. */
   prepare(spec: ChildSpec): Child {
     const valid = this.#validate(spec);
     return this.#children.add(valid, spec.actor ?? this.allocateActor());
@@ -203,19 +203,19 @@ export class Supervisor implements AsyncDisposable {
     await this.space.waitForPause(child.actor);
   }
 
-  /** Lets a paused child go on. */
+  /** Resumes a paused child. */
   resume(id: string): void {
     this.space.resume(this.#children.get(id).actor);
   }
 
-  /** Stops a child if it lives, and starts its next incarnation; its deaths are forgiven. */
+  /** Stops a child if it lives, and starts its next incarnation; its restart count is reset. */
   async restart(id: string): Promise<Child> {
     const child = this.#children.get(id);
     await this.#children.restart(child);
     return child;
   }
 
-  /** Lets a child close within its shutdown time. It keeps its name, its id and its links. */
+  /** Lets a child close within `shutdownTimeoutMs`. It keeps its name, its id and its links. */
   async stop(id: string): Promise<void> {
     await this.#children.stop(this.#children.get(id));
   }
@@ -262,7 +262,7 @@ export class Supervisor implements AsyncDisposable {
     await Promise.all([from, to].map((actor) => this.#call(actor, 'attach', links)));
   }
 
-  /** Takes the links of a pair down at both ends; what they still hold is lost. */
+  /** Removes the links between two actors. Unread frames are lost. */
   async disconnect(a: ActorName, b: ActorName): Promise<void> {
     const [from, to] = [this.#actorOf(a), this.#actorOf(b)];
     if (!this.#links.memory(from, to)) return;

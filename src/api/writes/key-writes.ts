@@ -34,7 +34,7 @@ type ExpiringOptions = api.WriteOptions & api.ExpiryOptions;
 type Swap = readonly [expected: Value | undefined, value: Value | undefined];
 type Entries = Iterable<readonly [key: Key, value: Value]>;
 
-const listOfKeys = anyList<unknown>('keys as texts');
+const listOfKeys = anyList<unknown>('keys as strings');
 
 /**
  * Each method has encoded its values, and taken its place in the order, when it returns.
@@ -81,7 +81,7 @@ export class KeyWrites {
     const engine = this.#engine;
     const call = checkOption(engine.options.write, '', options);
     const own = Array.from(new Set(checkOption(listOfKeys, 'keys', keys)), (key) => {
-      if (typeof key !== 'string') throw invalidValue('a key of deleteMany', key, 'a text');
+      if (typeof key !== 'string') throw invalidValue('a key of deleteMany', key, 'a string');
       return keyBytes(key, engine);
     });
     checkCount('keys', own.length, engine.keysMax ?? own.length);

@@ -46,7 +46,7 @@ const exportCommand = define({
       whole({ min: 1, max: 86_400_000, default: 30_000 }),
     ),
     allowStale: setting(
-      'accept the newest state that can be had, unless the file has a later one',
+      'accept the newest available state, unless the file has a later one',
       flag(false),
     ),
     ...machineFlags,

@@ -15,7 +15,7 @@ import type { Terminal } from '../terminal/terminal.js';
 export const swarmSettings: Readonly<Record<keyof SwarmKind, Setting<boolean>>> = {
   changes: setting('use short scenarios in which the members change all the time', flag(false)),
   coordinator: setting(
-    'use short scenarios in which a process changes its members, and is killed or frozen meanwhile',
+    'use short scenarios that kill or freeze a process during a membership change',
     flag(false),
   ),
 };

@@ -17,9 +17,9 @@ export type { ExportedSnapshot };
 
 /** How long an export or an import may take. */
 export interface BackupOptions {
-  /** Whole ms > 0, default 60,000. The call ends after this time. */
+  /** Whole ms > 0, default 60,000. The timeout of the call. */
   readonly timeoutMs?: number;
-  /** Ends the call with the signal's reason. A file that already has its name stays. */
+  /** Aborts the call with the signal's reason. A file that is already complete stays. */
   readonly signal?: AbortSignal;
 }
 

@@ -3,7 +3,7 @@ import type { Client } from '../../client/client.js';
 import { copyFields, fieldNames, isRecord } from '../../options/fields.js';
 import { invalidOption } from '../../options/options.js';
 
-/** `T`, but a client may stand in the place of its id. */
+/** `T`, but a client object is accepted in place of its id. */
 export type WithClients<T> = {
   [Key in keyof T]: Key extends ClientField ? OrClient<T[Key]> : T[Key];
 };

@@ -51,7 +51,7 @@ export interface Fault extends Disposable {
   release(options?: ReleaseOptions): void;
 }
 
-/** A message that was written by hand. */
+/** A handcrafted message. */
 export interface InjectedMessage extends MessageRecord {
   /** The node that the message claims to come from. */
   readonly source: NodeId;

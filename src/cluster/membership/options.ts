@@ -10,7 +10,7 @@ import {
 import { nodeIdLengthMax } from '../../storage/memory/layout.js';
 import { type WaitLimit, waitOptions } from '../../time/waiting.js';
 
-/** How long a change of members may take. */
+/** The timeout of a membership change. */
 export interface ChangeLimit {
   /** Rejects with `RAFT_TIMEOUT` after this long. Ms > 0, default 60,000. */
   readonly timeoutMs?: number;

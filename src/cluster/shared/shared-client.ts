@@ -29,9 +29,9 @@ export interface SharedStatus extends ClusterStatus {
   readonly hostPid: number | undefined;
 }
 
-/** A store that the processes of a machine share: what `openStore({ shared: true })` opens. */
+/** A store that local processes share: `openStore({ shared: true })`. It emits `SharedEvent`. */
 export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEvent> {
-  /** Whether the nodes run for this store now. That changes when it takes over. */
+  /** Whether this store hosts the nodes now. That changes at a takeover. */
   readonly isHost: boolean;
   /**
    * The state of all nodes, whichever process runs them. It costs them nothing, and a host whose
@@ -46,9 +46,9 @@ export interface SharedStore<V = Value> extends Client<V>, EventSource<SharedEve
   /** The metrics as text for Prometheus. Send it as `text/plain; version=0.0.4`. */
   prometheus(options?: WaitOptions): Promise<string>;
   /**
-   * Puts a new node in the place of one node while the store serves, and resolves to the new name.
-   * Rejects as `Cluster.replaceNode` does, and with `RAFT_NODE_DOWN` if the host ends first. A
-   * `signal` ends the wait, but not the change.
+   * Replaces one node by a new one without downtime, and resolves to the new name. Rejects as
+   * `Cluster.replaceNode` does, and with `RAFT_NODE_DOWN` if the host ends first. A `signal` aborts
+   * the wait, but not the change.
    */
   replaceNode(node: NodeId, options?: ReplaceNodeOptions): Promise<NodeId>;
 }

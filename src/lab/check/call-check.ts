@@ -21,7 +21,7 @@ import { type Exhausted, type SearchSpace, search, type Verdict } from './search
 export interface CheckOptions {
   /** Gives up after this long, with the verdict `unknown`. ms > 0, default 60,000. */
   readonly timeoutMs?: number;
-  /** Configurations that are remembered, of about 100 bytes each. >= 0, default 4,000,000. */
+  /** The size of the cache of search states, of about 100 bytes each. >= 0, default 4,000,000. */
   readonly cacheMax?: number;
   /** Tells the time for `timeoutMs`. Default: the clock of the machine. */
   readonly clock?: Pick<Clock, 'nowMs'> & Partial<Clock>;
@@ -41,11 +41,14 @@ const clockOption: Option<Pick<Clock, 'nowMs'>> = {
   accept: (clock) => (typeof Object(clock).nowMs === 'function' ? (clock as Clock) : undefined),
 };
 
-/** The result of a check. Calls are numbers in the given list. */
+/** The result of a check. Calls are given as indexes into the input. */
 export interface CallsResult {
   /** Whether the calls are linearizable. */
   readonly verdict: Verdict;
-  /** Which limit was met if the verdict is unknown. Absent then: no call is `ok`. */
+  /**
+   * Which limit was met if the verdict is unknown. It is absent if the reason is that no call is
+   * `ok`.
+   */
   readonly exhausted: Exhausted | undefined;
   /** A linearization, or the longest partial one that was found. */
   readonly order: readonly number[];

@@ -54,13 +54,13 @@ export const precondition = 'precondition';
 /** The error of a write that was refused because another write has used its `onceKey`. */
 export const keyUsed = 'key used';
 
-/** One line of a history. */
+/** One line of a history. A field described as "For …" belongs to the invocation. */
 export interface HistoryEvent extends StoreFields {
-  /** A process has at most one open operation. A safe integer. */
+  /** The logical process, a safe integer. It has at most one open operation. */
   readonly process: number;
   /**
-   * Of an invocation: who makes the call. A client goes on as another process after a call of
-   * unknown outcome. Default: `process N`.
+   * For any call: who makes it. A client continues as another process after a call of unknown
+   * outcome. Default: `process N`.
    */
   readonly client?: string;
   /** Whether the operation begins, or how it ends. */
@@ -70,11 +70,12 @@ export interface HistoryEvent extends StoreFields {
   /** The key, lease or lock; empty for an operation that has none. */
   readonly key: string;
   /**
-   * Of the invocation of set (not null), cas and increment, and of the ok of get (null = absent),
-   * increment, count, lock and ttl (null = absent, -1 = it has no TTL).
+   * The argument or result. It is in the invocation of set (not null), cas and increment, and in
+   * the ok of get (null = absent), increment, count, lock and ttl (null = absent, -1 = it has no
+   * TTL).
    */
   readonly value?: Json;
-  /** Of the invocation of cas; null = absent. */
+  /** For cas: the expected value; null = absent. */
   readonly expected?: Json;
   /** Why it ended in fail or info. */
   readonly error?: string;

@@ -65,54 +65,54 @@ export function isRead({ op }: SeenStep): boolean {
 /** The fields of an event beside those that every operation may have. */
 export interface StoreFields {
   /**
-   * Of an invocation: the revision that is read, instead of the present. Of an answer: the revision
-   * of the store after the operation; of a watch that of the changes.
+   * A revision. Invocation: the one to read at. Answer: that of the store after the operation, or
+   * for a watch that of the changes.
    */
   readonly revision?: number;
-  /** Of the invocation of set and delete: the revision that the key has to have; 0 = absent. */
+  /** For set and delete: the revision that the key has to have; 0 = absent. */
   readonly ifRevision?: number;
-  /** Of the invocation of set: the key is deleted when this lease ends. */
+  /** For set: the key is deleted when this lease ends. */
   readonly leaseId?: string | null;
-  /** Of the invocation of set, cas and expire: the key may be deleted after this time. */
+  /** For set, cas and expire: the key may be deleted after this time. */
   readonly ttlMs?: number;
-  /** Of the invocation of set and cas: the key keeps its TTL or lease. */
+  /** For set and cas: the key keeps its TTL or lease. */
   readonly keepTtl?: boolean;
-  /** Of the invocation of set: the key has to exist. */
+  /** For set: the key has to exist. */
   readonly ifPresent?: boolean;
-  /** Of the invocation of entries, count and watch. */
+  /** For entries, count and watch: the range. */
   readonly range?: SeenRange;
-  /** Of the invocation of a read of a range: the most entries. */
+  /** For a range read: the maximum number of entries. */
   readonly limit?: number;
-  /** Of the invocation of a read of a range: from the last key to the first one. */
+  /** For a range read: in descending key order. */
   readonly reverse?: boolean;
-  /** Of the invocation of watch: the changes after this revision. Without it: from now on. */
+  /** For watch: the changes after this revision. Without it: from now on. */
   readonly since?: number;
-  /** Of the invocation of transaction. */
+  /** For transaction: its steps. */
   readonly steps?: readonly SeenStep[];
-  /** Of the invocation of transaction: all its writes of one key are one change. */
+  /** For transaction: all its writes of one key are one change. */
   readonly isInteractive?: boolean;
-  /** Of the ok of transaction: what each step returned, or null. */
+  /** In the ok of transaction: what each step returned, or null. */
   readonly results?: readonly Json[];
   /**
-   * Of the ok of entries: all of them. Of the ok of watch: the changes. Of an operation that failed
-   * its precondition: what is there instead.
+   * In the ok of entries: all of them. In the ok of watch: the changes. After a failed
+   * precondition: what is there instead.
    */
   readonly entries?: readonly SeenEntry[];
-  /** Of the invocation of get: it reads shared memory, without a promise. */
+  /** For get: it reads shared memory, without a promise. */
   readonly peek?: boolean;
-  /** Of the invocation of a write: all calls with this name are one write, and its repeats. */
+  /** For a write: all calls with this name are one write, and its repeats. */
   readonly writeName?: string;
-  /** Of the invocation of a write: its idempotency key. Only one write under it takes effect. */
+  /** For a write: its idempotency key. Only one write under it takes effect. */
   readonly onceKey?: string;
-  /** Beside `onceKey`: a call with another fingerprint is another write. */
+  /** With `onceKey`: a call with another fingerprint is another write. */
   readonly onceFingerprint?: string;
-  /** Of an answer to a call with `onceKey`: whether the store has called it a repeat. */
+  /** In the answer to a call with `onceKey`: whether the store reported a repeat. */
   readonly isRepeat?: boolean;
-  /** Of the invocation of a write: it takes effect only while this lock has this token. */
+  /** For a write: it takes effect only while this lock has this token. */
   readonly fencedBy?: { readonly name: string; readonly token: number };
-  /** Of the invocation of unlock: it breaks the lock, which its holder may also release. */
+  /** For unlock: it breaks the lock, which its holder may also release. */
   readonly isForced?: boolean;
-  /** Of ok and fail: the outcome of the call was unknown, and this is what `settle()` said. */
+  /** In ok and fail: the outcome of the call was unknown, and this is what `settle()` said. */
   readonly isSettled?: boolean;
 }
 

@@ -19,7 +19,7 @@ import type { Exhausted, Verdict } from './search.js';
 
 /** How to check a history. */
 export interface HistoryCheckOptions extends Partial<CheckLimits> {
-  /** The most threads for parts that take long. A whole number from 1; default: that of Piscina. */
+  /** The most worker threads for slow parts. A whole number from 1; default: 1.5 for each core. */
   readonly threads?: number;
   /** Rejects with the signal's reason. */
   readonly signal?: AbortSignal;
@@ -47,8 +47,8 @@ export interface KeyResult {
   /** All of its operations, by invocation, also those that failed. */
   readonly operations: readonly Operation[];
   /**
-   * A linearization. For an illegal key: one of its longest linearizable beginning. If unknown:
-   * the longest beginning of one that the search has found.
+   * A linearization. For an illegal key: that of its longest linearizable prefix. If unknown: the
+   * longest partial one that the search has found.
    */
   readonly linearization: readonly Operation[];
   /**

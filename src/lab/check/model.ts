@@ -20,7 +20,7 @@ export interface Model<State, Input, Output> {
    * the output is `undefined`, it is not known, and the operation took effect.
    */
   readonly step: (state: State, input: Input, output: Output | undefined) => State | undefined;
-  /** Equal states have equal texts, and others have not. */
+  /** A string that is equal for two states only if they are equal. */
   readonly keyOf: (state: State) => string;
 }
 
@@ -42,9 +42,9 @@ export interface Call<Input, Output> {
 export interface RegisterInput {
   /** The operation. */
   readonly op: RegisterName;
-  /** Of set and cas: the new value. */
+  /** The new value of set and cas. */
   readonly value?: Json;
-  /** Of cas: the value that the key has to have. */
+  /** The expected value of cas. */
   readonly expected?: Json;
 }
 
@@ -84,7 +84,10 @@ export type CasInput =
 
 const casOperations = { read: 'get', write: 'set', cas: 'cas' } as const;
 
-/** Output of read: the value. Of cas: whether it matched. Of write: anything. */
+/**
+ * A compare-and-set register. `read` outputs the value, `cas` whether it matched, and `write`
+ * anything.
+ */
 export const casModel: Model<Json, CasInput, Json> = {
   name: 'cas',
   initial: 0,
@@ -99,7 +102,7 @@ export type AppendInput =
   | { readonly kind: 'append'; readonly value: Json }
   | { readonly kind: 'read' };
 
-/** Output of read: the whole list. Of append: anything. */
+/** An append-only list. `read` outputs the whole list, and `append` anything. */
 export const appendModel: Model<readonly Json[], AppendInput, Json> = {
   name: 'append',
   initial: [],
@@ -124,7 +127,7 @@ export type BankInput =
   | { readonly kind: 'read' };
 
 /**
- * A bank in which no account may fall below 0. Output of transfer: whether it was made. Of read:
+ * A bank in which no account may fall below 0. `transfer` outputs whether it was made, and `read`
  * all accounts.
  */
 export function bankModel(initial: Accounts): Model<Accounts, BankInput, boolean | Accounts> {

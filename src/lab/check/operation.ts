@@ -24,13 +24,13 @@ export interface Operation {
   readonly op: OperationName;
   /** The key, lease or lock; empty for an operation that has none. */
   readonly key: string;
-  /** Of set, cas and increment. */
+  /** The argument of set, cas and increment. */
   readonly value: Json | undefined;
-  /** Of cas; null = absent. */
+  /** The expected value of cas; null = absent. */
   readonly expected: Json | undefined;
   /** `info` also if there is no completion. */
   readonly outcome: 'ok' | 'fail' | 'info';
-  /** Of an operation that ended ok: its value, as what get read, or whether delete found one. */
+  /** The result if it ended ok, such as what get read, or whether delete found the key. */
   readonly result: Json | undefined;
   /** Why it ended in fail or info. */
   readonly error: string | undefined;

@@ -13,7 +13,7 @@ import type { ChangeFault } from './change.js';
 import { isSimulated, type PlannedFault, type SimulatedFault } from './fault.js';
 import { faultSentence, linksOf, type Victims } from './sentence.js';
 
-/** What scripts and faults ask of a node. */
+/** The state of one node. */
 export interface NodeReport {
   /** Its name, such as `n1`. */
   readonly id: string;

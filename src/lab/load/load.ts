@@ -135,7 +135,7 @@ const sizes: OptionTable<LoadSize> = {
   slackMs: decimal({ min: 0, default: 2 }),
   valueBytes: whole({ min: stampBytes, max: 2 ** 24, default: 100 }),
   keys: whole({ min: 1, max: 2 ** 24, default: 10_000 }),
-  keyPrefix: { ...text('a text'), default: 'key' },
+  keyPrefix: { ...text('a string'), default: 'key' },
   readRatio: decimal({ min: 0, max: 1, default: 0 }),
   loadId: whole({ min: 0, max: 2 ** 32 - 1, default: 1 }),
 };

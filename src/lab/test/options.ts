@@ -29,12 +29,12 @@ export interface SimulateOptions {
   /** Runs only this seed, whatever `seeds` says. Default: `BALSA_SEED` of the environment. */
   readonly seed?: number;
   /**
-   * The faults that seeds draw. Default `all`, which is every fault except `client-crash`. It has
-   * those of etcd only if the program opens an `etcd://` address, or has `retry` or `exactlyOnce`.
+   * The faults to inject. Default `all`. That is every fault except `client-crash`. It has those of
+   * etcd only if the program opens an `etcd://` address, or has `retry` or `exactlyOnce`.
    * `['all', 'etcd']` has them for every program.
    */
   readonly faults?: 'all' | 'none' | readonly (FaultName | 'all' | 'etcd')[];
-  /** Faults that seeds do not draw, whatever `faults` says. Default: none. */
+  /** Faults to leave out, whatever `faults` says. Default: none. */
   readonly faultsExcept?: readonly (FaultName | 'etcd')[];
   /** Whether the stores of `sim.run` have the option `retry`. Default false. */
   readonly retry?: boolean;
@@ -42,7 +42,7 @@ export interface SimulateOptions {
   readonly exactlyOnce?: boolean;
   /** Number of nodes. 1 to 9, default 3. */
   readonly size?: number;
-  /** Time limit of a call in `sim.run` that states no `timeoutMs`. Whole ms > 0, default 5,000. */
+  /** The timeout of a call in `sim.run` without `timeoutMs`. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
   /** How values are stored, as in `createCluster`. Default `balsa`. */
   readonly codec?: CodecName;
@@ -53,8 +53,8 @@ export interface SimulateOptions {
   /** Whether a failed seed runs again with fewer faults, to see which matter. Default true. */
   readonly shrink?: boolean;
   /**
-   * Runs the first seed twice to check that it repeats, and does the same with a failed seed after
-   * shrinking. Default true, unless only one `seed` runs.
+   * Checks determinism. It runs the first seed twice, and also a failed seed after shrinking.
+   * Default true, unless only one `seed` runs.
    */
   readonly checkRepeat?: boolean;
   /**
@@ -62,7 +62,9 @@ export interface SimulateOptions {
    * or a turn of a node. A whole number > 0, default 1,000,000.
    */
   readonly stepsMax?: number;
-  /** A file for the page that replays a failed seed. Its folder is made. Default: no page. */
+  /**
+   * The path of an HTML page that replays a failed seed. Its folder is created. Default: no page.
+   */
   readonly page?: string;
   /** Ends the simulation, also within a seed. It then rejects with the reason. Default: none. */
   readonly signal?: AbortSignal | undefined;

@@ -24,21 +24,23 @@ export interface SimCluster extends Client {
   status(): { readonly leaderId: string | undefined; readonly nodes: readonly NodeReport[] };
   /** Resolves to the leader, as soon as there is one. */
   waitForLeader(): Promise<string>;
-  /** Adds a voter or a learner, and resolves to its name. No change has a time limit here. */
+  /**
+   * Adds a voter or a learner, and resolves to its name. Membership changes have no timeout here.
+   */
   addNode(name?: string, options?: { readonly learner?: boolean }): Promise<string>;
-  /** Gives a learner the vote, once it has caught up. */
+  /** Promotes a learner to a voter, once it has caught up. */
   promoteNode(name: string): Promise<void>;
-  /** Removes these nodes for good, and resolves to their names. */
+  /** Removes these nodes permanently, and resolves to their names. */
   removeNode(who: Selector): Promise<string[]>;
-  /** Puts a new node in the place of one node, and resolves to the new name. */
+  /** Replaces one node by a new one, and resolves to the new name. */
   replaceNode(who: Selector, options?: { readonly name?: string }): Promise<string>;
-  /** Ends nodes. They start again after a moment, unless `restart` is false. */
+  /** Kills nodes. They restart after a moment, unless `restart` is false. */
   crash(who: Selector, options?: { readonly restart?: boolean }): Promise<string[]>;
-  /** Ends those of these nodes that run, and starts them all. */
+  /** Restarts these nodes, and starts those that are down. */
   restart(who: Selector): Promise<string[]>;
-  /** These nodes stand still until `resume`. */
+  /** Pauses these nodes until `resume`. */
   pause(who: Selector): Promise<string[]>;
-  /** Lets paused nodes go on. */
+  /** Resumes paused nodes. */
   resume(who: Selector): string[];
   /** Cuts these nodes and named clients off, each by itself. */
   isolate(who: OrClient<Selector>, options?: PartitionOptions): Fault;
@@ -48,7 +50,9 @@ export interface SimCluster extends Client {
   link(options: WithClients<LinkOptions>): Fault;
   /** Installs one rule of the network. */
   rule(rule: WithClients<Rule>): Fault;
-  /** Releases all faults of these four methods. Drawn faults heal by themselves. */
+  /**
+   * Releases all faults of these four methods. The random faults of the seed heal by themselves.
+   */
   heal(options?: ReleaseOptions): void;
 }
 

@@ -18,7 +18,7 @@ import { type SimCluster, simClusterOf } from './sim-cluster.js';
 import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
 
-/** One seed of a simulation. Its methods can be taken apart: `({ run, cluster }) => …`. */
+/** One seed of a simulation. Its methods can be destructured: `({ run, cluster }) => …`. */
 export interface Sim {
   /** The seed of this run. */
   readonly seed: number;
@@ -29,25 +29,26 @@ export interface Sim {
    * the timers that `work` sets. Runs with the same name are one client.
    */
   run<T>(this: void, name: string, work: (store: Client) => T | PromiseLike<T>): Promise<T>;
-  /** Nothing passes between this client and the nodes. It loses its leases after their `ttlMs`. */
+  /** Partitions this client from the nodes. It loses its leases after their `ttlMs`. */
   cutOff(this: void, name: string, options?: ClientFaultOptions): ClientFault;
-  /** This client stands still, with its timers. It loses its leases after their `ttlMs`. */
+  /** Pauses this client and its timers. It loses its leases after their `ttlMs`. */
   pause(this: void, name: string, options?: ClientFaultOptions): ClientFault;
-  /** The next write of this client is done, but its call rejects with an unknown outcome. */
+  /** The next write of this client takes effect, but its call rejects with an unknown outcome. */
   loseReply(this: void, name: string): void;
-  /** The nodes end all leases and locks of this client now. It hears of that a little later. */
+  /** Revokes all leases and locks of this client now. It finds out a little later. */
   endLeases(this: void, name: string): void;
   /** Compacts the history up to the present revision. */
   compact(this: void): Promise<void>;
   /**
-   * Nothing of this client runs again, not even a `finally`. Its runs reject with `RAFT_STOPPED`,
-   * and its leases end after their `ttlMs`. The next `run` of the name is a new client.
+   * Kills this client: none of its code runs again, not even a `finally`. Its runs reject with
+   * `RAFT_STOPPED`, and its leases end after their `ttlMs`. The next `run` of the name is a new
+   * client.
    */
   crash(this: void, name: string): void;
   /** From now on, `Date` of this client is `byMs` ahead, or behind if that is negative. */
   skewClock(this: void, name: string, byMs: number): void;
   /**
-   * Says that some seed has to get here while `condition` is true. If none has, `simulate` rejects
+   * Asserts that some seed gets here while `condition` is true. If none has, `simulate` rejects
    * after the last seed. So a test cannot pass without the case that it is about.
    */
   sometimes(this: void, name: string, condition: unknown): void;

@@ -36,9 +36,9 @@ export interface SimulationReport {
 }
 
 /**
- * Runs `test` once for each seed: on real nodes and clients, under virtual time, with the faults
- * that the seed draws. Rejects with a `SimulationError` for the first seed that fails, and with
- * the reason of `signal` if that is aborted.
+ * Runs `test` once for each seed: on real nodes and clients, under virtual time, with random faults
+ * that the seed determines. Rejects with a `SimulationError` for the first seed that fails, and
+ * with the reason of `signal` if that is aborted.
  *
  * @example
  * await simulate({ seeds: 200 }, async (sim) => {

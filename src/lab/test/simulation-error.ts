@@ -11,7 +11,7 @@ export interface SeedFailure {
   readonly seed: number;
   /** What the test has thrown, or why it cannot end. */
   readonly cause: unknown;
-  /** The faults that the seed has drawn and that are left after shrinking, as sentences. */
+  /** The random faults that are left after shrinking, as sentences. */
   readonly faults: readonly string[];
   /** The path of the page that replays the run, if one was written. */
   readonly page: string | undefined;

@@ -29,7 +29,7 @@ export interface TestClusterOptions extends ClusterOptions {
 /** A cluster that `connect` finds only by its port, or by the whole of `options.name`. */
 export interface TestCluster extends Cluster {
   /**
-   * Opens a client that faults know by this id. It ends with the cluster. Rejects as
+   * Opens a client with this id, so that faults can target it. It ends with the cluster. Rejects as
    * `connect(port, { id })` does.
    */
   connect(id?: string): Promise<Client>;

@@ -21,7 +21,8 @@ export interface ChangeRefusal {
   /** Nothing has changed. */
   readonly accepted: false;
   /**
-   * - `invalid-change`: it is no list, or a step has no known kind or no id.
+   * Why it was refused.
+   * - `invalid-change`: it is not a list, or a step has no known kind or no id.
    * - `change-in-progress`: the last change is not complete.
    * - `already-member`, `unknown-node`, `already-voter`, `already-learner`: a step does not fit
    *   what its node is after the steps before it.

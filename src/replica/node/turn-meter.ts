@@ -20,11 +20,11 @@ export interface TurnTimes extends LongTurns {
   readonly turns: number;
   /** The same without the time in which the thread waited for a CPU. Only Linux has it. */
   readonly own?: LongTurns;
-  /** How late a timer of 1 ms was on the thread of the node, for whatever reason. */
+  /** The event loop delay of the node's thread, measured with a timer of 1 ms. */
   readonly loopDelayMs: { readonly p99: number; readonly p999: number; readonly max: number };
 }
 
-/** One save of the state, in monotonic ms. */
+/** When a node wrote a snapshot, in monotonic ms. */
 export interface Save {
   /** When it began. */
   readonly beganMs: number;
@@ -32,15 +32,15 @@ export interface Save {
   readonly endedMs: number;
 }
 
-/** How long the turns were since the last question. */
+/** How long the turns took since the last call of `turns`. */
 export interface TurnReport {
-  /** The turns while the node saved its state. */
+  /** The turns while the node wrote a snapshot. */
   readonly saving: TurnTimes;
   /** All other turns. */
   readonly otherwise: TurnTimes;
-  /** The saves that have ended, oldest first; at most 1,000. */
+  /** The finished snapshots, oldest first; at most 1,000. */
   readonly saved: readonly Save[];
-  /** When the current save began. Absent if there is none. */
+  /** When the current snapshot began. Absent if there is none. */
   readonly savingSinceMs?: number;
 }
 

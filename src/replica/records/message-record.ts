@@ -22,7 +22,7 @@ import { decodeMessage, fieldsOf } from '../wire.js';
 /** What JSON can say. */
 export type RecordValue = null | boolean | number | string | readonly RecordValue[] | RecordFields;
 
-/** The fields of a message by name, as values that JSON can say. */
+/** The fields of a message by name, as JSON values. */
 export interface RecordFields {
   readonly [name: string]: RecordValue;
 }
@@ -31,7 +31,7 @@ export interface RecordFields {
 export interface MessageRecord {
   /** The type of the message, as a `record` of `Cluster.held` shows it. */
   readonly type: string;
-  /** Everything else, all of it plain. */
+  /** The other fields, as plain data. */
   readonly fields: RecordFields;
 }
 

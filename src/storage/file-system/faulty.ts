@@ -3,7 +3,10 @@
 import { Prng } from '../../prng.js';
 import type { FileSystem, IfHeld, OpenFile } from './file-system.js';
 
-/** How a disk fails: chances from 0 to 1 for each call, all 0 by default. Structured-cloneable. */
+/**
+ * How a disk fails: probabilities from 0 to 1 for each call, all 0 by default.
+ * Structured-cloneable.
+ */
 export interface DiskFaults {
   /** Fixes all random choices. Whole number from 0 to 2^32 - 1, default 0. */
   readonly seed?: number;
@@ -12,15 +15,15 @@ export interface DiskFaults {
   /** A write throws `ENOSPC`, and so does every later one, even within a file. */
   readonly fullChance?: number;
   /**
-   * The disk has so many bytes free from now on, >= 0. A write that makes a file longer uses them,
-   * or throws `ENOSPC`. A removed file gives its bytes back. Default: those of the real disk.
+   * The free space of the disk from now on. >= 0. A write that makes a file longer uses them, or
+   * throws `ENOSPC`. A removed file gives its bytes back. Default: those of the real disk.
    */
   readonly freeBytes?: number;
   /** The disk accepts a write, but silently flips one bit of it. */
   readonly flipChance?: number;
   /** A write silently goes to another place of its file. */
   readonly misdirectChance?: number;
-  /** How many writes are silently spoiled before this ends; >= 0. Default: no limit. */
+  /** The most writes that are silently corrupted; >= 0. Default: no limit. */
   readonly silentMax?: number;
   /** A write or a sync takes `stallMs` longer. */
   readonly stallChance?: number;

@@ -25,7 +25,7 @@ export const recoverCommand: CommandMaker = define({
   name: 'recover',
   summary: 'make a new cluster of the nodes that are left',
   description:
-    'Makes a new cluster of the surviving nodes, if most nodes have lost their disks for good. ' +
+    'Makes a new cluster of the surviving nodes, if a majority has lost its disks permanently. ' +
     'All survivors get the most advanced log among them. Acknowledged writes that only the lost ' +
     'nodes had are gone. Without --accept-data-loss it says what it would do, changes nothing, ' +
     'and exits with 1. The cluster must be closed.',

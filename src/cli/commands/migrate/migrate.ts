@@ -45,10 +45,10 @@ export const migrateCommand: CommandMaker = define({
   summary: 'copy a store to a real etcd, or back',
   description:
     'Copies all keys of one revision, and compares count and digest afterwards. Keys with a ' +
-    'lease keep the time that is left. Programs have to use the same codec as before.',
+    'lease keep their remaining TTL. Programs have to use the same codec as before.',
   options,
   examples: `
-A copy that was interrupted goes on with --replace. Nobody else may write to the target meanwhile.
+Resume an interrupted copy with --replace. Nobody else may write to the target meanwhile.
 
 Examples:
   balsa migrate --from data --to etcd://10.0.0.1:2379,10.0.0.2:2379 --dry-run

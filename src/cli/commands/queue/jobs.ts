@@ -20,8 +20,11 @@ export const jobsCommand: CommandMaker = define({
   options: {
     ...namingFlags,
     state: setting('the state of the jobs', { ...stateOption, default: 'waiting' as const }),
-    limit: setting('the most jobs', pageOptions.limit as Option<number>),
-    after: setting('continue a list', optional(text('what the page before has printed'))),
+    limit: setting('the page size', pageOptions.limit as Option<number>),
+    after: setting(
+      'the cursor of the next page',
+      optional(text('what the page before has printed')),
+    ),
   },
   run: async (flags, terminal, word: string) => {
     const { state, limit, after } = flags;

@@ -13,7 +13,7 @@ export const deleteCommand: CommandMaker = define({
   summary: 'delete a key, or a range of keys',
   description:
     'Deletes a key, or a range of keys, and prints how many there were. Deleting nothing ' +
-    'is no failure. Exits with 4 if the key has another revision than --if-revision.',
+    'is not an error. Exits with 4 if the key has another revision than --if-revision.',
   words: { '[key]': 'the key; put -- before one that begins with a dash' },
   options: {
     ...targetFlags,
@@ -22,7 +22,7 @@ export const deleteCommand: CommandMaker = define({
     prefix: setting('delete all keys that begin with this', optional(text('a string, not empty'))),
     ...boundFlags,
     onceRecords: setting(
-      'delete all records of idempotency keys; a repeat of an earlier write is then done again',
+      'delete all idempotency records; a retry of an earlier write is then applied again',
       flag(false),
     ),
     ifRevision: setting('only if the key has this revision', optional(whole({ min: 0 }))),

@@ -17,7 +17,7 @@ export const getCommand: CommandMaker = define({
   name: 'get',
   summary: 'print the value of a key as JSON',
   description:
-    'Prints the value of a key as one line of JSON. What JSON cannot say is marked, as in ' +
+    'Prints the value of a key as one line of JSON. Other types are tagged, as in ' +
     '{"$balsa":"BigInt","value":"10"}. Exits with 4 if the key does not exist.',
   words: { '<key>': 'the key; put -- before one that begins with a dash' },
   options: {
@@ -26,7 +26,7 @@ export const getCommand: CommandMaker = define({
     quoted: quotedFlag,
     entry: setting('print the key, its revisions and its lease, too', flag(false)),
     raw: setting('print a string or bytes as they are; a terminal gets escapes', flag(false)),
-    revision: setting('read the past', optional(whole({ min: 0 }))),
+    revision: setting('read the value as of this revision', optional(whole({ min: 0 }))),
   },
   examples: `
 Examples:

@@ -28,7 +28,7 @@ export const keysCommand: CommandMaker = define({
     quoted: quotedFlag,
     prefix: setting('only the keys that begin with this', anyPrefix),
     ...boundFlags,
-    limit: setting('the most keys', optional(whole({ min: 1 }))),
+    limit: setting('the maximum number of keys', optional(whole({ min: 1 }))),
     reverse: setting('begin with the last key', flag(false)),
     count: setting('print only how many there are', flag(false)),
   },

@@ -21,7 +21,7 @@ const options = {
   upgrade: upgradeFlag,
   waitMs: setting('give up after this time', optional(whole({ min: 1, max: dayMs }))),
   ttlMs: setting(
-    'how long the lock may outlive balsa if nobody sees it die',
+    'TTL: how long the lock may outlive this process if its death goes unnoticed',
     whole({ min: 1, max: dayMs, default: 10_000 }),
   ),
   killAfterMs: setting(

@@ -38,7 +38,7 @@ type Flags = ValuesOf<typeof options>;
 
 export const setCommand: CommandMaker = define({
   name: 'set',
-  summary: 'give a key a value',
+  summary: 'set a key to a value',
   description:
     'Stores the value as JSON if it is JSON, and otherwise as a string. Broken JSON and numbers ' +
     'such as 1.10 are refused. Prints the revision. Exits with 4 if a condition does not hold.',

@@ -39,9 +39,9 @@ export const topCommand: CommandMaker = define({
   summary: 'watch a cluster in the terminal, and inject faults',
   description:
     'Runs a cluster with a few clients and shows it: who leads, how far each log is, what the ' +
-    'links carry, and how fast calls are. Keys crash, pause, cut off, add and remove nodes. ' +
+    'links carry, and how fast calls are. Hotkeys crash, pause, cut off, add and remove nodes. ' +
     'If the output is not a terminal, it prints the cluster once and exits. With --data-dir it ' +
-    'shows the cluster there, and only looks unless --control is given.',
+    'shows the cluster there, and is read-only unless --control is given.',
   options,
   examples: `
 Examples:
