@@ -102,8 +102,8 @@ export class Raft {
   }
 
   /**
-   * Begins a change of members at the leader. All steps are one change, and only one is under way
-   * at a time. It is complete when `membership` has no outgoing voters and is committed.
+   * Begins a membership change at the leader. All steps are one change, and only one can be in
+   * progress. It is complete when `membership` has no outgoing voters and is committed.
    */
   proposeChange(
     changes: readonly MemberChange[],
@@ -132,9 +132,9 @@ export class Raft {
   }
 
   /**
-   * Reports that the leader of this term has ended for good. So this node no longer has to protect
-   * it from an election. It no longer protects earlier leaders either: that ended when this one was
-   * elected. A report that comes after the next election is ignored, so it never harms the
+   * Reports that the leader of this term has stopped permanently. So this node no longer has to
+   * protect it from an election. It no longer protects earlier leaders either: that ended when this
+   * one was elected. A report that comes after the next election is ignored, so it never harms the
    * successor. If `campaigns` is true, this node campaigns at once.
    *
    * `committed` is an index that another node knows to be committed. This node does not campaign

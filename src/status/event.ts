@@ -52,7 +52,7 @@ export type ClusterEvent = At &
     | { readonly kind: 'node-added'; readonly nodeId: NodeId }
     /** A learner has become a voter, and that is committed. */
     | { readonly kind: 'node-promoted'; readonly nodeId: NodeId }
-    /** A node is gone for good: it was removed, or the change that added it has failed. */
+    /** A node is gone permanently: it was removed, or the change that added it has failed. */
     | { readonly kind: 'node-removed'; readonly nodeId: NodeId }
     /** A leader uses a new membership. A later leader may roll it back. */
     | { readonly kind: 'configuration-changed'; readonly configuration: Configuration }
