@@ -1,5 +1,6 @@
 /** The page of a failed seed, in a browser. */
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { directoryOf } from '../directory.js';
 import { failureOf } from '../lab/test/programs.js';
@@ -34,3 +35,38 @@ withBrowser('the page opens on the lanes of the clients, and their text stays te
   await page.getByRole('button', { name: 'Show earlier rows' }).click();
   await lanes.getByText("get 'early/0'").waitFor();
 });
+
+withBrowser(
+  'the page marks repeats, names no class of a lock, and has one form of time',
+  async (t) => {
+    const file = join(directoryOf(t), 'failure.html');
+    await failureOf({ page: file, faults: 'none' }, async (sim) => {
+      await sleep(40 * 3_600_000);
+      for (const name of ['ann', 'bob']) {
+        await sim.run(name, async (store) => {
+          await store.withLock('cron', (locked) => locked.set('a', 1, { once: 'set' }));
+          await store.atomic().set('b', 1).commit({ once: 'commit' });
+          await store.transaction(() => 'receipt', { once: 'transaction' });
+        });
+      }
+      throw new Error('wrong');
+    });
+    const page = await open(t, { viewport: { width: 390, height: 800 } });
+
+    await page.goto(pathToFileURL(file).href);
+
+    const repeats = page.locator('.card.is-repeat');
+    t.deepEqual(await repeats.locator('.lane').allTextContents(), ['bob', 'bob', 'bob']);
+    t.deepEqual(await repeats.locator('.result').allTextContents(), [
+      '→ repeat, nothing changed',
+      '→ repeat, nothing changed',
+      "→ 'receipt' (repeat, nothing changed)",
+    ]);
+    await page.locator('#events').getByText("'receipt' (repeat, nothing changed)").waitFor();
+    t.regex(await page.locator('#lanes').textContent(), /lock: \[ { name: 'cron', token: \d+ } \]/);
+    for (const id of ['#lanes', '#events', '#moment']) {
+      t.regex(await page.locator(id).textContent(), /40:00:00\.\d/, id);
+    }
+    t.is(await page.evaluate('document.documentElement.scrollWidth'), 390);
+  },
+);

@@ -64,8 +64,12 @@ export class LaneTable {
   }
 }
 
-function cardOf({ kind, text, result, outcome, note }: LaneRow, lane: string): HTMLElement {
+function cardOf(
+  { kind, text, result, outcome, note, isRepeat }: LaneRow,
+  lane: string,
+): HTMLElement {
   const card = make('div', '', `card is-${kind} is-${outcome ?? 'open'}`);
+  if (isRepeat) card.classList.add('is-repeat');
   const isCode = kind === 'call' || kind === 'answer';
   card.append(make('b', lane, 'lane'), make(isCode ? 'code' : 'span', text));
   if (result !== undefined) card.append(make('code', `→ ${result}`, 'result'));

@@ -1,4 +1,5 @@
 /** What happened, as sentences that lead to their moment. */
+import { timeText } from '../../src/lab/recording/lanes.js';
 import type { Chronicle, Happening } from './chronicle.js';
 import { element, make, makeButton } from './elements.js';
 
@@ -45,9 +46,7 @@ export class Story {
   }
 }
 
-/** `12.3 s`, `2:05.0`. */
+/** `12.3 s`, `0:02:05.0`. */
 export function momentText(at: number): string {
-  const [minutes, seconds] = [Math.floor(at / 60_000), (at % 60_000) / 1_000];
-  if (minutes === 0) return `${seconds.toFixed(1)} s`;
-  return `${minutes}:${seconds.toFixed(1).padStart(4, '0')}`;
+  return timeText(at, { decimals: 1 });
 }

@@ -11,6 +11,8 @@ export interface LaneRow {
   /** What the call came to. Absent if a later row says that. */
   readonly result?: string;
   readonly outcome?: CallEvent['outcome'];
+  /** Whether the result is that of an earlier call with the same idempotency key. */
+  readonly isRepeat?: boolean;
   /** Its line in the program, and how long it took. */
   readonly note?: string;
   /** The lanes in which a fault is in force. */
@@ -103,7 +105,7 @@ function wordsOf(
       ? undefined
       : { kind: 'healed', text: `Over: ${event.text}` };
   }
-  const { text, asked = text, line, outcome, begunAt } = event;
+  const { text, asked = text, line, outcome, begunAt, isRepeat } = event;
   if (isEnd && before?.event === event) return undefined;
   const kind = isEnd ? 'answer' : 'call';
   if (!isEnd && after?.event !== event) return { kind, text: asked, note: line ?? '' };
@@ -112,15 +114,20 @@ function wordsOf(
     .join(', ');
   const said = text.slice(asked.length).replace(/^: /, '') || 'done';
   const result = outcome === 'info' && said !== 'no answer' ? `${said}, outcome unknown` : said;
-  return { kind, text: asked, result, outcome, note };
+  return { kind, text: asked, result, outcome, note, ...(isRepeat && { isRepeat }) };
 }
 
 /** `3.2 ms`, `5.800 s`, `1:06:00.300`. Calls may be less than a ms apart, or hours. */
 export function lengthText(ms: number): string {
-  if (ms < 1_000) return `${ms.toFixed(1)} ms`;
-  if (ms < 120_000) return `${(ms / 1_000).toFixed(3)} s`;
-  const whole = Math.round(ms);
+  return ms < 1_000 ? `${ms.toFixed(1)} ms` : timeText(ms, { decimals: 3 });
+}
+
+/** `5.8 s` below two minutes, and then `1:06:00.3`. All times of a page have this form. */
+export function timeText(ms: number, { decimals }: { readonly decimals: 1 | 3 }): string {
+  const unitMs = 10 ** (3 - decimals);
+  const whole = Math.round(ms / unitMs) * unitMs;
+  if (whole < 120_000) return `${(whole / 1_000).toFixed(decimals)} s`;
   const minutes = String(Math.floor(whole / 60_000) % 60).padStart(2, '0');
-  const seconds = ((whole % 60_000) / 1_000).toFixed(3).padStart(6, '0');
+  const seconds = ((whole % 60_000) / 1_000).toFixed(decimals).padStart(3 + decimals, '0');
   return `${Math.floor(whole / 3_600_000)}:${minutes}:${seconds}`;
 }

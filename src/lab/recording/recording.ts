@@ -145,6 +145,8 @@ export interface CallEvent {
   readonly asked?: string;
   /** Where the program has made the call: `shop.js:12`. Default: it is not known. */
   readonly line?: string;
+  /** Whether it changed nothing, because its idempotency key was used. Default: it is not known. */
+  readonly isRepeat?: boolean;
 }
 
 /** What all clients together did since the last event of this kind. */

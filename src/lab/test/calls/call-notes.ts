@@ -25,6 +25,7 @@ import type { CallSite } from './call-site.js';
 import { argumentOf } from './call-table.js';
 import { copyArguments } from './held-calls.js';
 import { type ConnectionLoss, connectionError } from './lost-connection.js';
+import { notingRepeat } from './repeats.js';
 
 /** Hands a call to the real client. */
 export type Send = (args: readonly unknown[]) => Promise<unknown>;
@@ -71,11 +72,15 @@ export class CallNotes {
     if (untilMs > 0) bed.limits.noteTimeout(timeoutMs as number);
     if (once !== undefined) bed.limits.hasOnce = true;
     const end = this.#begin(call);
-    return this.#send(call, send).then(
+    const noteRepeat = (): void => {
+      call.isRepeat = true;
+    };
+    const noting: Send = (given) => send(notingRepeat({ method, args: given }, noteRepeat));
+    return this.#send(call, once === undefined ? send : noting).then(
       (value) => {
         if (call.method === 'lock' || call.method === 'lease') this.#noteHolding(value as Lease);
         else if (hasClaimed(made, value)) this.#noteClaim(made);
-        end('ok', () => resultText(call.method, value));
+        end('ok', () => resultText(call, value));
         return value;
       },
       (error: unknown) => {
@@ -109,7 +114,8 @@ export class CallNotes {
       if (!bed.isTraced) return;
       const asked = early ?? callText(call);
       const line = site.line === undefined ? {} : { line: site.line };
-      bed.calls.push({ at, client, text: asked + told(), asked, begunAt, outcome, ...line });
+      const ended = { at, client, text: asked + told(), asked, begunAt, outcome, ...line };
+      bed.calls.push(call.isRepeat ? { ...ended, isRepeat: true } : ended);
     };
   }
 

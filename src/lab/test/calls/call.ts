@@ -1,6 +1,8 @@
 /** A call of the program to its store, and the words for it. */
 import { inspect } from 'node:util';
 import { keyText } from '../../../api/key-range.js';
+import { ThreadLease, ThreadLock } from '../../../client/leases/lease.js';
+import { isRecord } from '../../../options/fields.js';
 import type { CallSite } from './call-site.js';
 import { keysOf, rowOf } from './call-table.js';
 
@@ -24,18 +26,34 @@ export interface BegunCall extends Call {
   readonly begunAt: number;
   /** When its own `timeoutMs` ends, in virtual ms. 0 if it has none. */
   readonly untilMs: number;
+  /** Set once it has found its idempotency key used, and so has changed nothing. */
+  isRepeat?: boolean;
 }
 
 const textCharactersMax = 80;
 const stepsShownMax = 12;
+const repeatText = 'repeat, nothing changed';
 
 /** `lock 'cron', { ttlMs: 500 }`, or `commit [set 'a', 1; delete 'b']`. */
 export function callText({ method, args, steps = [] }: Call): string {
   const shown = args.filter((arg) => arg !== undefined && typeof arg !== 'function');
-  const head = `${method} ${shown.map(valueText).join(', ')}`.trim();
+  const head = `${method} ${shown.map(withPlainHoldings).map(valueText).join(', ')}`.trim();
   if (steps.length === 0) return head;
   const more = steps.length > stepsShownMax ? [`${steps.length - stepsShownMax} more`] : [];
   return `${head} [${[...steps.slice(0, stepsShownMax).map(callText), ...more].join('; ')}]`;
+}
+
+/** Options with the fields of their locks and leases. The names of those classes are not public. */
+function withPlainHoldings(arg: unknown): unknown {
+  if (!isRecord(arg)) return arg;
+  const plain = (one: unknown): unknown =>
+    one instanceof ThreadLock || one instanceof ThreadLease ? { ...one } : one;
+  const fields = Object.getOwnPropertyDescriptors(arg);
+  const holdings = [fields['lock'], fields['leaseId']].filter((field) => field?.value);
+  for (const field of holdings as PropertyDescriptor[]) {
+    field.value = Array.isArray(field.value) ? field.value.map(plain) : plain(field.value);
+  }
+  return holdings.length === 0 ? arg : Object.defineProperties({}, fields);
 }
 
 /** The same with the line of the program: `get 'a' (at shop.js:12)`. */
@@ -50,7 +68,13 @@ export function valueText(value: unknown): string {
 }
 
 /** What follows the text of a call that has resolved. */
-export function resultText(method: string, value: unknown): string {
+export function resultText({ method, isRepeat }: BegunCall, value: unknown): string {
+  const text = answerText(method, value);
+  if (!isRepeat) return text;
+  return text === '' ? `: ${repeatText}` : `${text} (${repeatText})`;
+}
+
+function answerText(method: string, value: unknown): string {
   const { succeeded, token, done, value: next } = Object(value);
   if (['set', 'setMany', 'commit', 'cas'].includes(method)) return succeeded ? '' : ': refused';
   if (['lease', 'release', 'close', 'compact'].includes(method)) return '';
