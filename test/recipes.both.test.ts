@@ -54,6 +54,7 @@ test('every example that is a file has a test that runs it', (t) => {
   t.deepEqual(Object.keys(exampleFiles).sort(), [
     'app.mjs',
     'bank.test.mjs',
+    'events.mjs', // lab/test/recipes/ runs it.
     'job-queue-machine.ts', // An example of its page loads it.
     'main.mjs',
     'mistake.mjs', // lab/test/tutorial.soak.test.ts runs these three.

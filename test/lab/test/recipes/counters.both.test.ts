@@ -50,19 +50,6 @@ async function answersOf(sim, callOf): Promise<unknown[]> {
   return (await Promise.all(['a', 'b'].map((name) => sim.run(name, work)))).flat();
 }
 
-sized('a payment is made once, whoever repeats it, under faults', async (t) => {
-  const pay = functionOf('pay');
-
-  const result = await simulateEach({ seeds, retry: true }, async (sim) => {
-    const receipts = await answersOf(sim, (store) => () => pay(store, 7, 30));
-
-    assert.deepEqual(receipts, Array(4).fill({ id: 7, paid: 30 }));
-    assert.equal(await sim.cluster.get('paid'), 30);
-  });
-
-  t.is(result.seeds, seeds.length);
-});
-
 sized('the threads of the pool count every visit once, under faults', async (t) => {
   const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     const counts = await answersOf(sim, async (store) => {

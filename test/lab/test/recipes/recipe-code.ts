@@ -3,16 +3,28 @@ import { exampleFiles, pages } from '../../../markdown.js';
 
 const AsyncFunction = (async () => {}).constructor;
 
-/** A function that a recipe declares. */
-export function functionOf(name: string) {
+/** Replaces a piece of a recipe, to see that its test finds the mistake. */
+export type Mistake = readonly [right: string, wrong: string];
+
+/** Faults make the recipes warn. */
+const quiet = { ...console, warn() {} };
+
+function withMistake(code: string, mistake: Mistake | undefined): string {
+  if (mistake === undefined) return code;
+  if (!code.includes(mistake[0])) throw new Error(`no recipe has the code ${mistake[0]}`);
+  return code.replace(mistake[0], () => mistake[1]);
+}
+
+/** A function that a recipe declares. It can call the others. */
+export function functionOf(name: string, mistake?: Mistake) {
   const page = pages.find(({ path }) => path === 'docs/guide/recipes.md');
-  const [text] = new RegExp(`^async function ${name}\\(.*?^}`, 'ms').exec(page?.text) ?? [];
-  if (text === undefined) throw new Error(`no recipe has the function ${name}`);
-  return new Function(`return ${text}`)();
+  const code = page.text.match(/^(?:async )?function \w+\(.*?^}/gms).join('\n');
+  return new Function('console', `${withMistake(code, mistake)}\nreturn ${name}`)(quiet);
 }
 
 /** Runs a recipe that is a file. `scope` stands for its imports. Resolves to its default export. */
-export function runFile(name: string, scope: Record<string, unknown>) {
-  const body = exampleFiles[name].replace(/^import .*$/gm, '').replace('export default', 'return');
-  return AsyncFunction(...Object.keys(scope), body)(...Object.values(scope));
+export function runFile(name: string, scope: Record<string, unknown>, mistake?: Mistake) {
+  const code = withMistake(exampleFiles[name], mistake);
+  const body = code.replace(/^import .*$/gm, '').replace('export default', 'return');
+  return AsyncFunction('console', ...Object.keys(scope), body)(quiet, ...Object.values(scope));
 }

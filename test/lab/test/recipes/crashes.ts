@@ -1,0 +1,41 @@
+/** Recipes under all faults and crashes of clients, and with mistakes that the seeds must find. */
+import type { Client } from '../../../../src/index.js';
+import type { Sim, SimulatedTest, SimulateOptions } from '../../../../src/lab/test/index.js';
+import { seedsOf } from '../../../seeds.js';
+import { sized, soak } from '../../../soak.js';
+import { simulateEach } from '../many-seeds.js';
+import { failureOf } from '../programs.js';
+
+export const allFaults: SimulateOptions = { retry: true, faults: ['all', 'client-crash'] };
+
+/** Runs `work`, and runs it again after each crash, as a process manager does. */
+export async function restarting<T>(
+  sim: Sim,
+  name: string,
+  work: (store: Client) => Promise<T>,
+): Promise<T> {
+  for (;;) {
+    try {
+      return await sim.run(name, work);
+    } catch (error) {
+      if (error.code !== 'RAFT_STOPPED') throw error;
+    }
+  }
+}
+
+export function holds(title: string, program: SimulatedTest): void {
+  sized(`${title}, under faults and crashes`, async (t) => {
+    const seeds = seedsOf('simulated programs', { quick: 3, full: 2_000 });
+
+    t.like(await simulateEach({ ...allFaults, seeds }, program), { seeds: seeds.length });
+  });
+}
+
+export function isFound(mistake: string, message: RegExp, program: SimulatedTest): void {
+  soak(`the seeds find ${mistake}`, async (t) => {
+    const error = await failureOf({ ...allFaults, seeds: 300, shrink: false }, program);
+
+    t.log(`seed ${error.seed}`);
+    t.regex(error.message, message);
+  });
+}

@@ -1,0 +1,33 @@
+/** The recipe of the payment. */
+import assert from 'node:assert/strict';
+import type { Sim } from '../../../../src/lab/test/index.js';
+import { holds, isFound, restarting } from './crashes.js';
+import { functionOf } from './recipe-code.js';
+
+/** Three servers get one order twice each. One of them gets it with another amount. */
+function payments(pay) {
+  return async (sim: Sim) => {
+    const amounts = [30, 30, 99];
+    const answers = await Promise.all(
+      amounts.map((amount, at) =>
+        restarting(sim, `server ${at}`, async (store) => {
+          const call = () => pay(store, 7, amount).catch((error) => error.details.option);
+          return [await call(), await call()];
+        }),
+      ),
+    );
+
+    const paid = await sim.cluster.get<number>('paid');
+    assert.ok(amounts.includes(paid), `${paid} was paid`);
+    const expected = amounts.map((one) => Array(2).fill(one === paid ? { id: 7, paid } : 'once'));
+    assert.deepEqual(answers, expected, 'an answer is wrong');
+  };
+}
+
+holds('a payment is made once, and another amount is refused', payments(functionOf('pay')));
+
+isFound(
+  'a payment without a fingerprint',
+  /an answer is wrong/,
+  payments(functionOf('pay', [', fingerprint: { amount }', ''])),
+);
