@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import test from 'ava';
 import { benchmarks } from '../../benchmarks/catalogue.js';
 import { benchmark, type Result } from '../../benchmarks/harness/benchmark.js';
-import { withFigures, withSection } from '../../benchmarks/harness/page.js';
+import { withFigures, withSection } from '../../benchmarks/report/page.js';
 import { ms } from '../../src/format/figures.js';
 import { withoutEmpty } from '../../src/format/table.js';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { growth, type SizeFigures, steepestOf } from '../../benchmarks/growth.js';
-import { sectionOf } from '../../benchmarks/harness/page.js';
 import { dataBytesOf } from '../../benchmarks/jobs/keys.js';
+import { sectionOf } from '../../benchmarks/report/page.js';
 
 /** Calls that cost the same at each size, and memory that grows exactly as the data does. */
 function sizeOf(keys: number, openMs: number): SizeFigures {

@@ -1,7 +1,7 @@
 /** The public names outside the library: commands, flags, script commands, routes and metrics. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { sections } from '../../benchmarks/harness/sections.js';
+import { sections } from '../../benchmarks/report/sections.js';
 import { runTool } from '../../src/cli/chi/chistributed-program.js';
 import { nodeHelp } from '../../src/cli/chi/node-arguments.js';
 import { createCluster } from '../../src/index.js';

@@ -2,8 +2,8 @@
 
 import { downtime as downtimeBenchmark } from '../../../benchmarks/downtime.js';
 import type { Benchmark } from '../../../benchmarks/harness/benchmark.js';
-import { type Measured, measureExamples } from '../../../benchmarks/harness/report.js';
 import { reelection as reelectionBenchmark } from '../../../benchmarks/reelection.js';
+import { type Measured, measureExamples } from '../../../benchmarks/report/runs.js';
 import { throughput } from '../../../benchmarks/throughput.js';
 import { count } from '../../format/figures.js';
 import { type Markup, markup } from '../../format/markup.js';

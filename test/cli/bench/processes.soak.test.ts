@@ -2,9 +2,9 @@
 import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { withRedisFigures } from '../../../benchmarks/harness/page.js';
 import { Participant } from '../../../benchmarks/jobs/participant.js';
 import { processes } from '../../../benchmarks/processes.js';
+import { withRedisFigures } from '../../../benchmarks/report/page.js';
 import { directoryOf } from '../../directory.js';
 import { until } from '../../until.js';
 import { balsa, start } from '../balsa.js';

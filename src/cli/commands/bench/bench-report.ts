@@ -3,16 +3,16 @@ import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { compare } from '../../../../benchmarks/compare.js';
 import { against, findBuild } from '../../../../benchmarks/harness/other-build.js';
+import { processes } from '../../../../benchmarks/processes.js';
 import {
   plotFolder,
   sectionOf,
   withFigures,
   withRedisFigures,
   withSection,
-} from '../../../../benchmarks/harness/page.js';
-import { type Measured, measureSections } from '../../../../benchmarks/harness/report.js';
-import { defaultSections, sections } from '../../../../benchmarks/harness/sections.js';
-import { processes } from '../../../../benchmarks/processes.js';
+} from '../../../../benchmarks/report/page.js';
+import { type Measured, measureSections } from '../../../../benchmarks/report/runs.js';
+import { defaultSections, sections } from '../../../../benchmarks/report/sections.js';
 import { decimal, flag, invalidValue, optional, text, whole } from '../../../options/options.js';
 import { setting, type ValuesOf } from '../../../options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';

@@ -2,12 +2,12 @@
 
 import { mebibytes } from '../../src/format/figures.js';
 import { benchmarks } from '../catalogue.js';
+import { type Benchmark, benchmark, type Result } from '../harness/benchmark.js';
 import { pauses } from '../pauses.js';
 import { ratios } from '../ratios.js';
 import { simulation } from '../simulation.js';
 import { snapshot } from '../snapshot.js';
 import { type Throughput, throughput } from '../throughput.js';
-import { type Benchmark, benchmark, type Result } from './benchmark.js';
 
 export interface Section extends Benchmark {
   /** The options for `--seconds` of the report. Default: the same, if the benchmark has it. */

@@ -9,9 +9,9 @@ import { type Plot, plotFile } from '../../src/format/plot/plot.js';
 import { markdownLines, withoutEmpty } from '../../src/format/table.js';
 import { describeMachine } from '../../src/lab/measure/machine.js';
 import { benchmarks, commandOf } from '../catalogue.js';
+import type { Benchmark } from '../harness/benchmark.js';
 import { type ProcessRow, processes } from '../processes.js';
-import type { Benchmark } from './benchmark.js';
-import type { Measured } from './report.js';
+import type { Measured } from './runs.js';
 import { sections } from './sections.js';
 
 /** The folder of the plots, beside the page. */

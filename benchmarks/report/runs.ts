@@ -6,7 +6,7 @@
  */
 import { runBalsa } from '../../src/lab/measure/balsa-process.js';
 import { commandOf } from '../catalogue.js';
-import type { Benchmark, Result } from './benchmark.js';
+import type { Benchmark, Result } from '../harness/benchmark.js';
 import type { Section } from './sections.js';
 
 export interface ReportOptions {
