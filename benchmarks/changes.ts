@@ -1,8 +1,7 @@
 /** Whether the simulator finds anything while the members change. */
 import { availableParallelism } from 'node:os';
-import { Piscina } from 'piscina';
-import { builtFile, poolOptions } from '../src/built-file.js';
-import type { SeedReport, SeedsTask } from '../src/lab/sim/simulation.js';
+import { runSeeds } from '../src/lab/sim/seed-pool.js';
+import type { SeedReport } from '../src/lab/sim/simulation.js';
 import { whole } from '../src/options/options.js';
 import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
@@ -21,33 +20,20 @@ export const changes: Benchmark = benchmark({
   tiny: '--seeds 1',
   run: async ({ seeds }, { signal, tell }) => {
     const threads = Math.min(seeds, availableParallelism());
-    const options = poolOptions(builtFile('workers/simulate.js'));
-    const pool = new Piscina({ ...options, minThreads: threads, maxThreads: threads });
     const sums = { seeds: 0, begun: 0, committed: 0, takenBack: 0 };
     const failedSeeds: number[] = [];
-    let next = 1;
-    const work = async (): Promise<void> => {
-      while (next <= seeds) {
-        const task: SeedsTask = { firstSeed: next, count: 1, changes: true };
-        next += 1;
-        const reports: SeedReport[] = await pool.run(task, { signal });
-        for (const { seed, violation, verdict, counts } of reports) {
-          sums.seeds += 1;
-          sums.begun += counts.reached['change begun'] ?? 0;
-          sums.committed += counts.reached['change committed'] ?? 0;
-          sums.takenBack += counts.reached['change taken back'] ?? 0;
-          if (violation !== undefined || verdict !== 'linearizable') failedSeeds.push(seed);
-        }
-        tell(sums.seeds / seeds, `${sums.seeds} seeds, ${failedSeeds.length} failures`);
-      }
+    const onReport = ({ seed, violation, verdict, counts }: SeedReport): void => {
+      sums.seeds += 1;
+      sums.begun += counts.reached['change begun'] ?? 0;
+      sums.committed += counts.reached['change committed'] ?? 0;
+      sums.takenBack += counts.reached['change taken back'] ?? 0;
+      if (violation !== undefined || verdict !== 'linearizable') failedSeeds.push(seed);
+      tell(sums.seeds / seeds, `${sums.seeds} seeds, ${failedSeeds.length} failures`);
     };
-    try {
-      // Two tasks for each thread, so that none waits for its next seed.
-      await Promise.all(Array.from({ length: 2 * threads }, work));
-    } finally {
-      await pool.destroy();
-      signal.throwIfAborted();
-    }
+    const range = { first: 1, last: seeds };
+    await runSeeds(range, { threads, changes: true, signal, onReport }).finally(() =>
+      signal.throwIfAborted(),
+    );
     failedSeeds.sort((one, other) => one - other);
     const [first] = failedSeeds;
     const problem = first && `seed ${first} failed; run balsa sim replay ${first} --changes`;

@@ -1,9 +1,8 @@
 /** How long writes stand still after each kind of fault. */
-import type { Cluster } from '../src/cluster/cluster.js';
 import { createCluster } from '../src/cluster/create-cluster.js';
 import { ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
-import { leaderOf } from '../src/lab/load/end-leader.js';
+import { endLeader, leaderOf } from '../src/lab/load/end-leader.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
 import { judge } from '../src/lab/load/verdict.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
@@ -12,34 +11,35 @@ import { setting } from '../src/options/setting.js';
 import type { NodeId } from '../src/raft/index.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
+import { type Trial, untilWhole } from './jobs/failovers.js';
 
 /** Begins a fault, and resolves to what takes it back. */
-type Begin = (cluster: Cluster, leader: NodeId) => Promise<() => unknown>;
+type Begin = (trial: Trial, leader: NodeId) => Promise<() => unknown>;
 
 const faults: Readonly<Record<string, Begin>> = {
-  'a follower crashes': async (cluster) => {
+  'a follower crashes': async ({ cluster }) => {
     const crashed = await cluster.crash('random follower', { restart: false });
     return () => cluster.restart(crashed);
   },
-  'the leader hands over': async (cluster, leader) => {
+  'the leader hands over': async ({ cluster }, leader) => {
     const successor = cluster.nodes.find((id) => id !== leader) ?? leader;
     await cluster.transferLeadership(successor);
     return () => {};
   },
-  'the leader crashes': async (cluster, leader) => {
-    await cluster.crash(leader, { restart: false });
-    return () => cluster.restart(leader);
+  'the leader crashes': async ({ cluster, load, signal }) => {
+    await endLeader(cluster, load, { signal });
+    return () => {};
   },
-  'the disk of the leader fails': async (cluster, leader) => {
+  'the disk of the leader fails': async ({ cluster }, leader) => {
     const down = cluster.once('node-down', { when: ({ nodeId }) => nodeId === leader });
     await Promise.all([cluster.disk(leader, { errorChance: 1 }), down]);
     return () => cluster.restart(leader);
   },
-  'the leader stands still': async (cluster, leader) => {
+  'the leader stands still': async ({ cluster }, leader) => {
     await cluster.pause(leader);
     return () => cluster.resume(leader);
   },
-  'the leader is cut off': async (cluster, leader) => {
+  'the leader is cut off': async ({ cluster }, leader) => {
     const cut = cluster.isolate(leader);
     return () => cut.release();
   },
@@ -97,21 +97,15 @@ export const downtime: Benchmark = benchmark({
   ],
 });
 
-interface Trial {
-  readonly cluster: Cluster;
-  readonly load: SteadyLoad;
-  readonly signal: AbortSignal;
-}
-
 /** One fault, from a whole cluster back to a whole cluster. */
-async function silenceOf(begin: Begin, { cluster, load, signal }: Trial): Promise<number> {
+async function silenceOf(begin: Begin, trial: Trial): Promise<number> {
+  const { cluster, load, signal } = trial;
   const { nodeId: leader } = await leaderOf(cluster, signal);
   load.longestSilenceMs();
-  const end = await begin(cluster, leader);
+  const end = await begin(trial, leader);
   await load.nextAcknowledged();
   const silenceMs = load.longestSilenceMs();
   await end();
-  const index = Math.max(...cluster.status().nodes.map(({ commitIndex }) => commitIndex));
-  await cluster.waitForApplied(index, { nodes: cluster.nodes, signal });
+  await untilWhole(trial);
   return silenceMs;
 }

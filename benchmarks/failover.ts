@@ -2,7 +2,6 @@
 
 import { ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
-import { endLeader } from '../src/lab/load/end-leader.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
 import { judge } from '../src/lab/load/verdict.js';
 import { whole } from '../src/options/options.js';
@@ -10,6 +9,7 @@ import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
+import { timeFailovers } from './jobs/failovers.js';
 
 export const failover: Benchmark = benchmark({
   name: 'failover',
@@ -32,14 +32,9 @@ export const failover: Benchmark = benchmark({
     await using cluster = await subject.open({ size });
     const { disk, signal } = subject;
     using load = new SteadyLoad({ store: cluster, rate, keys: steadyKeys, signal });
-    await load.nextAcknowledged();
-    const resumedAfterMs: number[] = [];
-    for (let kill = 0; kill < kills; kill += 1) {
-      context.tell(kill / kills, `kill ${kill + 1}`);
-      resumedAfterMs.push((await endLeader(cluster, load, { signal })).resumedAfterMs);
-      // The next kill meets a whole cluster: it is the loss of one node that is measured.
-      await cluster.waitForApplied(cluster.status().nodes[0]?.commitIndex ?? 0, { signal });
-    }
+    const resumedAfterMs = await timeFailovers({ cluster, load, signal }, kills, (done) => {
+      context.tell(done / kills, `kill ${done + 1}`);
+    });
     const { ledger, errors } = await load.end();
     const spread = spreadOf(resumedAfterMs);
     const { maxMs: electionTimeoutMs } = cluster.options.electionTimeout;

@@ -14,13 +14,14 @@ import type { ClusterOptions } from '../src/cluster/options.js';
 import { RaftError } from '../src/errors.js';
 import { mebibytes, ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
-import { type Elapsed, stopwatch } from '../src/lab/measure/stopwatch.js';
+import type { Elapsed } from '../src/lab/measure/stopwatch.js';
 import { invalidOption, whole } from '../src/options/options.js';
 import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { measureSteps, type RecoverySteps, stepNames } from './harness/recovery-steps.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
+import { timeOpening } from './jobs/opening.js';
 import { bytesIn } from './restart.js';
 
 /** `cold`: from the disk. `warm`: the operating system has the files in its cache. */
@@ -63,10 +64,9 @@ export const recovery: Benchmark = benchmark({
       const served: Elapsed[] = [];
       while (served.length < recoveries) {
         if (cache === 'cold') await forget(path);
-        const opening = stopwatch();
-        await using cluster = await subject.open(longest);
-        await cluster.get('key0');
-        served.push(opening());
+        const { store, elapsed } = await timeOpening(() => subject.open(longest));
+        await using cluster = store;
+        served.push(elapsed);
         const { digest } = await cluster.inspect(nodeId);
         if (digest !== written.digest) {
           throw new RaftError('RAFT_BROKEN_INVARIANT', 'the state that came back is another one');

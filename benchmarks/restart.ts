@@ -11,6 +11,7 @@ import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
+import { timeOpening } from './jobs/opening.js';
 
 export const restart: Benchmark = benchmark({
   name: 'restart',
@@ -57,9 +58,11 @@ export const restart: Benchmark = benchmark({
     while (served.length < restarts && verified?.problem === undefined) {
       context.tell(0.8 + (0.2 * served.length) / restarts, 'opening the cluster again');
       const opening = stopwatch();
-      await using cluster = await subject.open(patience, () => openedMs.push(opening().ms));
-      await cluster.get('key0');
-      served.push(opening());
+      const { store, elapsed } = await timeOpening(() =>
+        subject.open(patience, () => openedMs.push(opening().ms)),
+      );
+      await using cluster = store;
+      served.push(elapsed);
       verified = await judge(cluster, [written.ledger], signal);
       const closing = stopwatch();
       await cluster.close();

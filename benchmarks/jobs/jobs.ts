@@ -9,6 +9,7 @@ import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import { type CallName, type CallsInput, timeCalls } from './calls.js';
 import { assertCount, fill, type KeysInput, openCluster, type PublicEntry } from './keys.js';
 import { type LoadInput, latenciesAtRate, noStore, setsPerSecond } from './loads.js';
+import { timeOpening } from './opening.js';
 import { participate } from './participant.js';
 import { peakResidentBytes } from './peak-memory.js';
 import { failovers, firstSlices } from './young-cluster.js';
@@ -26,12 +27,10 @@ async function write(
 
 /** Opens what `write` has left. Gives the ms until a linearizable read is answered. */
 async function open(balsa: PublicEntry, input: KeysInput): Promise<number> {
-  const opening = stopwatch();
-  await using cluster = await openCluster(balsa, input);
-  await cluster.get('key0');
-  const { ms } = opening();
+  const { store, elapsed } = await timeOpening(() => openCluster(balsa, input));
+  await using cluster = store;
   await assertCount(cluster, input.keys);
-  return ms;
+  return elapsed.ms;
 }
 
 /** Writes one key again and again, 200 times at once, and closes the cluster. */

@@ -60,10 +60,14 @@ const done = { index: 1 } as SetResult;
 /** Answers at once, so what remains is the delay of the loop itself. */
 export const noStore: LoadTarget = { get: async () => undefined, set: async () => done };
 
-/** A call that failed would be in no figure. */
 async function runWithoutErrors(options: LoadOptions): Promise<LoadReport> {
   const report = await runLoad(options);
+  assertNoErrors(report);
+  return report;
+}
+
+/** A call that failed would be in no figure. */
+export function assertNoErrors(report: LoadReport): void {
   const errors = Object.keys(report.errors);
   if (errors.length > 0) throw new Error(`sets failed with ${errors.join(', ')}`);
-  return report;
 }

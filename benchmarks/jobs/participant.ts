@@ -7,6 +7,7 @@ import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SharedStore } from '../../src/open-store.js';
 import { systemClock } from '../../src/time/clock.js';
 import { assertCount, fill, outstanding, type PublicEntry, patience, value } from './keys.js';
+import { timeOpening } from './opening.js';
 import { driverOf, type QueueDriver, type QueueName } from './queues.js';
 import { type SafeCalls, safeCallsOf } from './safe-calls.js';
 import {
@@ -86,10 +87,12 @@ export class Participant {
   /** Gives the ms until the store is open and has acknowledged a write of a new key. */
   async open(input: OpenInput & { readonly key: string }): Promise<number> {
     const { key, ...options } = input;
-    const elapsed = stopwatch();
-    this.#opened = await this.#balsa.openStore({ ...patience, ...options });
-    await this.#opened.set(key, value);
-    return elapsed().ms;
+    const { store, elapsed } = await timeOpening(
+      () => this.#balsa.openStore({ ...patience, ...options }),
+      (opened) => opened.set(key, value),
+    );
+    this.#opened = store;
+    return elapsed.ms;
   }
 
   /** Kills the host. Gives the ms until this process, as the host, has a write acknowledged. */

@@ -1,9 +1,11 @@
 /** Jobs on a cluster that has just started, and whose code V8 has not optimized yet. */
-import type { Cluster } from '../../src/cluster/cluster.js';
 import { spreadOf } from '../../src/format/spread.js';
+import { SteadyLoad } from '../../src/lab/load/steady-load.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import { sleep, systemClock } from '../../src/time/clock.js';
+import { timeFailovers } from './failovers.js';
 import { type KeysInput, openCluster, type PublicEntry, value } from './keys.js';
+import { assertNoErrors } from './loads.js';
 
 export interface SlicesInput extends KeysInput {
   readonly outstanding: number;
@@ -33,8 +35,8 @@ export async function firstSlices(balsa: PublicEntry, input: SlicesInput): Promi
   return speeds;
 }
 
-/** Sets that begin in each ms, beside the one that is timed. */
-const setsPerMs = 5;
+/** Sets a second during the failovers. */
+const rate = 5_000;
 
 /** The median ms from the crash of a leader until a later write is acknowledged. */
 export async function failovers(
@@ -42,36 +44,9 @@ export async function failovers(
   input: KeysInput & { readonly kills: number },
 ): Promise<number> {
   await using cluster = await openCluster(balsa, input);
-  const times: number[] = [];
-  const load = async (): Promise<void> => {
-    const writes: Promise<unknown>[] = [];
-    while (times.length < input.kills) {
-      for (let at = 0; at < setsPerMs; at += 1) {
-        writes.push(cluster.set(`key${writes.length % input.keys}`, value));
-      }
-      await sleep(systemClock, 1);
-    }
-    await Promise.all(writes);
-  };
-  const kill = async (): Promise<void> => {
-    while (times.length < input.kills) times.push(await failOver(cluster));
-  };
-  await Promise.all([load(), kill()]);
+  const { signal } = new AbortController();
+  using load = new SteadyLoad({ store: cluster, rate, keys: input.keys, signal });
+  const times = await timeFailovers({ cluster, load, signal }, input.kills);
+  assertNoErrors(await load.end());
   return spreadOf(times).median;
-}
-
-/** Resolves when the cluster is whole again. */
-async function failOver(cluster: Cluster): Promise<number> {
-  const leaderId = await cluster.waitForLeader();
-  const elapsed = stopwatch();
-  const [{ ms, index }] = await Promise.all([
-    cluster.once('node-down').then(async () => {
-      const written = await cluster.set('key0', value);
-      return { ms: elapsed().ms, index: written.index ?? 0 };
-    }),
-    cluster.once('node-started'),
-    cluster.crash([leaderId]),
-  ]);
-  await cluster.waitForApplied(index);
-  return ms;
 }

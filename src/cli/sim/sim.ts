@@ -1,8 +1,7 @@
 /** `balsa sim`: clusters under virtual time, one a seed, with everything that can go wrong. */
 import { availableParallelism } from 'node:os';
-import { Piscina } from 'piscina';
-import { builtFile, poolOptions } from '../../built-file.js';
-import type { SeedReport, SeedsTask } from '../../lab/sim/simulation.js';
+import { runSeeds, type SeedRange } from '../../lab/sim/seed-pool.js';
+import type { SeedReport } from '../../lab/sim/simulation.js';
 import type { SwarmKind } from '../../lab/sim/swarm/swarm.js';
 import { decimal, flag, type Option, optional, whole } from '../../options/options.js';
 import { setting, type ValuesOf } from '../../options/setting.js';
@@ -16,14 +15,7 @@ import { replayCommand, seedMax, swarmSettings } from './replay.js';
 import { shrinkCommand } from './shrink.js';
 import { type Swarm, swarmJson, swarmText } from './summary.js';
 
-export interface SeedRange {
-  readonly first: number;
-  readonly last: number;
-}
-
 const freshSeeds = 300;
-/** Seeds that a thread gets at once: enough to be busy, few enough to end soon. */
-const seedsPerTask = 2;
 
 /** `A..B`, or one seed. */
 const seedRange: Option<SeedRange> = {
@@ -116,32 +108,24 @@ export async function runSwarm(
   const deadlineMs = startedMs + (flags.minutes ?? Number.POSITIVE_INFINITY) * 60_000;
   const sums: Record<string, number> = {};
   const reached: Record<string, number> = {};
-  let [seeds, undecided, next] = [0, 0, range.first];
+  let [seeds, undecided] = [0, 0];
   let failure: SeedReport | undefined;
-  await using pool = createPool(flags.parallel);
   using progress = createProgress(stderr);
-  const isOver = (): boolean =>
-    signal.aborted || next > range.last || systemClock.nowMs() >= deadlineMs;
-  const work = async (): Promise<void> => {
+  await runSeeds(range, {
+    ...{ threads: flags.parallel, changes, coordinator, signal },
     // After a violation no further seed is begun; what runs may still find an earlier one.
-    while (failure === undefined && !isOver()) {
-      const count = Math.min(seedsPerTask, range.last - next + 1);
-      const task: SeedsTask = { firstSeed: next, count, changes, coordinator };
-      next += count;
-      const reports: SeedReport[] = await pool.run(task, { signal });
-      for (const report of reports) {
-        const { reached: what, ...counts } = report.counts;
-        addTo(sums, counts);
-        addTo(reached, what);
-        seeds += 1;
-        if (report.violation === undefined) undecided += report.verdict === 'unknown' ? 1 : 0;
-        else if (failure === undefined || report.seed < failure.seed) failure = report;
-      }
-      const share = (next - range.first) / (range.last - range.first + 1);
+    isOver: () => failure !== undefined || systemClock.nowMs() >= deadlineMs,
+    onReport: (report) => {
+      const { reached: what, ...counts } = report.counts;
+      addTo(sums, counts);
+      addTo(reached, what);
+      seeds += 1;
+      if (report.violation === undefined) undecided += report.verdict === 'unknown' ? 1 : 0;
+      else if (failure === undefined || report.seed < failure.seed) failure = report;
+      const share = seeds / (range.last - range.first + 1);
       progress.update(share, `${seeds} seeds, ${sums['elections']} elections`);
-    }
-  };
-  await Promise.all(Array.from({ length: flags.parallel }, work));
+    },
+  });
   const seconds = (systemClock.nowMs() - startedMs) / 1_000;
   return { seeds, sums, reached, undecided, seconds, failure, changes, coordinator };
 }
@@ -149,10 +133,4 @@ export async function runSwarm(
 /** Adds each number to the one of the same name. */
 function addTo(sums: Record<string, number>, counts: Readonly<Record<string, number>>): void {
   for (const [name, count] of Object.entries(counts)) sums[name] = (sums[name] ?? 0) + count;
-}
-
-function createPool(parallel: number): Piscina & AsyncDisposable {
-  const options = poolOptions(builtFile('workers/simulate.js'));
-  const pool = new Piscina({ ...options, minThreads: parallel, maxThreads: parallel });
-  return Object.assign(pool, { [Symbol.asyncDispose]: () => pool.destroy() });
 }

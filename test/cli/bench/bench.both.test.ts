@@ -175,9 +175,10 @@ test.serial('balsa bench report finds out first that its file cannot be written'
 test.serial('balsa bench changes fails if a seed does, and names the first', async (t) => {
   const { run } = Piscina.prototype;
   t.teardown(() => void Object.assign(Piscina.prototype, { run }));
-  Piscina.prototype.run = async ({ firstSeed: seed }) => [
-    { seed, verdict: seed < 2 ? 'linearizable' : 'unknown', counts: { reached: {} } },
-  ];
+  Piscina.prototype.run = async ({ firstSeed, count }) =>
+    Array.from({ length: count }, (_, at) => firstSeed + at).map((seed) => {
+      return { seed, verdict: seed < 2 ? 'linearizable' : 'unknown', counts: { reached: {} } };
+    });
 
   const ended = await bench('changes', '--seeds', '3', '--json');
 
