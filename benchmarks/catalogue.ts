@@ -1,4 +1,4 @@
-/** All benchmarks, in the order of docs/benchmarks.md. `balsa bench` alone is the first one. */
+/** All benchmarks, in the order of the help. `balsa bench` alone is the first one. */
 import { backup } from './backup.js';
 import { catchUp } from './catch-up.js';
 import { changes } from './changes.js';

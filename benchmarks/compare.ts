@@ -24,6 +24,17 @@ interface Peer {
   close(): unknown;
 }
 
+/** The time of one call, and that of all calls at once. */
+export type Times = Readonly<Record<'micros' | 'atOnceMs', number>>;
+
+/** A store that is not installed, or has failed, says so in its name, and has nothing else. */
+export interface Compared {
+  readonly name: string;
+  readonly guarantee?: string;
+  readonly set?: Times;
+  readonly get?: Times;
+}
+
 const etcdCallsMax = 1_000;
 
 const options = {
@@ -54,13 +65,6 @@ export const compare: Benchmark = benchmark({
     { head: 'one get', show: micros, of: ({ get }) => get?.micros },
     { head: 'all sets at once', show: ms, of: ({ set }) => set?.atOnceMs },
     { head: 'all gets at once', show: ms, of: ({ get }) => get?.atOnceMs },
-  ],
-  drawings: [
-    {
-      ...{ name: 'compare', title: 'How long one call takes', scale: 'log', show: micros },
-      label: ({ name }) => name,
-      marks: ({ set, get }) => (set && get ? { set: set.micros, get: get.micros } : {}),
-    },
   ],
 });
 
@@ -154,7 +158,7 @@ function atMost(count: number): (call: () => unknown) => unknown {
 }
 
 async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Context) {
-  const stores: { name: string; guarantee?: string; set?: Times; get?: Times }[] = [];
+  const stores: Compared[] = [];
   for (const [name, open] of Object.entries(peers)) {
     tell(stores.length / Object.keys(peers).length, name);
     using directory = new ScratchDirectory();
@@ -177,8 +181,6 @@ async function run({ calls }: ValuesOf<typeof options>, { signal, tell }: Contex
   }
   return { stores };
 }
-
-type Times = Awaited<ReturnType<typeof measure>>;
 
 const rounds = 5;
 /** The limit for sequential calls in a round. The compiler needs a few thousand to warm up. */

@@ -5,7 +5,6 @@
  *     disk │ for each number outstanding: warm-up both │ balsa etcd balsa etcd … │ count both
  */
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
-import { count } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { clientHere } from '../src/lab/load/clients.js';
 import type { LoadLedger } from '../src/lab/load/ledger.js';
@@ -80,15 +79,8 @@ export const etcd: Benchmark = benchmark({
     { head: 'store', of: ({ store }) => store },
     { head: 'sets/s', hasRange: true, of: ({ writesPerSecond }) => writesPerSecond.median },
     ...latencyColumns,
-    { head: 'ratio', digits: 1, of: ({ ratio }) => ratio },
+    { head: 'ratio', digits: 1, hasRange: true, of: ({ ratio }) => ratio },
     { head: 'p99 ratio', digits: 3, of: ({ p99Ratio }) => p99Ratio },
-  ],
-  drawings: [
-    {
-      ...{ name: 'etcd', title: 'Durable sets a second', scale: 'linear', show: count },
-      label: ({ store, outstanding }) => `${store}, ${count(outstanding)} at a time`,
-      marks: ({ writesPerSecond }) => ({ 'a second': writesPerSecond }),
-    },
   ],
 });
 

@@ -1,7 +1,7 @@
 /** What a store costs that processes share, each figure against a reference from the same run. */
 
 import { join } from 'node:path';
-import { count, micros, ms, ratioText } from '../src/format/figures.js';
+import { count } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
@@ -10,6 +10,7 @@ import { setting, type ValuesOf } from '../src/options/setting.js';
 import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
+import { beside, type RatioRow, ratioColumns, ratioRowsOf } from './harness/ratio-row.js';
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
@@ -23,15 +24,7 @@ import {
 import { recordTtlMs, type SafeKind } from './jobs/safe-calls.js';
 import { echoBytes } from './jobs/targets.js';
 
-const units = { micros, ms, perSecond: count };
-
-export interface ProcessRow {
-  readonly what: string;
-  readonly unit: 'micros' | 'ms' | 'perSecond';
-  readonly figure: number;
-  /** What the figure is divided by, in the same unit. It has no figure if it is not installed. */
-  readonly reference: { readonly what: string; readonly figure: number | undefined };
-  readonly ratio: number | undefined;
+interface ProcessRow extends RatioRow {
   /** Present in the rows of a web server beside redis. */
   readonly load?: ServerLoad;
 }
@@ -51,7 +44,10 @@ const safeOutstanding = 32;
 const hotKey = { processes: 4, outstanding: 8, rounds: 5 } as const;
 
 const options = {
-  only: setting('measure only the calls beside redis', optional(oneOf(['redis']))),
+  only: setting(
+    'measure only the calls beside redis, or the takeovers',
+    optional(oneOf(['redis', 'takeovers'])),
+  ),
   nodes: settings.nodes,
   seconds: setting(
     'time that is measured for each speed, after a warm-up of at least that length',
@@ -108,29 +104,19 @@ export const processes: Benchmark = benchmark({
   examples: { '3 nodes': '', '1 node': '--nodes 1 --only redis' },
   tiny: `--seconds 0.1 --keys ${smallKeys} --rounds 1 --waiters 2`,
   run: measure,
-  rows: (result: { readonly ratios: readonly ProcessRow[] }) => result.ratios,
-  columns: [
-    { head: 'what', of: ({ what }) => what },
-    { head: 'figure', show: inUnit, of: ({ figure }) => figure },
-    { head: 'reference', of: ({ reference }) => reference.what },
-    {
-      head: 'its figure',
-      show: inUnit,
-      of: ({ reference }) => reference.figure ?? 'not installed',
-    },
-    { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
-  ],
+  rows: ratioRowsOf,
+  columns: ratioColumns,
 });
-
-function inUnit(figure: number, { unit }: ProcessRow): string {
-  return units[unit](figure);
-}
 
 type Run = ValuesOf<typeof options> & Context;
 
 async function measure(size: ValuesOf<typeof options>, context: Context) {
   using subject = new Subject(size, context);
   const run = { ...size, ...context, dataDir: subject.path };
+  if (run.only === 'takeovers') {
+    const { takeovers, openings } = await handOvers(run);
+    return { ratios: [...takeovers, ...openings], disk: subject.disk };
+  }
   const { served, safe } = await serve(run);
   if (run.only === 'redis') return { ratios: [...served, ...safe], disk: subject.disk };
   await using idlers = new ParticipantGroup(run.signal);
@@ -139,21 +125,13 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   const { joined, alone } = await calls(run);
   // By now V8 has tidied the memory of the idle processes, which it does once.
   const meters = { shared: await cpuMeter(idle.shared), plain: await cpuMeter(idle.plain) };
-  const takeovers: ProcessRow[] = [];
-  for (const keys of new Set([smallKeys, run.keys])) {
-    run.tell(keys === smallKeys ? 0.5 : 0.7, `takeovers with ${count(keys)} keys`);
-    const { takeover, opening } = await handOver({ ...run, keys });
-    takeovers.push(takeover);
-    alone.push(opening);
-  }
-  run.tell(0.9, `takeovers with ${run.waiters} waiting processes`);
-  takeovers.push(await handOverInCrowd(run));
+  const { takeovers, openings } = await handOvers(run);
   const what = `CPU in a second, idle host and ${idleJoiners} joined`;
   const idling = rowsOf(
     { what, unit: 'micros', figure: await meters.shared() },
     { 'idle, not shared': await meters.plain() },
   );
-  const ratios = [...served, ...joined, ...takeovers, ...alone, ...idling, ...safe];
+  const ratios = [...served, ...joined, ...takeovers, ...alone, ...openings, ...idling, ...safe];
   return { ratios, disk: subject.disk };
 }
 
@@ -162,9 +140,7 @@ function rowsOf(
   own: Omit<ProcessRow, 'reference' | 'ratio'>,
   references: Readonly<Record<string, number | undefined>>,
 ): ProcessRow[] {
-  return Object.entries(references).map(([what, figure]) => {
-    return { ...own, reference: { what, figure }, ratio: figure ? own.figure / figure : undefined };
-  });
+  return Object.entries(references).map(([what, figure]) => beside(own, what, figure));
 }
 
 async function opened(group: ParticipantGroup, input: OpenInput): Promise<ParticipantProcess> {
@@ -377,6 +353,18 @@ async function medians<All extends Contestants>(
   return Object.fromEntries(found);
 }
 
+async function handOvers(run: Run): Promise<Record<'takeovers' | 'openings', ProcessRow[]>> {
+  const [takeovers, openings] = [[] as ProcessRow[], [] as ProcessRow[]];
+  for (const keys of new Set([smallKeys, run.keys])) {
+    run.tell(keys === smallKeys ? 0.5 : 0.7, `takeovers with ${count(keys)} keys`);
+    const { takeover, opening } = await handOver({ ...run, keys });
+    takeovers.push(takeover);
+    openings.push(opening);
+  }
+  run.tell(0.9, `takeovers with ${run.waiters} waiting processes`);
+  return { takeovers: [...takeovers, await handOverInCrowd(run)], openings };
+}
+
 /**
  * Passes one directory from process to process, and kills each. In a round, one opens it without
  * `shared`, one opens it with `shared`, and one takes over. Each of them adds a key.
@@ -409,8 +397,7 @@ async function handOver(run: Run): Promise<Record<'takeover' | 'opening', Proces
   }
   const rowOf = (what: string, found: readonly number[]): ProcessRow => {
     const own = { what: `${what}, ${count(run.keys)} keys`, figure: spreadOf(found).median };
-    const references = { 'an opening, not shared': spreadOf(times.plain).median };
-    return rowsOf({ ...own, unit: 'ms' }, references)[0] as ProcessRow;
+    return beside({ ...own, unit: 'ms' }, 'an opening, not shared', spreadOf(times.plain).median);
   };
   return {
     takeover: rowOf('a takeover', times.takeover),
@@ -441,11 +428,8 @@ async function handOverInCrowd(run: Run): Promise<ProcessRow> {
     await host.ask('assertCount', smallKeys);
   }
   const what = `a takeover with ${run.waiters} waiting, ${count(smallKeys)} keys`;
-  const references = { 'an opening, not shared': spreadOf(openings).median };
-  return rowsOf(
-    { what, unit: 'ms', figure: spreadOf(takeovers).median },
-    references,
-  )[0] as ProcessRow;
+  const own = { what, unit: 'ms', figure: spreadOf(takeovers).median } as const;
+  return beside(own, 'an opening, not shared', spreadOf(openings).median);
 }
 
 /** The processes of a shared store, and that of one that is not shared. */

@@ -1,7 +1,7 @@
 /** The job queue on a store that processes share, beside BullMQ. */
 
 import { join } from 'node:path';
-import { count, fixed, ms, ratioText } from '../src/format/figures.js';
+import { count } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
@@ -11,21 +11,11 @@ import { type Benchmark, benchmark, type Context } from './harness/benchmark.js'
 import { loadInstalled } from './harness/installed-package.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
 import { PeerFailure } from './harness/peer-failure.js';
+import { beside, type RatioRow, ratioColumns, ratioRowsOf } from './harness/ratio-row.js';
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { batchJobs, pauseMs, pollMs, type Worked } from './jobs/queues.js';
-
-const units = { ms, perSecond: count, perJob: (figure: number) => fixed(figure, 3) };
-
-interface QueueRow {
-  readonly what: string;
-  readonly unit: keyof typeof units;
-  readonly figure: number;
-  /** It has no figure if it is not installed. */
-  readonly reference?: { readonly what: string; readonly figure: number | undefined };
-  readonly ratio?: number | undefined;
-}
 
 const processCount = 4;
 const concurrencies = [2, 16] as const;
@@ -68,23 +58,9 @@ export const queue: Benchmark = benchmark({
   examples: { '3 nodes': '' },
   tiny: '--jobs 100 --backlog 300 --rounds 1 --samples 5',
   run: measure,
-  rows: (result: { readonly ratios: readonly QueueRow[] }) => result.ratios,
-  columns: [
-    { head: 'what', of: ({ what }) => what },
-    { head: 'figure', show: inUnit, of: ({ figure }) => figure },
-    { head: 'reference', of: ({ reference }) => reference?.what },
-    {
-      head: 'its figure',
-      show: inUnit,
-      of: ({ reference }) => reference && (reference.figure ?? 'not installed'),
-    },
-    { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
-  ],
+  rows: ratioRowsOf,
+  columns: ratioColumns,
 });
-
-function inUnit(figure: number, { unit }: QueueRow): string {
-  return units[unit](figure);
-}
 
 interface Run extends ValuesOf<typeof options>, Context {
   readonly host: ParticipantProcess;
@@ -118,14 +94,6 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   return { ratios, disk: subject.disk };
 }
 
-function rowOf(
-  own: Omit<QueueRow, 'reference' | 'ratio'>,
-  what: string,
-  figure: number | undefined,
-): QueueRow {
-  return { ...own, reference: { what, figure }, ratio: figure ? own.figure / figure : undefined };
-}
-
 function medianOf<Name extends string>(
   rounds: readonly Record<Name, number>[],
   name: Name,
@@ -133,8 +101,8 @@ function medianOf<Name extends string>(
   return spreadOf(rounds.map((one) => one[name])).median;
 }
 
-async function speeds(run: Run): Promise<QueueRow[]> {
-  const rows: QueueRow[] = [];
+async function speeds(run: Run): Promise<RatioRow[]> {
+  const rows: RatioRow[] = [];
   for (const [at, concurrency] of concurrencies.entries()) {
     const workers = `${processCount} × ${concurrency}`;
     run.tell(0.1 + 0.2 * at, `${workers} workers`);
@@ -145,7 +113,7 @@ async function speeds(run: Run): Promise<QueueRow[]> {
     }
     const [what, figure] = [`jobs a second, ${workers}`, medianOf(ours, 'perSecond')];
     const reference = run.redis ? medianOf(theirs, 'perSecond') : undefined;
-    rows.push(rowOf({ what, unit: 'perSecond', figure }, 'BullMQ', reference), {
+    rows.push(beside({ what, unit: 'perSecond', figure }, 'BullMQ', reference), {
       what: `commits for a job, ${workers}`,
       unit: 'perJob',
       figure: medianOf(ours, 'commits'),
@@ -154,7 +122,7 @@ async function speeds(run: Run): Promise<QueueRow[]> {
   return rows;
 }
 
-async function waits(run: Run): Promise<QueueRow[]> {
+async function waits(run: Run): Promise<RatioRow[]> {
   const { host, samples } = run;
   run.tell(0.5, 'from add to the handler');
   const spreadIn = async (redis?: string) => {
@@ -173,11 +141,11 @@ async function waits(run: Run): Promise<QueueRow[]> {
   const theirs = run.redis ? await spreadIn(run.redis) : undefined;
   return (['median', 'p99'] as const).map((name) => {
     const what = `from add to the handler, ${name === 'median' ? 'p50' : name}`;
-    return rowOf({ what, unit: 'ms', figure: ours[name] }, 'BullMQ', theirs?.[name]);
+    return beside({ what, unit: 'ms', figure: ours[name] }, 'BullMQ', theirs?.[name]);
   });
 }
 
-async function longQueues(run: Run): Promise<QueueRow[]> {
+async function longQueues(run: Run): Promise<RatioRow[]> {
   const { host, jobs, backlog } = run;
   const withBacklog = async (waiting: number, delayed: number) => {
     await useQueue(run);
@@ -189,7 +157,7 @@ async function longQueues(run: Run): Promise<QueueRow[]> {
   };
   run.tell(0.6, 'short queues');
   const short = await withBacklog(jobs, 0);
-  const rows: QueueRow[] = [];
+  const rows: RatioRow[] = [];
   for (const state of ['waiting', 'delayed'] as const) {
     const jobsText = `${count(backlog)} ${state}`;
     run.tell(state === 'waiting' ? 0.7 : 0.85, jobsText);
@@ -200,8 +168,12 @@ async function longQueues(run: Run): Promise<QueueRow[]> {
     const speed = `jobs a second, ${processCount} × ${concurrencies[1]}, ${jobsText}`;
     const [counts, reference] = [`counts(), ${jobsText}`, `${count(jobs)} waiting`];
     rows.push(
-      rowOf({ what: speed, unit: 'perSecond', figure: long.perSecond }, reference, short.perSecond),
-      rowOf({ what: counts, unit: 'ms', figure: long.countingMs }, reference, short.countingMs),
+      beside(
+        { what: speed, unit: 'perSecond', figure: long.perSecond },
+        reference,
+        short.perSecond,
+      ),
+      beside({ what: counts, unit: 'ms', figure: long.countingMs }, reference, short.countingMs),
     );
   }
   return rows;

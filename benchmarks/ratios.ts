@@ -2,20 +2,18 @@
  * What memory, disk, calls, the warm-up and the tail cost, each against a reference from the same run.
  * A ratio says more about balsa, and less about the machine, than a figure does.
  */
-import { count, mebibytes, micros, ms, ratioText } from '../src/format/figures.js';
+import { count } from '../src/format/figures.js';
 import { decimal, oneOf, optional, whole } from '../src/options/options.js';
 import { setting, type ValuesOf } from '../src/options/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { against, findBuild } from './harness/other-build.js';
-import { parts, passes, type Ratio, smallKeys } from './harness/ratio-parts.js';
+import { parts, passes, smallKeys } from './harness/ratio-parts.js';
+import { type RatioRow, ratioColumns, ratioRowsOf } from './harness/ratio-row.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 
-const units = { bytes: mebibytes, micros, ms, perSecond: count };
-
-interface RatioRow extends Ratio {
+export interface PartRow extends RatioRow {
   readonly part: string;
-  readonly ratio: number | undefined;
 }
 
 export const partNames: readonly string[] = Object.keys(parts);
@@ -68,14 +66,8 @@ export const ratios: Benchmark = benchmark({
   },
   tiny: '--keys 1000 --rate 1000 --seconds 0.1 --rounds 1',
   run: measureParts,
-  rows: (result: { readonly ratios: readonly RatioRow[] }) => result.ratios,
-  columns: [
-    { head: 'what', of: ({ what }) => what },
-    { head: 'figure', show: inUnit, of: ({ figure }) => figure },
-    { head: 'reference', of: ({ reference }) => reference?.what },
-    { head: 'its figure', show: inUnit, of: ({ reference }) => reference?.figure },
-    { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
-  ],
+  rows: ratioRowsOf,
+  columns: ratioColumns,
 });
 
 async function measureParts(
@@ -85,7 +77,7 @@ async function measureParts(
   const other = folder === undefined ? undefined : await findBuild(folder);
   using subject = new Subject(size, context);
   const chosen = Object.entries(parts).filter(([part]) => part === (only ?? part));
-  const found: RatioRow[] = [];
+  const found: PartRow[] = [];
   for (const [at, [part, measure]] of chosen.entries()) {
     const tell = (done: number, what: string): void => {
       context.tell((at + done) / chosen.length, `${part}: ${what}`);
@@ -95,8 +87,4 @@ async function measureParts(
     }
   }
   return { ratios: found, disk: subject.disk };
-}
-
-function inUnit(figure: number, { unit }: Ratio): string {
-  return units[unit](figure);
 }

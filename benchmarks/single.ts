@@ -56,7 +56,12 @@ export const single: Benchmark = benchmark({
   columns: [
     { head: 'data', of: ({ place }) => place },
     { head: 'threads', of: ({ threads }) => threads },
-    { head: 'set, p50', show: micros, of: ({ latencyMicros }) => latencyMicros.p50 },
+    {
+      head: 'set, p50',
+      show: micros,
+      hasRange: true,
+      of: ({ latencyMicros }) => latencyMicros.p50,
+    },
     { head: 'p99', show: micros, of: ({ latencyMicros }) => latencyMicros.p99 },
     { head: 'round trip', show: micros, of: ({ roundTripMicros }) => roundTripMicros },
     { head: 'set / round trip', digits: 2, hasRange: true, of: ({ roundTrips }) => roundTrips },

@@ -1,8 +1,8 @@
 /**
  * What a benchmark is: one question, and all that is needed to answer it.
  *
- * The command `balsa bench NAME` with its help, its table and its JSON, and the section of
- * docs/benchmarks.md follow from this record. A new benchmark is one file, and a line in
+ * The command `balsa bench NAME` with its help, its table and its JSON, and its section of
+ * `balsa bench report` follow from this record. A new benchmark is one file, and a line in
  * `catalogue.ts`:
  *
  *     export const start: Benchmark = benchmark({
@@ -84,7 +84,7 @@ interface Definition<Values, R extends Result, Row> {
   /** How the answer is found, and what the columns mean where that is not plain. */
   readonly method: string;
   readonly options: { readonly [Name in keyof Values]: Setting<Values[Name]> };
-  /** Options by what they stand for: for the help, and what docs/benchmarks.md measures. */
+  /** Options by what they stand for: for the help, and for a report. */
   readonly examples: Readonly<Record<string, string>>;
   /** Options for the smallest run that still shows that everything works. */
   readonly tiny: string;

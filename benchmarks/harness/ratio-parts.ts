@@ -9,12 +9,10 @@ import { dataBytesOf } from '../jobs/keys.js';
 import type { Context } from './benchmark.js';
 import { runJob } from './job-process.js';
 import type { OtherBuild } from './other-build.js';
+import type { Figure } from './ratio-row.js';
 
 /** One line of the table, as a part has measured it. */
-export interface Ratio {
-  readonly what: string;
-  readonly unit: 'bytes' | 'micros' | 'ms' | 'perSecond';
-  readonly figure: number;
+interface Ratio extends Figure {
   /** What the figure is divided by, in the same unit. Absent: no other build was named. */
   readonly reference: { readonly what: string; readonly figure: number } | undefined;
 }

@@ -1,18 +1,18 @@
 /**
- * The text of docs/benchmarks.md, and of the table in the README.
+ * The text of docs/benchmarks.md.
  *
  * Each section says where its figures come from, so one can be renewed while the others stay.
  */
 import { counted } from '../../src/format/figures.js';
 import { growthPlotFile } from '../../src/format/plot/growth-plot.js';
 import { type Plot, plotFile } from '../../src/format/plot/plot.js';
-import { markdownLines, withoutEmpty } from '../../src/format/table.js';
+import { markdownLines, type Table, withoutEmpty } from '../../src/format/table.js';
 import { describeMachine } from '../../src/lab/measure/machine.js';
 import { benchmarks, commandOf } from '../catalogue.js';
 import type { Benchmark } from '../harness/benchmark.js';
-import { type ProcessRow, processes } from '../processes.js';
 import type { Measured } from './runs.js';
-import { sections } from './sections.js';
+import type { Section } from './section.js';
+import { otherBenchmarks, sections } from './sections.js';
 
 /** The folder of the plots, beside the page. */
 export const plotFolder = 'plots';
@@ -24,22 +24,45 @@ export interface WrittenSection {
 }
 
 /** The section of one benchmark: its method, its table, where that comes from, and its plots. */
-export function sectionOf(benchmark: Benchmark, measured: readonly Measured[]): WrittenSection {
-  const opening = `## ${benchmark.question}\n\n${benchmark.method}`;
+export function sectionOf(benchmark: Section, measured: readonly Measured[]): WrittenSection {
+  const opening = `## ${benchmark.question}\n\n${withLinks(benchmark.method)}`;
   const [skipped] = measured.flatMap(({ runs }) => runs.flatMap((one) => one.skipped ?? []));
   if (skipped !== undefined) return { text: `${opening}\n\nNot measured: ${skipped}.`, plots: {} };
-  const rows = measured.flatMap(({ label, command, runs }) =>
-    benchmark.table(runs).rows.map((row) => [label, ...row, `\`${command}\``]),
-  );
-  const head = ['', ...benchmark.table([]).head, 'command'];
-  const table = markdownLines(withoutEmpty({ head, rows })).join('\n');
+  const isJoined = measured.length === 1 || benchmark.isSideBySide === true;
+  const joined = (isJoined ? sideBySide : stacked)(benchmark, measured);
+  const table = markdownLines(withoutEmpty(joined)).join('\n');
+  const commands = measured.map(({ command }) => `\`${command}\``).join(' and ');
+  const origin = `${originOf(measured)}${isJoined ? ` Run ${commands}.` : ''}`;
   const drawn = benchmark.plots(measured).filter((plot) => plot.rows.length > 0);
   const images = drawn.map(({ name, title }) => `![${title}](${plotFolder}/${name}.svg)`);
   const note = noteOf(benchmark, measured);
   const fileOf = (plot: Plot): string => (plot.panels ? growthPlotFile : plotFile)(plot, note);
   return {
-    text: [opening, table, originOf(measured), ...images].join('\n\n'),
+    text: [opening, table, origin, ...images].join('\n\n'),
     plots: Object.fromEntries(drawn.map((plot) => [`${plot.name}.svg`, fileOf(plot)])),
+  };
+}
+
+/** The page lies in docs/, and a method is also the help of a command. */
+function withLinks(method: string): string {
+  return method.replaceAll(/\bdocs\/([\w/-]+\.md)/g, '[$1]($1)');
+}
+
+/** The rows of all examples, each with its label and its command. */
+function stacked({ table }: Section, measured: readonly Measured[]): Table {
+  const rows = measured.flatMap(({ label, command, runs }) =>
+    table(runs).rows.map((row) => [label, ...row, `\`${command}\``]),
+  );
+  return { head: ['', ...table([]).head, 'command'], rows };
+}
+
+/** The table of the first example, and the last column of each other one. */
+function sideBySide({ table }: Section, [first, ...others]: readonly Measured[]): Table {
+  const { head, rows } = table(first?.runs ?? []);
+  const more = others.map(({ runs }) => table(runs).rows);
+  return {
+    head: [...head, ...others.map(({ label }) => `${head.at(-1)} with ${label}`)],
+    rows: rows.map((row, at) => [...row, ...more.map((other) => other[at]?.at(-1) ?? '')]),
   };
 }
 
@@ -55,60 +78,36 @@ export function withSection(page: string, section: string): string {
   const ordered = [...sections.values()].flatMap(({ question }) => {
     return candidates.find((text) => text.startsWith(`## ${question}\n`)) ?? [];
   });
-  return `${[pageOpening(), ...ordered].join('\n\n')}\n`;
-}
-
-/**
- * The README with the table of one example between two marks. Its label and its command stand once
- * below the table. A run that was skipped changes nothing.
- */
-export function withFigures(readme: string, benchmark: Benchmark, example: Measured): string {
-  const { label, command, runs } = example;
-  if (runs.some(({ skipped }) => skipped !== undefined)) return readme;
-  const table = markdownLines(withoutEmpty(benchmark.table(runs))).join('\n');
-  const { cpu, cores } = describeMachine();
-  const caption = `\`${command}\`, with ${label}, on ${cpu} with ${counted(cores, 'core')}.`;
-  const between = /(?<=<!-- figures -->\n).*(?=<!-- end of figures -->)/s;
-  return readme.replace(between, () => `\n${table}\n\n${caption}\n\n`);
-}
-
-/** The same for the shared store beside redis. Without redis, the README stays as it is. */
-export function withRedisFigures(readme: string, { label, command, runs }: Measured): string {
-  const shown = runs.map((run) => {
-    const rows = run['ratios'] as readonly ProcessRow[];
-    return { ratios: rows.filter(({ load }) => load && load.outstanding !== 16) };
-  });
-  if (shown.some(({ ratios }) => ratios.some(({ ratio }) => ratio === undefined))) return readme;
-  const rows = processes.table(shown).rows.map((row) => row.filter((cell) => cell !== 'redis'));
-  const head = ['from another process', 'balsa', 'redis', 'balsa ÷ redis'];
-  const caption = `\`${command}\`, with ${label} on disk. Both sync each write before they answer.`;
-  const between = /(?<=<!-- beside redis -->\n).*(?=<!-- end of beside redis -->)/s;
-  return readme.replace(
-    between,
-    () => `\n${markdownLines({ head, rows }).join('\n')}\n\n${caption}\n\n`,
-  );
+  return `${[pageOpening(), ...ordered, pageEnd()].join('\n\n')}\n`;
 }
 
 function pageOpening(): string {
-  const commands = benchmarks.filter(({ readsBack }) => readsBack).map(commandOf);
-  const [first, ...others] = commands.map((command) => `\`${command}\``);
-  const names = others.map((command) => command.replace('balsa bench ', '')).join(', ');
+  const checking = benchmarks.filter(({ readsBack }) => readsBack);
+  const names = checking.slice(1).map(({ name }) => `\`${name}\``);
   return [
     '# Benchmarks',
     '',
     'Written by `balsa bench report`; do not edit. `balsa bench report NAME` renews one section.',
     '',
-    '- Every row is measured by the command beside it, in a fresh process. One process holds the',
-    '  nodes of balsa, the network between them and the clients.',
+    '- The default is a cluster of three nodes in memory, with values of 100 bytes.',
+    '- Each run is a fresh process, without the bytecode of `balsa compile`.',
     '- A figure is the median of the runs. Brackets show the smallest and the largest.',
-    '- A table that needs a reference measures it again, in the same run. The machine is noisy, so',
-    '  compare figures only within a table.',
-    '- Each section names its commit, its runs and its machine. A `+` after a commit marks changes',
-    '  on top of it.',
-    '- Nodes start without the bytecode of `balsa compile`, unless a section says otherwise.',
-    `- ${first} and its subcommands ${names}`,
-    '  read their keys back at the end, and compare the states of all nodes. A lost write fails',
-    '  the run, and no figure is written. The other benchmarks do not make this check.',
+    '- A ratio takes both of its sides from the same run. So it may differ from the quotient of two',
+    '  medians. The machine is noisy: compare figures only within a table.',
+    '- `balsa bench` reads its writes back, and a lost one fails the run. So do its subcommands',
+    `  ${names.join(', ')}.`,
+  ].join('\n');
+}
+
+function pageEnd(): string {
+  const rows = otherBenchmarks.map((one) => [`\`${commandOf(one)}\``, one.question]);
+  return [
+    '## What else can be measured?',
+    '',
+    'Most commands above print more rows and columns, and `--help` has their whole method. These',
+    'commands answer other questions:',
+    '',
+    ...markdownLines({ head: ['command', 'question'], rows }),
   ].join('\n');
 }
 

@@ -7,12 +7,11 @@
 import { runBalsa } from '../../src/lab/measure/balsa-process.js';
 import { commandOf } from '../catalogue.js';
 import type { Benchmark, Result } from '../harness/benchmark.js';
-import type { Section } from './sections.js';
+import type { Section } from './section.js';
 
 export interface ReportOptions {
-  readonly benchmarks: readonly Section[];
-  /** Runs of each command. */
-  readonly runs: number;
+  /** Runs of each command. Default: 3, or 1 for a steady section. */
+  readonly runs: number | undefined;
   /** Time that is measured, where a benchmark has that option. Default: that of the benchmark. */
   readonly seconds: number | undefined;
   /** For `failover`. Default: that of the benchmark. */
@@ -24,8 +23,6 @@ export interface ReportOptions {
   /** Whether to make the smallest runs that there are. */
   readonly tiny: boolean;
   readonly signal: AbortSignal;
-  /** Called before each run with the share of them that is done. */
-  readonly onRun: (done: number, command: string) => void;
 }
 
 /** What `--json` of a benchmark prints. */
@@ -40,25 +37,11 @@ export interface Measured {
   readonly runs: readonly RunReport[];
 }
 
-/** Yields each section as soon as it is measured. Throws if a run fails, or the signal's reason. */
-export async function* measureSections(
-  options: ReportOptions,
-): AsyncGenerator<readonly [Section, readonly Measured[]]> {
-  const { benchmarks, runs, against, signal } = options;
-  const examplesOf = ({ examples, examplesAgainst }: Section): Benchmark['examples'] =>
-    against === undefined ? examples : { ...examples, ...examplesAgainst };
-  const total = runs * benchmarks.flatMap((section) => Object.keys(examplesOf(section))).length;
-  let done = 0;
-  const onRun = (command: string): void => {
-    options.onRun(done / total, command);
-    done += 1;
-  };
-  for (const section of benchmarks) {
-    const examples = examplesOf(section);
-    const words = sizeOf(section, options);
-    const asked = { examples, words, runs, against, signal, onRun };
-    yield [section, await measureExamples(section, asked)];
-  }
+/** What is to be measured for a section. */
+export function planOf(section: Section, options: ReportOptions): Omit<ExampleOptions, 'onRun'> {
+  const { runs = section.isSteady ? 1 : 3, against, signal } = options;
+  const examples = { ...section.examples, ...(against !== undefined && section.examplesAgainst) };
+  return { examples, words: sizeOf(section, options), runs, against, signal };
 }
 
 export interface ExampleOptions {
@@ -74,7 +57,7 @@ export interface ExampleOptions {
   readonly onRun: (command: string) => void;
 }
 
-/** Runs each example some times, each time in a process of its own. */
+/** Runs each example some times, each time in a process of its own. Throws if a run fails. */
 export async function measureExamples(
   benchmark: Benchmark,
   { examples, words: common, runs: count, against, signal, onRun }: ExampleOptions,

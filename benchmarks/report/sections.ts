@@ -1,20 +1,16 @@
-/** The sections that `balsa bench report` can write. Most are one benchmark with its examples. */
+/** The sections that `balsa bench report` can write. Those beyond the default show whole tables. */
 
 import { mebibytes } from '../../src/format/figures.js';
 import { benchmarks } from '../catalogue.js';
+import { changes } from '../changes.js';
 import { type Benchmark, benchmark, type Result } from '../harness/benchmark.js';
 import { pauses } from '../pauses.js';
-import { ratios } from '../ratios.js';
+import { recovery } from '../recovery.js';
 import { simulation } from '../simulation.js';
 import { snapshot } from '../snapshot.js';
 import { type Throughput, throughput } from '../throughput.js';
-
-export interface Section extends Benchmark {
-  /** The options for `--seconds` of the report. Default: the same, if the benchmark has it. */
-  readonly wordsFor?: (seconds: number | undefined) => string;
-  /** Examples that are measured only beside another build. */
-  readonly examplesAgainst?: Benchmark['examples'];
-}
+import { defaultSections } from './default-sections.js';
+import { ofFixedSize, type Section } from './section.js';
 
 const durable: Section = {
   ...throughput,
@@ -46,62 +42,23 @@ const memory: Section = {
   wordsFor: (seconds = 10) => `--seconds ${Math.min(3_600, Math.round(60 * seconds) / 10)}`,
 };
 
-/** For a benchmark whose size is not only a time. Less than a second asks for a trial run. */
-function ofFixedSize(one: Benchmark, words = ''): Section {
-  return { ...one, wordsFor: (seconds = 1) => (seconds < 1 ? one.tiny : words) };
-}
-
-/** Each row names the command that measures only its part. */
-const ratiosByPart: Section = {
-  ...ofFixedSize(ratios),
-  examples: {
-    ...Object.fromEntries(
-      ['memory', 'disk', 'calls', 'warmup', 'tail'].map((name) => [name, `--only ${name}`]),
-    ),
-    'disk, 1 node': '--only disk --nodes 1',
-  },
-  examplesAgainst: {
-    speed: '--only speed',
-    failover: '--only failover',
-    // An opening takes long, and varies less than a speed.
-    opening: '--only opening --rounds 3',
-  },
-};
-
-/** The runs of a report repeat these, so each run needs few rounds of its own. */
-const fixedSizes: Readonly<Record<string, string>> = {
-  growth: '--rounds 1',
-  processes: '--seconds 2 --rounds 2',
-  queue: '',
-  backup: '--rounds 1',
-  recovery: '--recoveries 1',
-  simulate: '--seeds 500',
-  changes: '',
-};
-
 const byBenchmark: Readonly<Record<string, readonly [string, Section]>> = {
-  [ratios.name]: ['ratios', ratiosByPart],
+  [recovery.name]: ['recovery', ofFixedSize(recovery, '--recoveries 1')],
   [pauses.name]: ['snapshot', ofFixedSize(pauses)],
-  [simulation.name]: ['simulation', ofFixedSize(simulation, '--seeds 50')],
   [snapshot.name]: ['saving', ofFixedSize(snapshot)],
+  [simulation.name]: ['simulation', ofFixedSize(simulation, '--seeds 50')],
+  [changes.name]: ['changes', ofFixedSize(changes)],
 };
 
-function sectionOf(one: Benchmark): readonly [string, Section] {
-  const words = fixedSizes[one.name];
-  return byBenchmark[one.name] ?? [one.name, words === undefined ? one : ofFixedSize(one, words)];
-}
+/** The benchmarks that no default section runs. */
+export const otherBenchmarks: readonly Benchmark[] = benchmarks.filter(
+  ({ name }) => !defaultSections.has(name),
+);
 
 /** By name, in the order of the page. */
 export const sections: ReadonlyMap<string, Section> = new Map([
-  ...benchmarks.map(sectionOf),
+  ...defaultSections,
+  ...otherBenchmarks.map((one) => byBenchmark[one.name] ?? ([one.name, one] as const)),
   ['memory', memory],
   ['durable', durable],
 ]);
-
-/**
- * What a report has if nothing is named. `throughput` has rows of `durable` and `sizes`, and
- * `changes` is a search for bugs that takes half an hour.
- */
-export const defaultSections: readonly string[] = [...sections.keys()].filter(
-  (name) => !['durable', 'sizes', 'changes'].includes(name),
-);

@@ -49,10 +49,10 @@ soak('bench report passes --kills on to failover', async (t) => {
 soak('bench report has the sections sync, snapshot and memory', async (t) => {
   const page = await reportOf(t, 'sync snapshot memory --seconds 0.1');
 
-  t.regex(page, /\| through the thread pool \|.*`balsa bench sync --seconds 0.1` \|/);
-  t.regex(page, /\| a restore ends \|.*`balsa bench pauses --keys 10000 --rounds 1` \|/);
+  t.regex(page, /\| through the thread pool \|.*\n\n.* Run `balsa bench sync --seconds 0.1`/);
+  t.regex(page, /\| a restore ends \|[^#]* Run `balsa bench pauses --keys 10000 --rounds 1`/);
   t.regex(page, /\| at the start \| at most \|/);
-  t.regex(page, / MiB \| `balsa bench --no-baseline --seconds 0.6` \|/);
+  t.regex(page, / MiB \|\n\n.* Run `balsa bench --no-baseline --seconds 0.6`/);
 });
 
 const longSections = {
@@ -68,7 +68,7 @@ for (const [name, words] of Object.entries(longSections)) {
   soak(`bench report ${name} runs balsa bench ${words.trim()}`, async (t) => {
     const page = await reportOf(t, `${name} --seconds 0.1 --trials 1`);
 
-    t.true(page.includes(`| \`balsa bench ${words}`), page);
+    t.true(page.includes(` \`balsa bench ${words}`), page);
   });
 }
 

@@ -165,6 +165,19 @@ soak('balsa bench report renews the named section, and keeps the others', async 
   t.deepEqual(page.match(/ in \d runs?/g), [' in 7 runs', ' in 1 run']);
 });
 
+soak('a section of balsa bench report that fails does not stop the next one', async (t) => {
+  const directory = directoryOf(t);
+  const file = join(directory, 'benchmarks.md');
+  writeFileSync(join(directory, 'etcd'), '#!/bin/sh\necho no luck >&2; exit 7', { mode: 0o755 });
+  const words = ['bench', 'report', 'etcd', 'mailbox', '--runs', '1', '--tiny', '--out', file];
+
+  const ended = await balsa(words, { env: { PATH: directory } });
+
+  t.like(ended, { exitCode: 1, stdout: `${file} is written\n` });
+  t.regex(ended.stderr, /^balsa: the section etcd is not renewed: 'balsa bench etcd .*no luck\n$/s);
+  t.deepEqual(readFileSync(file, 'utf8').match(/(?<=Run `balsa bench )\w+/g), ['mailbox']);
+});
+
 test.serial('balsa bench report finds out first that its file cannot be written', async (t) => {
   const ended = await bench('report', '--out', '/nowhere/at/all.md');
 

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { Participant } from '../../../benchmarks/jobs/participant.js';
 import { processes } from '../../../benchmarks/processes.js';
-import { withRedisFigures } from '../../../benchmarks/report/page.js';
 import { directoryOf } from '../../directory.js';
 import { until } from '../../until.js';
 import { balsa, start } from '../balsa.js';
@@ -90,30 +89,22 @@ test.serial('SIGINT leaves neither redis nor a directory', async (t) => {
   t.deepEqual(readdirSync(env.TMPDIR), []);
 });
 
-test('the README gets the rows beside redis, and keeps its own if redis is missing', (t) => {
-  const readme = 'before\n<!-- beside redis -->\nold\n<!-- end of beside redis -->\n';
-  const measured = (figure?: number) => {
-    const ratios = [1, 16, undefined].map((outstanding) => ({
-      ...{
-        what: `sets, ${outstanding}`,
-        unit: 'perSecond',
-        figure: 500,
-        ratio: figure && 500 / figure,
-      },
-      reference: { what: 'redis', figure },
-      load: outstanding && { kind: 'set', outstanding },
-    }));
-    return { label: '3 nodes', command: 'balsa bench processes', runs: [{ ratios }] };
-  };
+test.serial(
+  '--only takeovers has the takeovers and their openings, and no other row',
+  async (t) => {
+    const ended = await balsa([...tiny, '--only', 'takeovers', '--json']);
 
-  const lines = withRedisFigures(readme, measured(2_000)).replaceAll(/ +/g, ' ').split('\n');
-
-  t.deepEqual(
-    lines.filter((line) => line.includes('sets')),
-    ['| sets, 1 | 500 | 2,000 | 0.25 |'],
-  );
-  t.is(withRedisFigures(readme, measured()), readme);
-});
+    checkFigures(t, processes, ended);
+    t.deepEqual(
+      processes.table([JSON.parse(ended.stdout)]).rows.map(([what]) => what),
+      [
+        'a takeover, 1,000 keys',
+        'a takeover with 2 waiting, 1,000 keys',
+        'an opening, shared, 1,000 keys',
+      ],
+    );
+  },
+);
 
 test('a participant notices a key that has an earlier value', async (t) => {
   const kept = new Map<string, Buffer>();

@@ -1,18 +1,12 @@
 /** `balsa bench report`: measures benchmarks, and renews their sections of docs/benchmarks.md. */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { compare } from '../../../../benchmarks/compare.js';
 import { against, findBuild } from '../../../../benchmarks/harness/other-build.js';
-import { processes } from '../../../../benchmarks/processes.js';
-import {
-  plotFolder,
-  sectionOf,
-  withFigures,
-  withRedisFigures,
-  withSection,
-} from '../../../../benchmarks/report/page.js';
-import { type Measured, measureSections } from '../../../../benchmarks/report/runs.js';
-import { defaultSections, sections } from '../../../../benchmarks/report/sections.js';
+import { defaultSections } from '../../../../benchmarks/report/default-sections.js';
+import { plotFolder, sectionOf, withSection } from '../../../../benchmarks/report/page.js';
+import { withSpeeds } from '../../../../benchmarks/report/readme.js';
+import { type Measured, measureExamples, planOf } from '../../../../benchmarks/report/runs.js';
+import { sections } from '../../../../benchmarks/report/sections.js';
 import { decimal, flag, invalidValue, optional, text, whole } from '../../../options/options.js';
 import { setting, type ValuesOf } from '../../../options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
@@ -22,7 +16,10 @@ import { createProgress } from '../../terminal/progress.js';
 import type { Terminal } from '../../terminal/terminal.js';
 
 const settings = {
-  runs: setting('runs of each command', whole({ min: 1, max: 100, default: 3 })),
+  runs: setting(
+    'runs of each command; by default 3, or 1 where the figures vary little',
+    optional(whole({ min: 1, max: 100 })),
+  ),
   seconds: setting(
     'measured time, for benchmarks that have this option',
     optional(decimal({ min: 0.1, max: 3_600 })),
@@ -42,21 +39,21 @@ const settings = {
 
 export const reportCommand: CommandMaker = define({
   name: 'report',
-  summary: 'measure everything several times and write docs/benchmarks.md',
+  summary: 'run the main benchmarks and write docs/benchmarks.md',
   description:
     'Runs the examples of the other benchmarks several times, each in its own process. Writes ' +
     'a page with the medians, the machine, the commit and the commands, and its plots to the ' +
     'folder plots beside it. Each section is written as soon as it is measured, and the other ' +
-    'sections of the page stay. Bytecode of balsa compile is not used. One run of all ' +
-    'benchmarks with --seconds 2 --trials 30 takes about half an hour.',
+    'sections of the page stay. If a section fails, the others are still measured, and the exit ' +
+    'code is 1. Bytecode of balsa compile is not used. The default takes about half an hour.',
   words: {
-    '[names...]': `what to measure: ${[...sections.keys()].join(', ')} (default: all but sizes, changes and durable)`,
+    '[names...]': `what to measure: ${[...defaultSections.keys()].join(', ')} (the default), or ${[...sections.keys()].slice(defaultSections.size).join(', ')}`,
   },
   options: settings,
   examples: `
 Examples:
   balsa bench report
-  balsa bench report --runs 1 --seconds 2 --trials 30 --against ../other
+  balsa bench report --runs 1 --seconds 2 --against ../other
   balsa bench report --runs 5 throughput failover
   balsa bench report --runs 1 --tiny --out /tmp/benchmarks.md`,
   run,
@@ -70,7 +67,7 @@ async function run(
   names: readonly string[],
 ): Promise<number> {
   const known = [...sections.keys()];
-  const wanted = names.length === 0 ? defaultSections : names;
+  const wanted = names.length === 0 ? [...defaultSections.keys()] : names;
   const stranger = names.find((name) => !known.includes(name));
   if (stranger !== undefined) throw invalidValue('names', stranger, `some of ${known.join(', ')}`);
   // Found out now: at the end it would cost the whole measurement.
@@ -80,25 +77,35 @@ async function run(
   const found = statSync(out, { throwIfNoEntry: false });
   const isPipe = found !== undefined && !found.isFile();
   let page = found?.isFile() ? readFileSync(out, 'utf8') : '';
-  {
-    using progress = createProgress(stderr);
-    const measuring = measureSections({
-      ...options,
-      benchmarks: [...sections].flatMap(([name, one]) => (wanted.includes(name) ? one : [])),
-      signal,
-      onRun: (done, command) => progress.update(done, command),
-    });
-    for await (const [benchmark, measured] of measuring) {
-      const section = sectionOf(benchmark, measured);
-      await writePlots(join(dirname(out), plotFolder), section.plots);
-      page = withSection(page, section.text);
-      if (!isPipe) await writeOutput('--out', out, page);
-      if (out === settings.out.default) renewReadme(benchmark.name, measured);
+  const plans = [...sections]
+    .filter(([name]) => wanted.includes(name))
+    .map(([name, section]) => ({ name, section, ...planOf(section, { ...options, signal }) }));
+  const total = plans.reduce((sum, plan) => sum + plan.runs * Object.keys(plan.examples).length, 0);
+  let [begun, failures] = [0, 0];
+  for (const { name, section, ...plan } of plans) {
+    let measured: Measured[];
+    try {
+      using progress = createProgress(stderr);
+      const onRun = (command: string): void => {
+        progress.update(begun / total, command);
+        begun += 1;
+      };
+      measured = await measureExamples(section, { ...plan, onRun });
+    } catch (error) {
+      signal.throwIfAborted();
+      stderr.write(`balsa: the section ${name} is not renewed: ${(error as Error).message}\n`);
+      failures += 1;
+      continue;
     }
+    const { text: written, plots } = sectionOf(section, measured);
+    await writePlots(join(dirname(out), plotFolder), plots);
+    page = withSection(page, written);
+    if (!isPipe) await writeOutput('--out', out, page);
+    if (out === settings.out.default) renewReadme(measured);
   }
   if (isPipe) await writeOutput('--out', out, page);
-  stdout.write(`${out} is written\n`);
-  return exitCode.ok;
+  if (failures < plans.length) stdout.write(`${out} is written\n`);
+  return failures === 0 ? exitCode.ok : exitCode.failed;
 }
 
 async function writePlots(folder: string, plots: Readonly<Record<string, string>>): Promise<void> {
@@ -108,9 +115,9 @@ async function writePlots(folder: string, plots: Readonly<Record<string, string>
   }
 }
 
-function renewReadme(name: string, [example]: readonly Measured[]): void {
+function renewReadme([example]: readonly Measured[]): void {
   if (example === undefined || !existsSync(readme)) return;
-  const text = readFileSync(readme, 'utf8');
-  if (name === compare.name) writeFileSync(readme, withFigures(text, compare, example));
-  if (name === processes.name) writeFileSync(readme, withRedisFigures(text, example));
+  const before = readFileSync(readme, 'utf8');
+  const after = withSpeeds(before, example.runs);
+  if (after !== before) writeFileSync(readme, after);
 }

@@ -1,0 +1,299 @@
+/**
+ * The sections that docs/benchmarks.md has. A question has its figure in one of them. Where another
+ * needs that figure as a reference, it shows only the ratio.
+ */
+import { mebibytes, ms, ratioText } from '../../src/format/figures.js';
+import { backup } from '../backup.js';
+import { catchUp } from '../catch-up.js';
+import { type Compared, compare, type Times } from '../compare.js';
+import { downtime } from '../downtime.js';
+import { etcd } from '../etcd.js';
+import { growth } from '../growth.js';
+import { benchmark, type Column, type Result } from '../harness/benchmark.js';
+import { inUnit, ratioRowsOf } from '../harness/ratio-row.js';
+import { idle } from '../idle.js';
+import { outgrow } from '../outgrow.js';
+import { processes } from '../processes.js';
+import { queue } from '../queue.js';
+import { type PartRow, ratios } from '../ratios.js';
+import { replace } from '../replace.js';
+import { simulate } from '../simulate.js';
+import { single } from '../single.js';
+import { start } from '../start.js';
+import { throughput } from '../throughput.js';
+import { verbs } from '../verbs.js';
+import { excerptOf, ofFixedSize, type Section } from './section.js';
+
+const loads = {
+  '1,024 sets': '',
+  '64 sets': '--outstanding 64 --no-baseline',
+  '1,024 gets': '--read-ratio 1',
+  '1,024 sets, 1 node': '--nodes 1 --no-baseline',
+  '1,024 sets, 5 nodes': '--nodes 5 --no-baseline',
+  '1,024 sets, on disk': '--data-dir --no-baseline',
+  '64 sets, on disk': '--data-dir --outstanding 64 --no-baseline',
+};
+
+const manyCalls = excerptOf(throughput, {
+  method:
+    'One thread keeps 64 or 1,024 calls in flight. On disk, a majority syncs each write before ' +
+    'it is acknowledged. `ratio` divides the speed by that of the same store without consensus.',
+  examples: Object.fromEntries(
+    Object.entries(loads).map(([label, words]) => [label, `${words} --seconds 3`]),
+  ),
+  columns: ['operations/s', 'p50', 'p99', 'ratio'],
+  drawn: ['throughput'],
+});
+
+const oneSet = excerptOf(single, {
+  question: 'How long does a single write take?',
+  method:
+    'Writes one key, and awaits each write before the next. `threads` is the number of threads ' +
+    'that the three nodes share. The default is 3. With 0 they run on the thread of the program.',
+  columns: ['data', 'threads', ['set, p50', 'p50'], 'p99'],
+});
+
+const reads = excerptOf(verbs, {
+  question: 'What do reads, ranges, watches and contended transactions cost?',
+  method:
+    'Reads are made one at a time, of 10,000 keys. A watch is timed from the call of `set` in ' +
+    'another thread.',
+  examples: { '3 nodes': '--seconds 1' },
+  rows: ['time', /./],
+  columns: ['what', 'time'],
+});
+
+const costs: Section = {
+  ...benchmark<object, Result, PartRow>({
+    ...ratios,
+    question: 'What do other calls, the warm-up, the tail and the files cost?',
+    method:
+      'Calls are made one at a time, and take turns with their reference. The warm-up is the ' +
+      'time in which V8 optimizes the code of a new cluster. The tail times each set from when ' +
+      'it was due. The files are those of all nodes, after the cluster has closed.',
+    examples: {
+      calls: '--only calls',
+      'warm-up': '--only warmup',
+      tail: '--only tail --seconds 3',
+      files: '--only disk',
+      'files, 1 node': '--only disk --nodes 1',
+    },
+    rows: (result) => ratioRowsOf(result) as readonly PartRow[],
+    columns: [
+      { head: 'what', of: ({ what }) => what.replace('disk, closed: ', '') },
+      {
+        head: 'figure',
+        show: inUnit,
+        of: ({ part, figure }) => (['calls', 'warmup'].includes(part) ? undefined : figure),
+      },
+      { head: 'divided by', of: ({ reference }) => reference?.what },
+      { head: 'ratio', show: ratioText, hasRange: true, of: ({ ratio }) => ratio },
+    ],
+  }),
+  examplesAgainst: {
+    speed: '--only speed',
+    failover: '--only failover',
+    // An opening takes long, and varies less than a speed.
+    opening: '--only opening --rounds 3',
+  },
+};
+
+const sizes: Section = {
+  ...excerptOf(growth, {
+    question: 'How do memory and the time to open grow with the data?',
+    method:
+      '`memory` is the peak of the whole process while it writes all keys. `opening` lasts until ' +
+      'a closed directory with these keys answers a `get`.',
+    columns: ['keys', 'data', 'memory', 'opening'],
+    isSteady: true,
+  }),
+  plots: (examples) =>
+    growth.plots(examples).map((plot) => ({ ...plot, panels: { memory: mebibytes, opening: ms } })),
+};
+
+const firstWrite = excerptOf(start, {
+  method:
+    'A fresh process imports balsa. The other rows last from the call of `createCluster` until ' +
+    'a write is acknowledged. The bytecode of `balsa compile` shortens them.',
+  examples: { 'in a fresh process': '--rounds 3' },
+  rows: ['what', /^(?!.*bare)/],
+  columns: ['what', 'time'],
+});
+
+const atRest = excerptOf(idle, {
+  method: '`CPU` is a share of one core. `memory` is the resident memory of the whole process.',
+  examples: { '3 nodes': '--seconds 2' },
+  columns: ['CPU', 'memory'],
+});
+
+const besideRedis = excerptOf(processes, {
+  question: 'How fast is a shared store beside Redis?',
+  method: [
+    'A process that has joined a store on disk takes turns with one that uses ioredis on a Unix ' +
+      'socket. Both stores sync each write before they answer: Redis has `appendfsync always`. ' +
+      'Redis writes one copy, and balsa one for each node. A ratio above 1 means that balsa is ' +
+      'faster.',
+    'A value is a shopping cart of ten items, and there are 500 keys. The rows with `expire`, ' +
+      '`keepTtl` and `once` have 32 calls in flight. Each call with `once` has a new idempotency ' +
+      'key. Redis does such a call in one Lua script.',
+  ].join('\n\n'),
+  examples: { '3 nodes': '--only redis', '1 node': '--only redis --nodes 1' },
+  rows: ['what', /^(?!.* 16 in flight)/],
+  columns: ['what', ['figure', '3 nodes'], ['its figure', 'Redis'], 'ratio'],
+  isSideBySide: true,
+});
+
+const takeover = excerptOf(processes, {
+  question: 'How long does a takeover last when the host is killed?',
+  method:
+    'A takeover lasts from SIGKILL of the host until a write of a joined process is ' +
+    'acknowledged. With several waiting processes, it lasts until the last write. `ratio` ' +
+    'divides it by the time to open the same data without `shared`.',
+  examples: { '3 nodes': '--only takeovers' },
+  rows: ['what', /^a takeover/],
+  columns: ['what', ['figure', 'time'], 'ratio'],
+  isSteady: true,
+});
+
+const jobs = excerptOf(queue, {
+  method:
+    'One process adds the jobs to a shared store on disk. Four others each run a worker whose ' +
+    'handler does nothing: `4 × 16` means a `concurrency` of 16 in each. BullMQ takes turns with ' +
+    'balsa in the same processes, on a Redis with `appendfsync always`. For the time from `add` ' +
+    'to the handler, jobs are added one by one.',
+  rows: ['what', /^(?:jobs|from)/],
+  columns: ['what', ['figure', 'balsa'], 'reference', 'its figure', 'ratio'],
+});
+
+interface Peer extends Compared {
+  readonly place: string;
+  readonly balsa: Compared | undefined;
+}
+
+/** The speed of balsa, divided by that of the other store. */
+function speedColumn(head: string, call: 'set' | 'get', time: keyof Times): Column<Peer> {
+  return {
+    head,
+    show: (ratio) => ratio.toLocaleString('en-US', { maximumSignificantDigits: 2 }),
+    of: (peer) => {
+      const [theirs, ours] = [peer[call], peer.balsa?.[call]];
+      return theirs && ours && theirs[time] / ours[time];
+    },
+  };
+}
+
+const besideOthers = benchmark<object, Result, Peer>({
+  ...compare,
+  question: 'How fast is an embedded store beside a Map, SQLite, lmdb and Redis as a cache?',
+  method:
+    'Each figure is the speed of balsa in the process of its nodes, divided by that of the other ' +
+    'store: below 1, balsa is slower. The stores do different work for a set. On disk, a majority ' +
+    'of the nodes syncs each one. SQLite has a write-ahead log and `synchronous = NORMAL`; one ' +
+    'transaction for all sets would be much faster. At once means 10,000 calls.',
+  rows: (result): Peer[] => {
+    const stores = result['stores'] as readonly Compared[];
+    const others = stores.filter(({ name }) => !/^(?:balsa|etcd)/.test(name));
+    return others.map((store) => {
+      const place = /^(?:Map|redis)/.test(store.name) ? 'in memory' : 'on disk';
+      const balsa = stores.find(({ name }) => name.startsWith(`balsa, 3 nodes ${place}`));
+      return { ...store, place, balsa };
+    });
+  },
+  columns: [
+    { head: 'store', of: ({ name }) => name },
+    { head: 'its guarantee for a set', of: ({ guarantee }) => guarantee },
+    { head: 'balsa', of: ({ place }) => place },
+    speedColumn('one set', 'set', 'micros'),
+    speedColumn('one get', 'get', 'micros'),
+    speedColumn('sets at once', 'set', 'atOnceMs'),
+    speedColumn('gets at once', 'get', 'atOnceMs'),
+  ],
+});
+
+const besideEtcd = excerptOf(etcd, {
+  method:
+    'Three nodes and three members of etcd take turns with durable sets, on one disk. The ' +
+    'ratios divide the figure of balsa by that of etcd. docs/etcd/comparison.md says what differs.',
+  examples: { 'durable sets': '--seconds 2' },
+  rows: ['store', /etcd/],
+  columns: [
+    ['outstanding', 'in flight'],
+    ['sets/s', 'etcd, sets/s'],
+    ['ratio', 'speed ratio'],
+    ['p99', 'etcd, p99'],
+    'p99 ratio',
+  ],
+});
+
+const onEtcd = excerptOf(outgrow, {
+  method:
+    'The store and a bare client of `@grpc/grpc-js` write in turn to three members of etcd, ' +
+    'whose data is in memory. `ratio` divides the speed of the store by that of the bare client. ' +
+    'Writes to one key keep their order, so they go one at a time.',
+  examples: { '3 members': '--data-dir /dev/shm --seconds 2' },
+  rows: ['client', /^store/],
+  columns: ['load', 'client', 'a second', 'p50', ['speed ratio', 'ratio']],
+});
+
+const faults = excerptOf(downtime, {
+  method:
+    'Three nodes on disk get 5,000 writes a second, and each fault happens 20 times. The time is ' +
+    'the longest one without an acknowledged write. Each fault meets a healthy cluster.',
+  columns: ['fault', ['writes stand still for', 'median'], 'min', 'max'],
+  drawn: ['downtime'],
+  isSteady: true,
+});
+
+const catchingUp = excerptOf(catchUp, {
+  method:
+    'A follower on disk misses a million writes to 100,000 keys. It starts again under 20,000 ' +
+    'writes a second. The percentiles are those of these writes.',
+  examples: { 'on disk': '--data-dir --seconds 2' },
+  columns: [['level', 'caught up after'], 'by', 'p99 before', ['during', 'p99 during']],
+});
+
+const replacing = excerptOf(replace, {
+  method:
+    '`replaceNode` replaces a follower with a million keys on disk, under 5,000 writes a second. ' +
+    'The percentiles are those of these writes.',
+  examples: { 'on disk': '--data-dir --seconds 2' },
+  columns: ['replaced in', 'p99 before', ['during', 'p99 during'], 'max during', 'failed'],
+});
+
+const exporting = excerptOf(backup, {
+  method:
+    'Exports a million keys to a file, and imports it again. Meanwhile a client makes one write ' +
+    'after the other. Its longest write shows how long the cluster stood still.',
+  rows: ['takes', /./],
+  columns: [['during', 'what'], 'takes', 'file', ['max', 'longest write']],
+  isSteady: true,
+});
+
+const seeds = excerptOf(simulate, {
+  method:
+    '`simulate` runs on one thread. In each seed, two clients add 1 to a counter with `retry`, ' +
+    'and the test reads it. The time includes the warm-up.',
+  columns: ['faults', 'seeds/s'],
+});
+
+/** By name, in the order of the page. */
+export const defaultSections: ReadonlyMap<string, Section> = new Map([
+  ['throughput', manyCalls],
+  ['single', oneSet],
+  ['verbs', reads],
+  ['ratios', ofFixedSize(costs)],
+  ['growth', ofFixedSize(sizes, '--seconds 0.1')],
+  ['start', firstWrite],
+  ['idle', atRest],
+  ['processes', ofFixedSize(besideRedis, '--seconds 2')],
+  ['queue', ofFixedSize(jobs, '--rounds 3 --samples 500')],
+  ['compare', besideOthers],
+  ['etcd', besideEtcd],
+  ['outgrow', onEtcd],
+  ['downtime', faults],
+  ['takeover', ofFixedSize(takeover)],
+  ['catch-up', catchingUp],
+  ['replace', replacing],
+  ['backup', ofFixedSize(exporting, '--rounds 2')],
+  ['simulate', ofFixedSize(seeds, '--seeds 500')],
+]);
