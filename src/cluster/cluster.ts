@@ -205,6 +205,11 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#observer.turns(node, options);
   }
 
+  /** @internal For the dashboard. */
+  get reports(): Pick<ClusterObserver, 'report'> {
+    return this.#observer;
+  }
+
   // ── waits ──
 
   /**

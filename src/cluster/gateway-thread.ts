@@ -24,6 +24,7 @@ import type { EndedRun } from '../store/state.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
+import { thisProcess } from './this-process.js';
 import { threadText } from './thread-text.js';
 
 export interface GatewayParts {
@@ -38,6 +39,7 @@ export class GatewayThread {
   readonly #nodes = new Map<NodeId, GatewayNode>();
   readonly #parts: GatewayParts;
   readonly #folder: SocketFolder;
+  readonly #host = thisProcess();
   #isStarted = false;
   #lastRun: EndedRun | undefined;
 
@@ -141,6 +143,7 @@ export class GatewayThread {
       clusterId,
       settings: settingsOf(options),
       pid: process.pid,
+      host: this.#host,
       machineVersions: options.machineVersions,
       members: members.table.memory,
       failures: members.failures,

@@ -19,6 +19,8 @@ import type {
   LogTail,
   NodeState,
   NodeStatus,
+  ReportQuery,
+  Reports,
   TurnReport,
 } from '../status/status.js';
 import { nextTurn, systemClock } from '../time/clock.js';
@@ -147,6 +149,14 @@ export class ClusterObserver {
 
   async turns(node: NodeId, options: WaitOptions = {}): Promise<TurnReport> {
     return (await this.#call(node, 'turns', options)) as TurnReport;
+  }
+
+  async report<Name extends keyof Reports>(
+    node: NodeId,
+    call: readonly [Name, ReportQuery],
+    options: WaitOptions,
+  ): Promise<Reports[Name]> {
+    return (await this.#call(node, 'report', options, call)) as Reports[Name];
   }
 
   /** Calls a control method of a node. */

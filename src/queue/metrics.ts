@@ -18,13 +18,18 @@ export async function metricsOf(ledger: Ledger): Promise<QueueMetrics> {
   return { ...counts, oldestDueMs: Math.max(0, nowMs() - dueAt) };
 }
 
-/** Reads one key of each queue. */
 export async function namesIn(store: BalsaStore): Promise<string[]> {
   const names: string[] = [];
-  for (let gt: string | undefined; ; ) {
+  for await (const name of namesFrom(store)) names.push(name);
+  return names.sort();
+}
+
+/** In the order of their keys, from this queue on. It reads one key of each. */
+export async function* namesFrom(store: BalsaStore, first?: string): AsyncGenerator<string> {
+  for (let gt = first && prefixOf(first); ; ) {
     const { value: key } = await store.keys({ prefix: rootPrefix, gt, limit: 1 }).next();
-    if (key === undefined) return names.sort();
-    names.push(nameIn(key));
+    if (key === undefined) return;
+    yield nameIn(key);
     // Each path begins with a letter.
     gt = [key, prefixOf(nameIn(key)) + afterRanks].sort()[1];
   }

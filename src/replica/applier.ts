@@ -56,6 +56,9 @@ export class Applier {
   #entryBytes = 0;
   /** Since this incarnation of the node began. */
   commandsApplied = 0;
+  /** The writes that clients have waited for at this node. A commit is one, and a replay none. */
+  writesServed = 0;
+  #isAwaited = false;
   /** A learner catches up within the budget until this tick. 0: it has caught up. */
   #pacedUntil = 0;
   /** The term in which this node started with a long log, until its replay may begin. */
@@ -145,6 +148,7 @@ export class Applier {
       if (lost) this.#replies.refuseAll(lost, 'not-leader');
       const payload = storage.log.payload(index);
       this.#entryBytes = payload.end - payload.start;
+      this.#isAwaited = waiting !== undefined;
       if (this.#takeConfiguration(index)) continue;
       const answered = waiting && this.#replies.forBatches(waiting, limits.entryBytesMax);
       this.#note(this.#entryBytes > 0 ? machine.apply(payload, { index, term }, answered) : 0);
@@ -167,6 +171,7 @@ export class Applier {
   #note(commands: number): void {
     if (this.#parts.machine.isBusy) return;
     this.commandsApplied += commands;
+    if (this.#isAwaited) this.writesServed += commands - this.#parts.machine.lastParts;
     this.#lastApplied += 1;
     const copiedBytes = this.#parts.machine.takeCopiedBytes();
     if (this.#pacedUntil === 0) this.#pace.earn(this.#entryBytes + copiedBytes);

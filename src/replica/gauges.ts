@@ -65,6 +65,8 @@ export interface Gauges extends Readonly<typeof counts> {
   readonly onceRecords?: number;
   /** Their part of `storeBytes`. Absent as `onceRecords` is. */
   readonly onceBytes?: number;
+  /** Writes that this incarnation has answered; a transaction is one. Absent as `onceRecords` is. */
+  readonly writesServed?: number;
 }
 
 const fields = Object.keys(counts) as readonly (keyof typeof counts)[];
@@ -75,7 +77,8 @@ const roleAt = fields.length;
 const leaderAt = fields.length + 1;
 const votedForAt = fields.length + 2;
 const onceAt = fields.length + 3;
-const copyLength = fields.length + 5;
+const writesAt = fields.length + 5;
+const copyLength = fields.length + 6;
 
 export function allocateGauges(): SharedArrayBuffer {
   return new SharedArrayBuffer(sequenceBytes + 2 * copyLength * f64);
@@ -127,6 +130,7 @@ export class GaugeBoard {
     values[17] = gauges.usedRatio;
     values[onceAt] = gauges.onceRecords ?? 0;
     values[onceAt + 1] = gauges.onceBytes ?? 0;
+    values[writesAt] = gauges.writesServed ?? 0;
     values[roleAt] = roles.indexOf(gauges.role);
     const leader = this.#numberOf(gauges.leaderId);
     values[leaderAt] = leader;
@@ -157,6 +161,7 @@ export class GaugeBoard {
       ...copy,
       onceRecords: values[onceAt] ?? 0,
       onceBytes: values[onceAt + 1] ?? 0,
+      writesServed: values[writesAt] ?? 0,
       role: roles[values[roleAt] ?? 0] ?? 'follower',
       leaderId: this.#memberOf(values[leaderAt]),
       votedFor: this.#memberOf(values[votedForAt]),

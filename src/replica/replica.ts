@@ -79,7 +79,7 @@ export class Replica {
   readonly #space: LogSpace;
   readonly #checkpoint: Checkpoint;
   readonly #gate: ReadGate;
-  readonly #usage: UsageMonitor;
+  readonly usage: UsageMonitor;
   readonly #upkeep: Upkeep;
   readonly #applier: Applier;
   readonly #leases: LeaseExpiry;
@@ -126,13 +126,13 @@ export class Replica {
     this.pace = pace;
     this.#checkpoint = checkpoint;
     this.changes = new LeaderChanges(options, space);
-    this.#usage = new UsageMonitor(options, checkpoint);
-    this.#upkeep = new Upkeep(options, this.#usage);
+    this.usage = new UsageMonitor(options, checkpoint);
+    this.#upkeep = new Upkeep(options, this.usage);
     const parts = { ...options, proposals: this.#proposals, replies: this.#replies };
     this.#applier = new Applier({ ...parts, checkpoint, pace });
     this.#peers = gateway === undefined ? undefined : new PeerOwners(this.#replies, gateway);
     this.#leases = new LeaseExpiry({ ...options.clock, clock, machine, peers: this.#peers });
-    const [expiry, admission] = [this.#leases, new Admission(options, this.#usage, space)];
+    const [expiry, admission] = [this.#leases, new Admission(options, this.usage, space)];
     this.#proposer = new Proposer({ ...parts, space, expiry, admission, pump: () => this.#pump() });
     const onReadable = (): void => this.changes.publish();
     this.#gate = new ReadGate({ ...options, expiry, proposer: this.#proposer, onReadable });
@@ -271,11 +271,12 @@ export class Replica {
       firstLogIndex: this.#storage.log.firstIndex,
       replicatedByAll: this.#raft.replicatedByAll,
       logBytes: this.#storage.usage.logBytes,
-      storeBytes: this.#usage.storeBytes,
-      onceRecords: this.#usage.onceRecords,
-      onceBytes: this.#usage.onceBytes,
-      usedRatio: this.#usage.usedRatio,
+      storeBytes: this.usage.storeBytes,
+      onceRecords: this.usage.onceRecords,
+      onceBytes: this.usage.onceBytes,
+      usedRatio: this.usage.usedRatio,
       commandsApplied: this.#applier.commandsApplied,
+      writesServed: this.#applier.writesServed,
       entriesProposed: this.#proposer.proposed,
       readsServed: this.#reads.served,
       campaigns: this.#counts.campaigns,

@@ -24,6 +24,8 @@ export class StoreLimit {
   quota: Quota = { bytesMax: 0, keyBytes: 0, bytesMin: 0 };
   /** The `byteLength` at which the store is full, if only its custom machines grow. */
   fullBytes = 0;
+  /** What the last `measure` has returned. */
+  ratio = 0;
   readonly #options: Pick<ReplicaOptions, 'limits' | 'members' | 'machine'>;
   /** The most that the keys have taken. A store may have been larger than its limit. */
   #peakBytes = 0;
@@ -50,7 +52,9 @@ export class StoreLimit {
     const roomBytes = (bytesMax - keysBytes - costBytes) / heapFactor;
     this.fullBytes = keyBytes === 0 ? bytesMin : Math.max(bytesMin, byteLength + roomBytes);
     const leastShare = byteLength / bytesMin;
-    return keyBytes === 0 ? leastShare : Math.min(leastShare, (keysBytes + costBytes) / bytesMax);
+    const share = keyBytes === 0 ? leastShare : (keysBytes + costBytes) / bytesMax;
+    this.ratio = Math.min(leastShare, share);
+    return this.ratio;
   }
 
   /** The memory beyond what a full store usually takes. */

@@ -14,6 +14,16 @@ import type { Resource } from './usage-warning.js';
 export const shortage = { none: 0, relief: 1, disk: 2, memory: 3 } as const;
 export type Shortage = (typeof shortage)[keyof typeof shortage];
 
+/** A resource in its own unit. `ratio` also counts what is kept in reserve; at 1 it is full. */
+export interface ResourceUse {
+  readonly used: number;
+  readonly max: number;
+  readonly ratio: number;
+}
+
+/** A node without a disk, or one that cannot tell its free space, has no `disk`. */
+export type NodeUsage = Readonly<Partial<Record<Resource, ResourceUse>>>;
+
 const warningRatio = 0.8;
 /** A resource must fall below this before it warns again. */
 const calmRatio = 0.7;
@@ -43,6 +53,7 @@ export class UsageMonitor {
   /** The tick from which a disk that is still short counts as full. */
   #fullAtTick: number | undefined;
   #recoveredAtTick = 0;
+  #diskShare = 0;
 
   constructor(options: ReplicaOptions, checkpoint: Checkpoint) {
     const { members, self, usage: { shortages } = {} } = options;
@@ -74,11 +85,28 @@ export class UsageMonitor {
     return true;
   }
 
+  /** Each resource by itself. It changes nothing. */
+  get report(): NodeUsage {
+    const { machine, storage } = this.#options;
+    const { byteLength, size, settings } = machine;
+    const { usedBytes, shared } = machine.records.memory;
+    const { ratio, fullBytes } = this.limit;
+    const { neededBytes = 0, freeBytes = Infinity } = storage.disk ?? {};
+    const disk = { used: neededBytes, max: neededBytes + freeBytes, ratio: this.#diskShare };
+    return {
+      bytes: { used: byteLength, max: ratio > 0 ? this.storeBytes / ratio : fullBytes, ratio },
+      keys: { used: size, max: settings.keysMax, ratio: size / settings.keysMax },
+      memory: { used: usedBytes, max: shared.maxByteLength, ratio: this.#memoryRatio() },
+      ...(freeBytes < Infinity && { disk }),
+    };
+  }
+
   /** Measures everything anew. True if the node must look again at its next tick. */
   look(): boolean {
     const { machine, storage, raft } = this.#options;
     const memory = this.#memoryRatio();
     const disk = storage.disk === undefined ? 0 : this.#diskRatio(storage.disk);
+    this.#diskShare = disk;
     this.storeBytes = machine.byteLength;
     this.onceRecords = machine.records.once.count;
     this.onceBytes = machine.records.once.byteLength;

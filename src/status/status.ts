@@ -6,6 +6,7 @@ import type { Gauges } from '../replica/gauges.js';
 import type { DiskFaults } from '../storage/file-system/faulty.js';
 
 export type { LogTail } from '../replica/log-tail.js';
+export type { ReportQuery, Reports } from '../replica/node/node-reports.js';
 export type { TurnReport } from '../replica/node/turn-meter.js';
 
 /** `starting` includes the wait for a restart. A node that is `down` stays so until `restart`. */

@@ -41,6 +41,8 @@ interface OpenEntry extends EntryPosition {
 }
 
 export class EntryApplier {
+  /** Of the last entry: the commands that were only a part of a commit. */
+  parts = 0;
   readonly #state: State;
   readonly #publisher: Publisher;
   readonly #reader = new BatchReader();
@@ -79,6 +81,7 @@ export class EntryApplier {
     // This reads every command, and so a malformed payload throws before it has an effect.
     this.#state.contents.records.prefetch(this.#reader);
     this.#lastApplied = index;
+    this.parts = 0;
     this.#reader.reset(payload);
     const entry: OpenEntry = {
       index,
@@ -185,6 +188,7 @@ export class EntryApplier {
       if (doPlainSet(state.contents, batch)) {
         answer.push(outcome.ok);
       } else {
+        if (batch.op === op.atomic) this.parts += batch.partCount;
         const work = doCommand(state, batch, index, answer);
         if (work) return work;
       }

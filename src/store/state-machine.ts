@@ -111,6 +111,11 @@ export class StateMachine {
     return this.#applier.resume();
   }
 
+  /** How many commands of the last entry were only a part of a commit. */
+  get lastParts(): number {
+    return this.#applier.parts;
+  }
+
   /**
    * Whether an entry is half applied, or the keys were dropped. Until `resume` has ended the entry,
    * or `restore` has brought another state, nothing may be read or saved.

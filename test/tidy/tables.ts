@@ -194,6 +194,12 @@ export const importTable: ImportTable = {
   ],
   'lab/live': [
     'sharing/socket/operator-messages',
+    'sharing/socket/presence',
+    'queue',
+    'api/key-range',
+    'api/once-records',
+    'protocol/frames',
+    'status/reading',
     'status (types)',
     'cluster (types)',
     'storage (types)',

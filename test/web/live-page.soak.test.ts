@@ -31,6 +31,7 @@ async function openCommand(t: ExecutionContext, words: readonly string[]): Promi
   const [url = ''] = /http:\S+/.exec(await lineWith(running, 'See the cluster at ')) ?? [];
   const page = await open(t, { viewport: { width: 1366, height: 768 } });
   await page.goto(url);
+  if (words.includes('--data-dir')) await press(page, 'Cluster');
   await page.getByRole('heading', { name: /^n\d leads term \d+\.$/ }).waitFor();
   return page;
 }

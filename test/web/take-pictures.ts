@@ -2,7 +2,7 @@
  * Takes the pictures of the documentation: `npm run pictures`. They are in the package, so reduce
  * them to a palette afterwards: `pngquant --nofs --strip --force --ext .png FILES`.
  *
- * Each shows the same moment of a real cluster. The leader is cut off together with one follower,
+ * Those of the nodes show the same moment of a real cluster. The leader is cut off together with one follower,
  * and has written entries that never commit. The others have a new leader already.
  */
 import { mkdirSync } from 'node:fs';
@@ -10,6 +10,7 @@ import { chromium, type Page } from 'playwright-core';
 import { type Cluster, createCluster } from '../../src/index.js';
 import { dashboard } from '../../src/lab/live/index.js';
 import { executablePath } from './executable.js';
+import { takeStorePicture } from './store-picture.js';
 
 const directory = 'docs/images';
 const hopMs = 1_000;
@@ -44,6 +45,7 @@ for (const { name, ...look } of pictures) {
   await page.screenshot({ path: `${directory}/${name}.png` });
   await page.close();
 }
+await takeStorePicture(browser, `${directory}/dashboard-store.png`);
 await browser.close();
 
 async function run(page: Page, line: string): Promise<void> {

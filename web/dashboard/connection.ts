@@ -4,6 +4,7 @@
 
 import type { Order, OrderResult } from '../../src/lab/recording/live.js';
 import type { RecordedEvent } from '../../src/lab/recording/recording.js';
+import type { Part, Questions, Reply } from '../../src/lab/recording/store-view.js';
 
 export interface ConnectionListeners {
   /** `isNew`: these are all events that the server remembers, and older ones are void. */
@@ -22,18 +23,12 @@ export class ServerConnection {
     this.#connect();
   }
 
-  async order(order: Order): Promise<OrderResult> {
-    try {
-      const response = await fetch(`order${location.search}`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify(order),
-      });
-      if (!response.ok) return { isDone: false, text: (await response.text()).trim() };
-      return (await response.json()) as OrderResult;
-    } catch {
-      return { isDone: false, text: 'The server does not answer.' };
-    }
+  order(order: Order): Promise<OrderResult> {
+    return post<OrderResult>('order', order);
+  }
+
+  ask<Name extends Part>(part: Name, question: Questions[Name]): Promise<Reply<Name>> {
+    return post<Reply<Name>>('store', { part, ...question });
   }
 
   close(): void {
@@ -61,5 +56,22 @@ export class ServerConnection {
         if (source === this.#source) this.#connect();
       }, retryMs);
     });
+  }
+}
+
+async function post<Result>(
+  path: string,
+  json: object,
+): Promise<Result | { readonly isDone: false; readonly text: string }> {
+  try {
+    const response = await fetch(`${path}${location.search}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(json),
+    });
+    if (!response.ok) return { isDone: false, text: (await response.text()).trim() };
+    return (await response.json()) as Result;
+  } catch {
+    return { isDone: false, text: 'The server does not answer.' };
   }
 }

@@ -3,6 +3,7 @@ import uPlot from 'uplot';
 import type { Scene } from '../../src/lab/recording/scene.js';
 import type { Chronicle } from './chronicle.js';
 import { element, put } from './elements.js';
+import { momentText } from './story.js';
 
 /** How often the time axis of a live cluster grows, even if there is no new load. */
 const growEveryMs = 500;
@@ -37,6 +38,7 @@ export class LoadCharts {
   show({ load: [times, calls, medians, slowest] }: Chronicle, scene: Scene, span: Span): void {
     const { callsPerSecond = 0, p50Ms = null, p99Ms = null } = scene.load ?? {};
     put(element('calls'), Math.round(callsPerSecond).toLocaleString('en'));
+    put(element('latency-name'), scene.load?.isOfLeader ? 'Writes' : 'Latency');
     put(element('median'), msText(p50Ms));
     put(element('slowest'), msText(p99Ms));
     // A step of half a pixel changes nothing that anybody could see.
@@ -95,7 +97,7 @@ export class LoadCharts {
       cursor: { show: false },
       scales: { x: { time: false }, y: { range: (_chart, _least, most) => [0, most * 1.1 || 1] } },
       axes: [
-        { ...axis, size: 18, gap: 3, values: (_chart, splits) => splits.map((at) => `${at} s`) },
+        { ...axis, size: 18, gap: 3, values: (_chart, splits) => splits.map(axisText) },
         { ...axis, size: 40, space: 20 },
       ],
       series: [{}, ...series],
@@ -108,6 +110,11 @@ export class LoadCharts {
     pen.fillStyle = colour;
     pen.fillRect(Math.round(valToPos(this.#at, 'x', true)), bbox.top, 1, bbox.height);
   }
+}
+
+/** From two minutes on, as the timeline writes a moment. */
+function axisText(seconds: number): string {
+  return seconds < 120 ? `${seconds} s` : momentText(1_000 * seconds).replace(/\.0$/, '');
 }
 
 function sizeIn(view: HTMLElement | null): { width: number; height: number } {
@@ -127,7 +134,7 @@ function colourOf(value: string): string {
   return color;
 }
 
-function msText(ms: number | null): string {
+export function msText(ms: number | null): string {
   if (ms === null) return '–';
   const rounded = Number(ms.toPrecision(2));
   return rounded < 1_000 ? `${rounded} ms` : `${rounded / 1_000} s`;

@@ -25,6 +25,7 @@ import { Playhead } from './playhead.js';
 import { Prompt } from './prompt.js';
 import { readRecording, saveRecording } from './recording-file.js';
 import { type Choice, Ring } from './ring.js';
+import { StorePage } from './store/store-page.js';
 import { momentText, Story } from './story.js';
 
 /** The page remembers the last five minutes of a live cluster, and up to one more. */
@@ -42,6 +43,7 @@ let playhead = new Playhead(isLive);
 /** The verdict that was there when the next one was asked for. */
 let verdictBefore: Scene['verdict'] | 'none' = 'none';
 let isConnected = false;
+let isReadOnly = given.isReadOnly === true;
 /** The members that the parts of the page show. */
 let shown: MembersEvent | undefined;
 let chosen: Choice = [''];
@@ -66,6 +68,18 @@ const dial = new Dial({
     playhead.rate = 1 / times;
   },
 });
+const store =
+  connection &&
+  new StorePage({
+    ask: (part, question) => connection.ask(part, question),
+    order: send,
+    onReadOnly: () => {
+      isReadOnly = true;
+      tellRights();
+      if (isConnected) tellConnection(true);
+    },
+    isFirst: given.isStoreFirst === true,
+  });
 const scrub = element<HTMLInputElement>('scrub');
 
 /** Shows a recording from its first moment, or a live cluster as it is now. */
@@ -79,9 +93,7 @@ function open(next: PageData): void {
   document.body.classList.toggle('live', isLive);
   element('back').hidden = isLive || connection === undefined;
   if (!isLive) put(element('connection'), recording.leftOut ?? 'recorded');
-  document.body.classList.toggle('read-only', next.isReadOnly === true);
-  ring.canCut = isLive && !next.isReadOnly;
-  if (next.isReadOnly) element<HTMLInputElement>('line').placeholder = 'get x, keys, help';
+  tellRights();
   panel.hasDisks = next.hasDisks ?? false;
   prompt.open();
   lanes.open(recording.events);
@@ -90,6 +102,12 @@ function open(next: PageData): void {
   shown = undefined;
   chosen = [''];
   arrange(projector.sceneAt(playhead.at).members);
+}
+
+function tellRights(): void {
+  document.body.classList.toggle('read-only', isLive && isReadOnly);
+  ring.canCut = isLive && !isReadOnly;
+  if (isReadOnly) element<HTMLInputElement>('line').placeholder = 'get x, keys, help';
 }
 
 /** Lets all parts show the members of a moment. */
@@ -129,7 +147,7 @@ function hear(events: readonly RecordedEvent[], isNew: boolean): void {
 function tellConnection(isThere: boolean): void {
   isConnected = isThere;
   document.body.classList.toggle('lost', !isThere);
-  const live = given.isReadOnly ? 'live, only looking' : 'live';
+  const live = isReadOnly ? 'live, only looking' : 'live';
   put(element('connection'), isThere ? live : 'The connection is lost. Trying again…');
 }
 
@@ -171,6 +189,12 @@ function seekEvent(step: -1 | 1): void {
 /** One picture. */
 function show(screenMs: number): void {
   requestAnimationFrame(show);
+  if (document.body.classList.contains('on-store')) {
+    if (screenMs - toldAt < textMs) return;
+    toldAt = screenMs;
+    store?.showLoad(projector.sceneAt(projector.endsAt).load);
+    return;
+  }
   const end = isConnected ? Math.max(begin(), playhead.now(screenMs)) : projector.endsAt;
   playhead.move(screenMs, { end });
   if (isLive && playhead.isPlaying && playhead.at >= end) playhead.isFollowing = true;
@@ -216,7 +240,7 @@ function tellTime({ at, hopMs, lastCall }: Scene, end: number): void {
   element('play').setAttribute('aria-label', isPlaying ? 'Stop' : 'Play');
   element('play').classList.toggle('playing', isPlaying);
   // The dial of a live cluster slows the cluster down.
-  element('pace').hidden = isFollowing && given.isReadOnly === true;
+  element('pace').hidden = isFollowing && isReadOnly;
   dial.show(isFollowing, { hopMs, slowness: 1 / rate });
 }
 
@@ -232,6 +256,7 @@ async function openFile(file: File | undefined): Promise<void> {
   try {
     const next = await readRecording(file);
     connection?.close();
+    store?.close();
     isConnected = false;
     open({ recording: next, isLive: false });
   } catch (error) {

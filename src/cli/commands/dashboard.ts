@@ -1,4 +1,4 @@
-/** `balsa dashboard`: a cluster to look at and to hurt, on a page in the browser. */
+/** `balsa dashboard`: a store and its cluster on a page in the browser. */
 
 import { createCluster } from '../../cluster/create-cluster.js';
 import { clusterIn } from '../../cluster/directories/stored-cluster.js';
@@ -33,12 +33,13 @@ const options = {
 
 export const dashboardCommand: CommandMaker = define({
   name: 'dashboard',
-  summary: 'watch a cluster in the browser, and inject faults',
+  summary: 'see a store and its cluster in the browser, and inject faults',
   description:
     'Runs a cluster and serves a page that shows it: who leads, the logs, and in slow motion ' +
     'every message. On the page you can crash, pause and cut off nodes, and read and write. ' +
     'A few clients are at work when the page opens; with --data-dir they wait for a button. ' +
-    'If another process runs the cluster in --data-dir, the page attaches to it, and only ' +
+    'If another process runs the cluster in --data-dir, the page attaches to it and shows its ' +
+    'processes, space, keys, locks and queues first. It only ' +
     'looks unless --control is given. It gives a closed directory up when a program starts. ' +
     'Only programs on this machine reach the page, and only with the address that is printed. ' +
     'Ctrl-C stops the dashboard, and a cluster that this command runs.',
@@ -93,11 +94,11 @@ async function showDirectory(
 ): Promise<undefined> {
   const { port, open, control } = flags;
   const { stdout, signal } = terminal;
-  await foundIfNew(dataDir, flags);
+  const isStoreFirst = !(await foundIfNew(dataDir, flags));
   const { cluster, source, left } = await attach(dataDir, flags, signal);
   await using _cluster = cluster;
   const limit = control ? {} : { isReadOnly: source !== 'own', controlEnd: left };
-  await using _page = await showLivePage(cluster, { port, open, ...limit }, terminal);
+  await using _page = await showLivePage(cluster, { port, open, isStoreFirst, ...limit }, terminal);
   const may = control ? 'can change it and inject faults' : 'only looks; --control allows more';
   const beginnings = {
     other: `Another process runs this cluster. The page ${may}.`,
@@ -114,8 +115,10 @@ async function showDirectory(
   await untilEnded(terminal);
 }
 
-async function foundIfNew(dataDir: string, flags: Flags): Promise<void> {
+/** Resolves to whether it was new. */
+async function foundIfNew(dataDir: string, flags: Flags): Promise<boolean> {
   refuseAddress(dataDir);
-  if (clusterIn(dataDir) !== undefined) return;
+  if (clusterIn(dataDir) !== undefined) return false;
   await using _founded = await createCluster(optionsOf(flags));
+  return true;
 }

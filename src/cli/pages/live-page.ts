@@ -15,15 +15,17 @@ export interface LivePageOptions {
   readonly isReadOnly?: boolean;
   /** From then on it only looks. */
   readonly controlEnd?: AbortSignal;
+  /** Whether it opens on the data. Default: false. */
+  readonly isStoreFirst?: boolean;
 }
 
 /** Serves the page from now on, and says where. */
 export async function showLivePage(
   cluster: LiveCluster,
-  { port, open, hasClients = false, isReadOnly = false, controlEnd }: LivePageOptions,
+  { port, open, hasClients = false, isReadOnly = false, ...rest }: LivePageOptions,
   { stdout }: Pick<Terminal, 'stdout'>,
 ): Promise<Dashboard> {
-  const options = { port, hasClients, isReadOnly, controlEnd, isAlwaysRecording: true };
+  const options = { ...rest, port, hasClients, isReadOnly, isAlwaysRecording: true };
   const page = await servePage(cluster, options);
   stdout.write(`See the cluster at ${stdout.colours.bold(page.url)}\n`);
   if (open) {

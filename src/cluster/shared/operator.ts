@@ -21,6 +21,7 @@ import type { Directories } from '../directories/layout.js';
 import { type StoredCluster, storedClusterIn } from '../directories/stored-cluster.js';
 import { resolveStored } from '../directories/stored-nodes.js';
 import type { ClusterOptions, ResolvedOptions } from '../options.js';
+import { thisProcess } from '../this-process.js';
 import { hostedOf, sharedDirectoryOf } from './hosting.js';
 import { SharedClient } from './shared-client.js';
 
@@ -152,6 +153,7 @@ async function operatorOf(
     ...search,
     createStore: (setup: ClientSetup, view: PeerView) => new SharedClient(setup, view),
     isOperator: true,
+    process: thisProcess(),
     settings: {},
     options: { requestTimeoutMs, ...(isRaw && { codec: 'bytes' as const }) },
     requestTimeoutMs,

@@ -8,6 +8,7 @@ import { resolveStored } from '../directories/stored-nodes.js';
 import { settingsOf } from '../gateway-thread.js';
 import { openWith } from '../opening.js';
 import type { ClusterOptions, ResolvedOptions } from '../options.js';
+import { thisProcess } from '../this-process.js';
 import { checkFitness, machineVersionsOf } from './fitness.js';
 import { hostedOf, sharedDirectoryOf } from './hosting.js';
 import { SharedClient, type SharedStore } from './shared-client.js';
@@ -40,6 +41,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
     },
     createStore: (setup, view) => new SharedClient(setup, view, options.name),
     isOperator: false,
+    process: thisProcess(),
     settings: {
       ...settings,
       ...(hasNodes && { nodes }),

@@ -3,6 +3,7 @@
  * and keeps what it has seen. If the process ends, it waits for the next one that runs the cluster.
  */
 
+import type { BalsaStore } from '../../api/balsa-store.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import {
   type ChangeOrder,
@@ -15,17 +16,21 @@ import {
   type MembersView,
   type NumberedFault,
   type OperatorLine,
+  type OperatorMethods,
   type OrderOutcome,
 } from '../../sharing/socket/operator-messages.js';
+import { mergeHosts, type Presence, type ProcessRun } from '../../sharing/socket/presence.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { SeenMessage } from '../../status/network-status.js';
-import type { LinkTraffic, LogTail, NodeStatus } from '../../status/status.js';
+import { clusterStatusOf } from '../../status/reading.js';
+import type { LinkTraffic, LogTail, NodeStatus, Reports } from '../../status/status.js';
 import { sleep, systemClock } from '../../time/clock.js';
+import type { WaitOptions } from '../../time/waiting.js';
 import type { LiveCluster, LiveFault, LiveStore, OrderLimit, SeenStatus } from './live-cluster.js';
 
 /** A connection to the process that runs the cluster. */
 export interface Attachment extends OperatorLine, AsyncDisposable {
-  readonly store: LiveStore;
+  readonly store: LiveStore & BalsaStore;
 }
 
 const lookEveryMs = 100;
@@ -37,6 +42,10 @@ const lookMsMax = 5_000;
 /** A node with a large state takes its time to start. */
 const orderMsMax = 120_000;
 
+const latencyEveryMs = 250;
+const latencyMsMax = 500;
+
+const oldHost = 'The host runs balsa 0.3.0 or earlier, and cannot show this. Upgrade that program.';
 const silent = 'The process of this cluster does not answer';
 const sound: FaultCondition = { atMs: 0, hopMs: 0, faults: [], starting: [], disks: [] };
 
@@ -44,6 +53,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   readonly options: LiveCluster['options'];
   faults: readonly LiveFault[] = [];
   absence: string | undefined;
+  latency: Reports['latency'] | undefined;
   readonly #connect: () => Promise<Attachment>;
   readonly #ending = new AbortController();
   readonly #listeners = new Set<(event: ClusterEvent) => void>();
@@ -57,6 +67,9 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   /** By their JSON: the next process that runs the cluster uses the same numbers. */
   #known = new Map<string, LiveFault>();
   #slowMotion: Disposable | undefined;
+  /** The hosts that were seen from here. A program of one process forgets them when it restarts. */
+  #hosts: readonly ProcessRun[] = [];
+  #measuring: Promise<void> | undefined;
 
   /** Owns `first`. Rejects if the cluster cannot be seen through it. */
   static async open(
@@ -68,6 +81,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     cluster.#attachment = first;
     try {
       await cluster.#look();
+      cluster.#noteHost();
     } catch (error) {
       await cluster[Symbol.asyncDispose]();
       throw error;
@@ -87,6 +101,21 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   readonly increment: LiveStore['increment'] = this.#method('increment');
   readonly entries: LiveStore['entries'] = this.#method('entries');
   readonly watch: LiveStore['watch'] = this.#method('watch');
+
+  readonly reports: LiveCluster['reports'] = {
+    report: async (node, [name, query], limit) =>
+      (await this.#askNewHost(['report', node, name, query], limit)) as Reports[typeof name],
+  };
+
+  get client(): BalsaStore {
+    return this.#attached.store;
+  }
+
+  async presence(): Promise<Presence> {
+    const { hosts, clients } = (await this.#askNewHost(['presence'], {})) as Presence;
+    this.#hosts = mergeHosts(hosts, this.#hosts);
+    return { hosts: this.#hosts, clients };
+  }
 
   get nodes(): readonly string[] {
     return this.#seen.nodes.map(({ id }) => id);
@@ -176,6 +205,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#ending.abort();
     await this.#following;
+    await this.#measuring;
     await this.#detach();
   }
 
@@ -192,15 +222,48 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
       await sleep(systemClock, this.absence === undefined ? lookEveryMs : retryMs, { signal });
       if (signal.aborted) return;
       try {
-        this.#attachment ??= await this.#connect();
+        if (this.#attachment === undefined) {
+          this.#attachment = await this.#connect();
+          this.#noteHost();
+        }
         using _silence = systemClock.setTimer(silenceMs, () => this.#miss(silent));
         await this.#look();
+        this.#measuring ??= this.#measure();
       } catch (error) {
         if (signal.aborted) return;
         this.#miss(absenceBy(error));
         await this.#detach();
       }
     }
+  }
+
+  /** Makes a call that releases up to 0.3.0 do not know. */
+  async #askNewHost(
+    call: ['presence'] | ['report', ...Parameters<OperatorMethods['report']>],
+    { timeoutMs = lookMsMax }: WaitOptions,
+  ): Promise<unknown> {
+    const [method, ...args] = call;
+    try {
+      return await this.#attached.call(method, args, { timeoutMs, signal: this.#ending.signal });
+    } catch (error) {
+      if (!isRaftError(error, 'RAFT_INVALID_OPTION') || error.details.option !== 'method')
+        throw error;
+      throw new RaftError('RAFT_WRONG_SERVER', oldHost, { details: { outcome: 'rejected' } });
+    }
+  }
+
+  #noteHost(): void {
+    // The page asks again, and then says what is wrong.
+    this.presence().catch(() => undefined);
+  }
+
+  /** A look does not wait for it, because the leader may be paused. */
+  async #measure(): Promise<void> {
+    const { leaderId = '' } = clusterStatusOf(this.#seen.nodes, this.#seen.configuration);
+    const asking = this.reports.report(leaderId, ['latency', {}], { timeoutMs: latencyMsMax });
+    this.latency = await asking.catch(() => undefined);
+    await sleep(systemClock, latencyEveryMs, { signal: this.#ending.signal });
+    this.#measuring = undefined;
   }
 
   #miss(absence: string): void {

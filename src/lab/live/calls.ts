@@ -30,6 +30,18 @@ interface Ended {
 
 const channel = tracingChannel<Call, Call>('balsa:call');
 
+let ownReaders = 0;
+
+/** The page reads the store until this is disposed. No read is watched in that time. */
+export function ownReads(): Disposable {
+  ownReaders += 1;
+  return {
+    [Symbol.dispose]: () => {
+      ownReaders -= 1;
+    },
+  };
+}
+
 export class CallWatch implements Disposable {
   readonly #begun = new WeakMap<Call, number>();
   #latencies: number[] = [];
@@ -70,7 +82,8 @@ export class CallWatch implements Disposable {
   }
 
   readonly #start = (message: unknown): void => {
-    this.#begun.set(message as Call, systemClock.nowMs());
+    const call = message as Call;
+    if (ownReaders === 0 || !reads.has(call.operation)) this.#begun.set(call, systemClock.nowMs());
   };
 
   readonly #end = (message: unknown): void => {

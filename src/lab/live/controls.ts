@@ -14,6 +14,7 @@ import { type FaultInForce, faultsOf, nameOfFault } from './faults-in-force.js';
 import type { LiveCluster, LiveFault } from './live-cluster.js';
 import { changeMembers } from './member-orders.js';
 import { type NodeOrder, readOrder } from './orders.js';
+import { changeStore } from './store/store-orders.js';
 
 type OrderOf<Name> = Extract<Order, { readonly order: Name }>;
 
@@ -42,7 +43,7 @@ export class Controls implements AsyncDisposable {
   readonly #broadcaster: Broadcaster;
   readonly #clients: LiveClients;
   readonly #console: Console;
-  readonly #isReadOnly: () => boolean;
+  readonly isReadOnly: () => boolean;
   readonly #ending = new AbortController();
   /** The names of the faults that were ordered here. */
   readonly #own = new Set<string>();
@@ -52,7 +53,7 @@ export class Controls implements AsyncDisposable {
 
   constructor(cluster: LiveCluster, broadcaster: Broadcaster, options: ControlOptions = {}) {
     const { isReadOnly = false, controlEnd } = options;
-    this.#isReadOnly = () => isReadOnly || controlEnd?.aborted === true;
+    this.isReadOnly = () => isReadOnly || controlEnd?.aborted === true;
     controlEnd?.addEventListener('abort', () => this.#clients.stop());
     this.#cluster = cluster;
     this.#broadcaster = broadcaster;
@@ -94,7 +95,7 @@ export class Controls implements AsyncDisposable {
   }
 
   #do(order: Order): Promise<string> | string {
-    if (this.#isReadOnly() && (order.order !== 'call' || isWrite(order.line))) {
+    if (this.isReadOnly() && (order.order !== 'call' || isWrite(order.line))) {
       const message = 'This page only looks. Start it with --control to change the cluster.';
       throw new RaftError('RAFT_ACCESS_DENIED', message);
     }
@@ -125,6 +126,11 @@ export class Controls implements AsyncDisposable {
         return this.#setLoad(order.isOn);
       case 'check':
         return this.#check();
+      case 'retry-job':
+      case 'remove-job':
+      case 'delete-key':
+      case 'break-lock':
+        return changeStore(this.#cluster.client, order);
       default:
         return assertNever(order);
     }

@@ -1,4 +1,4 @@
-/** The live page of a cluster: its recording, and controls that can hurt and heal it. */
+/** The live page of a cluster: its recording, and its data, and controls for faults. */
 import type { Cluster } from '../../cluster/cluster.js';
 import {
   checkOptions,
@@ -15,6 +15,7 @@ import { Broadcaster } from './broadcaster.js';
 import { Controls } from './controls.js';
 import type { LiveCluster } from './live-cluster.js';
 import { PageServer } from './server.js';
+import { StoreView } from './store/store-view.js';
 
 /** Where the page is served, and when it records. */
 export interface DashboardOptions {
@@ -26,7 +27,7 @@ export interface DashboardOptions {
    */
   readonly hasClients?: boolean;
   /**
-   * Records also while no page is open, so that a page that opens later shows what has happened.
+   * Records also while no page is open. So a page that opens later shows what has happened.
    * Default: false.
    */
   readonly isAlwaysRecording?: boolean;
@@ -45,16 +46,16 @@ export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
 
 /** A live page that is served. It ends with its cluster. */
 export interface Dashboard extends AsyncDisposable {
-  /** Open it in a browser on this machine. Whoever knows it can hurt the cluster. */
+  /** Open it in a browser on this machine. Whoever knows it can change the data and inject faults. */
   readonly url: string;
-  /** Ends the page, and takes back its faults. Nodes that it has added or removed stay so. */
+  /** Stops the server, and heals the faults of the page. Nodes that it has added or removed stay so. */
   close(): Promise<void>;
 }
 
 /**
- * Serves a page that shows a cluster at work: who leads and why, the logs, the messages in slow
- * motion. The page can also hurt the cluster and heal it. It costs the cluster nothing while nobody
- * looks at it.
+ * Serves a page that shows a running cluster: its leader, logs and messages, and its keys, locks and
+ * queues. The page can also inject and heal faults. It costs the cluster nothing while nobody looks
+ * at it.
  *
  * Rejects with `RAFT_INVALID_OPTION`, also for a port that is in use, and with `RAFT_STOPPED` for a
  * closed cluster.
@@ -83,17 +84,27 @@ export interface PageOptions extends Required<Omit<DashboardOptions, 'isAlwaysFi
   readonly isReadOnly: boolean;
   /** From then on its server refuses all but reads. */
   readonly controlEnd?: AbortSignal | undefined;
+  /** The page opens on the data, and not on the nodes. Default: false. */
+  readonly isStoreFirst?: boolean;
 }
 
 /** The same for a cluster in any process. */
 export async function servePage(cluster: LiveCluster, options: PageOptions): Promise<Dashboard> {
-  const { port, hasClients, isAlwaysRecording, isReadOnly, controlEnd } = options;
+  const {
+    port,
+    hasClients,
+    isAlwaysRecording,
+    isReadOnly,
+    controlEnd,
+    isStoreFirst = false,
+  } = options;
   const title = cluster.options.name ?? 'A live cluster';
   const data: PageData = {
     recording: { title, nodes: cluster.nodes, events: [] },
     isLive: true,
     hasDisks: cluster.options.dataDir !== undefined,
     isReadOnly,
+    isStoreFirst,
   };
   let closing: Promise<void> | undefined;
   /** Resolves when all that earlier viewers did is undone. Absent while the page has viewers. */
@@ -105,6 +116,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
     },
   });
   const controls = new Controls(cluster, broadcaster, { isReadOnly, controlEnd });
+  const store = new StoreView(cluster, controls.isReadOnly);
   const startClients = (): void => {
     if (hasClients && closing === undefined) void controls.carryOut({ order: 'load', isOn: true });
   };
@@ -119,6 +131,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
       return viewing;
     },
     carryOut: (order) => controls.carryOut(order),
+    answer: (question) => store.answer(question),
   });
   if (isAlwaysRecording) broadcaster.start();
   const end = async (): Promise<void> => {

@@ -2,11 +2,13 @@
  * What the live page and `balsa top` need of a cluster. A `Cluster` of this process has all of it,
  * and `attached-cluster.ts` gives it for one in another process.
  */
+import type { BalsaStore } from '../../api/balsa-store.js';
 import type { Cluster } from '../../cluster/cluster.js';
 import type { Fault } from '../../cluster/faults/network-faults.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
-import type { ClusterStatus } from '../../status/status.js';
+import type { Presence } from '../../sharing/socket/presence.js';
+import type { ClusterStatus, NodeStatus, Reports } from '../../status/status.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { WaitOptions } from '../../time/waiting.js';
 
@@ -32,6 +34,8 @@ export interface SeenCluster
   readonly faults: readonly LiveFault[];
   /** Why the cluster cannot be seen now, as a sentence. */
   readonly absence?: string | undefined;
+  /** Of recent writes in the leader, if the calls of the program cannot be seen in this thread. */
+  readonly latency?: Reports['latency'] | undefined;
   status(): SeenStatus;
   log(node: string, limit: WaitOptions): ReturnType<Cluster['log']>;
 }
@@ -39,6 +43,10 @@ export interface SeenCluster
 /** The methods are those of `Cluster`. When one has ended, its effect can be seen. */
 export interface LiveCluster extends SeenCluster, LiveStore {
   readonly options: { readonly name?: string | undefined; readonly dataDir?: unknown };
+  readonly client: BalsaStore;
+  readonly reports: Cluster['reports'];
+  /** Absent if the cluster is of this process. */
+  presence?(): Promise<Presence>;
   pause(nodes: [string]): Promise<unknown>;
   resume(nodes: [string]): unknown;
   crash(nodes: [string], options: { readonly restart: false }): Promise<unknown>;
@@ -54,4 +62,9 @@ export interface LiveCluster extends SeenCluster, LiveStore {
   link(options: LinkOptions): Soon<LiveFault>;
   heal(): Soon<void>;
   slowMotion(options: { readonly hopMs: number }): Soon<Disposable>;
+}
+
+/** Whether a node leads, and has replayed its log: what it has not applied yet, it has proposed. */
+export function isSettledLeader(node: NodeStatus): boolean {
+  return node.role === 'leader' && node.lastLogIndex - node.lastApplied <= node.entriesProposed + 1;
 }

@@ -9,7 +9,9 @@ import {
   oneOf,
   optional,
   text,
+  whole,
 } from '../../options/options.js';
+import { idOption, nameOption, stateOption } from '../../queue/options.js';
 import type { Order } from '../recording/live.js';
 
 type Named<Name> = Extract<Order, { readonly order: Name }>;
@@ -23,6 +25,12 @@ type Tables = {
 /** The orders that need nothing but a node. */
 export type NodeOrder = 'pause' | 'resume' | 'crash' | 'restart' | 'isolate' | 'lead';
 
+/** A key may be empty. */
+export const anyText: Option<string> = {
+  expected: 'a string',
+  accept: (given) => (typeof given === 'string' ? given : undefined),
+};
+
 /** Throws `RAFT_INVALID_OPTION`. */
 export function readOrder(given: unknown, nodes: readonly string[]): Order {
   const tables = tablesFor(nodes);
@@ -35,6 +43,7 @@ export function readOrder(given: unknown, nodes: readonly string[]): Order {
 
 function tablesFor(nodes: readonly string[]): Tables {
   const node = oneOf(nodes);
+  const job = { queue: nameOption, id: idOption };
   return {
     pause: { node },
     resume: { node },
@@ -53,6 +62,10 @@ function tablesFor(nodes: readonly string[]): Tables {
     call: { node: optional(node) as Option<string>, line: text('a command') },
     load: { isOn: flag(true) },
     check: {},
+    'retry-job': job,
+    'remove-job': { ...job, state: stateOption },
+    'delete-key': { key: anyText },
+    'break-lock': { name: text('the name of a lock'), token: whole({ min: 1 }) },
   };
 }
 

@@ -25,7 +25,7 @@ import type {
 } from '../recording/recording.js';
 import { CallWatch } from './calls.js';
 import { absenceOf, type FaultInForce, faultsOf } from './faults-in-force.js';
-import type { SeenCluster, SeenStatus } from './live-cluster.js';
+import { isSettledLeader, type SeenCluster, type SeenStatus } from './live-cluster.js';
 import { wordsOf } from './message-words.js';
 
 export interface RecordingOptions {
@@ -216,11 +216,12 @@ class Recorder implements Disposable {
       return sent > 0 ? { from, to, perSecond: Math.round(sent / seconds) } : [];
     });
     this.#tellUnlessIdle('traffic', links.length > 0, { kind: 'traffic', at, links });
-    const callsPerSecond = Math.round(
-      Math.max(0, callsOf(now, before) - callsOf(before, now)) / seconds,
-    );
-    const latency = this.#calls.takeLatency();
-    const load: RecordedEvent = { kind: 'load', at, callsPerSecond, ...latency };
+    const writesPerSecond = Math.round(writesOf(before, now) / seconds);
+    const callsPerSecond =
+      writesPerSecond + Math.round(growth('readsServed', before, now) / seconds);
+    const [own, ofLeader] = [this.#calls.takeLatency(), this.#cluster.latency];
+    const latency = ofLeader === undefined ? own : { ...ofLeader, isOfLeader: true as const };
+    const load: RecordedEvent = { kind: 'load', at, callsPerSecond, writesPerSecond, ...latency };
     this.#tellUnlessIdle('load', callsPerSecond > 0 || latency.p50Ms !== null, load);
   }
 
@@ -270,10 +271,26 @@ function measure(cluster: SeenCluster): Measure {
   return { atMs: systemClock.nowMs(), traffic: cluster.traffic(), nodes: cluster.status().nodes };
 }
 
-/** The calls that were answered until `one`, by the nodes that both measures have. */
-function callsOf(one: Measure, other: Measure): number {
-  const nodes = one.nodes.filter(({ id }) => other.nodes.some((node) => node.id === id));
-  // Each node applies all writes, and one node serves a read.
-  const writes = Math.max(0, ...nodes.map(({ commandsApplied }) => commandsApplied));
-  return nodes.reduce((sum, { readsServed }) => sum + readsServed, writes);
+/** One node answers each write. The others only apply it, and so does the replay of a log. */
+function writesOf(before: Measure, now: Measure): number {
+  if (now.nodes.some((node) => 'writesServed' in node)) return growth('writesServed', before, now);
+  // A host of 0.3.0 or earlier counts only what is applied. So only a settled leader can tell.
+  const nodes = before.nodes.filter((first) => {
+    const last = now.nodes.find(({ id }) => id === first.id);
+    return isSettledLeader(first) && last?.currentTerm === first.currentTerm;
+  });
+  return growth('commandsApplied', { ...before, nodes }, now);
+}
+
+/** By how much a counter has risen, on the nodes that both measures have. */
+function growth(
+  counter: 'writesServed' | 'readsServed' | 'commandsApplied',
+  before: Measure,
+  now: Measure,
+): number {
+  return before.nodes.reduce((sum, { id, [counter]: first = 0 }) => {
+    const last = now.nodes.find((node) => node.id === id)?.[counter] ?? first;
+    // A node that has started again counts from 0.
+    return sum + (last < first ? last : last - first);
+  }, 0);
 }

@@ -22,6 +22,7 @@ export interface ServerParts {
   /** Hands out the recording until disposed. */
   readonly show: (viewer: Viewer) => Disposable;
   readonly carryOut: (order: unknown) => Promise<OrderResult>;
+  readonly answer: (question: unknown) => Promise<unknown>;
 }
 
 export class PageServer implements AsyncDisposable {
@@ -69,7 +70,7 @@ export class PageServer implements AsyncDisposable {
     } else if (path === '/events' || path === '/film') {
       this.#stream(response);
     } else {
-      await this.#order(request, response);
+      await this.#post(request, response, this.#parts[path === '/store' ? 'answer' : 'carryOut']);
     }
   }
 
@@ -90,14 +91,18 @@ export class PageServer implements AsyncDisposable {
     response.once('close', () => showing[Symbol.dispose]());
   }
 
-  async #order(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #post(
+    request: IncomingMessage,
+    response: ServerResponse,
+    handle: (json: unknown) => Promise<unknown>,
+  ): Promise<void> {
     const body = await readBody(request);
     if (body === undefined) {
       const text = `Refused: an order has at most ${bodyBytesMax} bytes.\n`;
       this.#end(response, { status: 413, text }, 'text/plain');
       return;
     }
-    const result = await this.#parts.carryOut(parse(body));
+    const result = await handle(parse(body));
     if (response.destroyed) return;
     this.#end(response, { status: 200, text: JSON.stringify(result) }, 'application/json');
   }
@@ -109,6 +114,7 @@ const methods = new Map([
   // What earlier releases call /events.
   ['/film', 'GET'],
   ['/order', 'POST'],
+  ['/store', 'POST'],
 ]);
 
 function refuseRoute({ method }: IncomingMessage, path: string): Denial | undefined {

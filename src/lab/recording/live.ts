@@ -6,8 +6,10 @@
  *                           first all that the server remembers
  *     GET  /film?token=T    the same; deprecated
  *     POST /order?token=T   an `Order` as JSON; the response is an `OrderResult`
+ *     POST /store?token=T   `part` and a question of `store-view.ts`; the response is a `Reply`
  */
 import type { Recording } from './recording.js';
+import type { JobState } from './store-view.js';
 
 /** What the page finds in its element `data`. */
 export interface PageData {
@@ -19,10 +21,25 @@ export interface PageData {
   readonly hasDisks?: boolean;
   /** Whether the server refuses every order but a read of the console. Default: false. */
   readonly isReadOnly?: boolean;
+  /** Whether the page opens on the data, and not on the nodes. Default: false. */
+  readonly isStoreFirst?: boolean;
 }
+
+/** `state` and `token` are what the person has seen. If that has changed, nothing is done. */
+export type StoreOrder =
+  | { readonly order: 'retry-job'; readonly queue: string; readonly id: string }
+  | {
+      readonly order: 'remove-job';
+      readonly queue: string;
+      readonly id: string;
+      readonly state: JobState;
+    }
+  | { readonly order: 'delete-key'; readonly key: string }
+  | { readonly order: 'break-lock'; readonly name: string; readonly token: number };
 
 /** What a person can ask of a live cluster. */
 export type Order =
+  | StoreOrder
   | {
       readonly order: 'pause' | 'resume' | 'crash' | 'restart' | 'isolate' | 'lead';
       readonly node: string;

@@ -153,6 +153,10 @@ export interface CallEvent {
 export interface LoadEvent {
   readonly kind: 'load';
   readonly callsPerSecond: number;
+  /** The writes among them. Only a live cluster has it. */
+  readonly writesPerSecond?: number;
+  /** Present if the latencies are those of writes inside the leader. */
+  readonly isOfLeader?: true;
   /** Of the calls that have ended. `null`: there were none. */
   readonly p50Ms: number | null;
   readonly p99Ms: number | null;

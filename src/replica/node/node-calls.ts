@@ -12,6 +12,7 @@ import type { LogTail } from '../log-tail.js';
 import type { ChangeAnswer, ChangeCondition, LeaderView } from '../membership/leader-changes.js';
 import type { ExportOptions, ExportPart } from '../snapshots/export-stream.js';
 import type { ClosingOrder } from './closing-save.js';
+import type { ReportQuery, Reports } from './node-reports.js';
 import type { TurnReport } from './turn-meter.js';
 
 export interface NodeCalls {
@@ -21,6 +22,7 @@ export interface NodeCalls {
   leases(): Promise<Float64Array[]>;
   /** Whether a thread has a lease with this ticket or an earlier one. */
   hasLeases(owner: string, lastTicket: number): boolean;
+  report(name: keyof Reports, query: ReportQuery): Promise<Reports[keyof Reports]>;
   /** The last entries of the log, at most so many. */
   logTail(entriesMax: number): LogTail;
   transferLeadership(to: string): ReturnType<Raft['transferLeadership']>;

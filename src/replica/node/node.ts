@@ -40,6 +40,7 @@ import { type ClosingOrder, saveAtClose } from './closing-save.js';
 import { loadMachine } from './machine-module.js';
 import { answerCall, type NodeCalls } from './node-calls.js';
 import { NodeExports } from './node-exports.js';
+import { reportOf } from './node-reports.js';
 import {
   isStorageFailure,
   type OpenedStorage,
@@ -51,6 +52,7 @@ import { RevisionTimeline } from './revision-timeline.js';
 import { stoppingMsMax } from './saving-limit.js';
 import { Timekeeper } from './timekeeper.js';
 import { TurnMeter } from './turn-meter.js';
+import { WriteLatency } from './write-latency.js';
 
 /** What a node is started with. Structured-cloneable. */
 export interface NodeRecord extends ReplicaRecord, StorageRecord {
@@ -158,6 +160,7 @@ class Node implements Behavior {
   readonly #exports: NodeExports;
   /** What the disk has done since the last turn. */
   readonly #late: (() => void)[] = [];
+  readonly #latency = new WriteLatency();
   #isAbandoned = false;
   #meter: TurnMeter | undefined;
   /** Takes over when the storage or a custom state machine has failed. */
@@ -228,12 +231,15 @@ class Node implements Behavior {
 
   #work(): boolean {
     const { mailbox, messenger } = this.#context;
+    const beganMs = this.#latency.isOn ? systemClock.nowMs() : undefined;
     messenger.flush();
     if (this.#late.length > 0) for (const work of this.#late.splice(0)) work();
     const time = this.#time.turn(this.#drain);
     mailbox.release();
     this.#booted.inputLog?.turn(time, this.#booted);
-    this.#board.write(this.#booted.replica.gauges);
+    const { gauges } = this.#booted.replica;
+    this.#board.write(gauges);
+    if (beganMs) this.#latency.note(gauges, { beganMs, endedMs: systemClock.nowMs() });
     return time.hasMore;
   }
 
@@ -259,6 +265,13 @@ class Node implements Behavior {
       const { leases } = this.#booted.machine;
       for (const { ticket = 0 } of leases.of(owner)) if (ticket <= lastTicket) return true;
       return false;
+    },
+    report: (name, query) => {
+      const { machine, replica } = this.#booted;
+      const bytesMax = this.#context.data.limits.entryBytesMax;
+      return this.#inPieces(
+        reportOf({ machine, replica, latency: this.#latency, bytesMax }, name, query),
+      );
     },
     logTail: (entriesMax: number) => tailOf(this.#opened.storage.log, entriesMax),
     turns: () => {

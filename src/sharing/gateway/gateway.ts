@@ -291,6 +291,7 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#tellChanges();
     this.#clients.set(owner, connection);
     connection.owner = owner;
+    reception.register(connection, hello);
     const batchBytesMax = readHeaderBytes + settings.entryBytesMax;
     connection.reader.bodyBytesMax = noticeBytesMax + batchBytesMax;
     const wasGivenUp = this.#owners.connected(owner);
@@ -303,6 +304,7 @@ class Gateway implements Behavior, ConnectionOwner {
       state,
       wasGivenUp,
       pid,
+      hosts: reception.hosts,
       machineVersions,
       secret,
     });

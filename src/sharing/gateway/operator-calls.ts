@@ -9,7 +9,16 @@ import { supervisorId } from '../../actor/space.js';
 import { FailureBoard } from '../../client/routing/failure-board.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { MemberTable, startsOf } from '../../memory/member-table.js';
-import { checkOption, invalidValue, unknownNode, whole } from '../../options/options.js';
+import {
+  checkOption,
+  checkOptions,
+  invalidValue,
+  type Option,
+  type OptionTable,
+  oneOf,
+  unknownNode,
+  whole,
+} from '../../options/options.js';
 import { GaugeBoard } from '../../replica/gauges.js';
 import type {
   NodeAnswer,
@@ -18,7 +27,7 @@ import type {
   NodeHandlers,
 } from '../../replica/node/node-calls.js';
 import { type NodeFacts, nodeStatusOf } from '../../status/reading.js';
-import type { NodeStatus } from '../../status/status.js';
+import type { NodeStatus, ReportQuery, Reports } from '../../status/status.js';
 import { sleep, systemClock } from '../../time/clock.js';
 import type {
   ChangeOrder,
@@ -28,6 +37,7 @@ import type {
   OperatorHandlers,
   OperatorMethods,
 } from '../socket/operator-messages.js';
+import type { Presence } from '../socket/presence.js';
 import type { NodeMemories } from './node-memories.js';
 import type { GatewayRecord } from './record.js';
 
@@ -66,6 +76,13 @@ const newsMsMax = 250;
 const orderMsMax = 5_000;
 const logLength = 20;
 
+const reportName = oneOf<keyof Reports>(['usage', 'latency', 'prefixes', 'keys', 'locks']);
+const key: Option<string> = {
+  expected: 'a string',
+  default: '',
+  accept: (given) => (typeof given === 'string' ? given : undefined),
+};
+const reportQuery: OptionTable<Required<ReportQuery>> = { prefix: key, from: key, deeper: key };
 const duration = whole({ min: 1, max: askMsMax });
 
 export class OperatorCalls {
@@ -73,10 +90,16 @@ export class OperatorCalls {
   readonly #members: MemberTable;
   readonly #failures: FailureBoard;
   readonly #memories: NodeMemories;
+  readonly #presence: () => Presence;
   readonly #callers = new WeakMap<AbortSignal, Caller>();
   #callersCount = 0;
 
-  constructor(context: ActorContext<GatewayRecord>, memories: NodeMemories) {
+  constructor(
+    context: ActorContext<GatewayRecord>,
+    memories: NodeMemories,
+    presence: () => Presence,
+  ) {
+    this.#presence = presence;
     this.#memories = memories;
     this.#context = context;
     this.#members = new MemberTable(context.data.members);
@@ -104,6 +127,15 @@ export class OperatorCalls {
       const limit = { timeoutMs: checkOption(duration, 'timeoutMs', timeoutMs), signal };
       return this.#ask(this.#node(node), ['logTail', logLength], limit);
     },
+    report: ([node, name, query], { signal }) => {
+      const call = [
+        'report',
+        checkOption(reportName, 'name', name),
+        checkOptions(reportQuery, query, 'query'),
+      ] as const;
+      return this.#ask(this.#node(node), call, { timeoutMs: askMsMax, signal });
+    },
+    presence: () => this.#presence(),
     beginExport: ([node, given], { signal, closed }) => {
       const minIndex = checkOption(whole({ min: 0 }), 'minIndex', given);
       const caller = this.#caller(closed);

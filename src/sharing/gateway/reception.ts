@@ -12,6 +12,7 @@ import {
   notUnderstood,
   protocolFor,
 } from '../socket/notices.js';
+import { type ConnectedClient, mergeHosts, type ProcessRun, readRun } from '../socket/presence.js';
 import type { ClientConnection } from './connection.js';
 import type { NodeMemories } from './node-memories.js';
 import { OperatorCalls } from './operator-calls.js';
@@ -24,6 +25,9 @@ export const clientsMax = 1_024;
 const callsMax = 256;
 
 export class GatewayReception {
+  /** See `Presence.hosts`. */
+  hosts: ProcessRun[] | undefined;
+  readonly #clients = new Map<ClientConnection, ConnectedClient>();
   readonly #record: GatewayRecord;
   readonly #finder: RevisionFinder;
   readonly #operators: OperatorCalls;
@@ -32,7 +36,11 @@ export class GatewayReception {
   constructor(context: ActorContext<GatewayRecord>, nodes: NodeMemories, clock: Clock) {
     this.#record = context.data;
     this.#finder = new RevisionFinder(nodes, clock, context.data.settings.tickMs);
-    this.#operators = new OperatorCalls(context, nodes);
+    this.#operators = new OperatorCalls(context, nodes, () => ({
+      hosts: this.hosts ?? [],
+      clients: [...this.#clients.values()],
+    }));
+    this.hosts = this.#record.host && [this.#record.host];
     this.#onResult = () => context.wake();
   }
 
@@ -49,6 +57,15 @@ export class GatewayReception {
     if (others < clientsMax) return;
     const message = `${clientsMax} clients are connected to the store; close some of them`;
     throw new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
+  }
+
+  /** Notes a client that has come in, until its connection closes. */
+  register(connection: ClientConnection, hello: Hello): void {
+    const { owner, isOperator } = hello;
+    const client = { owner, isOperator: isOperator === true, process: readRun(hello.process) };
+    this.#clients.set(connection, client);
+    connection.closed.addEventListener('abort', () => this.#clients.delete(connection));
+    this.hosts &&= mergeHosts(this.hosts, hello.hosts);
   }
 
   /** Begins a call. False if it has to wait. */

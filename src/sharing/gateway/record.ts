@@ -2,6 +2,7 @@
 import type { MemberRow } from '../../memory/member-table.js';
 import type { EndedRun } from '../../store/state.js';
 import type { Settings, Welcome } from '../socket/notices.js';
+import type { ProcessRun } from '../socket/presence.js';
 import type { SocketPlaces } from '../socket/socket-folder.js';
 
 /**
@@ -17,6 +18,8 @@ export interface GatewayRecord {
   readonly clusterId: string;
   readonly settings: Settings;
   readonly pid: number;
+  /** A simulated process has none. */
+  readonly host?: ProcessRun;
   readonly machineVersions: Welcome['machineVersions'];
   /** The memory of the `MemberTable`. */
   readonly members: SharedArrayBuffer;

@@ -29,6 +29,7 @@ import {
   type Settings,
   type Welcome,
 } from '../socket/notices.js';
+import type { ProcessRun } from '../socket/presence.js';
 import { GatewayCalls } from './gateway-calls.js';
 import { Healer } from './healer.js';
 import type { HostConnection } from './host-connection.js';
@@ -41,6 +42,8 @@ import { type Sign, showSign } from './sign.js';
 export interface PeerOptions<Store> extends Omit<SearchPlan, 'silenceMsMax'> {
   /** An operator may also join a cluster that is not shared. It does not restart failed nodes. */
   readonly isOperator: boolean;
+  /** What operators see of it. */
+  readonly process?: ProcessRun;
   /**
    * What it expects of the first host. All later ones must have the founders and the codec of that.
    */
@@ -86,7 +89,7 @@ export class Peer<Store extends EmbeddedClient> {
   readonly #steady: Clock;
   readonly #sign: Sign;
   readonly #search: HostSearch;
-  readonly #hello: Hello;
+  #hello: Hello;
   readonly #actor: RoamingActor;
   readonly #failures: FailureBoard;
   readonly #reader: StoreReader;
@@ -245,6 +248,7 @@ export class Peer<Store extends EmbeddedClient> {
     const kept = this.#sign.keepAlive.add(connection);
     void connection.closed.then(() => kept[Symbol.dispose]());
     this.hostPid = welcome.pid;
+    this.#hello = { ...this.#hello, hosts: welcome.hosts };
     this.#protocol = welcome.protocol;
     this.#actor.connect(connection, welcome.state);
     this.#noteFailures(welcome.state.failures);
@@ -364,9 +368,9 @@ export class Peer<Store extends EmbeddedClient> {
   }
 }
 
-function helloOf({ isOperator, settings }: PeerPlan<unknown>, { owner }: Sign): Hello {
+function helloOf({ isOperator, settings, process }: PeerPlan<unknown>, { owner }: Sign): Hello {
   const versions = { protocol: oldestProtocol, newestProtocol: protocolVersion };
-  return { kind: 'hello', ...versions, owner, isOperator, settings };
+  return { kind: 'hello', ...versions, owner, isOperator, settings, process };
 }
 
 function limitsOf({

@@ -16,6 +16,7 @@ import type { ByteRange } from '../../protocol/bytes.js';
 import type { Configuration } from '../../raft/index.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { FrameHead, FrameWriter } from './frames.js';
+import type { ProcessRun } from './presence.js';
 
 /**
  * Raise it with every change of a notice, a frame, a command or an answer that the last release
@@ -58,6 +59,9 @@ export interface Hello {
   readonly clusterId?: string;
   /** What it expects of the cluster. */
   readonly settings: Partial<Settings>;
+  /** For operators: who it is, and the hosts that it has heard of. */
+  readonly process?: ProcessRun | undefined;
+  readonly hosts?: readonly ProcessRun[] | undefined;
   /** Only on a named pipe (`pipe-key.ts`). */
   readonly secret?: string | undefined;
 }
@@ -97,6 +101,8 @@ export interface Welcome {
   readonly wasGivenUp: boolean;
   /** Of the host. Release 0.2.0 does not say it. */
   readonly pid?: number;
+  /** See `Presence.hosts`. Releases up to 0.3.0 do not say it. */
+  readonly hosts?: readonly ProcessRun[] | undefined;
   /** The version of each custom machine of a shared store that has one. */
   readonly machineVersions?: Readonly<Record<string, string>> | undefined;
   /** Only on a named pipe (`pipe-key.ts`). */

@@ -2,7 +2,7 @@
  * What an operator in another process can learn of a cluster, and do to it. All of it is JSON.
  *
  *     operator ── socket ──> gateway ──> shared memory   the state of the nodes
- *                                    ──> a node          its log, an export
+ *                                    ──> a node          its log, a report, an export
  *                                    ──> the supervisor  the network, faults, changes of members
  *
  * Only the last of these needs the thread of the program.
@@ -13,10 +13,17 @@ import type { Selector } from '../../network/selector.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { FaultEffect, SeenMessage } from '../../status/network-status.js';
-import type { ClusterMetrics, LogTail, NodeStatus } from '../../status/status.js';
+import type {
+  ClusterMetrics,
+  LogTail,
+  NodeStatus,
+  ReportQuery,
+  Reports,
+} from '../../status/status.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { SnapshotName } from '../../storage/storage.js';
+import type { Presence } from './presence.js';
 
 /** The calls on the socket. What a connection has begun ends with it, except for a `change`. */
 export interface OperatorMethods {
@@ -28,6 +35,9 @@ export interface OperatorMethods {
   /** Rejects with the reason if the node cannot serve. */
   ping(node: NodeId, timeoutMs: number): void;
   log(node: NodeId, timeoutMs: number): LogTail;
+  /** Releases up to 0.3.0 have neither of these two. */
+  report(node: NodeId, name: keyof Reports, query: ReportQuery): Reports[keyof Reports];
+  presence(): Presence;
   beginExport(node: NodeId, minIndex: number): MachineNames;
   /** A connection has one export at a time. */
   readExport(): { name: SnapshotName; base64: string; isLast: boolean };

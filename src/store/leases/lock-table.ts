@@ -16,6 +16,13 @@ export interface LockPage {
   readonly next: number;
 }
 
+export interface LineStart {
+  readonly token: number;
+  /** Of the whole line, with the holder. */
+  readonly length: number;
+  readonly leaseIds: readonly number[];
+}
+
 interface Link {
   readonly leaseId: number;
   readonly token: number;
@@ -52,6 +59,16 @@ export class LockTable {
   /** The lease that holds a lock; 0 if it is free. */
   holderOf(name: string): number {
     return this.#shards[shardOf(name)]?.get(name)?.first.leaseId ?? 0;
+  }
+
+  /** The token of the holder, and the first leases of the line. `undefined` if the lock is free. */
+  lineOf(name: string, limit: number): LineStart | undefined {
+    const line = this.#shards[shardOf(name)]?.get(name);
+    if (line === undefined) return undefined;
+    const leaseIds: number[] = [];
+    let link: Link | undefined = line.first;
+    for (; link && leaseIds.length < limit; link = link.after) leaseIds.push(link.leaseId);
+    return { token: line.first.token, length: line.length, leaseIds };
   }
 
   isHolder({ leaseId }: TicketRow): boolean {

@@ -1,18 +1,21 @@
 /** `balsa dashboard` and `balsa top` on a cluster that runs. Threads: real clusters. */
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
+import { openStore } from '../../../src/index.js';
 import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
 import type { RecordedEvent } from '../../../src/lab/recording/recording.js';
 import { Projector, type Scene } from '../../../src/lab/recording/scene.js';
 import { ask, begin, pathOf } from '../../lab/live/request.js';
+import { type StoreClient, storeClient } from '../../lab/live/store-client.js';
 import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { lineWith, type Running, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
-import { kill, placeOf, runningCluster, startProgram } from './running.js';
+import { kill, placeOf, runningCluster, startProgram, startSharing } from './running.js';
 
 interface Page {
   readonly running: Running;
+  readonly store: StoreClient;
   order(order: Order): Promise<OrderResult>;
   /** Resolves when the recording has come to such a scene. */
   sees(isIt: (scene: Scene, events: readonly RecordedEvent[]) => boolean): Promise<void>;
@@ -32,6 +35,7 @@ async function pageOf(t: ExecutionContext, words: readonly string[]): Promise<Pa
   });
   return {
     running,
+    store: storeClient(url),
     order: async (order) => {
       const headers = { 'content-type': 'application/json', origin: new URL(url).origin };
       const asked = { method: 'POST', headers, body: JSON.stringify(order) };
@@ -59,6 +63,10 @@ const changes: readonly Order[] = [
   { order: 'pace', hopMs: 100 },
   { order: 'load', isOn: true },
   { order: 'check' },
+  { order: 'retry-job', queue: 'q', id: 'a' },
+  { order: 'remove-job', queue: 'q', id: 'a', state: 'failed' },
+  { order: 'delete-key', key: 'k' },
+  { order: 'break-lock', name: 'a', token: 1 },
   ...['set k 2', ' delete k', '\nincrement\tn'].map((line) => ({ order: 'call' as const, line })),
 ];
 
@@ -82,6 +90,57 @@ test.serial('an attached page shows the cluster, and refuses every change', asyn
   t.notRegex((await page.order({ order: 'call', line: 'help' })).text, /set|delete|increment/);
   t.is(cluster.faults.length, 1);
   t.is((await cluster.set('k', 2)).revision, revision + 1);
+});
+
+soak('the replay of a log after a takeover is not counted as calls', async (t) => {
+  const { dataDir } = placeOf(t);
+  const first = await startSharing(t, dataDir);
+  await using store = await openStore({ dataDir, shared: true, retry: true });
+  await Promise.all(Array.from({ length: 20_000 }, (_, at) => store.set(`k/${at}`, at)));
+  await store.close();
+  const page = await pageOf(t, [dataDir]);
+  await page.sees(({ load }) => load !== undefined);
+
+  await kill(first);
+  await page.sees((scene) => !hasLeader(scene));
+  await using again = await openStore({ dataDir, shared: true, retry: true });
+  await page.sees(hasLeader);
+  let [most, isSeen] = [0, false];
+  void page
+    .sees(({ load }, events) => {
+      const loads = events.filter(({ kind }) => kind === 'load');
+      most = Math.max(...loads.map(({ callsPerSecond }) => callsPerSecond));
+      return load?.isOfLeader === true && load.p50Ms !== null;
+    })
+    .then(() => {
+      isSeen = true;
+    });
+  let writes = 0;
+  await until(async () => {
+    writes += 1;
+    await again.set('k', 1);
+    return isSeen;
+  });
+
+  // A measure takes half a second. Opening and closing a store make a few calls, too.
+  t.true(most <= 2 * (writes + 20), `${most} calls a second from ${writes} writes`);
+});
+
+soak('a page shows the longest keys, and those of a blocked program', async (t) => {
+  const { cluster, dataDir } = await runningCluster(t, { entryBytesMax: 4_096 });
+  const keys = Array.from({ length: 30 }, (_, at) => `${10 + at}${'\x01'.repeat(1_020)}/.`);
+  for (const key of keys) await cluster.set(key, 1);
+  for (const key of keys) await cluster.lock(key.slice(0, 1_000));
+  const { store } = await pageOf(t, [dataDir]);
+  const blocked = placeOf(t).dataDir;
+  await startProgram(t, blocked, 'block');
+  const other = await pageOf(t, [blocked]);
+
+  const { rows, next } = await store.ask('keys', { prefix: '' });
+  t.is(next, keys[rows.length]);
+  t.is((await store.ask('locks', { prefix: '' })).count, 30);
+  t.like((await store.ask('prefixes', { prefix: '' })).rows.at(-1), { kind: 'rest' });
+  t.like((await other.store.ask('keys', { prefix: '' })).rows, [{ key: 'greeting' }]);
 });
 
 soak('with --control the orders work on the running cluster', async (t) => {

@@ -35,13 +35,26 @@ export async function runningCluster(
 }
 
 /** Resolves when the program has written `greeting`. With `block`, its own thread then stands. */
-export async function startProgram(
+export function startProgram(
   t: ExecutionContext,
   dataDir: string,
   mode: 'idle' | 'block' = 'idle',
 ): Promise<ChildProcess> {
-  const file = fileURLToPath(new URL('../fixtures/runs-cluster.js', import.meta.url));
-  const program = spawn(process.execPath, [file, dataDir, mode], {
+  return startFixture(t, 'runs-cluster', [dataDir, mode]);
+}
+
+/** Resolves when the program has opened the shared store. It then asks for the lock `report`. */
+export function startSharing(t: ExecutionContext, dataDir: string): Promise<ChildProcess> {
+  return startFixture(t, 'shares-store', [dataDir]);
+}
+
+async function startFixture(
+  t: ExecutionContext,
+  name: string,
+  words: readonly string[],
+): Promise<ChildProcess> {
+  const file = fileURLToPath(new URL(`../fixtures/${name}.js`, import.meta.url));
+  const program = spawn(process.execPath, [file, ...words], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   t.teardown(() => kill(program));

@@ -1,9 +1,11 @@
 // Real threads: the recorder reads the memory that they share.
 import { tracingChannel } from 'node:diagnostics_channel';
 import test from 'ava';
+import { createCluster } from '../../../src/index.js';
 import { recordCluster } from '../../../src/lab/live/recorder.js';
 import type { FaultEvent } from '../../../src/lab/recording/recording.js';
 import { directoryOf } from '../../directory.js';
+import { until } from '../../until.js';
 import { steadyCluster } from './steady-cluster.js';
 import { Viewer } from './viewer.js';
 
@@ -143,3 +145,22 @@ test.serial(
     t.false(start.hasSubscribers || asyncEnd.hasSubscribers);
   },
 );
+
+test.serial('a commit counts as one write, and the replay of a log as none', async (t) => {
+  await using cluster = await createCluster({ size: 1, threads: 0 });
+  const served = (): number => cluster.status().nodes[0].writesServed;
+  await cluster.set('first', 1);
+  await until(() => served() > 0 && cluster.status().nodes[0].pending === 0);
+  const before = served();
+
+  await cluster.set('a', 1, { once: 'a' });
+  await cluster.atomic().set('b', 1).set('c', 1).commit();
+  await Promise.all([cluster.set('d', 1), cluster.increment('n')]);
+  const { lastApplied } = await cluster.inspect('n1');
+  t.is(served() - before, 4);
+  await cluster.crash('n1', { restart: false });
+  await cluster.restart('n1');
+  await cluster.waitForApplied(lastApplied);
+
+  t.is(served(), 0);
+});

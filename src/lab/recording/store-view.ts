@@ -1,0 +1,129 @@
+/**
+ * What the live page asks about the data of a store, and what its server answers. Nothing of this is
+ * part of a recording. Times of day are ms since 1970.
+ */
+
+export type JobState = 'waiting' | 'delayed' | 'active' | 'failed';
+
+/** By the name of a part. A `from` is the `next` of the page before. */
+export interface Questions {
+  readonly overview: object;
+  readonly prefixes: { readonly prefix: string };
+  readonly keys: { readonly prefix: string; readonly from?: string | undefined };
+  readonly value: { readonly key: string };
+  readonly locks: { readonly prefix: string };
+  readonly queues: { readonly from?: string | undefined };
+  readonly jobs: {
+    readonly queue: string;
+    readonly state: JobState;
+    readonly from?: string | undefined;
+  };
+}
+
+export interface Answers {
+  readonly overview: Overview;
+  readonly prefixes: Rows<PrefixRow>;
+  readonly keys: Rows<KeyRow>;
+  readonly value: string;
+  readonly locks: Rows<LockRow> & { readonly count: number };
+  readonly queues: Rows<QueueRow>;
+  readonly jobs: Rows<JobRow>;
+}
+
+export type Part = keyof Questions;
+
+export type Reply<Name extends Part> =
+  | { readonly isDone: true; readonly answer: Answers[Name] }
+  | { readonly isDone: false; readonly text: string };
+
+export interface Rows<Row> {
+  readonly rows: readonly Row[];
+  /** Absent on the last page. */
+  readonly next?: string | undefined;
+}
+
+export interface Overview {
+  /** It can become true while the page is open. */
+  readonly isReadOnly: boolean;
+  /** Why processes and space are not shown, as a sentence. */
+  readonly problem?: string | undefined;
+  /** The host first. */
+  readonly processes: readonly ProcessRow[];
+  /** The newest first. */
+  readonly hosts: readonly {
+    readonly pid: number;
+    readonly name: string;
+    readonly since: number;
+  }[];
+  readonly space: readonly SpaceRow[];
+  /** The resident memory of the host. */
+  readonly rssBytes?: number | undefined;
+}
+
+export interface ProcessRow {
+  /** These three are absent for a process of release 0.3.0 or earlier. */
+  readonly pid?: number;
+  readonly name?: string;
+  readonly since?: number;
+  readonly role: 'host' | 'guest' | 'command' | 'this dashboard';
+}
+
+/** One resource of the node on which it is fullest. */
+export interface SpaceRow {
+  readonly resource: 'bytes' | 'keys' | 'memory' | 'disk';
+  readonly node: string;
+  readonly used: number;
+  readonly max: number;
+  /** At 1, new data is refused. */
+  readonly ratio: number;
+}
+
+export interface PrefixRow {
+  /** `leaves` are the keys without a further level, and `rest` the prefixes without a row. */
+  readonly kind: 'prefix' | 'once' | 'queue' | 'leaves' | 'rest';
+  readonly prefix: string;
+  /** Of a queue. */
+  readonly name?: string;
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+export interface KeyRow {
+  readonly key: string;
+  /** Only a key of the program can be deleted here. */
+  readonly kind: 'key' | 'once' | 'queue';
+  /** The key, or the idempotency key of a record of `once`. */
+  readonly label: string;
+  /** The start of the value. Absent if the value is too long to be read for a list. */
+  readonly preview?: string;
+  readonly valueBytes: number;
+  readonly hasLease: boolean;
+  readonly ttlMs?: number;
+}
+
+export interface LockRow {
+  readonly name: string;
+  readonly token: number;
+  readonly holder: string;
+  readonly waiters: number;
+  /** The first of them. */
+  readonly waiting: readonly string[];
+}
+
+export interface QueueRow extends Readonly<Record<JobState, number>> {
+  readonly name: string;
+  readonly oldestDueMs: number;
+}
+
+export interface JobRow {
+  readonly id: string;
+  /** The start of its data in one line, and more of it. */
+  readonly preview: string;
+  readonly data: string;
+  readonly attempts: number;
+  readonly attemptsMax: number;
+  /** When it has failed, or is due. */
+  readonly at: number;
+  readonly error?: string;
+  readonly stack?: string | undefined;
+}

@@ -1,0 +1,170 @@
+/**
+ * What an operator asks of the keys of a store: which prefixes fill it, and one page of keys.
+ *
+ * Both look at a few keys in each turn, and copy no value. The store changes between the turns, so
+ * the result is of no single revision. Keys are strings with one character for each byte (latin1).
+ */
+import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
+import { onceStart } from '../../protocol/once-keys.js';
+import { afterPrefix } from '../../protocol/prefix.js';
+import { leaseOf, valueBytesOf, versionBytes } from '../keys/version.js';
+import type { Address } from '../memory/memory.js';
+import type { StateMachine } from '../state-machine.js';
+import type { Work } from '../work.js';
+import { TopRows } from './top-rows.js';
+
+export interface KeyCount {
+  keys: number;
+  /** What they count against `storeBytesMax`. */
+  bytes: number;
+}
+
+export interface PrefixSize extends KeyCount {
+  readonly prefix: string;
+}
+
+export interface PrefixSurvey {
+  /** The largest prefixes one level further down. A level ends with `/` or `:`. */
+  readonly rows: readonly PrefixSize[];
+  readonly total: KeyCount;
+  /** The keys that have no further level. */
+  readonly leaves: KeyCount;
+}
+
+export interface KeyFacts {
+  readonly key: string;
+  readonly valueBytes: number;
+  readonly hasLease: boolean;
+  /** Absent if it has no TTL. */
+  readonly ttlMs?: number;
+}
+
+/** A turn with so many keys takes less than a ms. */
+const keysPerTurn = 2_000;
+const prefixesMax = 20;
+const [slash, colon] = [0x2f, 0x3a];
+
+/** The keys below `deeper` are grouped by the level after it, which only a `/` ends. */
+export function* surveyPrefixes(
+  machine: StateMachine,
+  query: { readonly prefix: string; readonly deeper: string },
+): Work<PrefixSurvey> {
+  const [prefix, deeper] = [bytesOf(query.prefix), bytesOf(query.deeper)];
+  const largest = new TopRows<PrefixSize>(prefixesMax, (a, b) => b.bytes - a.bytes);
+  const [total, leaves] = [noKeys(), noKeys()];
+  let group = { prefix: '', ...noKeys() };
+  yield* walk(machine, prefix, prefix, (key, version) => {
+    const { records } = machine;
+    const { memory } = records;
+    const { bytes } = memory;
+    const start = records.keyStart(key);
+    const end = start + records.keyBytes(key);
+    const isDeeper = deeper.length > prefix.length && begins(bytes, start, end, deeper);
+    let at = start + (isDeeper ? deeper : prefix).length;
+    while (at < end && bytes[at] !== slash && (isDeeper || bytes[at] !== colon)) at += 1;
+    if (at < end && !isText(bytes, start, at + 1, group.prefix)) {
+      if (group.keys > 0) largest.add(group);
+      group = { prefix: bytes.toString('latin1', start, at + 1), keys: 0, bytes: 0 };
+    }
+    const size = versionBytes(valueBytesOf(memory, version), leaseOf(memory, version));
+    add(at < end ? group : leaves, end - start + size);
+    add(total, end - start + size);
+    return true;
+  });
+  if (group.keys > 0) largest.add(group);
+  return { rows: largest.rows, total, leaves };
+}
+
+/** The records of `once` and the keys below `deeper` are left out, unless the prefix is among them. */
+export function* listKeys(
+  machine: StateMachine,
+  query: Readonly<Record<'prefix' | 'from' | 'deeper', string>> & { readonly limit: number },
+  clockMs: number,
+): Work<KeyFacts[]> {
+  const prefix = bytesOf(query.prefix);
+  const hidden = [onceStart, bytesOf(query.deeper)].filter(({ length }) => length > prefix.length);
+  const rows: KeyFacts[] = [];
+  let from: Buffer | undefined = query.from > query.prefix ? bytesOf(query.from) : prefix;
+  const visit = (key: Address, version: Address): boolean => {
+    const { records, time } = machine;
+    const { memory } = records;
+    const text = records.textOf(key);
+    const skipped = hidden.find((one) => begins(text, 0, text.length, one));
+    if (skipped !== undefined) {
+      from = Buffer.from(afterPrefix(skipped) as Uint8Array);
+      return false;
+    }
+    const lease = leaseOf(memory, version);
+    const ttlMs = lease < firstDeadlineId ? Infinity : deadlineOf(lease) - time.at(clockMs);
+    if (ttlMs <= 0) return true;
+    rows.push({
+      key: text.toString('latin1'),
+      valueBytes: valueBytesOf(memory, version),
+      hasLease: lease > 0 && lease < firstDeadlineId,
+      ...(ttlMs < Infinity && { ttlMs: Math.ceil(ttlMs) }),
+    });
+    return rows.length < query.limit;
+  };
+  while (from !== undefined) {
+    const first: Buffer = from;
+    from = undefined;
+    yield* walk(machine, prefix, first, visit);
+  }
+  return rows;
+}
+
+/** Visits the keys of a prefix that have a value, until `visit` returns false. */
+function* walk(
+  machine: StateMachine,
+  prefix: Buffer,
+  first: Buffer,
+  visit: (key: Address, version: Address) => boolean,
+): Work {
+  const last = afterPrefix(prefix);
+  for (let from = first; ; yield) {
+    if (machine.isBusy) continue;
+    const { records } = machine;
+    const { end } = records.all;
+    const range = {
+      ...records.from(from),
+      end: last ? records.from(Buffer.from(last)).start : end,
+    };
+    for (let count = 0; ; count += 1) {
+      const key = records.next(range);
+      if (key === 0) return;
+      if (count === keysPerTurn) {
+        from = records.textOf(key);
+        break;
+      }
+      const version = records.newest(key);
+      if (version !== 0 && !visit(key, version)) return;
+    }
+  }
+}
+
+function begins(bytes: Buffer, start: number, end: number, prefix: Buffer): boolean {
+  if (end - start < prefix.length) return false;
+  for (let at = 0; at < prefix.length; at += 1) if (bytes[start + at] !== prefix[at]) return false;
+  return true;
+}
+
+function isText(bytes: Buffer, start: number, end: number, text: string): boolean {
+  if (end - start !== text.length) return false;
+  for (let at = text.length - 1; at >= 0; at -= 1) {
+    if (bytes[start + at] !== text.charCodeAt(at)) return false;
+  }
+  return true;
+}
+
+function add(count: KeyCount, bytes: number): void {
+  count.keys += 1;
+  count.bytes += bytes;
+}
+
+function noKeys(): KeyCount {
+  return { keys: 0, bytes: 0 };
+}
+
+function bytesOf(latin1: string): Buffer {
+  return Buffer.from(latin1, 'latin1');
+}

@@ -1,0 +1,23 @@
+/** Asks the server of a page about its store, as the page does. */
+import type { Order, OrderResult } from '../../../src/lab/recording/live.js';
+import type { Answers, Part, Questions } from '../../../src/lab/recording/store-view.js';
+import { ask, pathOf } from './request.js';
+
+export interface StoreClient {
+  /** Rejects with the reason if there is no answer. */
+  ask<Name extends Part>(part: Name, question: Questions[Name]): Promise<Answers[Name]>;
+  order(order: Order): Promise<OrderResult>;
+}
+
+export function storeClient(url: string): StoreClient {
+  const post = async (path: string, json: object) =>
+    JSON.parse((await ask(pathOf(url, path), { method: 'POST', body: JSON.stringify(json) })).text);
+  return {
+    ask: async (part, question) => {
+      const { isDone, answer, text } = await post('/store', { part, ...question });
+      if (!isDone) throw new Error(text);
+      return answer;
+    },
+    order: (order) => post('/order', order),
+  };
+}

@@ -1,0 +1,187 @@
+/** What the server of the page answers about the data of a store, and its orders that change it. */
+import { once } from 'node:events';
+import { type Cluster, createCluster } from '../../../src/index.js';
+import { dashboard } from '../../../src/lab/live/index.js';
+import { openQueue } from '../../../src/queue/index.js';
+import { soak, test } from '../../soak.js';
+import { until } from '../../until.js';
+import { type StoreClient, storeClient } from './store-client.js';
+
+async function open(t, options = {}): Promise<{ cluster: Cluster; page: StoreClient }> {
+  const cluster = await createCluster({ size: 1, threads: 0, ...options });
+  t.teardown(() => cluster.close());
+  await cluster.count();
+  return { cluster, page: storeClient((await dashboard(cluster)).url) };
+}
+
+function numbered(count: number, keyOf: (at: number) => string): [string, number][] {
+  return Array.from({ length: count }, (_, at) => [keyOf(at), at]);
+}
+
+async function allKeys(page: StoreClient, prefix: string): Promise<string[]> {
+  const keys: string[] = [];
+  let from: string | undefined;
+  do {
+    const { rows, next } = await page.ask('keys', { prefix, from });
+    keys.push(...rows.map(({ key }) => key));
+    from = next;
+  } while (from !== undefined);
+  return keys;
+}
+
+test.serial('prefixes, once records and queues add up to the bytes of the store', async (t) => {
+  const { cluster, page } = await open(t);
+  // More than one turn looks at.
+  await cluster.setMany(numbered(4_500, (at) => `user/${at}/name`));
+  await cluster.set('sess:1', 'x'.repeat(9_000), { ttlMs: 3_600_000 });
+  await cluster.set('plain', 1, { once: 'first' });
+  await cluster.set('gone/1', 1);
+  await cluster.delete('gone/1');
+  await openQueue(cluster, 'a:b/c').add('x'.repeat(2_000));
+
+  const { rows } = await page.ask('prefixes', { prefix: '' });
+  const users = await page.ask('prefixes', { prefix: 'user/' });
+
+  t.like(rows, [
+    { kind: 'prefix', prefix: 'user/', keys: 4_500 },
+    { kind: 'prefix', prefix: 'sess:', keys: 1 },
+    { kind: 'queue', name: 'a:b/c' },
+    { kind: 'once', keys: 1 },
+    { kind: 'leaves', keys: 1 },
+  ]);
+  t.is(rows.length, 5);
+  const sum = rows.reduce((all, { bytes }) => all + bytes, 0);
+  await until(() => cluster.status().nodes[0].storeBytes === sum);
+  t.like(users.rows.at(-1), { kind: 'rest', keys: 4_480 });
+  t.like((await page.ask('overview', {})).space, [
+    { resource: 'bytes', used: sum, max: 1.75 * 2 ** 30 },
+    { resource: 'keys', max: 2 ** 23 },
+    { resource: 'memory' },
+  ]);
+});
+
+test.serial('pages have each key of a prefix once, and none of balsa itself', async (t) => {
+  const { cluster, page } = await open(t);
+  const own = ['', 'a', ...numbered(60, (at) => `ü/${at}`).map(([key]) => key), '\udcff'];
+  await cluster.setMany(own.map((key) => [key, 1]));
+  await cluster.set('a', 2, { once: 'pay/1' });
+  await openQueue(cluster, 'mails').add(1);
+
+  const { rows } = await page.ask('prefixes', { prefix: '' });
+  const { prefix } = rows.find(({ kind }) => kind === 'once');
+  const records = await page.ask('keys', { prefix });
+
+  t.deepEqual(await allKeys(page, ''), own.toSorted());
+  t.is((await allKeys(page, 'ü/1')).length, 11);
+  t.deepEqual(await allKeys(page, 'none'), []);
+  t.like(records.rows, [{ kind: 'once', label: 'pay/1' }]);
+});
+
+test.serial('a key is shown with its value, its size and its TTL', async (t) => {
+  const { cluster, page } = await open(t);
+  const lease = await cluster.lease();
+  const cycle = { n: 1n, set: new Set(['a']) };
+  await cluster.set('a', Object.assign(cycle, { cycle }), { ttlMs: 3_600_000 });
+  await cluster.set('b', 'x'.repeat(300_000), { leaseId: lease.id });
+
+  const [a, b] = (await page.ask('keys', { prefix: '' })).rows;
+
+  t.regex(a.preview, /n: 1n, set: Set\(1\) \{ 'a' \}, cycle: \[Circular/);
+  t.true(a.ttlMs > 3_500_000 && a.ttlMs <= 3_601_000);
+  t.like(b, { preview: undefined, ttlMs: undefined, hasLease: true });
+  t.true(b.valueBytes >= 300_000 && b.valueBytes < 300_016);
+  t.is((await page.ask('value', { key: 'b' })).length, 100_001);
+});
+
+test.serial('a lock is broken only while the holder that was shown has it', async (t) => {
+  const { cluster, page } = await open(t);
+  await cluster.lock('a');
+  const first = await cluster.lock('b');
+  const second = cluster.lock('b');
+  await until(async () => (await cluster.locks())[1].waiters === 1);
+
+  const { rows, count } = await page.ask('locks', { prefix: '' });
+  const order = { order: 'break-lock', name: 'b', token: rows[0].token } as const;
+  t.true((await page.order(order)).isDone);
+  const held = await second;
+
+  const holder = `${process.pid} this program`;
+  t.like(rows, [{ name: 'b', holder, waiters: 1, waiting: [holder] }, { name: 'a' }]);
+  t.is(count, 2);
+  await until(() => first.signal.aborted);
+  t.like(await page.order(order), { isDone: false });
+  t.false(held.signal.aborted);
+  t.is((await page.ask('locks', { prefix: 'a' })).count, 1);
+});
+
+test.serial('failed jobs are listed with their errors, retried and removed', async (t) => {
+  const { cluster, page } = await open(t);
+  const queue = openQueue(cluster, 'mails');
+  await queue.addMany([{ to: 'a' }, { to: 'b' }], { attemptsMax: 1 });
+  const worker = queue.work(() => Promise.reject(new RangeError('no mailbox')));
+  await once(worker, 'failed');
+  await until(async () => (await queue.counts()).failed === 2);
+  await worker.close();
+
+  const { rows } = await page.ask('jobs', { queue: 'mails', state: 'failed' });
+  const [a, b] = rows.map(({ id }) => ({ queue: 'mails', id }));
+  t.true((await page.order({ order: 'retry-job', ...a })).isDone);
+  // It waits now, so the person has not seen what would be removed.
+  t.false((await page.order({ order: 'remove-job', ...a, state: 'failed' })).isDone);
+  t.true((await page.order({ order: 'remove-job', ...b, state: 'failed' })).isDone);
+  const [key] = await allKeys(page, 'balsa-queue/v1/mails/waiting/');
+  t.false((await page.order({ order: 'delete-key', key })).isDone);
+
+  t.like(rows, [{ preview: "{ to: 'a' }", error: 'RangeError: no mailbox', attempts: 1 }]);
+  t.like((await page.ask('queues', {})).rows, [{ name: 'mails', waiting: 1, failed: 0 }]);
+});
+
+test.serial('a question that makes no sense is answered with the reason', async (t) => {
+  const { page } = await open(t);
+
+  await t.throwsAsync(page.ask('secrets', {}), { message: /part.*overview/ });
+  await t.throwsAsync(page.ask('keys', { prefix: 7 }), { message: /prefix.*a string/ });
+  await t.throwsAsync(page.ask('jobs', { queue: 'a', state: 'x' }), { message: /state/ });
+});
+
+soak('keys with any bytes are listed, read and deleted', async (t) => {
+  const { cluster, page } = await open(t);
+  const keys = ['', '\0', 'a\x1e*=', '[a]{"b":\n}', '%2F?#', '💩', Uint8Array.of(0xac, 0xed, 0, 5)];
+  for (const key of keys) await cluster.set(key, Uint8Array.of(0, 255));
+
+  const { rows } = await page.ask('keys', { prefix: '' });
+  for (const { key } of rows) {
+    t.is(await page.ask('value', { key }), 'Uint8Array(2) [ 0, 255 ]');
+    t.true((await page.order({ order: 'delete-key', key })).isDone);
+  }
+
+  t.deepEqual([rows.length, await cluster.count()], [keys.length, 0]);
+});
+
+soak('queues come in pages, whatever their names', async (t) => {
+  const { cluster, page } = await open(t);
+  const names = [...numbered(20, (at) => `q${at}`).map(([name]) => name), 'q/1', 'q%', 'q1-'];
+  for (const name of names) await openQueue(cluster, name).add(1);
+
+  const seen: string[] = [];
+  let from: string | undefined;
+  do {
+    const { rows, next } = await page.ask('queues', { from });
+    seen.push(...rows.map(({ name }) => name));
+    from = next;
+  } while (from !== undefined);
+
+  t.deepEqual(seen.toSorted(), names.toSorted());
+});
+
+soak('a full store is shown as full, and a key can still be deleted', async (t) => {
+  const { cluster, page } = await open(t, { storeBytesMax: 2 ** 20 });
+  const fill = async (): Promise<never> => {
+    for (let at = 0; ; at += 1) await cluster.set(`k/${at}`, 'x'.repeat(2_000));
+  };
+  await t.throwsAsync(fill, { code: 'RAFT_OVERLOADED' });
+
+  await until(async () => (await page.ask('overview', {})).space[0].ratio > 0.99);
+  t.true((await page.order({ order: 'delete-key', key: 'k/0' })).isDone);
+  t.false(await cluster.has('k/0'));
+});

@@ -1,0 +1,76 @@
+/** The processes of the store, its takeovers, and how full it is. */
+import type { Overview, ProcessRow, SpaceRow } from '../../../src/lab/recording/store-view.js';
+import { counted } from '../../shared/words.js';
+import { element, put } from '../elements.js';
+import { bytesText, clockText, countText, visible } from './figures.js';
+import { Table } from './table.js';
+
+type Host = Overview['hosts'][number];
+
+const resources = { bytes: 'Data', keys: 'Keys', memory: 'Memory', disk: 'Disk' } as const;
+
+export class HostPanel {
+  readonly #processes = new Table<ProcessRow>('processes', [
+    { head: 'Process', of: ({ pid }) => String(pid ?? '–') },
+    { head: 'Program', kind: 'wide', of: ({ name }) => visible(name ?? 'an earlier release') },
+    { head: 'Role', of: ({ role }) => role },
+    { head: 'Since', of: ({ since }) => (since === undefined ? '' : clockText(since)) },
+  ]);
+
+  readonly #takeovers = new Table<readonly [Host, Host]>('takeovers', [
+    { head: 'Time', of: ([{ since }]) => clockText(since) },
+    { head: 'New host', kind: 'wide', of: ([host]) => hostText(host) },
+    { head: 'Host before', kind: 'wide', of: ([, before]) => hostText(before) },
+  ]);
+
+  readonly #space = new Table<SpaceRow>('space', [
+    { head: 'Resource', of: resourceText },
+    { head: 'Share', kind: 'bar', of: ({ ratio }) => ({ share: ratio }) },
+    { head: 'Full', kind: 'number', of: ({ ratio }) => percentText(ratio) },
+    { head: 'Used', kind: 'number', of: (row) => amountText(row, row.used) },
+    { head: 'Limit', kind: 'number', of: (row) => amountText(row, row.max) },
+  ]);
+
+  /** Returns a remark. Without a host, the last rows stay and look stale. */
+  show({ problem, processes, hosts, space, rssBytes }: Overview): string {
+    element('store-overview').classList.toggle('stale', problem !== undefined);
+    put(element('store-headline'), problem ?? headlineOf(processes, space));
+    if (problem !== undefined) return '';
+    this.#processes.show(processes, ({ pid }, at) => String(pid ?? -at));
+    const takeovers = hosts.slice(1).map((before, at) => [hosts[at] as Host, before] as const);
+    this.#takeovers.show(takeovers, ([{ pid, since }]) => `${pid} ${since}`);
+    element('no-takeover').hidden = takeovers.length > 0;
+    this.#space.show(space, ({ resource }) => resource);
+    const resident = rssBytes === undefined ? '' : ` The host takes ${bytesText(rssBytes)} in all.`;
+    put(element('space-note'), `At 100 %, new data is refused.${resident}`);
+    return '';
+  }
+}
+
+function headlineOf(processes: readonly ProcessRow[], space: readonly SpaceRow[]): string {
+  const programs = processes.filter(({ role }) => role === 'host' || role === 'guest').length;
+  const others = programs > 1 ? ` for ${countText(programs)} processes` : '';
+  const full = space.find(({ ratio }) => ratio >= 1);
+  const keys = space.find(({ resource }) => resource === 'keys')?.used ?? 0;
+  const state = full ? ` It is full: ${resources[full.resource].toLowerCase()}.` : '';
+  return `Process ${processes[0]?.pid} hosts ${counted(keys, 'key')}${others}.${state}`;
+}
+
+function hostText({ pid, name }: Host): string {
+  return `${pid} ${visible(name)}`;
+}
+
+/** Data and keys are the same on all nodes. */
+function resourceText({ resource, node }: SpaceRow): string {
+  const isOfNode = resource === 'memory' || resource === 'disk';
+  return isOfNode ? `${resources[resource]} of ${node}` : resources[resource];
+}
+
+function amountText({ resource }: SpaceRow, amount: number): string {
+  return resource === 'keys' ? countText(amount) : bytesText(amount);
+}
+
+/** It rounds down, so 100 % means full. */
+function percentText(ratio: number): string {
+  return ratio > 0 && ratio < 0.01 ? '< 1 %' : `${Math.floor(100 * ratio)} %`;
+}

@@ -1,0 +1,94 @@
+/** What fills the store below a prefix, and the keys of that prefix. */
+import type { KeyRow, PrefixRow } from '../../../src/lab/recording/store-view.js';
+import { counted } from '../../shared/words.js';
+import { element } from '../elements.js';
+import { bytesText, countText, durationText, visible } from './figures.js';
+import { Panel, type StoreContext } from './panel.js';
+import { type Cell, Table } from './table.js';
+
+export class KeyPanel {
+  readonly panels: readonly [Panel<'prefixes'>, Panel<'keys'>];
+  readonly #context: StoreContext;
+  readonly #input = element<HTMLInputElement>('key-prefix');
+  #prefix = '';
+  #bytes = 0;
+
+  readonly #prefixes = new Table<PrefixRow>('prefixes', [
+    { head: 'Prefix', kind: 'wide', of: (row) => this.#nameOf(row) },
+    { head: 'Share', kind: 'bar', of: ({ bytes }) => ({ share: bytes / this.#bytes }) },
+    { head: 'Keys', kind: 'number', of: ({ keys }) => countText(keys) },
+    { head: 'Size', kind: 'number', of: ({ bytes }) => bytesText(bytes) },
+  ]);
+
+  readonly #keys = new Table<KeyRow>('keys', [
+    { head: 'Key', kind: 'code', of: ({ label }) => visible(label) },
+    { head: 'Value', kind: 'code', of: (row) => this.#valueOf(row) },
+    { head: 'Size', kind: 'number', of: ({ valueBytes }) => bytesText(valueBytes) },
+    { head: 'TTL', kind: 'number', of: ttlText },
+    { head: 'Change', kind: 'for-orders', of: (row) => this.#deleteOf(row) },
+  ]);
+
+  constructor(context: StoreContext) {
+    this.#context = context;
+    const question = () => (context.isShown() ? { prefix: this.#prefix } : undefined);
+    this.panels = [
+      new Panel(context.ask, { part: 'prefixes', question, show: ({ rows }) => this.#sum(rows) }),
+      new Panel(context.ask, { part: 'keys', question, show: ({ rows }) => this.#list(rows) }),
+    ];
+    element('key-search').addEventListener('submit', (event) => {
+      event.preventDefault();
+      this.#choose(this.#input.value);
+    });
+    element('key-up').addEventListener('click', () => {
+      this.#choose(this.#prefix.replace(/[^/:]*[/:]?$/, '').replace(/^balsa-queue\/v1\/$/, ''));
+    });
+  }
+
+  #choose(prefix: string): void {
+    this.#prefix = prefix;
+    this.#input.value = prefix;
+    element('key-up').hidden = prefix === '';
+    for (const panel of this.panels) panel.reset();
+  }
+
+  #sum(rows: readonly PrefixRow[]): string {
+    this.#bytes = rows.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.#prefixes.show(rows, ({ kind, prefix }) => `${kind} ${prefix}`);
+    const keys = rows.reduce((sum, row) => sum + row.keys, 0);
+    return `${counted(keys, 'key')}, ${bytesText(this.#bytes)}`;
+  }
+
+  #list(rows: readonly KeyRow[]): string {
+    this.#keys.show(rows, ({ key }) => key);
+    return rows.length > 0 ? '' : 'There are no keys of the program here.';
+  }
+
+  #nameOf({ kind, prefix, name = '' }: PrefixRow): Cell {
+    if (kind === 'leaves') return 'keys without a further prefix';
+    if (kind === 'rest') return 'all other prefixes';
+    const texts = { prefix, queue: `queue ${name}`, once: `once records ${name}`.trimEnd() };
+    return { text: visible(texts[kind]), act: () => this.#choose(prefix) };
+  }
+
+  #valueOf({ key, kind, label, preview }: KeyRow): Cell {
+    if (kind === 'once') return 'the result of a write';
+    const { ask, showText } = this.#context;
+    const act = async (): Promise<void> => {
+      const reply = await ask('value', { key });
+      showText(visible(label), reply.isDone ? reply.answer : reply.text);
+    };
+    return { text: visible(preview ?? 'Show the value'), act };
+  }
+
+  #deleteOf({ key, kind }: KeyRow): Cell {
+    if (kind !== 'key') return [];
+    const label = `Delete ${visible(key)}`;
+    const act = () => this.#context.change({ order: 'delete-key', key }, `${label}?`);
+    return [{ text: 'Delete', label, act }];
+  }
+}
+
+function ttlText({ ttlMs, hasLease }: KeyRow): string {
+  if (ttlMs !== undefined) return durationText(ttlMs);
+  return hasLease ? 'lease' : '–';
+}

@@ -1,0 +1,45 @@
+/** The locks of the store, with their holders and waiters. */
+import type { Answers, LockRow } from '../../../src/lab/recording/store-view.js';
+import { counted } from '../../shared/words.js';
+import { element } from '../elements.js';
+import { countText, visible } from './figures.js';
+import { Panel, type StoreContext } from './panel.js';
+import { type Cell, Table } from './table.js';
+
+export function lockPanel({ ask, change, isShown }: StoreContext): Panel<'locks'> {
+  const input = element<HTMLInputElement>('lock-prefix');
+  const breakOf = ({ name, token, holder }: LockRow): Cell => {
+    const label = `Break the lock ${visible(name)}`;
+    const question = `${label}? ${visible(holder)} loses it, and may still be at work.`;
+    return [
+      { text: 'Break', label, act: () => change({ order: 'break-lock', name, token }, question) },
+    ];
+  };
+  const table = new Table<LockRow>('locks', [
+    { head: 'Lock', kind: 'code', of: ({ name }) => visible(name) },
+    { head: 'Holder', kind: 'wide', of: ({ holder }) => visible(holder) },
+    { head: 'Waiters', kind: 'wide', of: waitersText },
+    { head: 'Change', kind: 'for-orders', of: breakOf },
+  ]);
+  const show = ({ rows, count }: Answers['locks']): string => {
+    table.show(rows, ({ name }) => name);
+    input.hidden = input.value === '' && count === rows.length;
+    if (count === 0) return 'No lock is held.';
+    const cut = `These are the ${rows.length} of ${counted(count, 'lock')} with the most waiters.`;
+    return count > rows.length ? cut : '';
+  };
+  const question = () => (isShown() ? { prefix: input.value } : undefined);
+  const panel = new Panel(ask, { part: 'locks', question, show });
+  input.addEventListener('change', () => panel.reset());
+  return panel;
+}
+
+/** `3: 4121 server.js ×2, 4122 server.js`. */
+function waitersText({ waiters, waiting }: LockRow): string {
+  if (waiters === 0) return '–';
+  const names = [...new Set(waiting)].map((name) => {
+    const count = waiting.filter((other) => other === name).length;
+    return `${visible(name)}${count > 1 ? ` ×${count}` : ''}`;
+  });
+  return `${countText(waiters)}: ${names.join(', ')}${waiters > waiting.length ? ', …' : ''}`;
+}

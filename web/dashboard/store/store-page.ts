@@ -1,0 +1,107 @@
+/** The view of the store on a live page, and the switch between it and the view of the cluster. */
+import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.js';
+import type { LoadEvent } from '../../../src/lab/recording/recording.js';
+import { counted } from '../../shared/words.js';
+import { element, put } from '../elements.js';
+import { msText } from '../load-charts.js';
+import { HostPanel } from './host-panel.js';
+import { KeyPanel } from './key-panel.js';
+import { lockPanel } from './lock-panel.js';
+import { type Ask, Panel, type StoreContext } from './panel.js';
+import { QueuePanel } from './queue-panel.js';
+
+export interface StoreParts {
+  readonly ask: Ask;
+  readonly order: (order: StoreOrder) => Promise<OrderResult>;
+  /** The server refuses changes from now on. */
+  readonly onReadOnly: () => void;
+  readonly isFirst: boolean;
+}
+
+/** So long the result of a change stays in sight. */
+const resultMs = 8_000;
+
+export class StorePage {
+  readonly #parts: StoreParts;
+  readonly #panels: readonly Pick<Panel<'overview'>, 'refresh'>[];
+  #isLive = true;
+  #result: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(parts: StoreParts) {
+    this.#parts = parts;
+    const context: StoreContext = {
+      ask: parts.ask,
+      isShown: () => this.#isShown,
+      change: (order, question) => void this.#change(order, question),
+      showText,
+    };
+    const hosts = new HostPanel();
+    const overview = new Panel(parts.ask, {
+      part: 'overview',
+      question: () => (this.#isLive ? {} : undefined),
+      show: (answer) => {
+        if (answer.isReadOnly) parts.onReadOnly();
+        return hosts.show(answer);
+      },
+    });
+    const [keys, queues] = [new KeyPanel(context), new QueuePanel(context)];
+    this.#panels = [overview, ...keys.panels, ...queues.panels, lockPanel(context)];
+    for (const view of ['store', 'nodes']) {
+      element(`show-${view}`).addEventListener('click', () => {
+        // A reload stays in this view.
+        history.replaceState(null, '', `#${view}-view`);
+        this.#switch();
+      });
+    }
+    element('text-close').addEventListener('click', () =>
+      element<HTMLDialogElement>('text').close(),
+    );
+    this.#switch();
+  }
+
+  /** The page shows a recording from now on. */
+  close(): void {
+    this.#isLive = false;
+    this.#switch();
+  }
+
+  showLoad(load: LoadEvent | undefined): void {
+    const { writesPerSecond = 0, p50Ms = null, p99Ms = null } = load ?? {};
+    const latency = p50Ms === null ? '' : `, median ${msText(p50Ms)}, p99 ${msText(p99Ms)}`;
+    put(element('store-load'), `${counted(writesPerSecond, 'write')} a second${latency}`);
+  }
+
+  get #isShown(): boolean {
+    const isChosen = location.hash === '' ? this.#parts.isFirst : location.hash === '#store-view';
+    return this.#isLive && isChosen;
+  }
+
+  #switch(): void {
+    const isShown = this.#isShown;
+    document.body.classList.toggle('on-store', isShown);
+    element('show-store').ariaPressed = String(isShown);
+    element('show-nodes').ariaPressed = String(!isShown);
+    this.#refresh();
+  }
+
+  #refresh(): void {
+    for (const panel of this.#panels) void panel.refresh();
+  }
+
+  async #change(order: StoreOrder, question: string | undefined): Promise<void> {
+    if (question !== undefined && !confirm(question)) return;
+    const { isDone, text } = await this.#parts.order(order);
+    const result = element('store-result');
+    put(result, text);
+    result.classList.toggle('refused', !isDone);
+    clearTimeout(this.#result);
+    this.#result = setTimeout(() => put(result, ''), resultMs);
+    this.#refresh();
+  }
+}
+
+function showText(title: string, text: string): void {
+  put(element('text-name'), title);
+  put(element('text-body'), text);
+  element<HTMLDialogElement>('text').showModal();
+}

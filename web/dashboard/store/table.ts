@@ -1,0 +1,87 @@
+/** A table whose rows keep their elements, so that the focus and a selection outlast an update. */
+import { element, make, put } from '../elements.js';
+
+export interface Action {
+  readonly text: string;
+  /** What a screen reader says, if the text is not enough. */
+  readonly label?: string;
+  readonly act: () => void;
+}
+
+/** Text, a bar from 0 to 1, a link, or buttons that change the store. */
+export type Cell = string | { readonly share: number } | Action | readonly Action[];
+
+export interface Column<Row> {
+  readonly head: string;
+  readonly kind?: 'number' | 'code' | 'wide' | 'bar' | 'for-orders';
+  readonly of: (row: Row) => Cell;
+}
+
+export class Table<Row> {
+  readonly #table: HTMLTableElement;
+  readonly #body = make('tbody');
+  readonly #columns: readonly Column<Row>[];
+  #rows = new Map<string, HTMLTableRowElement>();
+
+  constructor(id: string, columns: readonly Column<Row>[]) {
+    this.#columns = columns;
+    this.#table = element<HTMLTableElement>(id);
+    const heads = this.#table.createTHead().insertRow();
+    for (const { head, kind } of columns) {
+      const cell = heads.appendChild(make('th', '', kind));
+      cell.append(make('span', head, kind === 'for-orders' || kind === 'bar' ? 'unseen' : ''));
+      cell.scope = 'col';
+    }
+    this.#table.append(this.#body);
+    this.#table.hidden = true;
+  }
+
+  show(rows: readonly Row[], idOf: (row: Row, at: number) => string): void {
+    const before = this.#rows;
+    this.#rows = new Map();
+    for (const [at, row] of rows.entries()) {
+      const id = idOf(row, at);
+      const line = before.get(id) ?? this.#makeLine();
+      for (const [number, { of }] of this.#columns.entries()) {
+        fill(line.cells[number] as HTMLElement, of(row));
+      }
+      this.#rows.set(id, line);
+    }
+    for (const [id, line] of before) if (!this.#rows.has(id)) line.remove();
+    for (const [at, line] of [...this.#rows.values()].entries()) {
+      const there = this.#body.rows[at] ?? null;
+      if (there !== line) this.#body.insertBefore(line, there);
+    }
+    this.#table.hidden = rows.length === 0;
+  }
+
+  #makeLine(): HTMLTableRowElement {
+    const line = make('tr');
+    for (const { head, kind } of this.#columns) {
+      line.appendChild(make('td', '', kind)).dataset['head'] = head;
+    }
+    return line;
+  }
+}
+
+function fill(where: HTMLElement, cell: Cell): void {
+  if (typeof cell === 'string') {
+    if (where.childElementCount > 0) where.replaceChildren();
+    put(where, cell);
+  } else if ('share' in cell) {
+    const meter = where.querySelector('meter') ?? where.appendChild(make('meter'));
+    meter.value = cell.share;
+    meter.classList.toggle('high', cell.share >= 0.8);
+  } else {
+    const actions = 'act' in cell ? [cell] : cell;
+    if (where.childElementCount !== actions.length || actions.length === 0) {
+      where.replaceChildren(...actions.map(() => make('button', '', 'act' in cell ? 'link' : '')));
+    }
+    for (const [at, { text, label, act }] of actions.entries()) {
+      const button = where.children[at] as HTMLButtonElement;
+      put(button, text);
+      button.ariaLabel = label ?? null;
+      button.onclick = act;
+    }
+  }
+}
