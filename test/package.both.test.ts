@@ -152,6 +152,12 @@ soak('every command of the README, and some more, works where balsa is installed
   // The dashboard ends only with Ctrl-C.
   const commands = all.filter((words) => !words.startsWith('balsa dashboard'));
   const others = [
+    'balsa start',
+    'balsa top',
+    'balsa chaos --seconds 2 --history history.jsonl',
+    'balsa check history.jsonl',
+    'balsa sim --seeds 1..100',
+    'balsa bench',
     'balsa bench etcd',
     'balsa compile',
     'balsa migrate --help',
@@ -171,7 +177,7 @@ soak('every command of the README, and some more, works where balsa is installed
     await store.close();`;
   await run(cwd, 'node', '--input-type=module', '-e', program);
 
-  t.true(commands.length > 5);
+  t.true(commands.length > 1);
   for (const command of [...commands, ...others]) {
     const words = command.trim().split(/ +/);
     // A short measurement is enough here.
