@@ -64,7 +64,7 @@ const dateMsMax = 8.64e15;
 
 /** Clients whose key is `[object Object]` would all share one counter. */
 const idObject: Option<string> = {
-  expected: 'a text, a number, or an id with a toString of its own',
+  expected: 'a string, a number, or an id with a toString of its own',
   accept: (id) => (/^\[object \w+\]$/.test(String(id)) ? undefined : String(id)),
 };
 

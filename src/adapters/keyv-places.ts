@@ -51,7 +51,7 @@ export function placesOfKeyv6(namespace: string): Places {
  * has put all such keys into the namespace of the last Keyv.
  */
 export function placesOfKey(places: Places, key: string): Places {
-  if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
+  if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
   if (places.shared === undefined) return places;
   const owners = places.shared.filter((name) => name === '' || key.startsWith(`${name}:`));
   const [owner] = owners.sort((a, b) => b.length - a.length);

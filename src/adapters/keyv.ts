@@ -3,6 +3,7 @@ import { EventEmitter } from 'node:events';
 import type { CodecName } from '../api/codec.js';
 import type { Store, Value } from '../api/store.js';
 import { anyList, checkOption, invalidValue, refuseExtra } from '../options/options.js';
+import { calendarMs } from '../time/clock.js';
 import { checkFramework } from './framework-version.js';
 import {
   keyIn,
@@ -15,6 +16,7 @@ import {
 } from './keyv-places.js';
 import {
   expiryAfter,
+  inGroups,
   isHashed,
   jsonToValue,
   namespaceOption,
@@ -33,9 +35,28 @@ export interface KeyvWrite {
   readonly key: string;
   /** The value, as Keyv has serialized it. */
   readonly value: unknown;
-  /** As the `ttl` of `set`. */
+  /** The TTL in ms, as in `set`. */
   readonly ttl?: number | undefined;
+  /** When the key expires, in ms since 1970. It counts only without a `ttl`. */
+  readonly expires?: number | undefined;
 }
+
+/** What the adapter tells Keyv 6 about itself. */
+export interface KeyvCapabilities {
+  /** It has all methods that Keyv 6 requires. */
+  readonly compatible: true;
+  /** It is a storage adapter, not a map. */
+  readonly store: 'keyvStorage';
+  /** Which methods it has. */
+  readonly methods: Record<KeyvMethod, { exists: boolean; methodType: 'async' | 'none' }>;
+  /** It accepts an absolute expiry time. */
+  readonly expires: true;
+}
+
+/** The methods that Keyv 6 asks about. */
+export type KeyvMethod =
+  | ('get' | 'getMany' | 'has' | 'hasMany' | 'set' | 'setMany')
+  | ('delete' | 'deleteMany' | 'clear' | 'iterator' | 'disconnect');
 
 /** What a hashed key holds. Other keys hold only the value. */
 interface NamedValue {
@@ -43,8 +64,18 @@ interface NamedValue {
   readonly value: unknown;
 }
 
-/** Writes of one call that are under way together. A store refuses too many. */
-const writesMax = 1_000;
+const method = { exists: true, methodType: 'async' } as const;
+
+const capabilities: KeyvCapabilities = {
+  compatible: true,
+  store: 'keyvStorage',
+  methods: {
+    ...{ get: method, getMany: method, has: method, hasMany: method, iterator: method },
+    ...{ set: method, setMany: method, delete: method, deleteMany: method, clear: method },
+    disconnect: { exists: false, methodType: 'none' },
+  },
+  expires: true,
+};
 
 const listOfKeys = anyList<string>('keys');
 const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl }');
@@ -52,23 +83,21 @@ const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl }');
 /**
  * A storage adapter for Keyv, up to version 6. Give each `Keyv` a `KeyvStore` of its own.
  *
+ * It has the interface of the Keyv that uses it. Without a Keyv, `set` and `deleteMany` are those
+ * of Keyv 5.
+ *
  * @example
  * const cache = new Keyv(new KeyvStore(store), { namespace: 'pages' });
  */
 export class KeyvStore extends EventEmitter {
   /** Keyv 4 and 5 offer `iterator()` only if this names a database that they know. */
-  readonly opts: object = { dialect: 'sqlite' };
-  /**
-   * @internal Keyv 6 passes on its namespace only to an adapter that has these two. Without them,
-   * earlier versions read the expiry in the value, which is exact even on etcd.
-   */
-  declare has?: (key: string) => Promise<boolean>;
-  /** @internal */
-  declare hasMany?: (keys: string[]) => Promise<boolean[]>;
+  declare readonly opts: object;
   readonly #opening: Promise<OpenedStore>;
   #namespace: string | undefined;
   #places = placesOfKeyv5('');
   #isKeyv6 = false;
+  /** Whether the code that runs now has read `capabilities`. */
+  #isAsked = false;
   /** Each Keyv adds an `error` listener, and then sets its namespace. This counts up to the last. */
   #listeners = 0;
 
@@ -79,22 +108,43 @@ export class KeyvStore extends EventEmitter {
     // biome-ignore lint/complexity/noArguments: the public signature has only the store.
     refuseExtra(arguments[1], 'only a store; give namespace and ttl to Keyv');
     this.#opening = whenOpen(store);
+    const opts = { dialect: 'sqlite' };
+    Object.defineProperty(this, 'opts', {
+      configurable: true,
+      get: () => {
+        // Only Keyv 4 and 5 read this. Without these methods they check the expiry in the value,
+        // which is exact even on etcd, and treat a failure as their options say.
+        if (!this.#isKeyv6) Object.assign(this, { has: undefined, hasMany: undefined });
+        return opts;
+      },
+      set: (value) => Object.defineProperty(this, 'opts', { value, writable: true }),
+    });
+  }
+
+  /** Tells Keyv 6 to use the adapter directly, with absolute expiry times. */
+  get capabilities(): KeyvCapabilities {
+    this.#isAsked = true;
+    queueMicrotask(() => {
+      this.#isAsked = false;
+    });
+    return capabilities;
   }
 
   /**
-   * @internal Only Keyv 6 reads this, and it does so first. So the adapter recognizes Keyv 6, even
-   * beside other versions. Without capabilities, Keyv 6 passes a `ttl` as the others do.
+   * @internal Keyv 6 reads `capabilities`, and at once listens for errors. So the adapter
+   * recognizes it, even beside other versions.
    */
-  get capabilities(): undefined {
-    const listeners = this.listenerCount('error');
-    // Its keys do not tell their namespace, so two cannot share an adapter.
-    if (this.#isKeyv6 && listeners >= this.#listeners) throw sharedAdapter();
-    this.#listeners = listeners + 1;
-    this.#isKeyv6 = true;
-    this.#places = placesOfKeyv6(this.#namespace || '');
-    this.has ??= async (key) => (await this.get(key)) !== undefined;
-    this.hasMany ??= async (keys) => (await this.getMany(keys)).map((one) => one !== undefined);
-    return undefined;
+  override on(...[event, listener]: Parameters<EventEmitter['on']>): this {
+    if (event === 'error' && this.#isAsked) {
+      this.#isAsked = false;
+      // Its keys do not tell their namespace, so two cannot share an adapter.
+      if (this.#isKeyv6) throw sharedAdapter();
+      this.#isKeyv6 = true;
+      this.#places = placesOfKeyv6(this.#namespace || '');
+      for (const name of ['has', 'hasMany'] as const)
+        this[name] ??= KeyvStore.prototype[name] as never;
+    }
+    return super.on(event, listener);
   }
 
   /** Keyv sets it. One of more than 128 bytes throws `RAFT_INVALID_OPTION`. */
@@ -135,9 +185,27 @@ export class KeyvStore extends EventEmitter {
     });
   }
 
-  /** Sets a key for `ttl` ms. Without a `ttl`, or with 0, it stays. One below 0 deletes it. */
-  async set(key: string, value: unknown, ttl?: number): Promise<void> {
-    await this.#write(this.#places, checkWrite({ key, value, ttl }));
+  /** Whether a key exists. An adapter that Keyv 4 or 5 uses lacks it: call their own `has`. */
+  async has(key: string): Promise<boolean> {
+    return (await this.get(key)) !== undefined;
+  }
+
+  /** As `has`, for any number of keys, in their order. */
+  async hasMany(keys: string[]): Promise<boolean[]> {
+    return (await this.getMany(keys)).map((value) => value !== undefined);
+  }
+
+  /**
+   * Sets a key with a TTL in ms. Without a `ttl`, or with 0, it does not expire. One below 0 deletes
+   * it. For Keyv 6, `ttl` may also be the expiry time in ms since 1970, and it resolves to `true`.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
+  async set(key: string, value: unknown, ttl?: number): Promise<any> {
+    // A program may still pass a TTL beside Keyv 6. No TTL is half as long as the time since 1970.
+    const isTime = this.#isKeyv6 && typeof ttl === 'number' && ttl > calendarMs() / 2;
+    const write = isTime ? { key, value, expires: ttl } : { key, value, ttl };
+    await this.#write(this.#places, checkWrite(write));
+    return this.#isKeyv6 || undefined;
   }
 
   /** Sets keys, each by itself. Resolves to `true` for each, or rejects with the first error. */
@@ -156,9 +224,10 @@ export class KeyvStore extends EventEmitter {
   }
 
   /** Deletes keys, each by itself. Resolves to whether all existed; for Keyv 6, to a list. */
-  async deleteMany(keys: string[]): Promise<boolean> {
+  // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
+  async deleteMany(keys: string[]): Promise<any> {
     const existed = await this.#delete(this.#places, keys);
-    return this.#isKeyv6 ? (existed as never) : existed.every(Boolean);
+    return this.#isKeyv6 ? existed : existed.every(Boolean);
   }
 
   /**
@@ -195,8 +264,8 @@ export class KeyvStore extends EventEmitter {
     }
   }
 
-  async #write(places: Places, { key, value, ttl }: KeyvWrite): Promise<void> {
-    const ttlMs = ttl ?? 0;
+  async #write(places: Places, { key, value, ttl, expires }: KeyvWrite): Promise<void> {
+    const ttlMs = ttl ?? (expires == null ? 0 : expires - calendarMs() || -1);
     if (ttlMs < 0) return void (await this.#delete(places, [key]));
     const { own, earlier } = placesOfKey(places, key);
     const storeKey = keyIn(own, key);
@@ -223,11 +292,13 @@ export class KeyvStore extends EventEmitter {
 }
 
 function checkWrite(write: KeyvWrite): KeyvWrite {
-  const { key, value, ttl } = Object(write) as KeyvWrite;
-  if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
-  if (typeof (ttl ?? 0) !== 'number' || Number.isNaN(ttl)) throw invalidValue('ttl', ttl, 'ms');
+  const { key, value, ttl, expires } = Object(write) as KeyvWrite;
+  if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
+  for (const [name, ms] of Object.entries({ ttl, expires: ttl == null ? expires : 0 })) {
+    if (typeof (ms ?? 0) !== 'number' || Number.isNaN(ms)) throw invalidValue(name, ms, 'ms');
+  }
   if (value === undefined) throw invalidValue('value', value, 'a serialized value');
-  return { key, value, ttl };
+  return { key, value, ttl, expires };
 }
 
 /** For each key of Keyv, its key of the store in each place. The first one that exists counts. */
@@ -249,15 +320,4 @@ function unpack(
   const name = entry.key.slice(prefix.length);
   const { key, value } = isHashed(name) ? (json as NamedValue) : { key: name, value: json };
   return key.startsWith(keyPrefix) ? { key: key.slice(keyPrefix.length), value } : undefined;
-}
-
-async function inGroups<T, R>(items: readonly T[], write: (item: T) => Promise<R>): Promise<R[]> {
-  const results: R[] = [];
-  for (let at = 0; at < items.length; at += writesMax) {
-    const writes = items.slice(at, at + writesMax).map(write);
-    // No write may still be under way when the caller hears of a failure.
-    await Promise.allSettled(writes);
-    results.push(...(await Promise.all(writes)));
-  }
-  return results;
 }

@@ -33,13 +33,19 @@ const ttlMsMax = 100 * 365 * 86_400_000;
 /** So many of the longest keys fit into a request of the usual size. */
 export const readKeysMax = 500;
 
+/** Writes of one call that are under way together. A store refuses too many. */
+const writesMax = 1_000;
+
+/** Their values. With much more, the last one would spend its timeout waiting for the others. */
+const groupBytesMax = 2 ** 22;
+
 /** `false,` in JSON is one byte for the codec `balsa`, and so is an escape in a string. */
 const jsonBytesPerByteMax = 6;
 
 const loneSurrogate = /\p{Surrogate}/u;
 
 export const namespaceOption: Option<string> = {
-  expected: `a well-formed text of 1 to ${namespaceBytesMax} bytes`,
+  expected: `a well-formed string of 1 to ${namespaceBytesMax} bytes`,
   default: 'default',
   accept: (name) => {
     return typeof name === 'string' && name !== '' && fits(name, namespaceBytesMax)
@@ -53,11 +59,11 @@ export function prefixOf(adapter: string, namespace: string): string {
 }
 
 /**
- * Frameworks accept any text as a key, and a visitor may choose it. One that the store would refuse
+ * Frameworks accept any string as a key, and a visitor may choose it. One that the store would refuse
  * becomes `#` and its hash. So does one that looks like that.
  */
 export function storableKey(key: string): string {
-  if (typeof key !== 'string') throw invalidValue('key', key, 'a text');
+  if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
   if (fits(key, plainKeyBytesMax) && !isHashed(key)) return key;
   return `#${createHash('sha256').update(key, 'utf16le').digest('hex')}`;
 }
@@ -96,6 +102,28 @@ export async function readMany(
     values.push(...(await store.getMany(keys.slice(at, at + readKeysMax), options)));
   }
   return values;
+}
+
+/** Any number of writes, each by itself. Rejects with the first error. */
+export async function inGroups<T>(
+  items: readonly T[],
+  write: (item: T) => Promise<void>,
+): Promise<void> {
+  for (let at = 0; at < items.length; ) {
+    const writes: Promise<void>[] = [];
+    for (let bytes = 0; at < items.length && writes.length < writesMax; at += 1) {
+      if (bytes >= groupBytesMax) break;
+      bytes += lengthOf(Object(items[at]).value);
+      writes.push(write(items[at] as T));
+    }
+    // No write may still be under way when the caller hears of a failure.
+    await Promise.allSettled(writes);
+    await Promise.all(writes);
+  }
+}
+
+function lengthOf(value: unknown): number {
+  return typeof value === 'string' || value instanceof Uint8Array ? value.length : 0;
 }
 
 /** What JSON can say, as a value that the codec accepts. */

@@ -142,3 +142,20 @@ onEachStore('two Keyv on one adapter keep their entries, and cannot clear', asyn
   t.deepEqual(await listOf(tokens.iterator()), [['home', 'token']]);
   await t.throwsAsync(open({ useKeyPrefix: false }).set('home', 'whose?'), refused);
 });
+
+onEachStore('without a Keyv, the adapter has has, hasMany and expires', async (t, store) => {
+  holdCalendar(t);
+  const adapter = new KeyvStore(store);
+  const ends = { past: -1, now: 0, later: hourMs };
+  await adapter.set('now', 'old', hourMs);
+
+  t.true(adapter.capabilities.expires && adapter.capabilities.compatible);
+  await adapter.setMany(
+    Object.entries(ends).map(([key, ms]) => ({ key, value: 'v', expires: Date.now() + ms })),
+  );
+
+  t.deepEqual(await adapter.hasMany(Object.keys(ends)), [false, false, true]);
+  t.deepEqual([await adapter.has('later'), await adapter.has('past')], [true, false]);
+  t.true((await store.ttl('keyv//later')) < 2 * hourMs);
+  t.true(await adapter.deleteMany(['later']));
+});

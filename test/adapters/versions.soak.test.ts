@@ -113,6 +113,27 @@ onEachStore('Keyv 6 reads, replaces and clears what was stored before it', async
   t.is(await after({ namespace: 'user' }).get('user:1'), 'Ann');
 });
 
+onEachStore('Keyv 6 uses the adapter directly, and a TTL beside it stays one', async (t, store) => {
+  const adapter = new KeyvStore(store);
+  t.true(adapter.capabilities.expires);
+  const keyv = new (await keyvOf(t, 6))(adapter);
+  await keyv.set('past', 'v');
+
+  const results = [
+    await keyv.set('keyv', 'v', hourMs),
+    await adapter.set('time', 'v', Date.now() + hourMs),
+    await adapter.set('ttl', 'v', hourMs),
+    await adapter.set('past', 'v', Date.now() - 1),
+  ];
+
+  t.is(keyv.store, adapter);
+  t.true(keyv.store.capabilities.expires);
+  t.deepEqual([results, await store.count()], [[true, true, true, true], 3]);
+  for (const key of ['keyv', 'time', 'ttl']) {
+    t.is(Math.round((await store.ttl(`keyv6//${key}`)) / hourMs), 1, key);
+  }
+});
+
 onEachStore('a second Keyv 6 on one adapter is refused', async (t, store) => {
   const Keyv = await keyvOf(t, 6);
   const options = [{}, { namespace: 'pages' }, { namespace: 'tokens' }];
@@ -185,7 +206,8 @@ test.serial(
       await opened.close();`,
       'types.mts': `import { openStore } from 'balsa';
       import { KeyvStore } from 'balsa/keyv';
-      import { Keyv } from 'keyv';
+      import { Keyv, type KeyvStorageCapability } from 'keyv';
+      export const native: KeyvStorageCapability = new KeyvStore(openStore()).capabilities;
       new Keyv(new KeyvStore(openStore()), { namespace: 'n' });
       new Keyv({ store: new KeyvStore(openStore()) });`,
     });

@@ -1,7 +1,7 @@
 /**
  * The keys, ranges and values of Level, as the store has them.
  *
- * A key is its bytes behind the prefix, so the order stays. A value is a text if it is UTF-8, so
+ * A key is its bytes behind the prefix, so the order stays. A value is a string if it is UTF-8, so
  * that people and other programs can read it.
  */
 
@@ -74,7 +74,7 @@ export class LevelSpace {
     }
     const { base64 } = Object(value);
     if (typeof base64 === 'string') return Buffer.from(base64, 'base64');
-    throw invalidValue('value', value, 'a text or bytes, as balsa/level writes them');
+    throw invalidValue('value', value, 'a string or bytes, as balsa/level writes them');
   }
 
   /** In Level, `gte` and `lte` win over `gt` and `lt`. */
