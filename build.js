@@ -36,13 +36,15 @@ const smallEntries = {
   raft: 'raft/index.js',
 };
 
-/** The same for the adapters and the queue. They get their store from the program, not its code. */
+/** The same for the adapters and the queue. They use a store, and contain none of its code. */
 const adapters = {
   'express-rate-limit': 'adapters/express-rate-limit.js',
   'express-session': 'adapters/express-session.js',
+  'fastify-session': 'adapters/fastify-session.js',
   keyv: 'adapters/keyv.js',
   level: 'adapters/level/index.js',
   queue: 'queue/index.js',
+  unstorage: 'adapters/unstorage/index.js',
 };
 
 /** The commands and threads that use much of the library. They share its files. */
@@ -171,7 +173,8 @@ function buildPages(outdir) {
 
 async function buildLibrary() {
   const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
-  const external = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
+  const packages = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
+  const external = [manifest.name, ...packages];
   const library = { ...published, outdir: 'lib', external };
   // Chunks lie in src/, too: `src/built-file.ts` counts on it.
   const chunks = { splitting: true, chunkNames: 'src/[name]-[hash]' };
@@ -196,7 +199,7 @@ async function buildLibrary() {
   });
   await Promise.all([
     bundle({ ...modules, ...shared, ...withTexts, entryPoints }),
-    bundle({ ...modules, entryPoints: doorsOf(adapters) }),
+    bundle({ ...modules, ...chunks, entryPoints: doorsOf(adapters) }),
     bundle({ ...modules, ...chunks, entryPoints: smallPrograms.map(programAt) }),
     split.then(({ entryPoints, plugins = [] }) => {
       return bundle({

@@ -291,7 +291,13 @@ export const outline: readonly PageOutline[] = [
     'A store for express-rate-limit',
     'RateLimitStore RateLimitHits AdapterOptions',
   ),
-  adapter('keyv', 'A storage adapter for Keyv', 'KeyvStore KeyvWrite'),
+  adapter('fastify-session', 'A store for `@fastify/session`', 'FastifySessionStore'),
+  adapter('keyv', 'A storage adapter for Keyv', 'KeyvStore KeyvWrite KeyvCapabilities'),
+  adapter(
+    'unstorage',
+    'A driver for unstorage, Nitro and Nuxt',
+    'balsaDriver UnstorageOptions UnstorageDriver ItemOptions ItemWrite',
+  ),
   adapter('level', 'A database of abstract-level', 'BalsaLevel LevelOptions'),
 ];
 

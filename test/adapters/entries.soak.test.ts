@@ -10,6 +10,8 @@ const entries = [
   ['express-session', 'SessionStore', 'express-session'],
   ['keyv', 'KeyvStore', undefined],
   ['level', 'BalsaLevel', 'abstract-level'],
+  ['fastify-session', 'FastifySessionStore', undefined],
+  ['unstorage', 'balsaDriver', undefined],
 ] as const;
 
 function evaluate(cwd: string, code: string) {
@@ -46,20 +48,21 @@ test('an adapter of one kind of module works on a store of the other', async (t)
       for (const [entry, name] of ${names}) {
         const Adapter = (await other('balsa/' + entry))[name];
         try { new Adapter(7); } catch (error) { console.log(error instanceof RaftError); }
-        made.push(new Adapter(store));
+        made.push(new Adapter(entry === 'unstorage' ? { store } : store));
       }
-      const [limiter, sessions, keyv, db] = made;
+      const [limiter, sessions, keyv, db, fastify, driver] = made;
       limiter.init({ windowMs: 60000 });
       await Promise.all([limiter.increment('k'), sessions.set('k', {}), keyv.set('k', 'v')]);
       await db.put('k', 'v');
-      console.log(await store.count() === 5);
+      await Promise.all([fastify.set('f', {}), driver.setItem('k', 'v')]);
+      console.log(await store.count() === 7);
       console.log(sessions instanceof require('express-session').Store);
       console.log(db instanceof require('abstract-level').AbstractLevel);
       await store.close();
     }`,
   );
 
-  t.is(stdout, 'true\n'.repeat(14));
+  t.is(stdout, 'true\n'.repeat(18));
 });
 
 test('no adapter contains the library', (t) => {

@@ -1,6 +1,7 @@
 /** The store for express-session, called as express-session and its users call it. */
 import test from 'ava';
 import { SessionStore } from '../../src/adapters/express-session.js';
+import { FastifySessionStore } from '../../src/adapters/fastify-session.js';
 import { openStore } from '../../src/index.js';
 import { soak, times } from '../soak.js';
 import {
@@ -163,6 +164,43 @@ onEachStore('a change within an object brings back nothing that was removed', as
 
   const { cookie: _, ...rest } = await sessions.get('id');
   t.deepEqual(rest, { passport: { visits: 2 } });
+});
+
+onEachStore('compareAndSet needs a live session of its generation', async (t, store) => {
+  const pass = holdCalendar(t);
+  const gone = { code: 'ENOENT' };
+  const of = (generation: string) => lasting(hourMs, { __fastifySessionMetadata: { generation } });
+
+  for (const Sessions of [SessionStore, FastifySessionStore]) {
+    const [one, other] = [new Sessions(store), new Sessions(store)];
+    await t.throwsAsync(one.compareAndSet('id', 'id', of('a')), gone);
+    await one.set('id', lasting(hourMs));
+
+    const race = [one.compareAndSet('id', 'id', of('a')), other.compareAndSet('id', 'id', of('a'))];
+    const codes = (await Promise.allSettled(race)).map(({ reason }) => reason?.code);
+
+    t.deepEqual(codes.sort(), ['ENOENT', undefined]);
+    await one.compareAndSet('id', 'a', of('b'));
+    t.like(await other.get('id'), { __fastifySessionMetadata: { generation: 'b' } });
+    await t.throwsAsync(one.compareAndSet('id', undefined, of('c')), {
+      code: 'RAFT_INVALID_OPTION',
+    });
+    pass(hourMs);
+    await t.throwsAsync(one.compareAndSet('id', 'b', of('b')), gone);
+  }
+});
+
+onEachStore('a copy that Fastify has made saves only its changes', async (t, store) => {
+  const sessions = new FastifySessionStore(store);
+  const request = async () => ({ ...(await sessions.get('id')), ...lasting(hourMs) });
+  await sessions.set('id', lasting(hourMs, { user: 'ann' }));
+  const [slow, logout] = [await request(), await request()];
+
+  await sessions.compareAndSet('id', 'id', Object.assign(logout, { user: undefined }));
+  await sessions.compareAndSet('id', 'id', Object.assign(slow, { cart: 'tea' }));
+
+  const { cookie: _, ...rest } = await new SessionStore(store).get('id');
+  t.deepEqual(rest, { cart: 'tea' });
 });
 
 onEachStore('clear deletes a session whose save is under way', async (t, store) => {

@@ -105,6 +105,7 @@ export const importTable: ImportTable = {
   // An adapter knows only the interface of a store, the bytes of its keys, and its limits.
   adapters: [
     'api (types)',
+    'open-store (types)',
     'api/key-range',
     'api/write-limits',
     'protocol/encoding/json-writer',

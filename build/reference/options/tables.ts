@@ -7,6 +7,7 @@ import {
   levelOptions,
   sessionStoreOptions,
 } from '../../../src/adapters/options.js';
+import { itemTtl, unstorageOptions } from '../../../src/adapters/unstorage/options.js';
 import { idempotencyKey, methodOptions, writeName } from '../../../src/api/call-options.js';
 import { wantedOption } from '../../../src/client/open-clusters.js';
 import { exportOptions } from '../../../src/cluster/backups/backup.js';
@@ -110,6 +111,8 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   AdapterOptions: limitsOf(adapterOptions),
   LevelOptions: limitsOf(levelOptions),
   SessionStoreOptions: limitsOf(sessionStoreOptions),
+  UnstorageOptions: limitsOf(unstorageOptions),
+  ItemOptions: limitsOf({ ttl: itemTtl }),
 };
 
 function variantsOf(type: string, { tables = {} }: Option<unknown>): Record<string, LimitTable> {

@@ -21,11 +21,13 @@ export const entryFiles: Readonly<Record<string, string>> = {
   'balsa/dashboard': 'src/lab/live/index',
   'balsa/express-rate-limit': 'src/adapters/express-rate-limit',
   'balsa/express-session': 'src/adapters/express-session',
+  'balsa/fastify-session': 'src/adapters/fastify-session',
   'balsa/keyv': 'src/adapters/keyv',
   'balsa/level': 'src/adapters/level/index',
   'balsa/queue': 'src/queue/index',
   'balsa/raft': 'src/raft/index',
   'balsa/test': 'src/lab/test/index',
+  'balsa/unstorage': 'src/adapters/unstorage/index',
 };
 
 /** Parts of a type that the reference shows as a whole. */
@@ -43,7 +45,8 @@ export async function readLibrary(root: string): Promise<Library> {
     for (const [name, file] of Object.entries(entryFiles)) {
       const source = program.getSourceFile(join(root, `${file}.ts`)) as SourceFile;
       const module = await import(pathToFileURL(join(root, 'dist', `${file}.js`)).href);
-      const values = new Set(Object.keys(module));
+      // A default export repeats one that has a name.
+      const values = new Set(Object.keys(module).filter((key) => key !== 'default'));
       entries.set(name, {
         doc: docOfFile(source.text),
         exports: symbols.addExports(source, values),
