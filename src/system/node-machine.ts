@@ -1,5 +1,7 @@
 /** What this machine tells of its processes and disks. */
 import * as fs from 'node:fs';
+// Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
+import { constants } from 'node:fs';
 import { hostname } from 'node:os';
 import { orNothing } from '../errors.js';
 import { platform } from '../runtime/platform.js';
@@ -69,7 +71,7 @@ export function lockFile(path: string, mode: 'shared' | 'exclusive'): Disposable
   const none = { [Symbol.dispose]: () => {} };
   if (!platform.locksAtOpen) return none;
   try {
-    const file = fs.openSync(path, fs.constants.O_NONBLOCK | lockFlags[mode]);
+    const file = fs.openSync(path, constants.O_NONBLOCK | lockFlags[mode]);
     return { [Symbol.dispose]: () => fs.closeSync(file) };
   } catch (error) {
     return codeOf(error) === 'EAGAIN' ? undefined : none;

@@ -7,6 +7,8 @@
  */
 
 import * as fs from 'node:fs';
+// Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
+import { constants } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { orNothing } from '../../errors.js';
 import { platform } from '../../runtime/platform.js';
@@ -77,7 +79,7 @@ export interface FileSystem {
   freeBytes?(directory: string): number;
 }
 
-const { O_CREAT, O_EXCL, O_NONBLOCK, O_RDONLY, O_RDWR } = fs.constants;
+const { O_CREAT, O_EXCL, O_NONBLOCK, O_RDONLY, O_RDWR } = constants;
 
 /** The disks of this machine. Only the owner can read the files that are made here. */
 export const nodeFileSystem: FileSystem = {
