@@ -75,6 +75,7 @@ test.serial('pages have each key of a prefix once, and none of balsa itself', as
   t.is((await allKeys(page, 'ü/1')).length, 11);
   t.deepEqual(await allKeys(page, 'none'), []);
   t.like(records.rows, [{ kind: 'once', label: 'pay/1' }]);
+  t.false((await page.order({ order: 'delete-key', key: records.rows[0].key })).isDone);
 });
 
 test.serial('a key is shown with its value, its size and its TTL', async (t) => {

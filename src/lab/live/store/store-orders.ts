@@ -21,6 +21,7 @@ export async function changeStore(store: BalsaStore, order: StoreOrder): Promise
     case 'delete-key':
       // The counts of a queue would be wrong from then on.
       if (kindOf(order.key) === 'queue') throw refused('This key is of a queue. Remove its job.');
+      if (kindOf(order.key) === 'once') throw refused('This key is a record of once.');
       if ((await store.delete(order.key)).existed) return 'The key is deleted.';
       throw refused('This key is gone already.');
     case 'break-lock':
