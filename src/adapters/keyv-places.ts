@@ -3,7 +3,7 @@
  *
  *     keyv/NAMESPACE/NAMESPACE:KEY   Keyv 5 and earlier, whose default namespace is `keyv`
  *     keyv/NAMESPACE/KEY             the same without `useKeyPrefix`, or without a namespace
- *     keyv//NAMESPACE::KEY           Keyv 6 on balsa 0.2.0
+ *     keyv//NAMESPACE::KEY           Keyv 6 on balsa 0.2.0, or through a `KeyvBridgeAdapter`
  *     keyv6/NAMESPACE/KEY            Keyv 6
  *
  * Keyv 6 reads all of them, and a write moves the entry to the last. It cannot write where Keyv 5
@@ -32,6 +32,12 @@ export interface Places {
 /** Keyv 5 and earlier put the namespace before the key themselves. */
 export function placesOfKeyv5(namespace: string): Places {
   return { own: { prefix: prefixOf('keyv', namespace), keyPrefix: '' }, earlier: [] };
+}
+
+/** Up to balsa 0.3.0, the bridge has put the namespace before the key itself. */
+export function placesOfBridge(namespace: string): Places {
+  const keyPrefix = namespace && `${namespace}::`;
+  return { own: { prefix: prefixOf('keyv', ''), keyPrefix }, earlier: [] };
 }
 
 export function placesOfKeyv6(namespace: string): Places {

@@ -9,6 +9,7 @@ import {
   keyIn,
   type Place,
   type Places,
+  placesOfBridge,
   placesOfKey,
   placesOfKeyv5,
   placesOfKeyv6,
@@ -96,6 +97,7 @@ export class KeyvStore extends EventEmitter {
   #namespace: string | undefined;
   #places = placesOfKeyv5('');
   #isKeyv6 = false;
+  #isBridged = false;
   /** Whether the code that runs now has read `capabilities`. */
   #isAsked = false;
   /** Each Keyv adds an `error` listener, and then sets its namespace. This counts up to the last. */
@@ -147,6 +149,19 @@ export class KeyvStore extends EventEmitter {
     return super.on(event, listener);
   }
 
+  /**
+   * @internal A `KeyvBridgeAdapter` that a program has made looks for this method, and never reads
+   * `capabilities`. It hands its namespace to an adapter that has `hasMany`.
+   */
+  get disconnect(): undefined {
+    this.#isBridged = true;
+    return undefined;
+  }
+
+  set disconnect(value: unknown) {
+    Object.defineProperty(this, 'disconnect', { value, writable: true, configurable: true });
+  }
+
   /** Keyv sets it. One of more than 128 bytes throws `RAFT_INVALID_OPTION`. */
   get namespace(): string | undefined {
     return this.#namespace;
@@ -159,8 +174,9 @@ export class KeyvStore extends EventEmitter {
     const last = this.#namespace || '';
     const shared = this.#places.shared ?? (isSecond && checked !== last ? [last] : undefined);
     this.#listeners = listeners;
-    this.#places = this.#isKeyv6 ? placesOfKeyv6(checked) : placesOfKeyv5(checked);
-    if (shared && !this.#isKeyv6)
+    const placesOf = this.#isBridged ? placesOfBridge : placesOfKeyv5;
+    this.#places = this.#isKeyv6 ? placesOfKeyv6(checked) : placesOf(checked);
+    if (shared && !this.#isKeyv6 && !this.#isBridged)
       this.#places = { ...this.#places, shared: [...new Set([...shared, checked])] };
     this.#namespace = name;
   }

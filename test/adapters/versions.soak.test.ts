@@ -11,6 +11,7 @@ import { addPackages, emptyProject, link, root, run, unpacked } from '../package
 import { checkExpiry, hourMs, listOf, nestedNamespaces, oddKeys, onEachStore } from './stores.js';
 
 const loaded = new Map<number, typeof Keyv5>();
+let Bridge: new (store: KeyvStore, options?: object) => object;
 const refused = { code: 'RAFT_INVALID_OPTION' };
 
 async function keyvOf(t: ExecutionContext, major: number): Promise<typeof Keyv5> {
@@ -21,6 +22,7 @@ async function keyvOf(t: ExecutionContext, major: number): Promise<typeof Keyv5>
     for (const one of [1, 3, 4, 6]) {
       const exported = createRequire(join(cwd, 'app.js'))(`keyv-${one}`);
       loaded.set(one, exported.Keyv ?? exported);
+      Bridge = exported.KeyvBridgeAdapter;
     }
   }
   return loaded.get(major);
@@ -57,6 +59,18 @@ onEachStore('clear and iterator of Keyv 6 stay within one namespace', async (t, 
     await keyv.clear();
     t.is(await store.count(), all.length - at - 1);
   }
+});
+
+onEachStore('a bridge of Keyv 6 keeps the keys that it had in 0.3.0', async (t, store) => {
+  const Keyv = await keyvOf(t, 6);
+  const a = new Keyv({ store: new Bridge(new KeyvStore(store), { namespace: 'a' }) });
+  const b = new Keyv({ store: new Bridge(new KeyvStore(store)), namespace: 'b' });
+
+  await Promise.all([a.set('k', 1), b.set('k', 2)]);
+
+  t.deepEqual(await listOf(store.keys({ prefix: 'keyv' })), ['keyv//a::k', 'keyv//b::k']);
+  await a.clear();
+  t.deepEqual([await a.get('k'), await listOf(b.iterator())], [undefined, [['k', 2]]]);
 });
 
 onEachStore('Keyv 6 gets an answer for each key', async (t, store) => {
