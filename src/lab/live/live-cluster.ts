@@ -8,7 +8,7 @@ import type { Fault } from '../../cluster/faults/network-faults.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { Presence } from '../../sharing/socket/presence.js';
-import type { ClusterStatus, NodeStatus, Reports } from '../../status/status.js';
+import type { ClusterStatus, NodeStatus, ReportQuery, Reports } from '../../status/status.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { WaitOptions } from '../../time/waiting.js';
 
@@ -44,7 +44,13 @@ export interface SeenCluster
 export interface LiveCluster extends SeenCluster, LiveStore {
   readonly options: { readonly name?: string | undefined; readonly dataDir?: unknown };
   readonly client: BalsaStore;
-  readonly reports: Cluster['reports'];
+  readonly reports: {
+    report<Name extends keyof Reports>(
+      node: string,
+      call: readonly [Name, ReportQuery],
+      limit: WaitOptions,
+    ): Promise<Reports[Name]>;
+  };
   /** Absent if the cluster is of this process. */
   presence?(): Promise<Presence>;
   pause(nodes: [string]): Promise<unknown>;
