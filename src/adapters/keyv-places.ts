@@ -34,12 +34,6 @@ export function placesOfKeyv5(namespace: string): Places {
   return { own: { prefix: prefixOf('keyv', namespace), keyPrefix: '' }, earlier: [] };
 }
 
-/** Up to balsa 0.3.0, the bridge has put the namespace before the key itself. */
-export function placesOfBridge(namespace: string): Places {
-  const keyPrefix = namespace && `${namespace}::`;
-  return { own: { prefix: prefixOf('keyv', ''), keyPrefix }, earlier: [] };
-}
-
 export function placesOfKeyv6(namespace: string): Places {
   const before = namespace || 'keyv';
   return {

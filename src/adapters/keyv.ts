@@ -9,7 +9,6 @@ import {
   keyIn,
   type Place,
   type Places,
-  placesOfBridge,
   placesOfKey,
   placesOfKeyv5,
   placesOfKeyv6,
@@ -97,7 +96,6 @@ export class KeyvStore extends EventEmitter {
   #namespace: string | undefined;
   #places = placesOfKeyv5('');
   #isKeyv6 = false;
-  #isBridged = false;
   /** Whether the code that runs now has read `capabilities`. */
   #isAsked = false;
   /** Each Keyv adds an `error` listener, and then sets its namespace. This counts up to the last. */
@@ -150,11 +148,15 @@ export class KeyvStore extends EventEmitter {
   }
 
   /**
-   * @internal A `KeyvBridgeAdapter` that a program has made looks for this method, and never reads
-   * `capabilities`. It hands its namespace to an adapter that has `hasMany`.
+   * @internal A `KeyvBridgeAdapter` that a program has made looks for this method, and then asks
+   * `'namespace' in adapter`. If that is false, it puts its namespace and separator before each key
+   * itself, which is where the entries of balsa 0.3.0 are.
    */
   get disconnect(): undefined {
-    this.#isBridged = true;
+    if (!Reflect.has(this, 'namespace')) return undefined;
+    const has = (target: object, name: string | symbol): boolean =>
+      name !== 'namespace' && name in target;
+    Object.setPrototypeOf(this, new Proxy(Object.create(Object.getPrototypeOf(this)), { has }));
     return undefined;
   }
 
@@ -174,9 +176,8 @@ export class KeyvStore extends EventEmitter {
     const last = this.#namespace || '';
     const shared = this.#places.shared ?? (isSecond && checked !== last ? [last] : undefined);
     this.#listeners = listeners;
-    const placesOf = this.#isBridged ? placesOfBridge : placesOfKeyv5;
-    this.#places = this.#isKeyv6 ? placesOfKeyv6(checked) : placesOf(checked);
-    if (shared && !this.#isKeyv6 && !this.#isBridged)
+    this.#places = this.#isKeyv6 ? placesOfKeyv6(checked) : placesOfKeyv5(checked);
+    if (shared && !this.#isKeyv6)
       this.#places = { ...this.#places, shared: [...new Set([...shared, checked])] };
     this.#namespace = name;
   }

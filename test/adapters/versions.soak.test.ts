@@ -65,10 +65,14 @@ onEachStore('a bridge of Keyv 6 keeps the keys that it had in 0.3.0', async (t, 
   const Keyv = await keyvOf(t, 6);
   const a = new Keyv({ store: new Bridge(new KeyvStore(store), { namespace: 'a' }) });
   const b = new Keyv({ store: new Bridge(new KeyvStore(store)), namespace: 'b' });
+  const adapter = new KeyvStore(store);
+  const c = new Keyv({ store: new Bridge(adapter, { namespaceSeparator: '-' }), namespace: 'c' });
 
-  await Promise.all([a.set('k', 1), b.set('k', 2)]);
+  await Promise.all([a.set('k', 1), b.set('k', 2), c.set('k', 3)]);
 
-  t.deepEqual(await listOf(store.keys({ prefix: 'keyv' })), ['keyv//a::k', 'keyv//b::k']);
+  const keys = await listOf(store.keys({ prefix: 'keyv' }));
+  t.deepEqual(keys, ['keyv//a::k', 'keyv//b::k', 'keyv//c-k']);
+  t.deepEqual([await c.has('k'), adapter instanceof KeyvStore], [true, true]);
   await a.clear();
   t.deepEqual([await a.get('k'), await listOf(b.iterator())], [undefined, [['k', 2]]]);
 });
