@@ -129,10 +129,10 @@ const atRest = excerptOf(idle, {
 const besideRedis = excerptOf(processes, {
   question: 'How fast is a shared store beside Redis?',
   method: [
-    'A process that has joined a store on disk takes turns with one that uses ioredis on a Unix ' +
-      'socket. Both stores sync each write before they answer: Redis has `appendfsync always`. ' +
-      'Redis writes one copy, and balsa one for each node. A ratio above 1 means that balsa is ' +
-      'faster.',
+    'Two processes are measured in turn. One has joined a store on disk, and the other uses ioredis ' +
+      'on a Unix socket. Both stores sync each write before they answer: Redis has ' +
+      '`appendfsync always`. Redis writes one copy, and balsa one for each node. A ratio above 1 ' +
+      'means that balsa is faster.',
     'A value is a shopping cart of ten items, and there are 500 keys. The rows with `expire`, ' +
       '`keepTtl` and `once` have 32 calls in flight. Each call with `once` has a new idempotency ' +
       'key. Redis does such a call in one Lua script.',

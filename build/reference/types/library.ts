@@ -45,7 +45,7 @@ export async function readLibrary(root: string): Promise<Library> {
     for (const [name, file] of Object.entries(entryFiles)) {
       const source = program.getSourceFile(join(root, `${file}.ts`)) as SourceFile;
       const module = await import(pathToFileURL(join(root, 'dist', `${file}.js`)).href);
-      // A default export repeats one that has a name.
+      // Skip the default export: the module also exports that value under a name.
       const values = new Set(Object.keys(module).filter((key) => key !== 'default'));
       entries.set(name, {
         doc: docOfFile(source.text),
