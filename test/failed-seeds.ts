@@ -15,7 +15,7 @@ export const failedSeeds = {
   ],
   'swarm with changes': [1_442_500_001],
   'swarm with the coordinator': [2_314, 5_207, 7_569, 8_216],
-  'shared stores': [224, 299, 930, 1_582, 1_690, 1_931, 5_777, 5_944, 9_907, 3_428_100_133],
+  'shared stores': [224, 299, 768, 930, 1_582, 1_690, 1_931, 5_777, 5_944, 9_907, 3_428_100_133],
   'changing turmoil': [],
   'store histories': [],
   'silent holders': [],

@@ -54,7 +54,8 @@ export class HistoryWriter {
     return this.#processes - 1;
   }
 
-  add(untimed: Omit<HistoryEvent, 'time'>): void {
+  /** `expectedError` is a code that would otherwise be a violation. */
+  add(untimed: Omit<HistoryEvent, 'time'>, expectedError?: string): void {
     const { world } = this;
     const { revision, entries, ...others } = untimed;
     const told = this.#isObserved ? untimed : others;
@@ -65,6 +66,7 @@ export class HistoryWriter {
     if (event.type !== 'invoke') this.ended[event.type] += 1;
     world.note(JSON.stringify(event));
     const { error = precondition } = event;
+    if (error === expectedError) return;
     if (ownErrors.includes(error) || /^RAFT_(?!BROKEN|INVALID)/.test(error)) return;
     world.report('client and nodes understand each other', error);
   }

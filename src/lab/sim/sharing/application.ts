@@ -44,6 +44,8 @@ export class Application implements Member {
   #lock: Lock | undefined;
   /** It has failed to reach a host, so its watch may end with that reason. */
   #wasCutOff = false;
+  /** The code with which a host that has other options has refused it. Its calls may get that. */
+  #refusal: string | undefined;
   /** The first value that its watch has told, and the first that it has counted to itself. */
   readonly #first: { watched?: number; counted?: number; countedAtMs?: number } = {};
 
@@ -79,7 +81,8 @@ export class Application implements Member {
     const caller = new Caller(this.store as EmbeddedClient, this.process.clock);
     const { answer, index } = await caller.ask(request, timeoutMs ? { timeoutMs } : {});
     if (answer.type === 'ok' && index !== undefined) writer.acknowledged(index);
-    if (this.process.isAlive) writer.add({ process, op: request.op, key: request.key, ...answer });
+    const { op, key } = request;
+    if (this.process.isAlive) writer.add({ process, op, key, ...answer }, this.#refusal);
     return answer;
   }
 
@@ -103,9 +106,12 @@ export class Application implements Member {
       return;
     }
     this.store = peer.store;
-    peer.events.onAny(({ kind }) => {
+    peer.events.onAny((event) => {
+      const { kind } = event;
       machine.world.reach(kind);
       this.#wasCutOff ||= kind === 'takeover-failed' || kind === 'host-stepped-down';
+      const isMisfit = kind === 'takeover-failed' && event.message.includes('syncPolicy');
+      if (isMisfit) this.#refusal = event.code;
     });
     if (this.isClosing) return await this.#leave();
     void this.#watch(peer.store);
