@@ -13,7 +13,7 @@ export const importTable: ImportTable = {
   time: ['errors', 'options', 'runtime/engine'],
   runtime: ['errors', 'options', 'time'],
   system: ['errors', 'runtime', 'time'],
-  memory: ['raft (types)', 'actor (types)', 'errors', 'time'],
+  memory: ['raft (types)', 'actor (types)', 'errors', 'runtime/engine', 'time'],
   raft: [],
   actor: ['errors', 'memory', 'options', 'runtime', 'time'],
   network: ['raft (types)', 'raft/quorum', 'actor', ...leaves],
