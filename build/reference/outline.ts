@@ -258,6 +258,7 @@ const queue: PageOutline = {
     section('Schedules', 'Queue', '.schedule .unschedule .schedules ScheduleOptions ScheduleInfo'),
     section('Looking at jobs', 'Queue', '.job .jobs PageOptions JobPage JobInfo JobState JobError'),
     section('Retrying and removing', 'Queue', '.retry .remove .clear'),
+    section('Timeouts', 'Queue', 'QueueCallOptions AddCallOptions'),
     section('Metrics', 'Queue', '.counts .metrics JobCounts QueueMetrics queuePrometheus'),
   ],
 };
@@ -292,7 +293,11 @@ export const outline: readonly PageOutline[] = [
     'RateLimitStore RateLimitHits AdapterOptions',
   ),
   adapter('fastify-session', 'A store for `@fastify/session`', 'FastifySessionStore'),
-  adapter('keyv', 'A storage adapter for Keyv', 'KeyvStore KeyvWrite KeyvCapabilities'),
+  adapter(
+    'keyv',
+    'A storage adapter for Keyv',
+    'KeyvStore TimeoutOptions KeyvWrite KeyvCapabilities',
+  ),
   adapter(
     'unstorage',
     'A driver for unstorage, Nitro and Nuxt',

@@ -23,7 +23,8 @@ import session from 'express-session';
 const { PORT = '3000', DATA_DIR = './data', RATE_LIMIT = '100' } = process.env;
 
 // Calls wait while another process takes over, so their limit has to cover a start of the store.
-const store = await openStore({ dataDir: DATA_DIR, shared: true, requestTimeoutMs: 30_000 });
+const timeoutMs = 30_000;
+const store = await openStore({ dataDir: DATA_DIR, shared: true, requestTimeoutMs: timeoutMs });
 
 // All processes must sign cookies with one secret. The first one that comes here chooses it.
 await store.set('secret', crypto.randomUUID(), { ifRevision: 0 });
@@ -34,7 +35,9 @@ interface Order {
   readonly isConfirmed: boolean;
 }
 
-const mails = openQueue<{ orderId: number; to: string }>(store, 'mails');
+const mails = openQueue<{ orderId: number; to: string }>(store, 'mails', {
+  callTimeoutMs: timeoutMs,
+});
 
 // Each process is a worker, too. If one dies, another one takes its jobs.
 const worker = mails.work(
@@ -61,10 +64,19 @@ app.use((_request, response, next) => {
   next();
 });
 app.use(
-  rateLimit({ windowMs: 15 * 60_000, limit: Number(RATE_LIMIT), store: new RateLimitStore(store) }),
+  rateLimit({
+    windowMs: 15 * 60_000,
+    limit: Number(RATE_LIMIT),
+    store: new RateLimitStore(store, { timeoutMs }),
+  }),
 );
 app.use(
-  session({ secret, resave: false, saveUninitialized: false, store: new SessionStore(store) }),
+  session({
+    secret,
+    resave: false,
+    saveUninitialized: false,
+    store: new SessionStore(store, { timeoutMs }),
+  }),
 );
 
 app.get('/', (request, response) => {

@@ -7,6 +7,8 @@
  * Processes compete only to open a window. They count with `increment`, which cannot conflict. A
  * count that comes late goes to its own window, and never to the next one.
  */
+import type { Call } from '../api/bounds/bounded-call.js';
+import { CallLimit } from '../api/bounds/call-limit.js';
 import type { Store, StoreEntry } from '../api/store.js';
 import {
   checkOption,
@@ -19,6 +21,7 @@ import { calendarMs } from '../time/clock.js';
 import { checkFramework } from './framework-version.js';
 import { KeyQueues } from './key-queues.js';
 import {
+  boundTo,
   expiryAfter,
   jsonToValue,
   type OpenedStore,
@@ -48,13 +51,25 @@ interface Window {
 interface Count {
   readonly total: number;
   readonly endsAt: number;
+  /** How many calls it has counted. */
+  readonly size: number;
+}
+
+/** A call in a batch. */
+interface Member {
+  readonly call: Call;
+  /** Among the calls that the write counts, from 1. */
+  place: number;
 }
 
 /** Calls for one key that have come while a write was under way. They share the next write. */
 interface Batch {
-  size: number;
+  readonly members: Member[];
   readonly counted: Promise<Count>;
 }
+
+/** Writes a batch. `opened` has the time limit of its newest call. */
+type BatchWrite = (opened: OpenedStore, members: readonly Member[]) => Promise<Count>;
 
 /** A counter outlasts its window by this time, so that a late count does not begin at 1 again. */
 const counterGraceMs = 10_000;
@@ -75,7 +90,8 @@ const windowOption = decimal({ min: Number.MIN_VALUE });
  * share their counts if they have the same namespace and the same `windowMs`.
  *
  * @example
- * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: new RateLimitStore(store) }));
+ * const counts = new RateLimitStore(store, { timeoutMs: 1_000 });
+ * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: counts }));
  */
 export class RateLimitStore {
   /** False, because other processes see the same counters. */
@@ -84,12 +100,14 @@ export class RateLimitStore {
   readonly #writes = new KeyQueues();
   readonly #batches = new Map<string, Batch>();
   readonly #namespacePrefix: string;
+  readonly #limit: CallLimit;
   #windowMs: number | undefined;
 
   /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
   constructor(store: Store | PromiseLike<Store>, options: AdapterOptions = {}) {
     checkFramework('express-rate-limit');
-    const { namespace } = checkOptions(adapterOptions, options);
+    const { namespace, timeoutMs } = checkOptions(adapterOptions, options);
+    this.#limit = new CallLimit(timeoutMs);
     this.#namespacePrefix = prefixOf('express-rate-limit', namespace);
     this.#opening = whenOpen(store);
   }
@@ -109,81 +127,81 @@ export class RateLimitStore {
 
   /** Reads the count of a client. Resolves to `undefined` if it has no open window. */
   async get(key: string): Promise<RateLimitHits | undefined> {
-    const { store, codec } = await this.#opening;
-    const window = await this.#findWindow(nameOf(key));
-    if (window === undefined) return undefined;
-    const total = valueToJson<number>(await store.get(window.counterKey), codec) ?? 0;
-    return { totalHits: Math.max(0, total), resetTime: new Date(window.endsAt) };
+    return await this.#limit.run(async (call) => {
+      const opened = boundTo(call, await this.#opening);
+      const window = await this.#findWindow(opened, nameOf(key));
+      if (window === undefined) return undefined;
+      const total = valueToJson<number>(await opened.store.get(window.counterKey), opened.codec);
+      return { totalHits: Math.max(0, total ?? 0), resetTime: new Date(window.endsAt) };
+    });
   }
 
   /** Counts a request, and opens a window if there is none. Each request gets its own number. */
   async increment(key: string): Promise<RateLimitHits> {
     const name = nameOf(key);
-    const batch = this.#join(`+${name}`, async (size) => {
-      const window = await this.#openWindow(name);
-      return { total: await this.#add(window, size), endsAt: window.endsAt };
+    const { total, endsAt, size, place } = await this.#join(`+${name}`, async (opened, members) => {
+      const window = await this.#openWindow(opened, name);
+      return await count(members, window, (size) => add(opened, window, size));
     });
-    const place = batch.size;
-    const { total, endsAt } = await batch.counted;
-    return { totalHits: Math.max(0, total - batch.size) + place, resetTime: new Date(endsAt) };
+    return { totalHits: Math.max(0, total - size) + place, resetTime: new Date(endsAt) };
   }
 
   /** Takes a request back. It opens no window, and leaves no count below 0. */
   async decrement(key: string): Promise<void> {
     const name = nameOf(key);
-    const batch = this.#join(`-${name}`, async (size) => {
-      const window = await this.#findWindow(name);
-      if (window === undefined) return { total: 0, endsAt: 0 };
-      let total = await this.#add(window, -size);
-      if (total < 0) total = await this.#add(window, Math.min(size, -total));
-      return { total, endsAt: window.endsAt };
+    await this.#join(`-${name}`, async (opened, members) => {
+      const window = await this.#findWindow(opened, name);
+      if (window === undefined) return { total: 0, endsAt: 0, size: 0 };
+      return await count(members, window, async (size) => {
+        const total = await add(opened, window, -size);
+        return total < 0 ? await add(opened, window, Math.min(size, -total)) : total;
+      });
     });
-    await batch.counted;
   }
 
   /** Ends the window of a client. */
   async resetKey(key: string): Promise<void> {
-    // Nobody finds the counter without its window, and it expires by itself.
-    await (await this.#opening).store.delete(this.#windowKey(nameOf(key)));
+    await this.#limit.run(async (call) => {
+      // Nobody finds the counter without its window, and it expires by itself.
+      await boundTo(call, await this.#opening).store.delete(this.#windowKey(nameOf(key)));
+    });
   }
 
   /** Ends the windows of all clients of this limiter. */
   async resetAll(): Promise<void> {
     this.#checkInit();
-    await (await this.#opening).store.delete({ prefix: this.prefix });
+    await this.#limit.run(async (call) => {
+      await boundTo(call, await this.#opening).store.delete({ prefix: this.prefix });
+    });
   }
 
   /** A flood from one client takes one write at a time, however many requests it has. */
-  #join(queue: string, write: (size: number) => Promise<Count>): Batch {
-    const batch: Batch = this.#batches.get(queue) ?? {
-      size: 0,
-      counted: this.#writes.add(queue, () => {
-        this.#batches.delete(queue);
-        return write(batch.size);
-      }),
-    };
-    this.#batches.set(queue, batch);
-    batch.size += 1;
-    return batch;
+  #join(queue: string, write: BatchWrite): Promise<Count & Pick<Member, 'place'>> {
+    return this.#limit.run(async (call) => {
+      const batch: Batch = this.#batches.get(queue) ?? {
+        members: [],
+        counted: this.#writes.add(queue, async () => {
+          this.#batches.delete(queue);
+          const newest = batch.members.at(-1) as Member;
+          return await write(boundTo(newest.call, await this.#opening), batch.members);
+        }),
+      };
+      const member = { call, place: 0 };
+      this.#batches.set(queue, batch);
+      batch.members.push(member);
+      return { ...(await batch.counted), place: member.place };
+    });
   }
 
-  async #add({ counterKey, endsAt }: Window, by: number): Promise<number> {
-    const { store } = await this.#opening;
-    const leftMs = Math.max(0, endsAt - calendarMs());
-    return await store.increment(counterKey, by, expiryAfter(leftMs + counterGraceMs));
-  }
-
-  async #findWindow(name: string): Promise<Window | undefined> {
-    const opened = await this.#opening;
+  async #findWindow(opened: OpenedStore, name: string): Promise<Window | undefined> {
     const entry = await opened.store.entry(this.#windowKey(name));
     const window = entry && this.#windowOf(name, entry, opened);
     // etcd deletes a key late.
     return window && window.endsAt > calendarMs() ? window : undefined;
   }
 
-  async #openWindow(name: string): Promise<Window> {
+  async #openWindow(opened: OpenedStore, name: string): Promise<Window> {
     const windowMs = this.#checkInit();
-    const opened = await this.#opening;
     const { store, codec } = opened;
     const key = this.#windowKey(name);
     let entry = await store.entry(key);
@@ -220,6 +238,27 @@ export class RateLimitStore {
     if (this.#windowMs !== undefined) return this.#windowMs;
     throw invalidOption('windowMs', 'is not known', 'a call of init with a number above 0');
   }
+}
+
+/** Counts the calls of a batch, apart from those that have timed out while they waited. */
+async function count(
+  members: readonly Member[],
+  { endsAt }: Window,
+  write: (size: number) => Promise<number>,
+): Promise<Count> {
+  const waiting = members.filter(({ call }) => !call.signal?.aborted);
+  const total = write(waiting.length);
+  for (const [at, member] of waiting.entries()) {
+    member.place = at + 1;
+    // The store of the newest call counts the write by itself.
+    if (member.call.signal && member !== members.at(-1)) member.call.track(total).catch(() => {});
+  }
+  return { total: await total, endsAt, size: waiting.length };
+}
+
+async function add({ store }: OpenedStore, window: Window, by: number): Promise<number> {
+  const leftMs = Math.max(0, window.endsAt - calendarMs());
+  return await store.increment(window.counterKey, by, expiryAfter(leftMs + counterGraceMs));
 }
 
 /** A `keyGenerator` may return the number of a user, or `undefined` for a missing header. */

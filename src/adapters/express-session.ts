@@ -18,7 +18,8 @@ type CreateSession = BaseStore['createSession'];
  * promise of the result.
  *
  * @example
- * app.use(session({ store: new SessionStore(store), secret, resave: false }));
+ * const sessions = new SessionStore(store, { timeoutMs: 5_000 });
+ * app.use(session({ store: sessions, secret, resave: false }));
  */
 export class SessionStore extends BaseStore {
   readonly #sessions: Sessions<SessionData>;

@@ -27,7 +27,7 @@ class Origin {
  * promise of the result.
  *
  * @example
- * const options = { secret, store: new FastifySessionStore(store) };
+ * const options = { secret, store: new FastifySessionStore(store, { timeoutMs: 5_000 }) };
  */
 // biome-ignore lint/suspicious/noExplicitAny: each application declares its own type for Fastify.
 export class FastifySessionStore<S extends object = any> {

@@ -1,5 +1,7 @@
 /** `balsa/keyv`: keeps the entries of Keyv in a store. */
 import { EventEmitter } from 'node:events';
+import type { Call } from '../api/bounds/bounded-call.js';
+import { CallLimit, callTimeout } from '../api/bounds/call-limit.js';
 import type { CodecName } from '../api/codec.js';
 import type { Store, Value } from '../api/store.js';
 import { anyList, checkOption, invalidValue, refuseExtra } from '../options/options.js';
@@ -15,6 +17,7 @@ import {
   sharedAdapter,
 } from './keyv-places.js';
 import {
+  boundTo,
   expiryAfter,
   inGroups,
   isHashed,
@@ -25,6 +28,9 @@ import {
   valueToJson,
   whenOpen,
 } from './namespace.js';
+import type { TimeoutOptions } from './options.js';
+
+export type { TimeoutOptions };
 
 /** What Keyv has stored under a key. */
 export type KeyvData<T> = T | { value?: T; expires?: number | undefined } | undefined;
@@ -87,12 +93,13 @@ const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl }');
  * of Keyv 5.
  *
  * @example
- * const cache = new Keyv(new KeyvStore(store), { namespace: 'pages' });
+ * const cache = new Keyv(new KeyvStore(store, { timeoutMs: 1_000 }), { namespace: 'pages' });
  */
 export class KeyvStore extends EventEmitter {
   /** Keyv 4 and 5 offer `iterator()` only if this names a database that they know. */
   declare readonly opts: object;
   readonly #opening: Promise<OpenedStore>;
+  readonly #limit: CallLimit;
   #namespace: string | undefined;
   #places = placesOfKeyv5('');
   #isKeyv6 = false;
@@ -102,11 +109,10 @@ export class KeyvStore extends EventEmitter {
   #listeners = 0;
 
   /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
-  constructor(store: Store | PromiseLike<Store>) {
+  constructor(store: Store | PromiseLike<Store>, options?: TimeoutOptions) {
     super();
     checkFramework('keyv');
-    // biome-ignore lint/complexity/noArguments: the public signature has only the store.
-    refuseExtra(arguments[1], 'only a store; give namespace and ttl to Keyv');
+    this.#limit = new CallLimit(timeoutOf(options));
     this.#opening = whenOpen(store);
     const opts = { dialect: 'sqlite' };
     Object.defineProperty(this, 'opts', {
@@ -191,14 +197,16 @@ export class KeyvStore extends EventEmitter {
   /** Reads any number of keys. Resolves to their values, in the order of the keys. */
   async getMany<T>(keys: string[]): Promise<KeyvData<T | undefined>[]> {
     const lists = storeKeysOf(keys, this.#places);
-    const { store, codec } = await this.#opening;
-    const storeKeys = lists.flat().map(({ key }) => key);
-    const values = (await readMany(store, storeKeys)).values();
-    return lists.map((list) => {
-      const found = list.map(({ place, key }) => {
-        return unpack(place, { key, value: values.next().value }, codec);
+    return await this.#limit.run(async (call) => {
+      const { store, codec } = boundTo(call, await this.#opening);
+      const storeKeys = lists.flat().map(({ key }) => key);
+      const values = (await readMany(store, storeKeys)).values();
+      return lists.map((list) => {
+        const found = list.map(({ place, key }) => {
+          return unpack(place, { key, value: values.next().value }, codec);
+        });
+        return found.find(Boolean)?.value as KeyvData<T>;
       });
-      return found.find(Boolean)?.value as KeyvData<T>;
     });
   }
 
@@ -221,7 +229,7 @@ export class KeyvStore extends EventEmitter {
     // A program may still pass a TTL beside Keyv 6. No TTL is half as long as the time since 1970.
     const isTime = this.#isKeyv6 && typeof ttl === 'number' && ttl > calendarMs() / 2;
     const write = isTime ? { key, value, expires: ttl } : { key, value, ttl };
-    await this.#write(this.#places, checkWrite(write));
+    await this.#limit.run((call) => this.#write(call, this.#places, checkWrite(write)));
     return this.#isKeyv6 || undefined;
   }
 
@@ -231,19 +239,22 @@ export class KeyvStore extends EventEmitter {
     const places = this.#places;
     const list = checkOption(listOfWrites, 'entries', writes).map(checkWrite);
     const last = new Map(list.map((write) => [write.key, write]));
-    await inGroups([...last.values()], (write) => this.#write(places, write));
+    await this.#limit.run((call) =>
+      inGroups([...last.values()], (write) => this.#write(call, places, write)),
+    );
     return list.map(() => true);
   }
 
   /** Deletes a key. Resolves to whether it existed. */
   async delete(key: string): Promise<boolean> {
-    return (await this.#delete(this.#places, [key])).every(Boolean);
+    const existed = await this.#limit.run((call) => this.#delete(call, this.#places, [key]));
+    return existed.every(Boolean);
   }
 
   /** Deletes keys, each by itself. Resolves to whether all existed; for Keyv 6, to a list. */
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async deleteMany(keys: string[]): Promise<any> {
-    const existed = await this.#delete(this.#places, keys);
+    const existed = await this.#limit.run((call) => this.#delete(call, this.#places, keys));
     return this.#isKeyv6 ? existed : existed.every(Boolean);
   }
 
@@ -254,25 +265,31 @@ export class KeyvStore extends EventEmitter {
   async clear(): Promise<void> {
     const { own, earlier, shared } = this.#places;
     if (shared) throw sharedAdapter();
-    const { store, codec } = await this.#opening;
-    for (const place of [own, ...earlier]) {
-      await store.delete({ prefix: place.prefix + place.keyPrefix });
-      if (place.keyPrefix === '') continue;
-      for await (const entry of store.entries({ prefix: `${place.prefix}#` })) {
-        if (unpack(place, entry, codec)) await store.delete(entry.key);
+    await this.#limit.run(async (call) => {
+      const { store, codec } = boundTo(call, await this.#opening);
+      for (const place of [own, ...earlier]) {
+        await store.delete({ prefix: place.prefix + place.keyPrefix });
+        if (place.keyPrefix === '') continue;
+        for await (const entry of store.entries({ prefix: `${place.prefix}#` })) {
+          if (unpack(place, entry, codec)) await store.delete(entry.key);
+        }
       }
-    }
+    });
   }
 
   /** Yields the keys of this namespace with their values, as they were at one moment. */
   async *iterator<T>(): AsyncGenerator<[string, Awaited<T>], void> {
+    yield* this.#limit.steps(this.#entries<T>());
+  }
+
+  async *#entries<T>(): AsyncGenerator<[string, Awaited<T>], void> {
     const { own, earlier } = this.#places;
     const places = [...earlier, own];
     const { store, codec } = await this.#opening;
     const earlierKeys = new Set<string>();
     for (const prefix of new Set(places.map((place) => place.prefix))) {
       const here = places.filter((place) => place.prefix === prefix);
-      for await (const entry of store.entries({ prefix })) {
+      for await (const entry of this.#limit.forScans(store).entries({ prefix })) {
         const found = here.map((place) => unpack(place, entry, codec)).find(Boolean);
         if (found === undefined || earlierKeys.has(found.key)) continue;
         if (prefix !== own.prefix) earlierKeys.add(found.key);
@@ -281,12 +298,12 @@ export class KeyvStore extends EventEmitter {
     }
   }
 
-  async #write(places: Places, { key, value, ttl, expires }: KeyvWrite): Promise<void> {
+  async #write(call: Call, places: Places, { key, value, ttl, expires }: KeyvWrite): Promise<void> {
     const ttlMs = ttl ?? (expires == null ? 0 : expires - calendarMs() || -1);
-    if (ttlMs < 0) return void (await this.#delete(places, [key]));
+    if (ttlMs < 0) return void (await this.#delete(call, places, [key]));
     const { own, earlier } = placesOfKey(places, key);
     const storeKey = keyIn(own, key);
-    const { store, codec, valueBytesMax } = await this.#opening;
+    const { store, codec, valueBytesMax } = boundTo(call, await this.#opening);
     const json = isHashed(storeKey.slice(own.prefix.length)) ? { key, value } : value;
     const stored = jsonToValue(json, codec, valueBytesMax);
     const expiry = ttlMs === 0 ? undefined : expiryAfter(ttlMs);
@@ -297,15 +314,23 @@ export class KeyvStore extends EventEmitter {
   }
 
   /** Resolves to whether each key existed. */
-  async #delete(places: Places, keys: string[]): Promise<boolean[]> {
+  async #delete(call: Call, places: Places, keys: string[]): Promise<boolean[]> {
     const lists = storeKeysOf(keys, places).map((list) => list.map(({ key }) => key));
-    const { store } = await this.#opening;
+    const { store } = boundTo(call, await this.#opening);
     const existed = new Set<string>();
     await inGroups([...new Set(lists.flat())], async (key) => {
       if ((await store.delete(key)).existed) existed.add(key);
     });
     return lists.map((storeKeys) => storeKeys.some((key) => existed.has(key)));
   }
+}
+
+/** An index, as `map` adds it, is no option. */
+function timeoutOf(options: unknown): number | undefined {
+  const hasTimeout = typeof options === 'object' && options !== null && 'timeoutMs' in options;
+  const { timeoutMs, ...others } = hasTimeout ? options : { timeoutMs: undefined };
+  refuseExtra(hasTimeout ? others : options, 'only timeoutMs; give namespace and ttl to Keyv');
+  return checkOption(callTimeout, 'timeoutMs', timeoutMs);
 }
 
 function checkWrite(write: KeyvWrite): KeyvWrite {

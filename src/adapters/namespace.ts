@@ -8,6 +8,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import type { Call } from '../api/bounds/bounded-call.js';
 import type { CodecName } from '../api/codec.js';
 import type { Key, ReadOptions, SetOptions, Store, Value } from '../api/store.js';
 import { type SizeLimits, sizeLimitsOf } from '../api/write-limits.js';
@@ -86,6 +87,11 @@ export function whenOpen(given: Store | PromiseLike<Store>): Promise<OpenedStore
   });
   opening.catch(() => undefined);
   return opening;
+}
+
+/** The store as one call must use it. */
+export function boundTo(call: Call, opened: OpenedStore): OpenedStore {
+  return call.signal ? { ...opened, store: call.bind(opened.store) } : opened;
 }
 
 /**

@@ -1,9 +1,19 @@
 /** The options of the adapters. They are here so that reading them loads no framework. */
+import { callTimeout } from '../api/bounds/call-limit.js';
 import { flag, type OptionTable, whole } from '../options/options.js';
 import { namespaceOption } from './namespace.js';
 
+/** How long the calls of an adapter may take. */
+export interface TimeoutOptions {
+  /**
+   * A call rejects with `RAFT_TIMEOUT` after this time, whatever it has waited for. Without it, only
+   * the store limits its requests, and with `retry` it does not.
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
 /** Which keys of the store an adapter uses. */
-export interface AdapterOptions {
+export interface AdapterOptions extends TimeoutOptions {
   /** Adapters of one kind share their data if they have the same namespace. */
   readonly namespace?: string;
 }
@@ -23,7 +33,12 @@ export interface LevelOptions extends AdapterOptions {
   readonly splitBatches?: boolean;
 }
 
-export const adapterOptions: OptionTable<Required<AdapterOptions>> = { namespace: namespaceOption };
+export const timeoutOptions: OptionTable<Required<TimeoutOptions>> = { timeoutMs: callTimeout };
+
+export const adapterOptions: OptionTable<Required<AdapterOptions>> = {
+  namespace: namespaceOption,
+  ...timeoutOptions,
+};
 
 export const sessionStoreOptions: OptionTable<Required<SessionStoreOptions>> = {
   ...adapterOptions,

@@ -1,5 +1,7 @@
 /** The sessions of one namespace. The stores for Express and for Fastify share them. */
 
+import type { Call } from '../api/bounds/bounded-call.js';
+import { CallLimit } from '../api/bounds/call-limit.js';
 import type { CodecName } from '../api/codec.js';
 import type { Store, Transaction } from '../api/store.js';
 import { sizeLimitsOf } from '../api/write-limits.js';
@@ -7,6 +9,7 @@ import { checkOptions, invalidValue } from '../options/options.js';
 import { calendarMs } from '../time/clock.js';
 import { KeyQueues } from './key-queues.js';
 import {
+  boundTo,
   expiryAfter,
   jsonCopyOf,
   jsonToValue,
@@ -45,14 +48,17 @@ export class Sessions<S extends Session> {
   readonly #ttlMs: number;
   #valueBytesMax: number;
   /** A `save` that nobody waits for must not overtake a `destroy`, nor be missed by a `get`. */
-  readonly #writes = new KeyQueues();
+  readonly #writes: KeyQueues;
+  readonly #limit: CallLimit;
   /** By the session, and by its cookie, which a shallow copy of the session shares. */
   readonly #seen = new WeakMap<object, Seen>();
 
   constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions) {
-    const { namespace, ttlMs } = checkOptions(sessionStoreOptions, options);
+    const { namespace, ttlMs, timeoutMs } = checkOptions(sessionStoreOptions, options);
     this.#prefix = prefixOf('express-session', namespace);
     this.#ttlMs = ttlMs;
+    this.#limit = new CallLimit(timeoutMs);
+    this.#writes = new KeyQueues({ settles: timeoutMs !== undefined });
     this.#opening = whenOpen(store);
     // A session is copied within its call, which may come before the store is open.
     this.#valueBytesMax = sizeLimitsOf(store).valueBytesMax;
@@ -64,13 +70,15 @@ export class Sessions<S extends Session> {
     );
   }
 
-  async get(id: string): Promise<S | null> {
-    await this.#writes.drained(id);
-    const { store, codec } = await this.#opening;
-    const record = valueToJson<SessionRecord>(await store.get(this.#keyOf(id)), codec);
-    if (!isAlive(record)) return null;
-    this.#remember(record.session, seenOf(record));
-    return record.session as S;
+  get(id: string): Promise<S | null> {
+    return this.#limit.run(async (call) => {
+      await this.#writes.drained(id);
+      const { store, codec } = boundTo(call, await this.#opening);
+      const record = valueToJson<SessionRecord>(await store.get(this.#keyOf(id)), codec);
+      if (!isAlive(record)) return null;
+      this.#remember(record.session, seenOf(record));
+      return record.session as S;
+    });
   }
 
   async set(id: string, session: S): Promise<void> {
@@ -87,37 +95,47 @@ export class Sessions<S extends Session> {
     const record = this.#recordOf(id, session);
     const { expiresAt } = record;
     const { cookie } = record.session as Required<Session>;
-    await this.#writes.drained(id);
-    const seen = this.#lastSeen(id, session);
-    const { store, codec } = await this.#opening;
-    await store.transaction(async (tx) => {
-      const stored = valueToJson<SessionRecord>(await tx.get(key), codec);
-      if (!isAlive(stored) || stored.expiresAt === expiresAt) return;
-      if (seen !== undefined && isOvertaken(record, { seen, stored })) return;
-      write(tx, key, { id, expiresAt, session: { ...stored.session, cookie } }, codec);
+    await this.#limit.run(async (call) => {
+      await this.#writes.drained(id);
+      const seen = this.#lastSeen(id, session);
+      const { store, codec } = boundTo(call, await this.#opening);
+      await store.transaction(async (tx) => {
+        const stored = valueToJson<SessionRecord>(await tx.get(key), codec);
+        if (!isAlive(stored) || stored.expiresAt === expiresAt) return;
+        if (seen !== undefined && isOvertaken(record, { seen, stored })) return;
+        write(tx, key, { id, expiresAt, session: { ...stored.session, cookie } }, codec);
+      });
     });
   }
 
   async destroy(id: string): Promise<void> {
     const key = this.#keyOf(id);
-    await this.#writes.add(id, async () => await (await this.#opening).store.delete(key));
+    await this.#inOrder(id, ({ store }) => store.delete(key));
   }
 
-  async all(): Promise<(S & { id: string })[]> {
-    const sessions = [];
-    for await (const { id, session } of this.#records()) sessions.push({ ...(session as S), id });
-    return sessions;
+  all(): Promise<(S & { id: string })[]> {
+    return this.#limit.run(async (call) => {
+      const sessions = [];
+      for await (const { id, session } of this.#records(call)) {
+        sessions.push({ ...(session as S), id });
+      }
+      return sessions;
+    });
   }
 
-  async length(): Promise<number> {
-    let count = 0;
-    for await (const _ of this.#records()) count += 1;
-    return count;
+  length(): Promise<number> {
+    return this.#limit.run(async (call) => {
+      let count = 0;
+      for await (const _ of this.#records(call)) count += 1;
+      return count;
+    });
   }
 
-  async clear(): Promise<void> {
-    await this.#writes.allDrained();
-    await (await this.#opening).store.delete({ prefix: this.#prefix });
+  clear(): Promise<void> {
+    return this.#limit.run(async (call) => {
+      await this.#writes.allDrained();
+      await boundTo(call, await this.#opening).store.delete({ prefix: this.#prefix });
+    });
   }
 
   /** Notes that a framework has made `copy` of what `get` gave it, unless `copy` is known. */
@@ -130,9 +148,8 @@ export class Sessions<S extends Session> {
   async #save(id: string, session: S, generation: string | undefined): Promise<boolean> {
     const key = this.#keyOf(id);
     const record = this.#recordOf(id, session);
-    return await this.#writes.add(id, async () => {
+    return await this.#inOrder(id, async ({ store, codec }) => {
       const seen = this.#lastSeen(id, session);
-      const { store, codec } = await this.#opening;
       const isSaved = await store.transaction(async (tx) => {
         let next = record;
         if (seen !== undefined || generation !== undefined) {
@@ -148,6 +165,13 @@ export class Sessions<S extends Session> {
       if (seen !== undefined || isOfRequest(session)) this.#remember(session, seenOf(record));
       return isSaved;
     });
+  }
+
+  /** A call that times out while it waits keeps its place. In its turn, its store refuses it. */
+  #inOrder<T>(id: string, write: (opened: OpenedStore) => Promise<T>): Promise<T> {
+    return this.#limit.run((call) =>
+      this.#writes.add(id, async () => await write(boundTo(call, await this.#opening))),
+    );
   }
 
   #remember(session: Session, seen: Seen): void {
@@ -176,8 +200,8 @@ export class Sessions<S extends Session> {
     return { id, expiresAt: Number.isNaN(end) ? calendarMs() + this.#ttlMs : end, session };
   }
 
-  async *#records(): AsyncGenerator<SessionRecord> {
-    const { store, codec } = await this.#opening;
+  async *#records(call: Call): AsyncGenerator<SessionRecord> {
+    const { store, codec } = boundTo(call, await this.#opening);
     for await (const { value } of store.entries({ prefix: this.#prefix })) {
       const record = valueToJson<SessionRecord>(value, codec);
       if (isAlive(record)) yield record;

@@ -5,7 +5,7 @@
  *                        ^                               │
  *                        └── with the current values ────┘
  */
-import { RaftError, type Settled } from '../errors.js';
+import { RaftError } from '../errors.js';
 import { callback, checkOption, invalidOption } from '../options/options.js';
 import { CallDeadline } from '../time/call-deadline.js';
 import type { Clock } from '../time/clock.js';
@@ -21,7 +21,7 @@ import type { TimeLimits } from './time-limits.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
 import { type Known, lookAt, type RunEngine, TransactionRun, tooMany } from './transaction-run.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
-import { failureOf, outcomeSaidBy } from './write-outcome.js';
+import { failureOf, outcomeSaidBy, settledBy } from './write-outcome.js';
 import { OnceUse } from './writes/once.js';
 
 /** What a transaction needs of its store. */
@@ -147,7 +147,7 @@ class Runs<T> {
       return outcomeSaidBy(reason) === undefined ? reason : failureOf(reason, 'rejected');
     }
     if (reason === this.#writeError) return reason;
-    return failureOf(reason, 'unknown', () => settled(write));
+    return failureOf(reason, 'unknown', () => settledBy(write));
   }
 
   end(): void {
@@ -325,15 +325,4 @@ function late({ runs, isCommitting }: Progress, { timeoutMs }: CheckedCall): Raf
   return new RaftError('RAFT_TIMEOUT', message, {
     details: { outcome: 'rejected', timeoutMs, runs },
   });
-}
-
-/** A commit that is still under way tells what happened. */
-async function settled(request: Promise<CommitResult>): Promise<Settled> {
-  try {
-    const { succeeded, revision } = await request;
-    return { done: succeeded, revision: succeeded ? revision : undefined };
-  } catch (error) {
-    if (error instanceof RaftError) return await error.settle();
-    throw error;
-  }
 }

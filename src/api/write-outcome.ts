@@ -70,3 +70,16 @@ export function failureOf(
 export function outcomeSaidBy(reason: unknown): unknown {
   return (reason as Partial<RaftError> | null | undefined)?.details?.outcome;
 }
+
+/** A commit that is still under way tells what happened. */
+export async function settledBy(
+  commit: Promise<{ readonly succeeded: boolean; readonly revision: number }>,
+): Promise<Settled> {
+  try {
+    const { succeeded, revision } = await commit;
+    return { done: succeeded, revision: succeeded ? revision : undefined };
+  } catch (error) {
+    if (error instanceof RaftError) return await error.settle();
+    throw error;
+  }
+}

@@ -1,9 +1,12 @@
 /** Adds jobs: within a transaction, or in commits that the calls of one moment share. */
 
 import type { BalsaTransaction } from '../api/balsa-store.js';
-import { failureOf } from '../api/write-outcome.js';
+import type { Call } from '../api/bounds/bounded-call.js';
+import type { AtomicResult } from '../api/store.js';
+import { failureOf, settledBy } from '../api/write-outcome.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { invalidOption } from '../options/options.js';
+import { onAbort } from '../time/call-deadline.js';
 import { newToken } from './ambient.js';
 import { JobWriter, Room } from './changes.js';
 import { generatedId, pathsOf, rankOf } from './keys.js';
@@ -25,7 +28,10 @@ interface Part {
   readonly bytes: number;
 }
 
-interface Call extends Part {
+/** A part that waits for its commit. */
+interface Pending extends Part {
+  /** Of its call. It never reaches the store, because other calls share the commit. */
+  readonly signal: AbortSignal | undefined;
   readonly resolve: (results: AddResult[]) => void;
   readonly reject: (reason: unknown) => void;
 }
@@ -42,7 +48,9 @@ export class Adder {
   readonly #ledger: Ledger;
   readonly #token = newToken();
   #serial = 0;
-  #calls: Call[] = [];
+  readonly #waiting = new Set<Pending>();
+  /** The commit that is under way. */
+  #committing: Promise<AtomicResult> | undefined;
   #waitingBytes = 0;
   #isSending = false;
   #lastRead: Promise<unknown> = Promise.resolve();
@@ -53,20 +61,29 @@ export class Adder {
   }
 
   /** Only a single job may have an id. */
-  async add(jobs: readonly NewJob[], tx: BalsaTransaction | undefined): Promise<AddResult[]> {
+  async add(
+    jobs: readonly NewJob[],
+    tx: BalsaTransaction | undefined,
+    call: Call,
+  ): Promise<AddResult[]> {
     const id = jobs[0]?.fields.id;
     if (tx) this.#checkOwn(tx);
     // A job with a generated id may have no key `id/ID`.
     const found =
-      id !== undefined && pathsOf(id).length > 0 ? await this.#ledger.find(id) : undefined;
+      id !== undefined && pathsOf(id).length > 0
+        ? await this.#ledger.boundTo(call).find(id)
+        : undefined;
     // Within its own `finish`, it is gone.
     if (found && found.record.id === undefined) {
       const isGone = tx && (await tx.get(found.key)) === undefined && found.state === 'active';
       if (!isGone) return [{ id: found.id, added: false }];
     }
-    if (tx) return await this.#addWithin(tx, jobs);
+    if (tx) return await this.#addWithin(tx, jobs, call.signal);
+    call.signal?.throwIfAborted();
     if (this.#waitingBytes > waitingBytesMax) throw overloaded();
-    const parts = Array.from(this.#partsOf(jobs), (part) => this.#send(part));
+    const parts = Array.from(this.#partsOf(jobs), (part) =>
+      call.track(this.#send(part, call.signal)),
+    );
     // Without an `await`, a burst of calls keeps no frames alive.
     return jobs.length === 1 ? (parts[0] as Promise<AddResult[]>) : joined(parts);
   }
@@ -89,12 +106,19 @@ export class Adder {
   }
 
   /** The position is read outside of the transaction, so two that add jobs do not conflict. */
-  async #addWithin(tx: BalsaTransaction, jobs: readonly NewJob[]): Promise<AddResult[]> {
+  async #addWithin(
+    tx: BalsaTransaction,
+    jobs: readonly NewJob[],
+    signal: AbortSignal | undefined,
+  ): Promise<AddResult[]> {
     const id = jobs[0]?.fields.id;
     const position = await this.#position();
+    // The caller has heard that nothing was added, and may go on with its transaction.
+    signal?.throwIfAborted();
     if (id !== undefined) {
       const key = `${this.#ledger.prefix}id/${id}`;
       const exists = (await tx.get(key)) !== undefined;
+      signal?.throwIfAborted();
       // Another call in the same transaction may have taken the id during that read.
       const taken = takenIn.get(tx) ?? new Set();
       if (exists || taken.has(key)) return [{ id, added: false }];
@@ -132,19 +156,37 @@ export class Adder {
     }
   }
 
-  #send({ jobs, operations, bytes }: Part): Promise<AddResult[]> {
+  #send({ jobs, operations, bytes }: Part, signal: AbortSignal | undefined): Promise<AddResult[]> {
     this.#waitingBytes += bytes + callBytes;
-    return new Promise((resolve, reject) => {
-      this.#calls.push({ jobs, operations, bytes, resolve, reject });
+    let listener: Disposable | undefined;
+    const sent = new Promise<AddResult[]>((resolve, reject) => {
+      const part = { jobs, operations, bytes, signal, resolve, reject };
+      this.#waiting.add(part);
+      listener = signal && onAbort(signal, () => this.#giveUp(part, signal.reason));
       if (!this.#isSending) void this.#sendAll();
     });
+    return signal ? sent.finally(() => listener?.[Symbol.dispose]()) : sent;
+  }
+
+  /** A part that waits is never sent. The commit of any other goes on, and stays ahead of the rest. */
+  #giveUp(part: Pending, reason: unknown): void {
+    const commit = this.#committing;
+    if (this.#leave(part) || commit === undefined) part.reject(failureOf(reason, 'rejected'));
+    else part.reject(failureOf(reason, 'unknown', () => settledBy(commit)));
+  }
+
+  /** Returns whether the part was waiting. */
+  #leave(part: Pending): boolean {
+    const wasWaiting = this.#waiting.delete(part);
+    if (wasWaiting) this.#waitingBytes -= part.bytes + callBytes;
+    return wasWaiting;
   }
 
   /** One commit at a time keeps the order of the calls on every engine. */
   async #sendAll(): Promise<void> {
     this.#isSending = true;
-    while (this.#calls.length > 0) {
-      let calls: Call[] = [];
+    while (this.#waiting.size > 0) {
+      let calls: Pending[] = [];
       try {
         const position = await this.#position();
         calls = this.#takeCalls();
@@ -153,24 +195,31 @@ export class Adder {
         for (const { reject } of calls) reject(error);
         // Each would wait for the same timeout, or overtake a write that may still be done.
         const refusal = failureOf(error, 'rejected');
-        for (const { reject } of this.#calls.splice(0)) reject(refusal);
+        for (const { reject } of this.#waiting) reject(refusal);
+        this.#waiting.clear();
         this.#waitingBytes = 0;
       }
+      this.#committing = undefined;
     }
     this.#isSending = false;
   }
 
   /** As many as fit into a commit. */
-  #takeCalls(): Call[] {
+  #takeCalls(): Pending[] {
     const room = new Room(this.#ledger);
-    const end = this.#calls.findIndex(({ operations, bytes }) => !room.take(operations, bytes));
-    const calls = this.#calls.splice(0, end < 0 ? this.#calls.length : end);
-    for (const { bytes } of calls) this.#waitingBytes -= bytes + callBytes;
+    const calls: Pending[] = [];
+    for (const part of this.#waiting) {
+      if (!room.take(part.operations, part.bytes)) break;
+      this.#leave(part);
+      calls.push(part);
+    }
     return calls;
   }
 
   /** Resolves to the calls that have to be sent again, because the id of another one was taken. */
-  async #commit(calls: readonly Call[], position: number): Promise<Call[]> {
+  async #commit(parts: readonly Pending[], position: number): Promise<Pending[]> {
+    const calls = parts.filter(({ signal }) => !signal?.aborted);
+    if (calls.length === 0) return [];
     const { store, prefix } = this.#ledger;
     const write = store.atomic();
     const writer = new JobWriter(this.#ledger, write);
@@ -185,7 +234,8 @@ export class Adder {
       return jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
     });
     writer.count();
-    const { succeeded, entries = [] } = await write.commit();
+    this.#committing = write.commit();
+    const { succeeded, entries = [] } = await this.#committing;
     const taken = new Set([...ids].filter((_, at) => entries[at] !== undefined));
     return calls.filter(({ jobs, resolve }, at) => {
       const id = jobs[0]?.fields.id;

@@ -3,14 +3,15 @@
  * works embedded, shared, on etcd and in `simulate`.
  */
 import type { BalsaStore } from '../api/balsa-store.js';
+import { CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
 import { type StoreTraits, traitsOf } from '../api/write-limits.js';
 import { checkOption, checkOptions, invalidValue } from '../options/options.js';
 import { Ledger } from './ledger.js';
 import { metricsOf, namesIn, prometheusOf } from './metrics.js';
-import { nameOption, queueOptions } from './options.js';
+import { boundsOf, nameOption, queueOptions } from './options.js';
 import { StoreQueue } from './queue.js';
-import type { Queue, QueueOptions } from './types.js';
+import type { Queue, QueueCallOptions, QueueOptions } from './types.js';
 
 export type * from './types.js';
 
@@ -34,19 +35,31 @@ export function openQueue<T = Value>(
 }
 
 /** The names of the queues that have had a job, a schedule or a worker since their last `clear`. */
-export async function listQueues(store: BalsaStore): Promise<string[]> {
+export function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]>;
+/** The same as a callback, as in `stores.map(listQueues)`. */
+export function listQueues(store: BalsaStore): Promise<string[]>;
+export async function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]> {
   checkStore(store);
-  return await namesIn(store);
+  return await new CallLimit(undefined).run((call) => namesIn(call.bind(store)), boundsOf(options));
 }
 
 /** The metrics of all queues as text for Prometheus. Append it to that of the store. */
-export async function queuePrometheus(store: BalsaStore): Promise<string> {
+export function queuePrometheus(store: BalsaStore, options?: QueueCallOptions): Promise<string>;
+/** The same as a callback, as in `stores.map(queuePrometheus)`. */
+export function queuePrometheus(store: BalsaStore): Promise<string>;
+export async function queuePrometheus(
+  store: BalsaStore,
+  options?: QueueCallOptions,
+): Promise<string> {
   const traits = checkStore(store);
-  const queues = [];
-  for (const name of await namesIn(store)) {
-    queues.push({ name, ...(await metricsOf(new Ledger(store, name, traits))) });
-  }
-  return prometheusOf(queues);
+  return await new CallLimit(undefined).run(async (call) => {
+    const bound = call.bind(store);
+    const queues = [];
+    for (const name of await namesIn(bound)) {
+      queues.push({ name, ...(await metricsOf(new Ledger(bound, name, traits))) });
+    }
+    return prometheusOf(queues);
+  }, boundsOf(options));
 }
 
 function checkStore(store: BalsaStore): StoreTraits {

@@ -1,6 +1,7 @@
 /** Reads the keys of one queue. `changes.ts` writes them. */
 
 import type { BalsaStore } from '../api/balsa-store.js';
+import type { Call } from '../api/bounds/bounded-call.js';
 import type { StoreEntry } from '../api/store.js';
 import type { StoreTraits } from '../api/write-limits.js';
 import { random } from './ambient.js';
@@ -41,13 +42,19 @@ export class Ledger {
   /** Which of the counters of a state this handle writes. */
   readonly shard: number;
 
-  constructor(store: BalsaStore, name: string, traits: StoreTraits) {
+  /** With `origin`, it is another view of that one. */
+  constructor(store: BalsaStore, name: string, traits: StoreTraits, origin?: Ledger) {
     this.name = name;
     this.store = store;
     this.traits = traits;
-    this.records = new Records(traits);
+    this.records = origin?.records ?? new Records(traits);
     this.prefix = prefixOf(name);
-    this.shard = traits.isEtcd ? Math.floor(random() * etcdShards) : 0;
+    this.shard = origin?.shard ?? (traits.isEtcd ? Math.floor(random() * etcdShards) : 0);
+  }
+
+  /** The same queue, as one call must use it. */
+  boundTo(call: Call): Ledger {
+    return call.signal ? new Ledger(call.bind(this.store), this.name, this.traits, this) : this;
   }
 
   pathOf(key: string): string {

@@ -1,8 +1,11 @@
 /** The options and arguments of a queue. */
 import type { BalsaTransaction } from '../api/balsa-store.js';
+import { type Bounds, callTimeout } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
 import {
   abortSignal,
+  checkOption,
+  group,
   type Option,
   type OptionTable,
   oneOf,
@@ -20,12 +23,17 @@ export interface CheckedJob {
   readonly timeoutMs: number | undefined;
 }
 
-export interface CheckedAddMany extends CheckedJob {
+export interface CheckedAddCall {
+  readonly callTimeoutMs: number | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface CheckedAddMany extends CheckedJob, CheckedAddCall {
   readonly tx: BalsaTransaction | undefined;
   readonly delayMs: number;
 }
 
-export interface CheckedSchedule extends CheckedJob {
+export interface CheckedSchedule extends CheckedJob, CheckedAddCall {
   readonly timeZone: string;
   readonly data: Value;
 }
@@ -67,6 +75,24 @@ const transaction: Option<BalsaTransaction> = {
 
 export const queueOptions: OptionTable<Required<QueueOptions>> = {
   failedMax: whole({ min: 0, default: 10_000 }),
+  callTimeoutMs: callTimeout,
+};
+
+export const callOptions: OptionTable<Required<Bounds>> = {
+  timeoutMs: callTimeout,
+  signal: optional(abortSignal),
+};
+
+const anyCall = group(callOptions);
+
+/** The options of a call that has no others. An index, as `map` adds it, is none. */
+export function boundsOf(options: unknown): Bounds {
+  return typeof options === 'object' && options !== null ? checkOption(anyCall, '', options) : {};
+}
+
+export const addCallOptions: OptionTable<CheckedAddCall> = {
+  callTimeoutMs: callTimeout,
+  signal: optional(abortSignal),
 };
 
 export const jobOptions: OptionTable<CheckedJob> = {
@@ -81,6 +107,7 @@ export const addManyOptions: OptionTable<CheckedAddMany> = {
   tx: optional(transaction),
   delayMs: whole({ min: 0, max: centuryMs, default: 0 }),
   ...jobOptions,
+  ...addCallOptions,
 };
 
 export const addOptions: OptionTable<CheckedAddMany & { readonly id: string | undefined }> = {
@@ -92,6 +119,7 @@ export const scheduleOptions: OptionTable<CheckedSchedule> = {
   timeZone: timeZoneOption,
   data: optional({ expected: 'a value', accept: (data) => data }),
   ...jobOptions,
+  ...addCallOptions,
 };
 
 export const workOptions: OptionTable<CheckedWork> = {
@@ -102,15 +130,15 @@ export const workOptions: OptionTable<CheckedWork> = {
   },
 };
 
-export const pageOptions: OptionTable<{ limit: number; after: string | undefined }> = {
+export const pageOptions: OptionTable<
+  { limit: number; after: string | undefined } & Required<Bounds>
+> = {
   limit: whole({ min: 1, max: 1_000, default: 100 }),
   after: optional(text('the `next` of a page')),
+  ...callOptions,
 };
 
-export const removeOptions: OptionTable<{ state: JobState | undefined }> = {
+export const removeOptions: OptionTable<{ state: JobState | undefined } & Required<Bounds>> = {
   state: optional(stateOption),
-};
-
-export const closeOptions: OptionTable<{ signal: AbortSignal | undefined }> = {
-  signal: optional(abortSignal),
+  ...callOptions,
 };

@@ -6,6 +6,27 @@ import type { Value } from '../api/store.js';
 export interface QueueOptions {
   /** How many failed jobs are kept. The workers remove the oldest ones beyond that. */
   readonly failedMax?: number;
+  /**
+   * The timeout of each call of the queue, and of `job.finish`, that states none. Without it, only
+   * the store limits its requests, and with `retry` it does not.
+   */
+  readonly callTimeoutMs?: number | undefined;
+}
+
+/** How long a call of a queue may take. */
+export interface QueueCallOptions {
+  /** The whole call rejects with `RAFT_TIMEOUT` after this time. It replaces `callTimeoutMs`. */
+  readonly timeoutMs?: number | undefined;
+  /** Aborts the call, which then rejects with the reason of the signal. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The same for `add`, `addMany` and `schedule`. Their `timeoutMs` is that of the job's handler. */
+export interface AddCallOptions {
+  /** The whole call rejects with `RAFT_TIMEOUT` after this time. It replaces that of the queue. */
+  readonly callTimeoutMs?: number | undefined;
+  /** Aborts the call, which then rejects with the reason of the signal. It never aborts a job. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** How a job is run. */
@@ -21,7 +42,7 @@ export interface JobOptions {
 }
 
 /** The options of `addMany`. They apply to each job. */
-export interface AddManyOptions extends JobOptions {
+export interface AddManyOptions extends JobOptions, AddCallOptions {
   /** A running transaction of the queue's store. The job exists if and when that commits. */
   readonly tx?: BalsaTransaction<never>;
   /** The job is due after this time. */
@@ -51,7 +72,7 @@ export interface WorkOptions {
 }
 
 /** The options of `schedule`, and of the jobs that it adds. */
-export interface ScheduleOptions<T = Value> extends JobOptions {
+export interface ScheduleOptions<T = Value> extends JobOptions, AddCallOptions {
   /** An IANA time zone, such as `Europe/Berlin`. */
   readonly timeZone?: string;
   /** The data of each job. Without it, `job.data` is `undefined`. */
@@ -59,7 +80,7 @@ export interface ScheduleOptions<T = Value> extends JobOptions {
 }
 
 /** Which page of jobs to read. */
-export interface PageOptions {
+export interface PageOptions extends QueueCallOptions {
   /** The page size. */
   readonly limit?: number;
   /** The cursor: `next` of the previous page. */
@@ -67,7 +88,7 @@ export interface PageOptions {
 }
 
 /** The options of `remove`. */
-export interface RemoveOptions {
+export interface RemoveOptions extends QueueCallOptions {
   /** Removes the job only if it is still in this state. */
   readonly state?: JobState;
 }
@@ -76,6 +97,8 @@ export interface RemoveOptions {
 export interface CloseOptions {
   /** Ends the wait: the running jobs are aborted, and their attempts count as failed. */
   readonly signal?: AbortSignal;
+  /** Ends the wait after this time, as the signal does. */
+  readonly timeoutMs?: number;
 }
 
 /** One attempt at a job, as its handler sees it. */
@@ -99,7 +122,10 @@ export interface Job<T = Value> {
    * commits at most once, in all attempts together. Rejects with the reason of `signal` if the
    * worker no longer has the job.
    */
-  finish<R, V = Value>(code: (tx: BalsaTransaction<V>) => Promise<R> | R): Promise<R>;
+  finish<R, V = Value>(
+    code: (tx: BalsaTransaction<V>) => Promise<R> | R,
+    options?: QueueCallOptions,
+  ): Promise<R>;
 }
 
 /** Works on a job. If it returns, the job is completed. If it throws, the attempt has failed. */
@@ -130,8 +156,8 @@ export interface Worker<T = Value> extends AsyncDisposable {
     listener: (...args: WorkerEvents<T>[E]) => void,
   ): this;
   /**
-   * Starts no more jobs, and waits for those that run. It also resolves if the signal ends that
-   * wait. Closing twice is allowed.
+   * Starts no more jobs, and waits for those that run. It also resolves if the signal or the
+   * timeout ends that wait. Closing twice is allowed.
    */
   close(options?: CloseOptions): Promise<void>;
 }
@@ -239,18 +265,21 @@ export interface Queue<T = Value> {
   schedule(name: string, cron: string, options?: ScheduleOptions<T>): Promise<void>;
 
   /** Deletes a schedule, but not the jobs that it has added. Resolves to false if there is none. */
+  unschedule(name: string, options?: QueueCallOptions): Promise<boolean>;
+  // With such a second signature, a method also compiles as the callback of `map`.
   unschedule(name: string): Promise<boolean>;
 
   /** Lists the schedules by name. */
-  schedules(): Promise<ScheduleInfo[]>;
+  schedules(options?: QueueCallOptions): Promise<ScheduleInfo[]>;
 
   /** Counts the jobs of each state. Its cost does not grow with the number of waiting jobs. */
-  counts(): Promise<JobCounts>;
+  counts(options?: QueueCallOptions): Promise<JobCounts>;
 
   /** The counts, and the age of the oldest due job. */
-  metrics(): Promise<QueueMetrics>;
+  metrics(options?: QueueCallOptions): Promise<QueueMetrics>;
 
   /** Reads a job. Resolves to `undefined` if it is completed, removed or unknown. */
+  job(id: string, options?: QueueCallOptions): Promise<JobInfo<T> | undefined>;
   job(id: string): Promise<JobInfo<T> | undefined>;
 
   /** Reads a page of the jobs in one state. */
@@ -260,11 +289,12 @@ export interface Queue<T = Value> {
    * Makes a failed or delayed job due now. A failed one gets all its attempts again. Resolves to
    * false for any other job.
    */
+  retry(id: string, options?: QueueCallOptions): Promise<boolean>;
   retry(id: string): Promise<boolean>;
 
   /** Removes a job. Resolves to false if there is none, or if a living worker runs it. */
   remove(id: string, options?: RemoveOptions): Promise<boolean>;
 
   /** Deletes all jobs and schedules. The workers lose their running jobs, and continue. */
-  clear(): Promise<void>;
+  clear(options?: QueueCallOptions): Promise<void>;
 }

@@ -106,10 +106,12 @@ export const importTable: ImportTable = {
   adapters: [
     'api (types)',
     'open-store (types)',
+    'api/bounds/call-limit',
     'api/key-range',
     'api/write-limits',
     'protocol/encoding/json-writer',
     'protocol/encoding/refusal',
+    'time/call-deadline',
     'time/clock',
     'built-file',
     'errors',
@@ -118,6 +120,7 @@ export const importTable: ImportTable = {
   // So does the queue. No module of the database knows of it.
   queue: [
     'api (types)',
+    'api/bounds/call-limit',
     'api/write-limits',
     'api/write-outcome',
     'protocol/encoding/json-writer',

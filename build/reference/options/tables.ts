@@ -6,6 +6,7 @@ import {
   adapterOptions,
   levelOptions,
   sessionStoreOptions,
+  timeoutOptions,
 } from '../../../src/adapters/options.js';
 import { itemTtl, unstorageOptions } from '../../../src/adapters/unstorage/options.js';
 import { idempotencyKey, methodOptions, writeName } from '../../../src/api/call-options.js';
@@ -94,7 +95,9 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   ScheduleOptions: limitsOf(queue.scheduleOptions),
   PageOptions: limitsOf(queue.pageOptions),
   RemoveOptions: limitsOf(queue.removeOptions),
-  CloseOptions: limitsOf(queue.closeOptions),
+  CloseOptions: limitsOf(queue.callOptions),
+  QueueCallOptions: limitsOf(queue.callOptions),
+  AddCallOptions: limitsOf(queue.addCallOptions),
 
   RaftOptions: raftLimits(),
   ChangeOptions: changeLimits,
@@ -108,6 +111,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   DashboardOptions: limitsOf(dashboardOptions),
   SimulateOptions: limitsOf(simulateOptions),
   ClientFaultOptions: limitsOf(clientFaultOptions),
+  TimeoutOptions: limitsOf(timeoutOptions),
   AdapterOptions: limitsOf(adapterOptions),
   LevelOptions: limitsOf(levelOptions),
   SessionStoreOptions: limitsOf(sessionStoreOptions),

@@ -1,5 +1,7 @@
 /** `balsa/level`: a database of abstract-level in a store. */
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
+import type { Call } from '../../api/bounds/bounded-call.js';
+import { CallLimit } from '../../api/bounds/call-limit.js';
 import type { KeyRange, Store, Value } from '../../api/store.js';
 import { checkOptions, copyOptions } from '../../options/options.js';
 import { checkFramework, otherVersion } from '../framework-version.js';
@@ -39,7 +41,7 @@ const deletesMax = 100;
  * A database of abstract-level 3, with all its methods except `getSync`.
  *
  * @example
- * const db = new BalsaLevel(store, { namespace: 'books', valueEncoding: 'json' });
+ * const db = new BalsaLevel(store, { namespace: 'books', valueEncoding: 'json', timeoutMs: 5_000 });
  */
 export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   string | Buffer | Uint8Array,
@@ -48,6 +50,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
 > {
   readonly #opening: Promise<OpenedStore>;
   readonly #options: Required<LevelOptions>;
+  readonly #limit: CallLimit;
   /** abstract-level calls no other method before `_open` has set it. */
   #space!: LevelSpace;
   /** Settles when all reads so far have their revision. A read must not see a later write. */
@@ -66,18 +69,20 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     checkFramework('abstract-level');
     if (!hasSnapshots) throw otherVersion('abstract-level', '2 or earlier');
     const names = [...Object.keys(levelOptions), 'keyEncoding', 'valueEncoding'];
-    const { namespace, splitBatches, ...others } = copyOptions(options ?? {}, names);
-    const checked = checkOptions(levelOptions, { namespace, splitBatches });
+    const { namespace, splitBatches, timeoutMs, ...others } = copyOptions(options ?? {}, names);
+    const checked = checkOptions(levelOptions, { namespace, splitBatches, timeoutMs });
     const opening = whenOpen(store);
     super(manifest, others);
     this.#options = checked;
+    this.#limit = new CallLimit(checked.timeoutMs);
     this.#opening = opening;
     guardClear(this);
   }
 
   /** @internal */
   protected async _open(): Promise<void> {
-    this.#space = new LevelSpace(await this.#opening, prefixOf('level', this.#options.namespace));
+    const opened = await this.#limit.run(() => this.#opening);
+    this.#space = new LevelSpace(opened, prefixOf('level', this.#options.namespace));
   }
 
   /** @internal The program may close the store next. */
@@ -93,7 +98,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
 
   /** @internal */
   protected async _getMany(keys: Buffer[], options: Read): Promise<(Buffer | undefined)[]> {
-    const values = await this.#read(this.#valuesOf(keys, options));
+    const values = await this.#readKeys(keys, options);
     return values.map((value) => (value === undefined ? value : this.#space.levelValue(value)));
   }
 
@@ -105,7 +110,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
 
   /** @internal */
   protected async _hasMany(keys: Buffer[], options: Read): Promise<boolean[]> {
-    const values = await this.#read(this.#valuesOf(keys, options));
+    const values = await this.#readKeys(keys, options);
     return values.map((value) => value !== undefined);
   }
 
@@ -113,13 +118,13 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   protected async _put(key: Buffer, value: Buffer): Promise<void> {
     const space = this.#space;
     const write = [space.storeKey(key), space.storeValue(value)] as const;
-    await this.#write(() => space.store.set(...write));
+    await this.#write((store) => store.set(...write));
   }
 
   /** @internal */
   protected async _del(key: Buffer): Promise<void> {
     const storeKey = this.#space.storeKey(key);
-    await this.#write(() => this.#space.store.delete(storeKey));
+    await this.#write((store) => store.delete(storeKey));
   }
 
   /** @internal */
@@ -130,19 +135,18 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     });
     const writes = storeWrites(space, given, this.#options);
     const write = this.#options.splitBatches ? writeInParts : writeWhole;
-    await this.#write(() => write(space.store, writes));
+    await this.#write((store) => write(store, writes));
   }
 
   /** @internal */
   protected async _clear(options: LevelScan): Promise<void> {
-    const { store } = this.#space;
     const { limit, reverse, snapshot } = options;
     const range = rangeBetween(this.#space.boundsOf(options));
     if (range === undefined || limit === 0) return;
     const isAll = !Number.isSafeInteger(limit) || limit < 0;
-    if (isAll && !snapshot) return await this.#write(() => store.delete(range));
+    if (isAll && !snapshot) return await this.#write((store) => store.delete(range));
     const held = snapshot?.held ?? this.#hold(range);
-    await this.#write(async () => {
+    await this.#write(async (store) => {
       try {
         const revision = await held.revision;
         if (revision === undefined) return;
@@ -156,7 +160,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   /** @internal */
   protected _iterator(options: LevelScan): LevelIterator {
     const held = options.snapshot?.held ?? this.#hold(rangeBetween(this.#space.boundsOf(options)));
-    return new LevelIterator(this, options, this.#space, held);
+    return new LevelIterator(this, options, { space: this.#space, held, calls: this.#limit });
   }
 
   /** @internal */
@@ -164,11 +168,21 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     return new LevelSnapshot(options, this.#hold(rangeBetween(this.#space.boundsOf({}))));
   }
 
-  async #valuesOf(keys: readonly Buffer[], { snapshot }: Read): Promise<(Value | undefined)[]> {
-    const { store } = this.#space;
+  #readKeys(keys: readonly Buffer[], options: Read): Promise<(Value | undefined)[]> {
+    return this.#read(this.#limit.run((call) => this.#valuesOf(call, keys, options)));
+  }
+
+  async #valuesOf(
+    call: Call,
+    keys: readonly Buffer[],
+    { snapshot }: Read,
+  ): Promise<(Value | undefined)[]> {
+    const store = call.bind(this.#space.store);
     const storeKeys = keys.map((key) => this.#space.storeKey(key));
     if (!snapshot && keys.length <= readKeysMax) return await store.getMany(storeKeys);
-    const held = snapshot?.held ?? new HeldRevision(store, rangeBetween(this.#space.boundsOf({})));
+    const held =
+      snapshot?.held ??
+      new HeldRevision(this.#space.store, rangeBetween(this.#space.boundsOf({})), this.#limit);
     try {
       const revision = await held.revision;
       if (revision === undefined) return keys.map(() => undefined);
@@ -179,7 +193,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   }
 
   #hold(range: KeyRange | undefined): HeldRevision {
-    const held = new HeldRevision(this.#space.store, range);
+    const held = new HeldRevision(this.#space.store, range, this.#limit);
     void this.#read(held.revision);
     return held;
   }
@@ -189,8 +203,9 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
     return reading;
   }
 
-  async #write(write: () => Promise<unknown>): Promise<void> {
-    const writing = this.#reads.then(write);
+  async #write(write: (store: Store) => Promise<unknown>): Promise<void> {
+    const { store } = this.#space;
+    const writing = this.#limit.run((call) => this.#reads.then(() => write(call.bind(store))));
     this.#writes = bothSettled(this.#writes, writing);
     await writing;
   }

@@ -1,5 +1,6 @@
 /** An iterator of Level: scans of the store at one revision. Each `seek` begins a new scan. */
 import { AbstractIterator } from 'abstract-level';
+import type { CallLimit } from '../../api/bounds/call-limit.js';
 import type { StoreEntry } from '../../api/store.js';
 import {
   isBetween,
@@ -22,6 +23,13 @@ export interface LevelScan extends LevelRange {
 
 type LevelEntry = [key: Buffer, value: Buffer | undefined];
 
+export interface IteratorParts {
+  readonly space: LevelSpace;
+  /** The iterator closes it, unless it belongs to a snapshot. */
+  readonly held: HeldRevision;
+  readonly calls: CallLimit;
+}
+
 /** Programs often read only a few entries behind a `seek`. So a scan asks for these first. */
 const firstEntries = 32;
 
@@ -30,30 +38,35 @@ export class LevelIterator extends AbstractIterator<object, Buffer, Buffer> {
   readonly #options: LevelScan;
   readonly #bounds: LevelBounds;
   readonly #held: HeldRevision;
-  #scan: AsyncGenerator<LevelEntry> | undefined;
+  readonly #calls: CallLimit;
+  #scan: AsyncGenerator<LevelEntry, void> | undefined;
   /** Where the rest of the scan begins. */
   #position: LevelBound | undefined;
   /** Where the next read begins a new scan. */
   #start: LevelBound | undefined;
 
-  /** It closes `held`, unless that belongs to a snapshot. */
-  constructor(db: object, options: LevelScan, space: LevelSpace, held: HeldRevision) {
+  constructor(db: object, options: LevelScan, { space, held, calls }: IteratorParts) {
     super(db, options as object);
     this.#space = space;
     this.#options = options;
     this.#bounds = space.boundsOf(options);
     this.#held = held;
+    this.#calls = calls;
     this.#start = options.reverse ? this.#bounds.upper : this.#bounds.lower;
   }
 
   async _next(): Promise<LevelEntry | undefined> {
     if (this.#start) {
       await this.#scan?.return(undefined);
-      this.#scan = this.#entriesFrom(this.#start);
+      this.#position = this.#start;
+      this.#scan = this.#calls.steps(this.#entriesFromPosition());
       this.#start = undefined;
     }
     try {
-      return (await this.#scan?.next())?.value;
+      const entry = (await this.#scan?.next())?.value ?? undefined;
+      // A step that has timed out may still find an entry. That one must not move the position.
+      if (entry) this.#position = { key: this.#space.storeKey(entry[0]), isIncluded: false };
+      return entry;
     } catch (error) {
       // A scan that has failed is done. The next read must go on, and not report the end.
       this.#start = this.#position;
@@ -74,11 +87,10 @@ export class LevelIterator extends AbstractIterator<object, Buffer, Buffer> {
     if (!this.#options.snapshot) await this.#held.close();
   }
 
-  async *#entriesFrom(start: LevelBound): AsyncGenerator<LevelEntry> {
-    this.#position = start;
+  async *#entriesFromPosition(): AsyncGenerator<LevelEntry> {
     const revision = await this.#held.revision;
     if (revision === undefined) return;
-    const { store } = this.#space;
+    const store = this.#calls.forScans(this.#space.store);
     const { reverse, values } = this.#options;
     const left = Math.min(this.limit - this.count, Number.MAX_SAFE_INTEGER);
     for (const limit of [Math.min(left, firstEntries), left]) {
@@ -100,7 +112,6 @@ export class LevelIterator extends AbstractIterator<object, Buffer, Buffer> {
   #pass(found: StoreEntry | string): LevelEntry {
     const isKey = typeof found === 'string';
     const key = this.#space.levelKey(isKey ? found : found.key);
-    this.#position = { key: this.#space.storeKey(key), isIncluded: false };
     return [key, isKey ? undefined : this.#space.levelValue(found.value)];
   }
 }

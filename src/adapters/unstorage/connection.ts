@@ -4,6 +4,7 @@
 import { openStore } from 'balsa';
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { invalidOption } from '../../options/options.js';
+import { onAbort } from '../../time/call-deadline.js';
 import { whenOpen } from '../namespace.js';
 import { Items } from './items.js';
 import type { CheckedOptions } from './options.js';
@@ -47,8 +48,11 @@ export class Connection {
     return opening;
   }
 
-  /** Resolves to what ends the watch. Until then, it keeps the process alive. */
-  async watch(listener: Listener): Promise<() => void> {
+  /**
+   * Resolves to what ends the watch. Until then, it keeps the process alive. The signal ends only a
+   * watch that has not started yet.
+   */
+  async watch(listener: Listener, signal: AbortSignal | undefined): Promise<() => void> {
     const stop = new AbortController();
     let own: BalsaStore | undefined;
     const unwatch = (): void => {
@@ -56,14 +60,18 @@ export class Connection {
       if (this.#watches.delete(stop) && this.#watches.size === 0) own?.unref();
     };
     this.#watches.add(stop);
+    const givenUp = signal && onAbort(signal, unwatch);
     try {
       const items = await this.items();
+      signal?.throwIfAborted();
       if (this.#ownsStore) own = (items.opened.store as BalsaStore).ref();
       await new ItemWatch(items, listener, stop.signal).start();
     } catch (error) {
-      if (stop.signal.aborted) return unwatch;
+      if (stop.signal.aborted && !signal?.aborted) return unwatch;
       unwatch();
       throw error;
+    } finally {
+      givenUp?.[Symbol.dispose]();
     }
     return unwatch;
   }

@@ -1,4 +1,5 @@
 /** `balsa/unstorage`: a driver for unstorage, the storage of Nitro and Nuxt. */
+import { CallLimit } from '../../api/bounds/call-limit.js';
 import type { Store } from '../../api/store.js';
 import {
   anyList,
@@ -10,7 +11,7 @@ import {
 import { calendarMs } from '../../time/clock.js';
 import { inGroups, prefixOf } from '../namespace.js';
 import { Connection } from './connection.js';
-import { checkContent, contentOf, type Item, type Write } from './items.js';
+import { checkContent, contentOf, type Item, type Items, type Write } from './items.js';
 import { itemTtl, type UnstorageOptions, unstorageOptions } from './options.js';
 
 export type { UnstorageOptions };
@@ -78,41 +79,46 @@ const listOfWrites = anyList<ItemWrite>('{ key, value, options }');
  * `driver: 'balsa/unstorage'`. Throws `RAFT_INVALID_OPTION`.
  *
  * @example
- * const driver = balsaDriver({ store, namespace: 'cache', ttl: 3600 });
+ * const driver = balsaDriver({ store, namespace: 'cache', ttl: 3600, timeoutMs: 5_000 });
  */
 export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
   const checked = checkOptions(unstorageOptions, options);
   const connection = new Connection(checked, prefixOf('unstorage', checked.namespace));
+  const limit = new CallLimit(checked.timeoutMs);
+  const use = <T>(work: (items: Items) => Promise<T>): Promise<T> =>
+    limit.run(async (call) => await work((await connection.items()).boundTo(call)));
   const read = async (key: string): Promise<Item | undefined> =>
-    (await (await connection.items()).read([key]))[0];
+    (await use((items) => items.read([key])))[0];
   const writeOf = (key: string, value: unknown, ttl: unknown): Write => {
     if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
     return { key, value: checkContent(value), ttlMs: ttlMsOf(ttl ?? checked.ttl) };
   };
   const set = async (key: string, value: unknown, options?: ItemOptions): Promise<void> => {
     const write = writeOf(key, value, options?.ttl);
-    await (await connection.items()).write(write);
+    await use((items) => items.write(write));
   };
   // No method uses `this`, because unstorage calls them without it.
   return {
     name: 'balsa',
     flags: { ttl: true },
-    getInstance: async () => (await connection.items()).opened.store,
+    getInstance: () => limit.run(async () => (await connection.items()).opened.store),
     hasItem: async (key) => (await read(key)) !== undefined,
     getItem: async (key) => textOf(await read(key)),
     getItemRaw: (key) => read(key).then((item) => (item ? contentOf(item) : null)),
     getMeta: (key) => read(key).then((item) => (item ? metaOf(item) : null)),
     async getItems(list) {
       const keys = checkOption(listOfKeys, 'items', list).map((item) => item?.key);
-      const found = await (await connection.items()).read(keys);
+      const found = await use((items) => items.read(keys));
       return keys.map((key, at) => ({ key, value: textOf(found[at]) }));
     },
     async getKeys(base, options) {
       const depthMax = options?.maxDepth ?? Number.POSITIVE_INFINITY;
       const keys: string[] = [];
-      for await (const key of (await connection.items()).keys(baseOf(base))) {
-        if (key.split(':').length - 1 <= depthMax) keys.push(key);
-      }
+      await use(async (items) => {
+        for await (const key of items.keys(baseOf(base))) {
+          if (key.split(':').length - 1 <= depthMax) keys.push(key);
+        }
+      });
       return keys;
     },
     setItem: set,
@@ -121,16 +127,16 @@ export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
       const writes = checkOption(listOfWrites, 'items', list).map((item) =>
         writeOf(item?.key, item?.value, item?.options?.ttl ?? options?.ttl),
       );
-      const items = await connection.items();
-      await inGroups(writes, (write) => items.write(write));
+      await use((items) => inGroups(writes, (write) => items.write(write)));
     },
-    removeItem: async (key) => await (await connection.items()).remove(key),
-    clear: async (base) => await (await connection.items()).clear(baseOf(base)),
+    removeItem: (key) => use((items) => items.remove(key)),
+    clear: (base) => use((items) => items.clear(baseOf(base))),
     async watch(listener) {
       checkOption(callback, 'listener', listener);
-      return await connection.watch(listener);
+      return await limit.run(({ signal }) => connection.watch(listener, signal));
     },
-    dispose: () => connection.close(),
+    // The store goes on closing after a timeout.
+    dispose: () => limit.run((call) => call.track(connection.close())),
   };
 }
 

@@ -5,12 +5,14 @@
  *     unstorage/NAMESPACE/#HASH   the same with `key`, for a key that the store would refuse
  */
 import { isAnyArrayBuffer } from 'node:util/types';
+import type { Call } from '../../api/bounds/bounded-call.js';
 import type { Value } from '../../api/store.js';
 import { traitsOf } from '../../api/write-limits.js';
 import { invalidValue } from '../../options/options.js';
 import { valueTooLarge } from '../../protocol/encoding/refusal.js';
 import { calendarMs } from '../../time/clock.js';
 import {
+  boundTo,
   expiryAfter,
   isHashed,
   jsonToValue,
@@ -46,6 +48,11 @@ export class Items {
   constructor(opened: OpenedStore, prefix: string) {
     this.opened = opened;
     this.prefix = prefix;
+  }
+
+  /** The same items, as one call must use them. */
+  boundTo(call: Call): Items {
+    return new Items(boundTo(call, this.opened), this.prefix);
   }
 
   /** `undefined` for a key that does not exist, or has expired. */

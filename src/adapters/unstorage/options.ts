@@ -18,7 +18,7 @@ export interface UnstorageOptions extends AdapterOptions {
   readonly driver?: string;
 }
 
-export type CheckedOptions = Required<Pick<UnstorageOptions, 'namespace' | 'ttl'>> & {
+export type CheckedOptions = Required<Pick<UnstorageOptions, 'namespace' | 'ttl' | 'timeoutMs'>> & {
   readonly [Name in 'store' | 'dataDir' | 'storeOptions' | 'driver']:
     | UnstorageOptions[Name]
     | undefined;

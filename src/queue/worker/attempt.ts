@@ -6,12 +6,15 @@ import { callback, checkOption, invalidOption } from '../../options/options.js';
 import { after, type Cancel } from '../ambient.js';
 import { afterFailure, backoffOf, type Change, JobWriter } from '../changes.js';
 import type { Ledger, StoredJob } from '../ledger.js';
+import { boundsOf } from '../options.js';
 import { jobErrorOf, lost } from '../records.js';
 import type { Job, JobHandler } from '../types.js';
 
 export interface AttemptParts {
   readonly ledger: Ledger;
   readonly handler: JobHandler;
+  /** Of a `finish` that states no timeout. */
+  readonly callTimeoutMs: number | undefined;
   readonly onFailure: (job: Job, error: unknown) => void;
   readonly report: (error: unknown) => void;
   /** The slot is free. Without a change, the store has nothing left to hear. */
@@ -77,8 +80,10 @@ export class Attempt {
     this.#abort(reason);
   }
 
-  async finish<R>(code: FinishCode<R>): Promise<R> {
+  async finish<R>(code: FinishCode<R>, options: unknown): Promise<R> {
     checkOption(callback, 'finish', code);
+    const { timeoutMs = this.#parts.callTimeoutMs, signal } = boundsOf(options);
+    const bounds = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
     if (this.#finishing || this.#isFinished) {
       throw invalidOption('finish', 'is called twice', 'one call with all the writes of the job');
     }
@@ -86,7 +91,7 @@ export class Attempt {
     this.hasCalledFinish = true;
     // A full store accepts it if the code adds less than the job has taken.
     const finishing = this.#parts.ledger.store
-      .transaction((tx) => this.#complete(tx, code), { reserveBytes: 0 })
+      .transaction((tx) => this.#complete(tx, code), { reserveBytes: 0, ...bounds })
       .then((result) => {
         this.#isFinished = true;
         return result;
@@ -180,6 +185,6 @@ class RunningJob implements Job {
   }
 
   get finish(): Job['finish'] {
-    return (code) => this.#attempt.finish(code as unknown as FinishCode<never>);
+    return (code, options) => this.#attempt.finish(code as unknown as FinishCode<never>, options);
   }
 }

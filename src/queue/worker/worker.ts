@@ -2,14 +2,16 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
+import { callClock } from '../../api/bounds/call-limit.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { checkOptions } from '../../options/options.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
-import { onAbort } from '../../time/call-deadline.js';
+import { CallDeadline, onAbort } from '../../time/call-deadline.js';
 import { throwLater } from '../../time/real-timers.js';
+import { timedOut } from '../../time/waiting.js';
 import { keepAlive, nowMs, pause } from '../ambient.js';
 import { reserve } from '../changes.js';
-import { closeOptions } from '../options.js';
+import { callOptions } from '../options.js';
 import { jobErrorOf } from '../records.js';
 import type { CloseOptions, JobHandler, Worker } from '../types.js';
 import { Claims } from './claims.js';
@@ -21,6 +23,7 @@ export interface WorkerParts extends UpkeepParts {
   readonly handler: JobHandler;
   readonly concurrency: number;
   readonly leaseTtlMs: number;
+  readonly callTimeoutMs: number | undefined;
 }
 
 /** For its last writes, a worker that has to stop waits so long. */
@@ -44,11 +47,16 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   }
 
   async close(options: CloseOptions = {}): Promise<void> {
-    const { signal } = checkOptions(closeOptions, options);
+    const { signal, timeoutMs } = checkOptions(callOptions, options);
     this.#closing.abort(new RaftError('RAFT_STOPPED', 'the worker is closed'));
-    const listener = signal && onAbort(signal, () => this.#hurry.abort(signal.reason));
+    using _ = new CallDeadline({
+      clock: callClock,
+      signals: [signal],
+      timeoutMs,
+      late: () => timedOut('the running jobs', timeoutMs ?? 0),
+      onReach: (reason) => this.#hurry.abort(reason),
+    });
     await this.#ended;
-    listener?.[Symbol.dispose]();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -83,12 +91,12 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
 
   /** Returns when the worker is closed, or has lost its lease. */
   async #serve(presence: Presence): Promise<void> {
-    const { ledger, handler, concurrency } = this.#parts;
+    const { ledger, handler, concurrency, callTimeoutMs } = this.#parts;
     const report = (error: unknown): void => this.#report(error);
     const onFailure = (job: unknown, error: unknown): void => this.#tell('failed', job, error);
     const closing = this.#closing.signal;
     const claims = new Claims(
-      { ledger, handler, concurrency, closing, report, onFailure },
+      { ledger, handler, concurrency, callTimeoutMs, closing, report, onFailure },
       presence,
     );
     void new Upkeep(this.#parts, presence, claims).start();

@@ -1,0 +1,90 @@
+/** A view of a store that adds the same options to each call. It uses only public methods. */
+import type { BalsaAtomic } from '../balsa-store.js';
+import type { CallOptions, Store } from '../store.js';
+
+interface Writes {
+  track<T>(write: Promise<T>): Promise<T>;
+}
+
+type Method = (...args: unknown[]) => unknown;
+
+/** The methods that adapters and queues call, each with the position of its options. */
+const reads = { get: 1, getMany: 1, entry: 1, count: 1, entries: 1, keys: 1 };
+const writes = { set: 2, setMany: 1, delete: 1, increment: 2, transaction: 1 };
+const operations = ['set', 'delete', 'increment', 'move'];
+
+/** It has only the methods above, and `atomic`. After an abort they throw, and send nothing. */
+export function boundedStore<S extends Store>(store: S, options: CallOptions, call: Writes): S {
+  return new BoundedStore({ store, options, call }) as unknown as S;
+}
+
+interface Parts {
+  readonly store: Store;
+  readonly options: CallOptions;
+  readonly call: Writes;
+}
+
+class BoundedStore {
+  readonly parts: Parts;
+
+  constructor(parts: Parts) {
+    this.parts = parts;
+  }
+
+  atomic(): BoundedAtomic {
+    return new BoundedAtomic(this.parts);
+  }
+}
+
+class BoundedAtomic {
+  readonly write: BalsaAtomic;
+  /** A commit without writes only reads the revision. */
+  hasWrites = false;
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.write = parts.store.atomic() as BalsaAtomic;
+    this.#parts = parts;
+  }
+
+  /** For `traitsOf`. */
+  get traits(): unknown {
+    return Reflect.get(this.write, 'traits');
+  }
+
+  check(condition: Parameters<BalsaAtomic['check']>[0]): this {
+    this.write.check(condition);
+    return this;
+  }
+
+  async commit(own?: object): Promise<unknown> {
+    const commit = this.write.commit(merged(own, this.#parts));
+    return await (this.hasWrites ? this.#parts.call.track(commit) : commit);
+  }
+}
+
+function merged(own: unknown, { options }: Parts): CallOptions {
+  options.signal?.throwIfAborted();
+  return own === undefined ? options : { ...own, ...options };
+}
+
+function invoke(target: object, name: string, args: unknown[]): unknown {
+  return (Reflect.get(target, name) as Method).apply(target, args);
+}
+
+for (const [name, at] of Object.entries({ ...reads, ...writes })) {
+  const isWrite = name in writes;
+  Reflect.set(BoundedStore.prototype, name, function (this: BoundedStore, ...args: unknown[]) {
+    args[at] = merged(args[at], this.parts);
+    const result = invoke(this.parts.store, name, args);
+    return isWrite ? this.parts.call.track(result as Promise<unknown>) : result;
+  });
+}
+
+for (const name of operations) {
+  Reflect.set(BoundedAtomic.prototype, name, function (this: BoundedAtomic, ...args: unknown[]) {
+    invoke(this.write, name, args);
+    this.hasWrites = true;
+    return this;
+  });
+}
