@@ -21,6 +21,8 @@ export const failedSeeds = {
   'silent holders': [],
   'simulated programs': [],
   queue: [],
+  'queue wake-ups': [],
+  'wake-ups of locks and watches': [],
   'lease reads': [],
   'order of writes': [],
   'failing disks': [],

@@ -1,6 +1,9 @@
 /**
  * The jobs that a worker has. One commit at a time ends those that are done, and claims as many as
  * there are free slots. So nothing is claimed in advance, and busy workers share their commits.
+ *
+ * It is level-triggered. An event only changes the state. After each step, `#stepInMs` derives the
+ * next one from that state, so a step need not finish all that it was woken for.
  */
 
 import type { BalsaAtomic, MoveResult, MovingAtomic } from '../../api/balsa-store.js';
@@ -31,11 +34,14 @@ export class Claims {
   #endings: Change[] = [];
   #serial = 0;
   /**
-   * `yes`: the next commit claims. `maybe`: a job was added in the turn of another worker, so a
-   * read comes first. `no`: the last claim has left nothing, and the watch has been silent since.
+   * How long a free slot waits before it claims. Above 0, a job was added in the turn of another
+   * worker, so a read comes first.
+   *
+   * Invariant: it is `Infinity` only if the last read or claim has left no job waiting, or is still
+   * under way, and the watch has been silent since that began.
    */
-  #hasWork: 'yes' | 'maybe' | 'no' = 'no';
-  /** A commit has failed, so the store may disagree with what is kept here. */
+  #claimInMs = Infinity;
+  /** A commit or the watch has failed, so the store may disagree with what is kept here. */
   #isUnsure = false;
   #failures = 0;
   #onDrained: (() => void) | undefined;
@@ -49,8 +55,14 @@ export class Claims {
 
   /** Jobs may wait. Unless it is this worker's turn, it lets the others try first. */
   wake(delayMs = 0): void {
-    if (this.#hasWork !== 'yes') this.#hasWork = delayMs > 0 ? 'maybe' : 'yes';
+    this.#claimInMs = Math.min(this.#claimInMs, delayMs);
     this.#task.wake(delayMs);
+  }
+
+  /** Anything may have changed, even the jobs of this worker. The next step reads them again. */
+  invalidate(): void {
+    this.#isUnsure = true;
+    this.wake();
   }
 
   /** For a worker that closes. Resolves when no job runs, and the store knows what has become of each. */
@@ -77,15 +89,20 @@ export class Claims {
       await this.#exchange();
       this.#failures = 0;
     } catch (error) {
-      this.#isUnsure = true;
-      if (this.#hasWork === 'no') this.#hasWork = 'maybe';
+      this.invalidate();
       if (this.#onDrained && this.#running.size === 0) this.#failures += 1;
       if (this.#failures >= drainFailuresMax) this.#onDrained?.();
       throw error;
     }
-    const isBusy = this.#isUnsure || this.#endings.length > 0;
-    if (isBusy || (this.#hasWork === 'yes' && this.#free > 0)) this.#task.wake();
+    const delayMs = this.#stepInMs;
+    if (delayMs !== Infinity) this.#task.wake(delayMs);
     else if (this.#running.size === 0) this.#onDrained?.();
+  }
+
+  /** When the state needs a step. `Infinity`: not before a job ends, or the watch reports one. */
+  get #stepInMs(): number {
+    if (this.#isUnsure || this.#endings.length > 0) return 0;
+    return this.#free > 0 ? this.#claimInMs : Infinity;
   }
 
   get #free(): number {
@@ -94,9 +111,10 @@ export class Claims {
   }
 
   async #exchange(): Promise<void> {
-    if (this.#hasWork === 'maybe' && this.#free > 0 && this.#endings.length === 0)
-      await this.#look();
-    const wanted = this.#hasWork === 'no' ? 0 : this.#free;
+    // Only the turn of another worker delays a step.
+    const delayMs = this.#stepInMs;
+    if (delayMs > 0 && delayMs !== Infinity) await this.#look();
+    const wanted = this.#claimInMs === Infinity ? 0 : this.#free;
     if (wanted === 0 && this.#endings.length === 0) return;
     const { write, count, operationsLeft } = batchOf(this.#ledger, this.#endings, this.#presence);
     const limit = Math.min(wanted, Math.floor(operationsLeft / operationsOfClaim));
@@ -105,9 +123,8 @@ export class Claims {
     const { succeeded, moved: entries = [], hasMore } = result;
     // An ending may be a move, too.
     const claimed = limit > 0 ? entries : [];
-    if (hasMore || (!succeeded && limit > 0)) this.#hasWork = 'yes';
-    this.#isUnsure = !succeeded;
-    if (!succeeded) return;
+    if (!succeeded) return this.invalidate();
+    if (hasMore) this.#claimInMs = 0;
     this.#endings.splice(0, count);
     this.#take(claimed.map((entry) => this.#ledger.jobOf(entry)));
   }
@@ -116,15 +133,15 @@ export class Claims {
   #claim(write: BalsaAtomic, limit: number): MovingAtomic {
     const { prefix } = this.#ledger;
     const to = `${prefix}${this.#path}${(this.#serial++).toString(36)}/`;
-    this.#hasWork = 'no';
+    this.#claimInMs = Infinity;
     return write.move({ prefix: `${prefix}waiting/`, limit }, to);
   }
 
   /** A read costs less than a commit that finds nothing. */
   async #look(): Promise<void> {
-    this.#hasWork = 'no';
+    this.#claimInMs = Infinity;
     const first = await this.#ledger.paths({ prefix: 'waiting/', limit: 1 });
-    if (first.length > 0) this.#hasWork = 'yes';
+    if (first.length > 0) this.#claimInMs = 0;
   }
 
   get #path(): string {
@@ -133,6 +150,7 @@ export class Claims {
 
   /** Makes sure that no earlier claim can still commit, and then believes the store. */
   async #reconcile(): Promise<void> {
+    this.#isUnsure = false;
     await this.#presence.renew();
     // A job that finishes during the read is in its result, and must not start again.
     const known = new Set(this.#running.keys());
@@ -143,7 +161,6 @@ export class Claims {
     for (const [key, attempt] of [...this.#running]) {
       if (!owned.has(key) && !attempt.hasCalledFinish) attempt.lose(takenOver(attempt.stored));
     }
-    this.#isUnsure = false;
     this.#take(jobs.filter(({ key }) => !known.has(key)));
   }
 

@@ -64,11 +64,12 @@ export class Upkeep {
     };
   }
 
+  /** The tasks begin when both first steps have ended. A late one would cancel their timers. */
   async start(): Promise<void> {
     const { report, revision, signal } = this.#presence;
-    await Promise.all([this.#recover(), this.#promote(firstPages)]).catch((error) => {
-      if (!signal.aborted) report(error);
-    });
+    const steps = await Promise.allSettled([this.#recover(), this.#promote(firstPages)]);
+    const failure = steps.find((step) => step.status === 'rejected');
+    if (failure && !signal.aborted) report(failure.reason);
     this.#firstRevision = revision;
     this.#tasks.follow.wake();
   }
@@ -78,10 +79,12 @@ export class Upkeep {
     const { store, prefix } = this.#ledger;
     const { signal } = this.#presence;
     const since = this.#firstRevision ?? (await store.atomic().commit({ signal })).revision;
+    // A watch also ends if the store is restored. Jobs that have ended may then be active again.
+    if (this.#firstRevision === undefined) this.#claims.invalidate();
+    else this.#claims.wake();
     this.#firstRevision = undefined;
     const { follow, ...others } = this.#tasks;
     for (const task of Object.values(others)) task.wake();
-    this.#claims.wake();
     const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/entered/` };
     try {
       for await (const { changes } of store.watch(range, { since, signal })) {

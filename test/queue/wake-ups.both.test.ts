@@ -1,0 +1,77 @@
+/** No work waits beside a worker that could do it. Under virtual time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { openQueue } from '../../src/queue/index.js';
+import { simulateEach } from '../lab/test/many-seeds.js';
+import { runRounds } from '../lab/test/rounds.js';
+import { seedsOf } from '../seeds.js';
+import { sized, test } from '../soak.js';
+import { gate, none, untilAbort, virtually } from './helpers.js';
+import { workersOf } from './workers.js';
+
+const ignore = () => {};
+
+const seeds = seedsOf('queue wake-ups', { quick: 1, full: 160, first: 15 });
+sized('once the faults have ended, no due job waits beside a free worker', async (t) => {
+  const report = await simulateEach({ seeds, faults: 'none' }, (sim) =>
+    runRounds(sim, { ...workersOf(sim.cluster, sim.run), count: 20 }),
+  );
+
+  t.is(report.seeds, seeds.length);
+});
+
+const failures = {
+  throws: () => Promise.reject(new Error('bad')),
+  'runs out of time': untilAbort,
+};
+for (const [how, fail] of Object.entries(failures)) {
+  test(`a worker starts the next job after a last attempt that ${how}, in any turn`, (t) =>
+    virtually(async ({ store }) => {
+      // The number of added jobs decides whose turn it is.
+      for (const count of [1, 2]) {
+        const queue = openQueue(store, `q${count}`);
+        const fails = gate();
+        const other = queue.work(untilAbort);
+        await queue.add('long');
+        await sleep(200);
+        await queue.add('fails', { attemptsMax: 1, timeoutMs: 1_000 });
+        const worker = queue.work((job) => job.data === 'fails' && fails.then(() => fail(job)));
+        await sleep(200);
+        await queue.addMany(Array(count).fill('short'));
+        await sleep(200);
+        const signal = AbortSignal.abort();
+
+        fails.open();
+        await sleep(1_000);
+
+        t.deepEqual(await queue.counts(), { ...none, active: 1, failed: 1 });
+        await Promise.all([worker.close(), other.close({ signal })]);
+      }
+    }));
+}
+
+test('a job that is active again after a restore is run by its worker', (t) =>
+  virtually(async ({ store }) => {
+    const restored = new AbortController();
+    const { watch } = store;
+    store.watch = (range, { since, signal }) => {
+      store.watch = watch;
+      return store.watch(range, { since, signal: AbortSignal.any([signal, restored.signal]) });
+    };
+    const queue = openQueue(store, 'q');
+    const backup = store.atomic();
+    let runs = 0;
+    await queue.add('job');
+    await using worker = queue.work(async () => {
+      if (++runs > 1) return;
+      for await (const { key, value } of store.entries({ prefix: 'balsa-queue/v1/q/active/' }))
+        backup.set(key, value);
+    });
+    worker.on('error', ignore);
+    await sleep(200);
+
+    await backup.increment('balsa-queue/v1/q/meta/departed/waiting-0', -1).commit();
+    restored.abort(new Error('the store has gone back'));
+    await sleep(1_000);
+
+    t.deepEqual([runs, await queue.counts()], [2, none]);
+  }));
