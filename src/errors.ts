@@ -120,6 +120,9 @@ export interface ErrorRecord {
 /** A chain of causes is kept this deep, so that a cyclic one ends too. */
 const causeDepthMax = 8;
 
+/** Of an array that was thrown. */
+const thrownElementsMax = 100;
+
 const threadUrl = /data:text\/javascript,[^\s"]{200,}/g;
 
 const knownCodes: ReadonlySet<unknown> = new Set(errorCodes);
@@ -281,7 +284,11 @@ function describe(thrown: unknown): string {
   if (typeof thrown === 'string') return thrown;
   // An object without a prototype cannot be made a text.
   const hasText = typeof Object(thrown).toString === 'function';
-  return hasText ? `a thrown ${typeof thrown}: ${String(thrown)}` : 'a thrown object';
+  if (!hasText) return 'a thrown object';
+  // `String` joins all elements of nested arrays. With shared parts, that has no end.
+  const flat = (part: unknown): unknown => (Array.isArray(part) ? '[…]' : part);
+  const shown = Array.isArray(thrown) ? thrown.slice(0, thrownElementsMax).map(flat) : thrown;
+  return `a thrown ${typeof thrown}: ${String(shown)}`;
 }
 
 function isErrorCode(code: unknown): code is ErrorCode {

@@ -8,9 +8,9 @@
  * Options of programs, arguments of functions and words of the command line are all checked this
  * way. Whatever a caller hands in, the error is a `RaftError`: no value can break the check.
  */
-import { inspect } from 'node:util';
 import { isStringObject } from 'node:util/types';
 import { RaftError } from '../errors.js';
+import { inspectText } from '../print/inspect-text.js';
 import { copyFields, isRecord } from './fields.js';
 
 export interface Option<T> {
@@ -251,7 +251,8 @@ const textLengthMax = 100;
 export function describe(value: unknown): string {
   let found: string;
   try {
-    found = inspect(value, {
+    found = inspectText(value, {
+      lengthMax: 2 * textLengthMax,
       depth: 0,
       compact: true,
       breakLength: Number.POSITIVE_INFINITY,

@@ -1,9 +1,9 @@
 /** What a queue stores of a job, and how that becomes a value under each codec. */
-import { inspect } from 'node:util';
 import type { Codec } from '../api/codec.js';
 import type { Value } from '../api/store.js';
 import type { StoreTraits } from '../api/write-limits.js';
 import { isRaftError, orNothing, RaftError } from '../errors.js';
+import { inspectText } from '../print/inspect-text.js';
 import { jsonToBytes } from '../protocol/encoding/json-writer.js';
 import type { CheckedJob } from './options.js';
 import type { JobError } from './types.js';
@@ -45,6 +45,16 @@ export const headBytes = 1_024;
 const etcdBytesMax = 2 ** 20;
 
 const causesMax = 3;
+const messageLengthMax = 2_000;
+
+/** For a thrown value that has no message. Apart from its length, these are the defaults. */
+const thrownLimits = {
+  lengthMax: messageLengthMax,
+  depth: 2,
+  maxArrayLength: 100,
+  maxStringLength: 10_000,
+  breakLength: Infinity,
+};
 
 export class Records {
   /** Of one record. A commit needs room for the keys, too. */
@@ -118,7 +128,7 @@ export function jobErrorOf(thrown: unknown): JobError {
   const [code, stack] = [field('code'), field('stack')];
   return {
     name: cut(field('name') ?? 'Error', 64),
-    message: cut(orNothing(() => messageOf(thrown, causesMax)) ?? '', 2_000),
+    message: cut(orNothing(() => messageOf(thrown, causesMax)) ?? '', messageLengthMax),
     ...(code !== undefined && { code: cut(code, 64) }),
     ...(stack !== undefined && { stack: cut(stack, 4_000) }),
   };
@@ -128,7 +138,7 @@ export function jobErrorOf(thrown: unknown): JobError {
 function messageOf(thrown: unknown, causes: number): string {
   if (typeof thrown === 'string') return thrown;
   const { message, errors, cause = errors?.[0] } = Object(thrown);
-  if (typeof message !== 'string') return inspect(thrown, { breakLength: Infinity });
+  if (typeof message !== 'string') return inspectText(thrown, thrownLimits);
   const why = cause === undefined || causes === 0 ? '' : messageOf(cause, causes - 1);
   return message.includes(why) ? message : [message, why].filter(Boolean).join(': ');
 }

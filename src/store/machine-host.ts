@@ -2,8 +2,10 @@
  * Runs a custom machine beside the store: it decodes commands and questions, and encodes results.
  * The sessions make every command exactly-once (`state-machine.ts`).
  */
+
 import { crc32 } from 'node:zlib';
 import { isRaftError, RaftError } from '../errors.js';
+import { stringText } from '../print/string-text.js';
 import { Prng } from '../prng.js';
 import type { AnswerWriter } from '../protocol/answer.js';
 import type { BatchReader } from '../protocol/command.js';
@@ -267,7 +269,7 @@ function commandAt(reader: BatchReader, index: number): Value {
 }
 
 function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return error instanceof Error ? error.message : stringText(error, 10_000);
 }
 
 function machineFailed(method: string, cause: unknown): RaftError {

@@ -24,6 +24,7 @@ export const testedBy = [
   ['src/legacy/', ['releases/']],
   ['src/memory/', ['actor/', 'store/', 'cluster/limits/']],
   ['src/network/', ['cluster/faults/', 'lab/sim/']],
+  ['src/print/', ['print.', 'lab/live/', 'cli/store/', 'options']],
   ['src/protocol/', ['store/', 'releases/']],
   ['src/raft/', ['replica/', 'lab/sim/', 'museum/']],
   ['src/replica/', ['cluster/faults/', 'cluster/limits/', 'lab/sim/', 'museum/']],

@@ -1,15 +1,26 @@
 /** Who may import whom. Change it with the design. */
 import type { ImportTable } from './rules.js';
 
-const leaves = ['built-file', 'errors', 'memory', 'options', 'prng', 'runtime', 'system', 'time'];
+const leaves = [
+  'built-file',
+  'errors',
+  'memory',
+  'options',
+  'print',
+  'prng',
+  'runtime',
+  'system',
+  'time',
+];
 
 /** Who may import whom. `(types)`: types only. A new module gets a row, or nothing may be in it. */
 export const importTable: ImportTable = {
   'built-file': ['runtime/engine'],
+  print: [],
   errors: [],
   format: [],
   prng: [],
-  options: ['errors'],
+  options: ['errors', 'print'],
   time: ['errors', 'options', 'runtime/engine'],
   runtime: ['errors', 'options', 'time'],
   system: ['errors', 'runtime', 'time'],
@@ -127,6 +138,7 @@ export const importTable: ImportTable = {
     'status/prometheus-text',
     'errors',
     'options',
+    'print',
     'time',
   ],
   // The laboratory imports the database, never the reverse.

@@ -101,6 +101,20 @@ withBrowser('with --control, buttons retry, remove, delete and break', async (t)
   t.is(await cluster.count({ prefix: '<' }), 0);
 });
 
+withBrowser('a click shows the beginning of a value whose parts refer to each other', async (t) => {
+  const { cluster, dataDir } = await runningCluster(t);
+  const team = Array.from({ length: 40 }, (_, at) => ({ name: `member ${at}`, knows: [] }));
+  for (const member of team) member.knows = team.filter((other) => other !== member);
+  await cluster.set('team', team);
+  const page = await attach(t, [dataDir]);
+
+  await page.getByRole('button', { name: /member 0/ }).click();
+  const text = await page.getByRole('dialog').getByText('member 9').textContent();
+
+  t.is(text.length, 100_001);
+  t.regex(text, /^\[\n {2}<ref \*1> {\n {4}name: 'member 0',.*…$/s);
+});
+
 withBrowser('a prefix leads to its keys, which come in pages', async (t) => {
   const { cluster, dataDir } = await runningCluster(t);
   await cluster.setMany(Array.from({ length: 30 }, (_, at) => [`user/${10 + at}`, at]));

@@ -8,8 +8,9 @@
  * error `precondition`. `info`, or no completion: it may take effect at any later time, or never.
  */
 
-import { RaftError } from '../../errors.js';
+import { orNothing, RaftError } from '../../errors.js';
 import { describe } from '../../options/options.js';
+import { jsonText } from '../../print/json-text.js';
 import { withoutStrings } from '../text/scanning.js';
 import { lookalikeIn } from '../text/typography.js';
 import { type StoreFields, wrongField } from './fields.js';
@@ -130,8 +131,9 @@ export function invalidHistory(line: number, problem: string): RaftError {
 /** A value as text for a message, cut if it is long. */
 export function shown(value: Json | undefined): string {
   if (value === undefined) return 'missing';
-  // No JSON has a text for a symbol or a function.
-  const text = formatJson(value) ?? describe(value);
+  // No JSON has a text for a symbol, a function or a cycle.
+  const json = orNothing(() => jsonText(value, { lengthMax: shownMax, hasBigInts: true }));
+  const text = json ?? describe(value);
   return text.length <= shownMax ? text : `${text.slice(0, shownMax - 1)}…`;
 }
 

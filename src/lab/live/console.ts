@@ -6,8 +6,9 @@
  * Keys that begin in the same way are written with a star: `keys user/*`.
  */
 
-import { RaftError } from '../../errors.js';
+import { orNothing, RaftError } from '../../errors.js';
 import { describe } from '../../options/options.js';
+import { jsonText } from '../../print/json-text.js';
 import type { LiveStore } from './live-cluster.js';
 
 /** What a watch has seen. `change` is `x = 1` or `x was deleted`. */
@@ -45,8 +46,9 @@ export function isWrite(line: string): boolean {
 }
 
 function wordsOf(line: string): { readonly name: string; readonly argumentText: string } {
-  const [, name = '', argumentText = ''] = /^\s*(\S*)\s*(.*?)\s*$/s.exec(line) ?? [];
-  return { name, argumentText };
+  const text = line.trim();
+  const [name = ''] = text.split(/\s/, 1);
+  return { name, argumentText: text.slice(name.length).trimStart() };
 }
 
 export class Console implements Disposable {
@@ -180,14 +182,8 @@ function parse(text: string): string | number | boolean | null | object {
 }
 
 function valueText(value: unknown): string {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(value);
-  } catch {
-    // A bigint, or a value that holds itself.
-  }
-  const whole = text ?? describe(value);
-  return whole.length <= textLengthMax ? whole : `${whole.slice(0, textLengthMax)}…`;
+  // JSON has no text for a bigint, or for a value that holds itself.
+  return orNothing(() => jsonText(value, { lengthMax: textLengthMax })) ?? describe(value);
 }
 
 function unknown(text: string): RaftError {

@@ -12,6 +12,9 @@
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
+import { orNothing } from '../../errors.js';
+import { jsonText } from '../../print/json-text.js';
+import { stringText } from '../../print/string-text.js';
 import { BatchReader, commandFlag, op, opName } from '../../protocol/command.js';
 import { configurationText } from '../../protocol/configuration-entry.js';
 import { clientFrame, refusalReason } from '../../protocol/frames.js';
@@ -146,7 +149,7 @@ function shownExpected(reader: BatchReader): RecordValue {
 /** The bytes of a value. A store may have another codec than that of balsa. */
 function shownValue(bytes: Buffer, start: number, end: number): RecordValue {
   try {
-    return plain(decodeValue(bytes, start, end));
+    return plain(decodeValue(bytes, start, end), end - start);
   } catch {
     const text = bytes.toString('utf8', start, end);
     try {
@@ -157,13 +160,16 @@ function shownValue(bytes: Buffer, start: number, end: number): RecordValue {
   }
 }
 
-/** A value as far as JSON can say it. */
-function plain(value: unknown): RecordValue {
+/** Only shared parts and holes make a text so much longer than its bytes. */
+const lengthPerByte = 16;
+const plainLengthMin = 2 ** 16;
+
+/** A value as far as JSON can say it. If that is too long, the beginning of its text. */
+function plain(value: unknown, byteLength: number): RecordValue {
   if (typeof value === 'string') return value;
-  try {
-    return JSON.parse(JSON.stringify(value) ?? 'null') as RecordValue;
-  } catch {
-    // A bigint, or a value that holds itself.
-    return String(value);
-  }
+  const lengthMax = Math.max(plainLengthMin, lengthPerByte * byteLength);
+  // JSON has no text for a bigint, or for a value that holds itself.
+  const json = orNothing(() => jsonText(value, { lengthMax }) ?? 'null');
+  if (json === undefined) return stringText(value, lengthMax);
+  return json.length > lengthMax ? json : (JSON.parse(json) as RecordValue);
 }

@@ -1,4 +1,6 @@
 /** `balsa queue` on each kind of store. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -11,7 +13,7 @@ import { directoryOf } from '../../directory.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
 import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
-import { balsa, type Ended } from '../balsa.js';
+import { balsa, type Ended, pathOf } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 import { closedPlace, newPlace, patient } from './stores.js';
 
@@ -273,3 +275,25 @@ for (const codec of ['balsa', 'json', 'bytes'] as const) {
     await checkTour(t, cluster);
   });
 }
+
+soak('jobs and watch print values with shared parts one at a time, in a small heap', async (t) => {
+  let data: unknown = 'x'.repeat(1_000);
+  for (let level = 0; level < 100; level += 1) data = [data, data];
+  const list = Array(16).fill(data);
+  const { dataDir } = newPlace(t);
+  await using store = await openStore(dataDir, { shared: true, size: 1 });
+  await openQueue(store, 'q').addMany(list);
+  const { revision } = await store.setMany(list.map((value, at) => [`k${at}`, value]));
+  const watch = ['watch', '--prefix', 'k', '--since', `${revision - 1}`, '--limit', '16'];
+
+  for (const words of [['queue', 'jobs', 'q', '--json'], watch]) {
+    const args = ['--max-old-space-size=160', pathOf('main'), ...words, '--data-dir', dataDir];
+    const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] });
+    t.teardown(() => void child.kill('SIGKILL'));
+    const exited = once(child, 'exit');
+    let bytes = 0;
+    for await (const chunk of child.stdout) bytes += chunk.length;
+
+    t.deepEqual([await exited, Math.floor(bytes / 2 ** 24)], [[0, null], 16]);
+  }
+});

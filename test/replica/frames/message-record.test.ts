@@ -200,3 +200,18 @@ test('the values of every codec are shown', (t) => {
     { op: 'set', key: 'k', value: 'free text' },
   ]);
 });
+
+test('a record has only the beginning of a value whose parts double at each level', (t) => {
+  let value: unknown = 1;
+  for (let level = 0; level < 100; level += 1) value = [value, value];
+
+  for (const [sent, beginning] of [
+    [value, '[[[['],
+    [[1n, value], '1,1,1'],
+  ]) {
+    const fields = { source: 'n1', id: 1, commands: [{ op: 'set', key: 'a', value: sent }] };
+    const [shown] = recordOf(framed({ type: 'redirectSet', fields })).fields['commands'];
+
+    t.deepEqual([shown.value.length, shown.value.startsWith(beginning)], [2 ** 16 + 1, true]);
+  }
+});

@@ -44,7 +44,7 @@ export function tableOfJobs(jobs: readonly Job[]): string[] {
     job.state === 'failed' ? '' : timeText(job.dueAt),
     timeText(job.failedAt),
     cell(errorText(job.error)),
-    cell(dataText(job.data)),
+    cell(dataText(job.data, 2 * cellCharsMax + 2)),
   ]);
   return jobs.length === 0 ? [] : alignedLines(withoutEmpty({ head, rows }));
 }
@@ -68,8 +68,8 @@ export function linesOfJob(job: Job): string[] {
   return [...named.map(([name, text]) => `${name.padEnd(10)}${text}`), ...frames].map(printable);
 }
 
-function dataText(data: unknown): string {
-  return data === undefined ? '' : jsonOfValue(data);
+function dataText(data: unknown, lengthMax?: number): string {
+  return data === undefined ? '' : jsonOfValue(data, lengthMax);
 }
 
 function errorText(error: JobError | undefined): string {

@@ -36,7 +36,12 @@ export const jobsCommand: CommandMaker = define({
       const { jobs, next } = await untilAborted(queue.jobs(state, { limit, after }), signal);
       if (flags.json) {
         const cursor = printable(JSON.stringify(next ?? null));
-        stdout.write(`{"jobs":[${jobs.map(jsonOfJob).join()}],"next":${cursor}}\n`);
+        // One job at a time: small data with shared parts may have a long text.
+        stdout.write('{"jobs":[');
+        for (const [at, job] of jobs.entries()) {
+          await stdout.writeInTurn(`${at === 0 ? '' : ','}${jsonOfJob(job)}`, signal);
+        }
+        stdout.write(`],"next":${cursor}}\n`);
         return exitCode.ok;
       }
       if (jobs.length === 0) stderr.write(`balsa: no ${after ? 'more ' : ''}${state} jobs\n`);

@@ -10,7 +10,9 @@ import { types } from 'node:util';
 import { type CodecName, codecs } from '../../../api/codec.js';
 import { orNothing } from '../../../errors.js';
 import { mapOutsideStrings } from '../../../lab/text/scanning.js';
+import { boundedText, digitsOf, type Write } from '../../../print/text-buffer.js';
 import { bufferOf } from '../../../protocol/bytes.js';
+import { isDense } from '../../../protocol/encoding/kind.js';
 import { isValueTag } from '../../../protocol/value.js';
 import { printable } from '../../terminal/printable.js';
 
@@ -34,8 +36,9 @@ export function jsonOfStored(bytes: Uint8Array, codec: CodecName = codecOfBytes(
   return printable(withoutSpace(bufferOf(bytes).toString()));
 }
 
-export function jsonOfValue(value: unknown): string {
-  return new JsonWriter().write(value);
+/** With `lengthMax`, only the beginning. */
+export function jsonOfValue(value: unknown, lengthMax: number = Infinity): string {
+  return boundedText(lengthMax, (write) => new JsonWriter(write, lengthMax).part(value));
 }
 
 /** For bytes that their codec cannot read. */
@@ -48,6 +51,8 @@ function withoutSpace(json: string): string {
 }
 
 class JsonWriter {
+  readonly #write: Write;
+  readonly #lengthMax: number;
   readonly #seen = new Set<object>();
   /** The objects around the present part, each with its level. */
   readonly #around = new Map<object, number>();
@@ -55,70 +60,101 @@ class JsonWriter {
   #repeats = 0;
   #repeatedChars = 0;
 
-  readonly write = (value: unknown): string => {
-    if (typeof value !== 'object' || value === null) return this.#count(jsonOfPrimitive(value));
+  constructor(write: Write, lengthMax: number) {
+    this.#write = write;
+    this.#lengthMax = lengthMax;
+  }
+
+  readonly part = (value: unknown): void => {
+    if (typeof value !== 'object' || value === null) {
+      this.#counted(jsonOfPrimitive(value, this.#lengthMax));
+      return;
+    }
     const level = this.#around.size;
     const outer = this.#around.get(value);
-    if (outer !== undefined) return this.#count(marked('Cycle', `${level - outer}`));
     const repeats = this.#seen.has(value) ? 1 : 0;
     const isTooMuch = this.#repeatedChars > repeatedCharsMax || level > repeatedLevelsMax;
-    if (repeats > 0 && isTooMuch) return marked('Repeated', 'null');
-    this.#seen.add(value);
-    this.#around.set(value, level);
-    this.#repeats += repeats;
-    this.#count('[],');
-    const leaf = jsonOfLeaf(value);
-    const text = leaf === undefined ? this.#container(value) : this.#count(leaf);
-    this.#repeats -= repeats;
-    this.#around.delete(value);
-    return text;
+    if (outer !== undefined) this.#counted(marked('Cycle', `${level - outer}`));
+    else if (repeats > 0 && isTooMuch) this.#write(marked('Repeated', 'null'));
+    else {
+      this.#seen.add(value);
+      this.#around.set(value, level);
+      this.#repeats += repeats;
+      const leaf = jsonOfLeaf(value);
+      if (leaf === undefined) this.#container(value);
+      else this.#counted(leaf);
+      this.#repeats -= repeats;
+      this.#around.delete(value);
+    }
   };
 
-  #count(text: string): string {
+  #counted(text: string): void {
     if (this.#repeats > 0) this.#repeatedChars += text.length;
-    return text;
+    this.#write(text);
   }
 
-  #container(value: object): string {
-    if (types.isMap(value)) return marked('Map', this.#pairs(value));
-    if (types.isSet(value)) return marked('Set', this.#list([...value]));
-    if (types.isBoxedPrimitive(value)) return marked('Boxed', this.write(value.valueOf()));
-    if (value instanceof Error) {
+  /** A value may have 1,000 levels, so each takes few frames of the stack. */
+  #container(value: object): void {
+    const kind = kindOfContainer(value);
+    if (kind) this.#counted(`{"${mark}":"${kind}","value":`);
+    if (types.isMap(value)) this.#pairs(value);
+    else if (types.isSet(value)) this.#list(value);
+    else if (kind === 'Boxed') this.part(value.valueOf());
+    else if (value instanceof Error) {
       const { name, message, stack, cause } = value;
-      const parts = { name, message, stack, ...('cause' in value && { cause }) };
-      return marked('Error', this.#properties(parts));
+      this.#properties({ name, message, stack, ...('cause' in value && { cause }) });
+    } else if (Array.isArray(value)) {
+      if (kind) this.#pairs([...Object.entries(value), ['length', value.length]]);
+      else this.#list(value);
+    } else if (kind) this.#pairs(Object.entries(value));
+    else this.#properties(value);
+    if (kind) this.#counted('}');
+  }
+
+  #list(values: Iterable<unknown>): void {
+    let before = '[';
+    for (const value of values) {
+      this.#counted(before);
+      this.part(value);
+      before = ',';
     }
-    if (Array.isArray(value)) {
-      const { length } = value;
-      const names = Object.keys(value);
-      // Indexes come first, in their order.
-      const isList = names.length === length && (length === 0 || names.at(-1) === `${length - 1}`);
-      if (isList) return this.#list(value);
-      return marked('Array', this.#pairs([...Object.entries(value), ['length', length]]));
+    this.#counted(before === '[' ? '[]' : ']');
+  }
+
+  #pairs(pairs: Iterable<readonly [unknown, unknown]>): void {
+    let before = '[';
+    for (const pair of pairs) {
+      this.#counted(before);
+      this.#list(pair);
+      before = ',';
     }
-    if (Object.hasOwn(value, mark)) return marked('Object', this.#pairs(Object.entries(value)));
-    return this.#properties(value);
+    this.#counted(before === '[' ? '[]' : ']');
   }
 
-  #list(values: readonly unknown[]): string {
-    return `[${joined(values.map(this.write))}]`;
-  }
-
-  #pairs(pairs: Iterable<readonly [unknown, unknown]>): string {
-    return `[${joined(Array.from(pairs, (pair) => this.#list(pair)))}]`;
-  }
-
-  #properties(value: object): string {
-    const members = Object.entries(value).map(([name, part]) => {
-      return `${this.write(name)}:${this.write(part)}`;
-    });
-    return `{${joined(members)}}`;
+  #properties(value: object): void {
+    let before = '{';
+    for (const [name, part] of Object.entries(value)) {
+      this.#counted(`${before}${JSON.stringify(name)}:`);
+      this.part(part);
+      before = ',';
+    }
+    this.#counted(before === '{' ? '{}' : '}');
   }
 }
 
-function jsonOfPrimitive(value: unknown): string {
+/** Its mark. `undefined` for an array or an object that JSON can say. */
+function kindOfContainer(value: object): string | undefined {
+  if (types.isMap(value)) return 'Map';
+  if (types.isSet(value)) return 'Set';
+  if (types.isBoxedPrimitive(value)) return 'Boxed';
+  if (value instanceof Error) return 'Error';
+  if (Array.isArray(value)) return isDense(Object.keys(value), value.length) ? undefined : 'Array';
+  return Object.hasOwn(value, mark) ? 'Object' : undefined;
+}
+
+function jsonOfPrimitive(value: unknown, lengthMax: number): string {
   if (value === undefined) return marked('undefined', 'null');
-  if (typeof value === 'bigint') return marked('BigInt', `"${value}"`);
+  if (typeof value === 'bigint') return marked('BigInt', `"${digitsOf(value, lengthMax)}"`);
   if (Object.is(value, -0)) return '-0';
   if (typeof value === 'number' && !Number.isFinite(value)) return marked('Number', `"${value}"`);
   return JSON.stringify(value);
@@ -132,11 +168,6 @@ function jsonOfLeaf(value: object): string | undefined {
   if (!ArrayBuffer.isView(value)) return undefined;
   const kind = Object.prototype.toString.call(value).slice('[object '.length, -1);
   return marked(kind, base64(new Uint8Array(value.buffer, value.byteOffset, value.byteLength)));
-}
-
-/** `join` would copy the whole text again at each level. */
-function joined(texts: readonly string[]): string {
-  return texts.reduce((all, text) => (all === '' ? text : `${all},${text}`), '');
 }
 
 function base64(bytes: Uint8Array): string {

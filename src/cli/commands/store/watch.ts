@@ -40,9 +40,10 @@ Examples:
   run: async (flags, { stdout, stderr, signal }, word: string | undefined) => {
     const keys = keysOfWords(word, flags) ?? {};
     let left = flags.limit ?? Number.POSITIVE_INFINITY;
-    for await (const lines of linesOf(keys, flags, { stderr, signal })) {
-      for (const line of lines) await stdout.writeInTurn(`${line}\n`, signal);
-      left -= lines.length;
+    for await (const { changes, codec } of changesOf(keys, flags, { stderr, signal })) {
+      // One line at a time: a small value with shared parts may have a long text.
+      for (const change of changes) await stdout.writeInTurn(`${lineOf(change, codec)}\n`, signal);
+      left -= changes.length;
       if (left <= 0) break;
     }
     return undefined;
@@ -52,12 +53,12 @@ Examples:
 const waiting =
   'waiting for a program: the directory is read-only, or of another user or an earlier release';
 
-/** The lines of each revision. A copy has the past, and whoever writes next has what follows. */
-async function* linesOf(
+/** The changes of each revision. A copy has the past, and whoever writes next has what follows. */
+async function* changesOf(
   keys: Parameters<Store['watch']>[0],
   flags: TargetFlags & { readonly since: number | undefined },
   { stderr, signal }: Pick<Terminal, 'stderr' | 'signal'>,
-): AsyncGenerator<string[]> {
+): AsyncGenerator<{ changes: readonly Change<Uint8Array>[]; codec: CodecName | undefined }> {
   let { since } = flags;
   for (let isFirst = true; ; isFirst = false) {
     const opening = openTarget(flags, 'read', signal);
@@ -76,7 +77,7 @@ async function* linesOf(
         // Leases go on ending in a copy, at revisions that the store may give to other changes.
         if (revision > last) continue;
         since = revision;
-        yield changes.map((change) => lineOf(change, codec));
+        yield { changes, codec };
       }
     } catch (error) {
       if (signal.aborted || !ending.aborted) throw error;

@@ -1,8 +1,8 @@
 /** The keys of a store for the page: what fills it, pages of keys, and their values as text. */
-import { inspect } from 'node:util';
 import { anyKey, keyBytes, keyText } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
 import { isRaftError } from '../../../errors.js';
+import { inspectText } from '../../../print/inspect-text.js';
 import { nameIn, rootPrefix } from '../../../queue/keys.js';
 import type { Reports } from '../../../status/status.js';
 import { systemClock } from '../../../time/clock.js';
@@ -98,17 +98,13 @@ export class KeyBrowser {
 /** One line. */
 export function previewOf(value: unknown): string {
   const limits = { maxArrayLength: 30, maxStringLength: previewLengthMax };
-  const text = inspect(value, { depth: 3, breakLength: Infinity, compact: true, ...limits });
-  return shortened(text, previewLengthMax);
+  const layout = { breakLength: Infinity, compact: true };
+  return inspectText(value, { lengthMax: previewLengthMax, depth: 3, ...layout, ...limits });
 }
 
 export function textOf(value: unknown, lengthMax: number): string {
   const limits = { maxArrayLength: 1_000, maxStringLength: lengthMax };
-  return shortened(inspect(value, { depth: 20, ...limits }), lengthMax);
-}
-
-export function shortened(text: string, lengthMax: number): string {
-  return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}…`;
+  return inspectText(value, { lengthMax, depth: 20, ...limits });
 }
 
 export function kindOf(key: string): KeyRow['kind'] {

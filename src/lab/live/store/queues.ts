@@ -1,9 +1,10 @@
 /** The queues of a store for the page, through `balsa/queue`. */
 import type { BalsaStore } from '../../../api/balsa-store.js';
+import { shortened } from '../../../print/text-buffer.js';
 import { openQueue } from '../../../queue/index.js';
 import { namesFrom } from '../../../queue/metrics.js';
 import type { Answers, JobRow, Questions } from '../../recording/store-view.js';
-import { previewOf, shortened, textOf } from './keys.js';
+import { previewOf, textOf } from './keys.js';
 
 const queuesMax = 10;
 const jobsMax = 10;

@@ -1,9 +1,11 @@
 /** Follows each call of one store from its beginning to its end, and lets faults hit it. */
+
 import { codecs } from '../../../api/codec.js';
 import { methodsWhere } from '../../../api/method-table.js';
 import type { Lease } from '../../../api/store.js';
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
 import { isRaftError, RaftError } from '../../../errors.js';
+import { stringText } from '../../../print/string-text.js';
 import { onAbort } from '../../../time/call-deadline.js';
 import { sleep } from '../../../time/clock.js';
 import type { CallEvent } from '../../recording/recording.js';
@@ -86,7 +88,8 @@ export class CallNotes {
       (error: unknown) => {
         bed.spin.failure = { error };
         if (isRaftError(error) && !bed.failedCalls.has(error)) bed.failedCalls.set(error, call);
-        const why = (): string => `: ${isRaftError(error) ? error.code : valueText(String(error))}`;
+        const why = (): string =>
+          `: ${isRaftError(error) ? error.code : valueText(stringText(error, 10_000))}`;
         end(outcomeSaidBy(error) === 'unknown' ? 'info' : 'fail', why);
         throw error;
       },

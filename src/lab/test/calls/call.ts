@@ -1,8 +1,8 @@
 /** A call of the program to its store, and the words for it. */
-import { inspect } from 'node:util';
 import { keyText } from '../../../api/key-range.js';
 import { ThreadLease, ThreadLock } from '../../../client/leases/lease.js';
 import { isRecord } from '../../../options/fields.js';
+import { inspectText } from '../../../print/inspect-text.js';
 import type { CallSite } from './call-site.js';
 import { keysOf, rowOf } from './call-table.js';
 
@@ -63,8 +63,13 @@ export function placedText(call: BegunCall): string {
 }
 
 export function valueText(value: unknown): string {
-  const text = inspect(value, { depth: 2, breakLength: Infinity, compact: true });
-  return text.length > textCharactersMax ? `${text.slice(0, textCharactersMax)}…` : text;
+  const limits = { depth: 2, maxArrayLength: 100, maxStringLength: 10_000 };
+  return inspectText(value, {
+    lengthMax: textCharactersMax,
+    breakLength: Infinity,
+    compact: true,
+    ...limits,
+  });
 }
 
 /** What follows the text of a call that has resolved. */

@@ -1,0 +1,85 @@
+/** The beginning of what `JSON.stringify` makes of a value. */
+import { isBoxedPrimitive, isTypedArray } from 'node:util/types';
+import { boundedText, digitsOf, type Write } from './text-buffer.js';
+
+export interface JsonLimits {
+  readonly lengthMax: number;
+  /** Prints a BigInt as a number. Default: it throws, as `JSON.stringify` does. */
+  readonly hasBigInts?: boolean;
+}
+
+/** `undefined` for a value that JSON leaves out. Throws if the part that it prints has a cycle. */
+export function jsonText(value: unknown, limits: JsonLimits): string | undefined {
+  const json = jsonOf(value, '');
+  if (isLeftOut(json)) return undefined;
+  return boundedText(limits.lengthMax, (write) => new JsonPrinter(write, limits).print(json));
+}
+
+class JsonPrinter {
+  readonly #write: Write;
+  readonly #limits: JsonLimits;
+  readonly #around = new Set<object>();
+  /** Of each object, once: many of its properties may print nothing. */
+  readonly #names = new Map<object, string[]>();
+
+  constructor(write: Write, limits: JsonLimits) {
+    this.#write = write;
+    this.#limits = limits;
+  }
+
+  print(json: unknown): void {
+    const { lengthMax, hasBigInts } = this.#limits;
+    if (typeof json === 'bigint' && hasBigInts) this.#write(digitsOf(json, lengthMax));
+    else if (typeof json === 'string') this.#write(JSON.stringify(json.slice(0, lengthMax + 1)));
+    else if (typeof json !== 'object' || json === null) this.#write(JSON.stringify(json) ?? 'null');
+    else {
+      if (this.#around.has(json)) throw new TypeError('JSON has no text for a cycle');
+      this.#around.add(json);
+      if (Array.isArray(json)) this.#elements(json);
+      else this.#properties(json as Record<string, unknown>);
+      this.#around.delete(json);
+    }
+  }
+
+  #elements(array: readonly unknown[]): void {
+    this.#write('[');
+    for (let at = 0; at < array.length; at += 1) {
+      if (at > 0) this.#write(',');
+      this.print(jsonOf(array[at], `${at}`));
+    }
+    this.#write(']');
+  }
+
+  #properties(object: Record<string, unknown>): void {
+    let comma = '';
+    this.#write('{');
+    for (const key of isTypedArray(object) ? object.keys() : this.#namesOf(object)) {
+      const json = jsonOf(object[key], `${key}`);
+      if (isLeftOut(json)) continue;
+      this.#write(comma);
+      this.print(`${key}`);
+      this.#write(':');
+      this.print(json);
+      comma = ',';
+    }
+    this.#write('}');
+  }
+
+  #namesOf(object: Record<string, unknown>): string[] {
+    const names =
+      this.#names.get(object) ?? Object.keys(object).filter((name) => !isLeftOut(object[name]));
+    this.#names.set(object, names);
+    return names;
+  }
+}
+
+function jsonOf(value: unknown, key: string): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  const { toJSON } = value as { toJSON?: unknown };
+  const json: unknown = typeof toJSON === 'function' ? toJSON.call(value, key) : value;
+  return isBoxedPrimitive(json) ? Object(json).valueOf() : json;
+}
+
+function isLeftOut(json: unknown): boolean {
+  return json === undefined || typeof json === 'function' || typeof json === 'symbol';
+}

@@ -1,0 +1,34 @@
+/** The beginning of what `String` makes of a value. */
+import { boundedText, digitsOf } from './text-buffer.js';
+
+/** Arrays within arrays may print nothing at all, so their number has limits of its own. */
+const arraysPerCharacter = 4;
+const levelsMax = 1_000;
+
+/** `String` joins all elements of nested arrays. Any other object decides its own text. */
+export function stringText(value: unknown, lengthMax: number): string {
+  const around = new Set<unknown>();
+  let arraysLeft = arraysPerCharacter * lengthMax;
+  return boundedText(lengthMax, (write) => {
+    const print = (part: unknown): void => {
+      if (isJoined(part)) join(part);
+      else write(typeof part === 'bigint' ? digitsOf(part, lengthMax) : String(part));
+    };
+    const join = (part: ArrayLike<unknown>): void => {
+      arraysLeft -= 1;
+      if (around.has(part) || around.size > levelsMax || arraysLeft < 0) return;
+      around.add(part);
+      for (let at = 0; at < part.length; at += 1) {
+        if (at > 0) write(',');
+        print(part[at] ?? '');
+      }
+      around.delete(part);
+    };
+    print(value);
+  });
+}
+
+function isJoined(value: unknown): value is ArrayLike<unknown> {
+  const isList = Array.isArray(value) || ArrayBuffer.isView(value);
+  return isList && value.toString === Array.prototype.toString;
+}
