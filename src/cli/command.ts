@@ -100,6 +100,6 @@ export function failureOf(error: unknown): Failure {
 /** Commander's message as one line: it puts the suggestion on a second one. */
 export function oneLine(message: string): string {
   const text = message.trim().replace(/^error: /, '');
-  const line = text.replace(/\n\(Did you mean (.*)\?\)$/s, ' (did you mean $1?)');
+  const line = text.replace(/\n\(Did you mean (.*)\?\)$/, ' (did you mean $1?)');
   return printableLines(line.replace(/\s+/g, ' '));
 }

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 const forms = [
   /^\s*(?:[\w.,+-]{2,}:|\[|etcd\/\/)/i,
   /^\s*\d+(?:\.\d+){3}\b/,
-  /^\s*(?:localhost|undefined|null)?\s*$/i,
+  /^\s*(?:(?:localhost|undefined|null)\s*)?$/i,
 ];
 /** Such as `::1` or `h:2379`. Release 0.3.0 made directories of these, which must still open. */
 const shortHost = /^\s*[\w.,@:-]*:\d+\s*$/;

@@ -38,7 +38,9 @@ export function openNodeDirectory(node: NodeArguments, brokerPid: number = proce
 const nameLengthMax = 100;
 
 function portOf(endpoint: string): string {
-  return /(\d+)$/.exec(endpoint)?.[1] ?? encodeURIComponent(endpoint).slice(0, nameLengthMax);
+  return (
+    /(?<!\d)(\d+)$/.exec(endpoint)?.[1] ?? encodeURIComponent(endpoint).slice(0, nameLengthMax)
+  );
 }
 
 function removeOthers(root: string, own: string): void {

@@ -59,9 +59,9 @@ function nameOf(command: Command): string {
 function toolMessage(message: string): string {
   const unknown = /unknown option '([^'=]*)/.exec(message);
   if (unknown) return `No such option: ${unknown[1]}`;
-  const missing = /option '(?:-c, )?(--[a-z-]+) <.*' argument missing/.exec(message);
+  const missing = /option '(?:-c, )?(--[a-z-]+) <[^']*' argument missing/.exec(message);
   if (missing) return `Option '${missing[1]}' requires an argument.`;
-  const invalid = /option '(--[a-z-]+) <.*' argument '(.*)' is invalid/s.exec(message);
+  const invalid = /^error: option '(--[a-z-]+) <[^']*' argument '(.*)' is invalid/s.exec(message);
   if (invalid) return `Invalid value for '${invalid[1]}': '${invalid[2]}' is not a valid integer.`;
   if (/too many arguments|unknown command/.test(message)) return 'Got unexpected extra argument';
   return message.replace(/^error: /, '');

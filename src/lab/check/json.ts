@@ -23,22 +23,31 @@ const anyNumber = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 const wholeNumber = /^-?\d+$/;
 /** Numbers with a shorter exponent and fewer digits are always finite. */
 const mayBeInfinite = /\d[eE]\+?\d{3}|\d{300}/;
-const escapedColon = /\\u003a/gi;
 
 /** Reads one JSON text. Throws a `SyntaxError` as `JSON.parse` does, and for infinite numbers. */
 export function parseJson(text: string): Json {
   const plain = JSON.parse(text) as Json;
   if (mayBeInfinite.test(text)) refuseInfinite(text);
   if (!mayBeUnsafe.test(text)) return plain;
-  // No string of the text begins with so many colons, so this marks a number.
-  const runs = text.replace(escapedColon, ':').match(/:+/g) ?? [];
-  const mark = ':'.repeat(1 + runs.reduce((longest, run) => Math.max(longest, run.length), 0));
+  const mark = unusedMark(text);
   const withMark = (token: string): string =>
     wholeNumber.test(token) && !Number.isSafeInteger(Number(token)) ? `"${mark}${token}"` : token;
   const marked = mapOutsideStrings(text, (piece) => piece.replace(anyNumber, withMark));
   return JSON.parse(marked, (_name, value: unknown) =>
     typeof value === 'string' && value.startsWith(mark) ? BigInt(value.slice(mark.length)) : value,
   ) as Json;
+}
+
+/** No string of the text begins with it, so it can mark a number. Each number gets one: it is short. */
+function unusedMark(text: string): string {
+  const used = new Set<string | undefined>();
+  JSON.parse(text, (_name, value: unknown) => {
+    if (typeof value === 'string') used.add(/^\d+:/.exec(value)?.[0]);
+    return value;
+  });
+  let number = 0;
+  while (used.has(`${number}:`)) number += 1;
+  return `${number}:`;
 }
 
 function refuseInfinite(text: string): void {

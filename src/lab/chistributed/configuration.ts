@@ -47,7 +47,9 @@ export async function readNodes(
  * call a node `100:R1,R2`.
  */
 function namesIn(text: string): string[] {
-  const words = text.split(/\s+/).map((word) => word.replace(/^[,;“”‘’]+|[,;“”‘’]+$/g, ''));
+  const words = text
+    .split(/\s+/)
+    .map((word) => word.replace(/^[,;“”‘’]+|(?<![,;“”‘’])[,;“”‘’]+$/g, ''));
   const names = words.filter((word) => word !== '');
   const isListed = names.length === 1 || /,\s|\s,/.test(text);
   return names.flatMap((name) => (isListed && !name.includes(':') ? name.split(/,+/) : name));

@@ -50,7 +50,8 @@ export class Expectation {
     const lines = linesIn(transcript);
     for (let at = 0; ; at += 1) {
       const found = lines[at];
-      const open = [...states].flatMap(withoutChoices);
+      const seen = new Set<State>();
+      const open = [...states].flatMap((state) => withoutChoices(state, seen));
       if (found === undefined && open.includes(undefined)) return undefined;
       const next = new Set<State>();
       for (const { lines: wanted, next: after } of open.filter((block) => block !== undefined)) {
@@ -73,11 +74,16 @@ function linesIn(text: string): string[] {
   return lines;
 }
 
-/** The blocks that may come first. */
-function withoutChoices(state: State): Exclude<State, { readonly choices: unknown }>[] {
+/** The blocks that may come first. Empty choices lead to one state in many ways: it counts once. */
+function withoutChoices(
+  state: State,
+  seen: Set<State>,
+): Exclude<State, { readonly choices: unknown }>[] {
+  if (seen.has(state)) return [];
+  seen.add(state);
   if (state === undefined) return [state];
-  if ('choices' in state) return state.choices.flatMap(withoutChoices);
-  return state.lines.length === 0 ? withoutChoices(state.next) : [state];
+  if ('choices' in state) return state.choices.flatMap((choice) => withoutChoices(choice, seen));
+  return state.lines.length === 0 ? withoutChoices(state.next, seen) : [state];
 }
 
 class Reading {

@@ -52,7 +52,7 @@ export function pythonLiteral(value: JsonValue): string {
 }
 
 const floatSyntax =
-  /^[+-]?(?:\d+(?:_\d+)*\.?(?:\d+(?:_\d+)*)?|\.\d+(?:_\d+)*)(?:e[+-]?\d+(?:_\d+)*)?$/i;
+  /^[+-]?(?:\d+(?:_\d+)*(?:\.(?:\d+(?:_\d+)*)?)?|\.\d+(?:_\d+)*)(?:e[+-]?\d+(?:_\d+)*)?$/i;
 const infinitySyntax = /^([+-]?)inf(?:inity)?$/i;
 
 /** `float(text)`; `undefined` where Python raises a ValueError. */

@@ -40,7 +40,9 @@ export class KeyPanel {
       this.#choose(this.#input.value);
     });
     element('key-up').addEventListener('click', () => {
-      this.#choose(this.#prefix.replace(/[^/:]*[/:]?$/, '').replace(/^balsa-queue\/v1\/$/, ''));
+      this.#choose(
+        this.#prefix.replace(/(?<![^/:])[^/:]*[/:]?$/, '').replace(/^balsa-queue\/v1\/$/, ''),
+      );
     });
   }
 

@@ -47,10 +47,30 @@ export function unmarked(json: unknown, level = 0): unknown {
   const { [mark]: kind, value } = object;
   const make = makers.get(kind);
   const made = make && parts.length === 2 ? orNothing(() => [make(value as never)]) : undefined;
-  // The makers accept more than they should, such as a date that does not exist.
-  const printed = `{"${mark}":${jsonOfValue(kind)},"value":${jsonOfValue(value)}}`;
-  if (made && jsonOfValue(made[0]) === printed) return made[0];
-  const found = `has ${mark} ${jsonOfValue(kind).slice(0, 40)}, which cannot be stored like this`;
+  if (made && isPrintedAs(made[0], kind, value)) return made[0];
+  const found = `has ${mark} ${jsonOfValue(kind, 40).slice(0, 40)}, which cannot be stored like this`;
   const kinds = 'undefined, BigInt, Number, Date, RegExp, Map, Set, Object, Boxed, or bytes';
   throw invalidOption('the value', found, `${kinds}, exactly as balsa get prints them`);
+}
+
+/** The makers accept more than they should, such as a date that does not exist. */
+function isPrintedAs(made: unknown, kind: unknown, value: unknown): boolean {
+  // The parts of these are checked already. Printing them again at each level would be quadratic.
+  if (kind === 'Set') return hasItems(value, [...(made as Set<unknown>)], Object.is);
+  const isPair = (one: unknown, pair: unknown[]): boolean => hasItems(one, pair, Object.is);
+  if (kind === 'Map') return hasItems(value, [...(made as Map<unknown, unknown>)], isPair);
+  if (kind === 'Object') {
+    const object = made as object;
+    return Object.hasOwn(object, mark) && hasItems(value, Object.entries(object), isPair);
+  }
+  return jsonOfValue(made) === `{"${mark}":${jsonOfValue(kind)},"value":${jsonOfValue(value)}}`;
+}
+
+function hasItems<T>(
+  list: unknown,
+  items: T[],
+  isSame: (one: unknown, item: T) => boolean,
+): boolean {
+  if (!Array.isArray(list) || list.length !== items.length) return false;
+  return items.every((item, at) => isSame(list[at], item));
 }

@@ -62,6 +62,6 @@ function quoted(word: string): string {
   // Scripts compare such words, as in `if "%1"=="--all"`.
   if (/^[\w@+./:\\-]+$/.test(word)) return word;
   // The program behind the script halves the backslashes before a quote, and reads `""` as `"`.
-  const inner = word.replace(/\\+(?="|$)/g, '$&$&').replaceAll('"', '""');
+  const inner = word.replace(/(?<!\\)\\+(?="|$)/g, '$&$&').replaceAll('"', '""');
   return `"${inner}"`;
 }

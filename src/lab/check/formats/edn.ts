@@ -17,6 +17,8 @@ const token = /#[{_]|[()[\]{}"]|\\.\w*|[^\s,;"()[\]{}]+|$/y;
 const closers: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}', '#{': '}' };
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f' };
 const depthMax = 500;
+/** Of the texts for the members of sets and the keys of maps. Each level doubles their escapes. */
+const quoted = { lengthMin: 2 ** 16, lengthPerCharacter: 64 };
 
 /** The first value of a text, and what follows it. Throws a `SyntaxError`. */
 export function parseEdn(text: string): { readonly value: Json; readonly rest: string } {
@@ -28,9 +30,11 @@ export function parseEdn(text: string): { readonly value: Json; readonly rest: s
 class EdnReader {
   at = 0;
   readonly #text: string;
+  #quotedLeft: number;
 
   constructor(text: string) {
     this.#text = text;
+    this.#quotedLeft = quoted.lengthMin + quoted.lengthPerCharacter * text.length;
   }
 
   /** The next token; empty at the end. */
@@ -48,14 +52,21 @@ class EdnReader {
     const closer = Object.hasOwn(closers, word) ? closers[word] : undefined;
     if (closer !== undefined) {
       const items = this.#items(closer, depth + 1);
-      if (word === '#{') return { '#set': items.map(canonicalJson).sort() };
-      return word === '{' ? mapOf(items) : items;
+      if (word === '#{') return { '#set': items.map(this.#quote).sort() };
+      return word === '{' ? mapOf(items, this.#quote) : items;
     }
     if (!/^#[^#]/.test(word)) return atomOf(word);
     const tagged = this.value(this.next(), depth + 1);
     const isRecord = typeof tagged === 'object' && tagged !== null && !Array.isArray(tagged);
     return isRecord ? tagged : { [word]: tagged };
   }
+
+  readonly #quote = (item: Json): string => {
+    const text = canonicalJson(item);
+    this.#quotedLeft -= text.length;
+    if (this.#quotedLeft < 0) throw new SyntaxError('its sets or keys are nested too deeply');
+    return text;
+  };
 
   #items(closer: string, depth: number): Json[] {
     const items: Json[] = [];
@@ -67,13 +78,13 @@ class EdnReader {
   }
 }
 
-function mapOf(items: readonly Json[]): Json {
+function mapOf(items: readonly Json[], quote: (key: Json) => string): Json {
   if (items.length % 2 === 1) throw new SyntaxError('a map has a key without a value');
   const entries: [string, Json][] = [];
   for (let at = 0; at < items.length; at += 2) {
     const key = items[at] as Json;
     const isKeyword = typeof key === 'string' && key.startsWith(':');
-    entries.push([isKeyword ? key.slice(1) : canonicalJson(key), items[at + 1] as Json]);
+    entries.push([isKeyword ? key.slice(1) : quote(key), items[at + 1] as Json]);
   }
   const map = Object.fromEntries(entries);
   if (Object.keys(map).length < entries.length) throw new SyntaxError('a map has a key twice');

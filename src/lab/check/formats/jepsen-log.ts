@@ -8,7 +8,7 @@ import { invalidHistory, precondition, shown } from '../event.js';
 import type { Json } from '../json.js';
 import { parseEdn } from './edn.js';
 
-const beginning = /(?:^|\bjepsen\.(?:util|print)\b\s*[-:]?)\s*(\d+|:?nemesis)(?=\s+:|\s*$)/;
+const beginning = /(?:^|\bjepsen\.(?:util|print)\b(?:\s*[-:])?)\s*(\d+|:?nemesis)(?=\s+:|\s*$)/;
 const fields = /^\s+(:\S+)\s+(:\S+)\s+(\S.*)$/;
 const ofPorcupine = /^INFO\s+jepsen\.util\s+-\s/;
 

@@ -120,7 +120,7 @@ function describe(what: string, stack: string): string {
   const ownFolder = /\((.*[/\\])/.exec(frames[0] ?? '')?.[1] ?? 'node_modules';
   const site = frames
     .filter((frame) => !/[( ]node:|node_modules/.test(frame) && !frame.includes(ownFolder))
-    .map((frame) => /([^/\\( ]+:\d+):\d+\)?$/.exec(frame)?.[1])
+    .map((frame) => /(?<![^/\\( ])([^/\\( ]+:\d+):\d+\)?$/.exec(frame)?.[1])
     .find((found) => found !== undefined);
   return site === undefined ? what : `${what} (at ${site})`;
 }

@@ -44,7 +44,7 @@ function frameOf(entry: Entry, depth: number): NodeJS.CallSite | undefined {
 
 function describe(stack: string): Omit<CallSite, 'id'> {
   const frames = (stack.match(/\n {4}at .*:\d+:\d+\)?/g) ?? []).filter(isOfProgram);
-  const line = /([^/\\( ]+:\d+):\d+\)?$/.exec(frames[0] ?? '')?.[1];
+  const line = /(?<![^/\\( ])([^/\\( ]+:\d+):\d+\)?$/.exec(frames[0] ?? '')?.[1];
   return { line, frames: frames.join('') };
 }
 
