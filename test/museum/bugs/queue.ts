@@ -16,7 +16,7 @@ const bugs: readonly Exhibit[] = [
     id: 'job-outside-transaction',
     title: 'a job is added beside the transaction of its data',
     seen: 'every queue in a second store (dual write)',
-    edits: [editOf('adder')('return await this.#addWithin(tx, jobs);', ';')],
+    edits: [editOf('adder')('return await this.#addWithin(tx, jobs, call.signal);', ';')],
   },
   {
     id: 'claim-not-fenced',
