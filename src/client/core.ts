@@ -37,7 +37,7 @@ export interface ClientCore {
   readonly ttlSlackMs: () => number;
   /** False while most nodes are down, or have failed and are about to stop. */
   readonly hasMajority: () => boolean;
-  /** See `PeerSetup.hasOldHost`. */
+  /** Whether the nodes run release 0.3.0 or an earlier one. Once it is false, it stays so. */
   readonly hasOldHost: () => boolean;
   isStopped: boolean;
 }
@@ -47,6 +47,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const requests = new Requests(setup);
   const { requestTimeoutMs: timeoutMs, retry } = requests.limits;
   const callTimeoutMs = retry ? Number.POSITIVE_INFINITY : timeoutMs;
+  const hasOldHost = (): boolean => requests.hostFormat() < 5;
   const routes = new Routes(requests);
   const route = routes.usual;
   const options = { route, timeoutMs, signal: undefined, consistency: 'linearizable' } as const;
@@ -76,9 +77,9 @@ export function coreOf(setup: ClientSetup): ClientCore {
     lapses: new Lapses(silence, requests.clock),
     machines,
     owner: peer?.owner ?? ownerName(setup.run ?? '', actor.id, actor.space.incarnation(actor.id)),
-    ttlSlackMs: () => (peer?.hasOldHost() ? (setup.tickMs ?? 0) : 0),
+    ttlSlackMs: () => (hasOldHost() ? (setup.tickMs ?? 0) : 0),
     hasMajority: () => requests.routing.hasLivingMajority && !failures?.lostMajority(),
-    hasOldHost: peer?.hasOldHost ?? (() => false),
+    hasOldHost,
     isStopped: false,
   };
 }

@@ -17,8 +17,8 @@ export interface PeerSetup {
   readonly reader: StoreReader;
   /** False during a takeover. Its end is told with `peerDown`. */
   readonly hasHost: () => boolean;
-  /** Whether the nodes are of an earlier release. Once it is false, it stays so. */
-  readonly hasOldHost: () => boolean;
+  /** The data format of the release that the nodes run. It never falls. */
+  readonly hostFormat: () => number;
   /** Finds out a revision that has no change which begins after this call. 0 will always do. */
   readonly findRevision: (onFound: (revision: number) => void) => void;
 }

@@ -130,6 +130,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
       historyBytesMax: options.historyBytesMax,
     },
     initialLimits: data && initialLimitsIn(data, options),
+    replayFormat: data?.replayFormat,
     limits: {
       entryBytesMax: options.entryBytesMax,
       applyBytesMax,
@@ -195,6 +196,7 @@ function storageOf(
     recorded: {
       limits: limitsToRecord(options),
       initialLimits: data && initialLimitsIn(data, options),
+      replayFormat: data?.replayFormat,
       capacity: { entryBytesMax, logBytesMax },
     },
     options: {

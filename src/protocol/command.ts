@@ -156,6 +156,18 @@ export const op = {
   move: 40,
 } as const;
 
+/** What a `BatchReader` shows for a command that its `format` does not have. Nodes refuse it. */
+export const unknownOp = 0;
+
+/**
+ * The last command that the release of a data format knows. A later release that adds a command
+ * adds its line here.
+ */
+function lastOpOf(format: number): number {
+  if (format <= 3) return op.timeLeft;
+  return format === 4 ? op.checkLock : op.move;
+}
+
 /** The argument `ifRevision` of a command for which every revision will do. */
 export const anyRevision = -1;
 
@@ -254,6 +266,18 @@ export class BatchReader {
   #commandsLeft = 0;
   /** Commands of this batch and all before it. */
   #commandsSoFar = 0;
+  #format = 0xff;
+  #lastOp = 0xff;
+
+  /** It reads commands as the release of this data format did. Default: as this release does. */
+  get format(): number {
+    return this.#format;
+  }
+
+  set format(format: number) {
+    this.#format = format;
+    this.#lastOp = lastOpOf(format);
+  }
 
   /** How many commands of the payload come before this one. */
   get position(): number {
@@ -376,7 +400,9 @@ export class BatchReader {
     if (argumentsEnd > this.batchEnd) {
       throw malformed(`a command that ends ${argumentsEnd - this.batchEnd} bytes after its batch`);
     }
-    this.op = head & 0xff;
+    const code = head & 0xff;
+    // No client sends `op.skip`. A recovery appends it to a log of any format.
+    this.op = code <= this.#lastOp || code === op.skip ? code : unknownOp;
     this.flags = flags;
     this.keyStart = keyStart;
     this.keyEnd = keyEnd;

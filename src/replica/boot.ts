@@ -35,6 +35,8 @@ export interface ReplicaRecord {
   readonly store: StoreOptions;
   /** See `Identity.initialLimits`. Default: the log has settings from its first command on. */
   readonly initialLimits?: Partial<StoreLimits> | undefined;
+  /** See `Identity.replayFormat`. */
+  readonly replayFormat?: number | undefined;
   readonly limits: ReplicaLimits;
   readonly shortages?: UsageOptions['shortages'];
   /** The unit of the core's timers, in ms. */
@@ -84,13 +86,13 @@ export interface BootedReplica {
 
 /** Restores the state machine and the core from storage, and joins them. */
 export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedReplica {
-  const { self, limits, gateway } = record;
+  const { self, limits, gateway, initialLimits, replayFormat } = record;
   const { members, storage, exchange, onLeadership, onDurable } = own;
   const { machines = new Map(), memory } = own;
   // A new machine writes over the keys that the last one has left.
   completeSnapshot(storage, memory);
   const history = historyLimitsOf(record.store);
-  const machine = new StateMachine(record.initialLimits, { memory, machines, history });
+  const machine = new StateMachine(initialLimits, { memory, machines, history, replayFormat });
   if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine);
   for (const slot of checkReplay(storage.log, machine)) own.onUnversioned?.(slot);
   if (own.incarnation === 1) trimEarlierVersions(storage, machines);

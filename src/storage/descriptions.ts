@@ -20,6 +20,12 @@ export interface Identity {
    * never change. Absent: they are not known yet.
    */
   readonly initialLimits?: InitialLimits | undefined;
+  /**
+   * The data format of the last release up to 0.4.0 that ran the cluster. Such a release applied
+   * all commands that it knew, even if the host that logged them had refused them. Later entries
+   * depend on what it made of them, so this never changes. Absent: no such release has run it.
+   */
+  readonly replayFormat?: number | undefined;
   /** `entryBytesMax` and `logBytesMax` of the storage at the last start. */
   readonly capacity?: StoredLimits | undefined;
   /** The index at which the state of this node differed from that of the majority. */
@@ -31,6 +37,12 @@ export interface Identity {
   /** Present while the log has commands of data format 1. No node may run on it. */
   readonly format1Log?: Format1Log;
 }
+
+/** What each start of a node writes into its identity. */
+export type RecordedStart = Pick<
+  Identity,
+  'limits' | 'initialLimits' | 'replayFormat' | 'capacity'
+>;
 
 export interface Format1Log {
   /** Otherwise its commands are for the custom machine. */

@@ -45,6 +45,7 @@ export class EntryApplier {
   parts = 0;
   readonly #state: State;
   readonly #publisher: Publisher;
+  readonly #replayFormat: number;
   readonly #reader = new BatchReader();
   readonly #answer = new AnswerWriter();
   /** The newest entry that was applied since the start or the last `reset`. */
@@ -52,9 +53,11 @@ export class EntryApplier {
   /** An entry that has paused. */
   #paused: OpenEntry | undefined;
 
-  constructor(state: State, publisher: Publisher) {
+  /** See `StoreParts.replayFormat`. */
+  constructor(state: State, publisher: Publisher, replayFormat: number) {
     this.#state = state;
     this.#publisher = publisher;
+    this.#replayFormat = replayFormat;
   }
 
   get isBusy(): boolean {
@@ -136,6 +139,7 @@ export class EntryApplier {
     const { time } = state;
     entry.stage = 'open';
     entry.commands += batch.count;
+    batch.format = Math.max(state.settings.rules ?? 0, this.#replayFormat);
     time.advance(batch.timeMs);
     const isFormat2Term = entry.term > state.term && time.run === undefined;
     state.term = entry.term;

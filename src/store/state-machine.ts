@@ -39,7 +39,7 @@ import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
 import { SessionTable } from './sessions/session.js';
-import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
+import { presentRules, type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
 import { entriesInPiecesOf } from './snapshot/contents-snapshot.js';
 import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snapshot.js';
 import { snapshotOf, snapshotReaderOf } from './snapshot/state-snapshot.js';
@@ -55,6 +55,8 @@ export interface StoreParts {
   readonly machines?: Machines;
   /** How far back this node can be read. No command depends on it. */
   readonly history?: Partial<HistoryLimits>;
+  /** See `Identity.replayFormat`. Default: no earlier release has applied this log. */
+  readonly replayFormat?: number | undefined;
 }
 
 export class StateMachine {
@@ -76,7 +78,7 @@ export class StateMachine {
    * written before settings were logged (`settings.ts`).
    */
   constructor(initial?: Partial<StoreLimits>, parts: StoreParts = {}) {
-    const { memory, machines = new Map(), history = {} } = parts;
+    const { memory, machines = new Map(), history = {}, replayFormat = presentRules } = parts;
     const settings = storeLimitsOf(initial);
     const sessions = new SessionTable(settings);
     this.#initial = settings;
@@ -89,7 +91,7 @@ export class StateMachine {
     const time = new StoreTime();
     this.#state = { settings, sessions, time, term: 0, contents, machines, budget: this.budget };
     this.#publisher = new Publisher(this.#state);
-    this.#applier = new EntryApplier(this.#state, this.#publisher);
+    this.#applier = new EntryApplier(this.#state, this.#publisher, replayFormat);
     this.#queries = new Queries(this.#state);
   }
 

@@ -73,8 +73,8 @@ export interface FakeClusterOptions {
   readonly isRouted?: boolean;
   /** Bytes of the largest piece of a read's answer. */
   readonly fragmentBytesMax?: number;
-  /** Whether the client takes the nodes for those of an earlier release. */
-  readonly hasOldHost?: () => boolean;
+  /** The data format of the release that the client takes the nodes for. */
+  readonly hostFormat?: () => number;
 }
 
 const clientActor: ActorId = 20;
@@ -101,7 +101,7 @@ export class FakeCluster implements AsyncDisposable {
   readonly #build: (member: Member) => () => void;
 
   constructor(options: FakeClusterOptions = {}) {
-    const { nodes: ids = ['n1', 'n2', 'n3'], link = {}, isRouted = false } = options;
+    const { nodes: ids = ['n1', 'n2', 'n3'], link = {}, isRouted = false, hostFormat } = options;
     this.machine = new StateMachine(options.store);
     this.#space.setIncarnation(clientActor, 1);
     this.#space.setIncarnation(supervisorId, 1);
@@ -141,11 +141,11 @@ export class FakeCluster implements AsyncDisposable {
       options: options.client ?? {},
       clock: this.clock,
       failures: this.failures,
-      peer: options.hasOldHost && {
+      peer: hostFormat && {
         owner: 'guest',
         reader: new StoreReader([]),
         hasHost: () => true,
-        hasOldHost: options.hasOldHost,
+        hostFormat,
         findRevision: (onFound) => onFound(0),
       },
       leave: () => {

@@ -79,3 +79,22 @@ withEtcd('a move takes as many keys as the other writes leave room for', async (
   t.is((await beside(123)).moved.length, 1);
   t.is(await codeOf(() => beside(124)), 'RAFT_INVALID_OPTION');
 });
+
+withEtcd('a move leaves room for the checks of keepTtl, and for long values', async (t) => {
+  const store = await open(t);
+  await fill(store, 200);
+  await store.set('kept/0', 0, { ttlMs: 60_000 });
+  const keys = Array.from({ length: 9 }, (_, at) => `kept/${at}`);
+  await store.setMany(keys.map((key) => [`long/${key}`, 'x'.repeat(20_000)]));
+
+  const kept = await keys
+    .reduce((write, key) => write.set(key, 1, { keepTtl: true }), store.atomic())
+    .move({ prefix: 'a/', limit: 100 }, 'b/')
+    .commit();
+  const write = store.atomic().set('report', 'x'.repeat(1_500_000));
+  const long = await write.move({ prefix: 'long/', limit: 9 }, 'b/').commit();
+
+  t.is(kept.moved.length, 58);
+  t.true((await store.ttl('kept/0')) > 0);
+  t.like(long, { succeeded: true, hasMore: true });
+});

@@ -20,6 +20,8 @@ const directories: Readonly<Record<string, ClusterOptions>> = {
   '8a61e6b-rewritten': {},
   '059256b-limits': {},
   '30e91bd-closed': {},
+  '30e91bd-refused': {},
+  '93bf763-replayed': {},
 };
 
 /** Threads do not change how a file is read, so one directory and one export stand for all. */
@@ -38,14 +40,14 @@ for (const [name, options] of Object.entries(directories)) {
 
     // Earlier releases refuse any identity and any segment that says this.
     for (const [file, bytes] of bytesIn(dataDir)) {
-      if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 5, file);
-      else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 5, file);
+      if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 6, file);
+      else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 6, file);
       else t.regex(file, /\.snapshot$|\bballast$/);
     }
   });
 }
 
-for (const name of ['015d181-machine', '8a61e6b-json']) {
+for (const name of ['015d181-machine', '8a61e6b-json', '30e91bd-refused', '93bf763-replayed']) {
   soak(`the directory ${name} gets other members, and opens whole with them`, async (t) => {
     const { dataDir, expected } = unpack(t, name);
     const options = { dataDir, size: 3, threads: 1, ...directories[name] };
@@ -59,6 +61,23 @@ for (const name of ['015d181-machine', '8a61e6b-json']) {
 
     t.deepEqual(await contentsOf(cluster), expected);
     t.deepEqual(cluster.status().configuration.voters, ['n4']);
+  });
+}
+
+for (const name of ['30e91bd-refused', '93bf763-replayed']) {
+  soak(`a recovery and a rebuild of ${name} keep what its last release has shown`, async (t) => {
+    const [recovered, rebuilt] = [unpack(t, name), unpack(t, name)];
+    const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => join(rebuilt.dataDir, id));
+    for (const id of ['n1', 'n2']) rmSync(join(recovered.dataDir, id), { recursive: true });
+
+    await balsaHere(['member', 'recover', '--data-dir', recovered.dataDir, '--accept-data-loss']);
+    t.is((await balsaHere(['log', 'rebuild', n2, n1, n3])).exitCode, 0);
+
+    for (const { dataDir, expected } of [recovered, rebuilt]) {
+      await using cluster = await createCluster({ dataDir, threads: 0 });
+      t.deepEqual(await contentsOf(cluster), expected);
+      await cluster.waitForConverged();
+    }
   });
 }
 
@@ -82,6 +101,7 @@ for (const name of [
   '8a61e6b-json',
   '059256b-limits',
   '30e91bd-closed',
+  '93bf763-replayed',
 ]) {
   test.serial(`the export ${name} is restored whole, and stays as it is`, async (t) => {
     const { exported, expected } = unpack(t, name);

@@ -5,8 +5,10 @@
 import { createHash } from 'node:crypto';
 import test from 'ava';
 import { Prng } from '../../src/prng.js';
+import { op } from '../../src/protocol/command.js';
+import { presentRules } from '../../src/store/settings.js';
 import { StateMachine } from '../../src/store/state-machine.js';
-import { type Command, clock, del, payloadOf, set } from '../protocol/batches.js';
+import { apply, type Command, clock, del, move, payloadOf, set } from '../protocol/batches.js';
 
 const limits = { sessionsMax: 3, serialWindowMax: 4, sessionTtlMs: 400, keysMax: 6 };
 /** Computed by release 0.2.0. */
@@ -31,7 +33,28 @@ function commandsOf(prng: Prng): Command[] {
   ]);
 }
 
-function answersOf(machine: StateMachine, settings?: object): string {
+const record = Buffer.from('\xff\xff\xffonce/order', 'latin1');
+
+/** What a guest of a later release may have put into the log, too. */
+function laterCommandsOf(prng: Prng): Command[] {
+  const [key, ms, small] = [`k${prng.int(1, 8)}`, prng.int(1, 300), prng.int(1, 3)];
+  const parts = prng.pick<Command[]>([
+    [{ kind: 'checkLock', key, args: [small] }],
+    [{ kind: 'update', key, value: ms }],
+    [{ kind: 'expire', key, args: [ms] }],
+    [{ kind: 'checkPresent', key }],
+    [{ kind: 'checkValue', key, args: [] }],
+    [{ kind: 'checkSpan', key, end: 'k9', args: [10 * ms, small] }],
+    [{ kind: 'once', key: record, value: ms, args: [ms, 0, 100, 0] }],
+    [move(key, `j${small}`, small)],
+    [{ kind: 'check', key: record, args: [0] }, set(record, ms)],
+    [{ kind: 'deleteSpan', key: 'k7', end: undefined, args: [] }],
+  ]);
+  const atomic = { kind: 'atomic', key: '', args: [parts.length + 1] } as const;
+  return prng.pick([parts, [atomic, set(`k${small}`, ms), ...parts], commandsOf(prng)]);
+}
+
+function answersOf(machine: StateMachine, settings?: object, draw = commandsOf): string {
   const prng = new Prng(1);
   const hash = createHash('sha256');
   for (let index = 1; index <= 2_000; index += 1) {
@@ -39,7 +62,7 @@ function answersOf(machine: StateMachine, settings?: object): string {
       clientId: prng.int(0, 1 + (index >> 7)),
       firstSerial: index + prng.int(0, 6),
     };
-    let batch = { commands: commandsOf(prng), ...(prng.chance(0.5) && session) };
+    let batch = { commands: draw(prng), ...(prng.chance(0.5) && session) };
     if (index % 100 === 2) {
       batch = { commands: [{ kind: 'register', key: prng.pick(['', 'a', 'b']), args: [] }] };
     }
@@ -61,4 +84,37 @@ test('a log of data format 4 gets the same answers, whatever limits the machine 
       answersOfFormat3,
     );
   }
+});
+
+/** Computed by the release of `replayFormat`, from a log that the release of `format` has written. */
+const replays = [
+  { format: 3, replayFormat: 3, answers: '1f9bc99836ef4260' },
+  { format: 3, replayFormat: 4, answers: '4aa0305145346903' },
+  { format: 4, replayFormat: 4, answers: '4aa0305145346903' },
+  { format: 3, replayFormat: 5, answers: '32b1cc6705366956' },
+  { format: 4, replayFormat: 5, answers: '32b1cc6705366956' },
+  { format: 5, replayFormat: 5, answers: '32b1cc6705366956' },
+];
+
+for (const { format, replayFormat, answers } of replays) {
+  test(`later commands in a log of format ${format} end as they did in the release of format ${replayFormat}`, (t) => {
+    const settings = format === 3 ? undefined : { ...limits, rules: format, machines: [] };
+    const machine = new StateMachine(limits, { replayFormat });
+
+    t.is(answersOf(machine, settings, laterCommandsOf).slice(0, 16), answers);
+  });
+}
+
+test('the first entry of this release makes all commands known, and an older log can be recovered', (t) => {
+  const machine = new StateMachine({}, { replayFormat: 3 });
+  const begin = { ...clock('run'), value: { ...limits, rules: presentRules, machines: [] } };
+  const last = Object.keys(op).at(-1);
+  const commit = [{ kind: 'atomic', key: '' }, set('a/1', 1), move('b/', 'c/', 1)];
+  const outcomeOf = (index, ...commands) => apply(machine, index, { commands })[0].outcome;
+
+  t.is(outcomeOf(1, ...commit), 'refused');
+  t.is(outcomeOf(2, { kind: 'skip', key: '', args: [1_000] }), 'done');
+  outcomeOf(3, begin);
+  t.is(outcomeOf(4, ...commit), 'ok');
+  t.is(last, 'move', 'a new command needs its line in lastOpOf');
 });

@@ -93,6 +93,26 @@ export function carryOut(engine: PlanEngine, write: CalledWrite): Promise<Outcom
   );
 }
 
+/** Reads a key for a plan. */
+export async function readKey(
+  engine: PlanEngine,
+  key: Uint8Array,
+  call: WriteCall,
+): Promise<RawEntry | undefined> {
+  const { entries } = await readPage(engine, { ...oneEntry(spanOfKey(key), 0), isRaw: true }, call);
+  return entries[0] as RawEntry | undefined;
+}
+
+/** No commit is under way meanwhile, whatever the reason of an abort claims. */
+async function readPage(engine: PlanEngine, query: PageQuery, call: WriteCall): Promise<Page> {
+  const read = { ...call, once: undefined, consistency: 'linearizable' } as const;
+  try {
+    return await engine.readPage(query, read);
+  } catch (error) {
+    throw failureOf(error, 'rejected');
+  }
+}
+
 class Commits {
   readonly #engine: PlanEngine;
   readonly #write: CalledWrite;
@@ -214,7 +234,7 @@ class Commits {
   /** Such a commit cannot require that a range is unchanged. So its count is only a forecast. */
   async #withCount(step: Step, span: KeySpan): Promise<Step> {
     const query = { ...oneEntry(span, 0), what: 'count' } as const;
-    const { count } = await this.#page(query);
+    const { count } = await readPage(this.#engine, query, this.#left());
     return { ...step, effect: { ...step.effect, deleted: count } };
   }
 
@@ -228,20 +248,8 @@ class Commits {
     return outcome;
   }
 
-  async #read(key: Uint8Array): Promise<RawEntry | undefined> {
-    const query = { ...oneEntry(spanOfKey(key), 0), isRaw: true };
-    const { entries } = await this.#page(query);
-    return entries[0] as RawEntry | undefined;
-  }
-
-  /** No commit is under way meanwhile, whatever the reason of an abort claims. */
-  async #page(query: PageQuery): Promise<Page> {
-    const call = { ...this.#left(), once: undefined, consistency: 'linearizable' } as const;
-    try {
-      return await this.#engine.readPage(query, call);
-    } catch (error) {
-      throw failureOf(error, 'rejected');
-    }
+  #read(key: Uint8Array): Promise<RawEntry | undefined> {
+    return readKey(this.#engine, key, this.#left());
   }
 
   /** The first request keeps its time limit, so that it can share a batch with others. */

@@ -12,10 +12,12 @@ import { Contender } from '../contention.js';
 import { anyKey, keyBytes, keyText, keyTooLong, spanOf, spanOfKey } from '../key-range.js';
 import type { Move, Page, PageQuery, RawEntry, StoreOperation } from '../operation.js';
 import type { StoreEntry } from '../store.js';
+import { bytesOfWrite } from '../write-limits.js';
 import { failureOf } from '../write-outcome.js';
-import { type CalledWrite, fencesOf, type PlanEngine } from './commits.js';
+import { type CalledWrite, fencesOf, type PlanEngine, readKey } from './commits.js';
 import type { HeadReader } from './head-reader.js';
 import { movedValue } from './move.js';
+import { type Plan, planOf } from './plans.js';
 import { checkOf, footprintOf, type Outcome, setOf } from './write.js';
 
 export interface MoveEngine extends PlanEngine {
@@ -35,9 +37,17 @@ interface Rename {
 interface Head {
   readonly renames: readonly Rename[];
   readonly hasMore: boolean;
-  /** It holds as long as both are right. */
+  /** Fails if a key of the head has come, gone or changed since the read. */
   readonly guard: StoreOperation;
 }
+
+interface Others {
+  readonly checks: readonly StoreOperation[];
+  readonly writes: readonly StoreOperation[];
+}
+
+/** etcd refuses a longer request, unless it has another `--max-request-bytes`. */
+const requestBytesMax = 1.5 * 2 ** 20;
 
 export function carryOutMove(engine: MoveEngine, write: CalledWrite, move: Move): Promise<Outcome> {
   if (write.call.once) {
@@ -53,6 +63,8 @@ class MovePlan {
   readonly #move: Move;
   readonly #checks: readonly Extract<StoreOperation, { readonly kind: 'check' }>[];
   readonly #writes: readonly StoreOperation[];
+  /** The engine may lack one of the other writes, too. */
+  readonly #plan: Plan;
   readonly #left: () => WriteCall;
   readonly #contender: Contender;
   /** The keys that are known to exist at the target. They decide the version of a moved key. */
@@ -63,6 +75,9 @@ class MovePlan {
     this.#move = move;
     this.#checks = operations.filter((one) => one.kind === 'check');
     this.#writes = operations.filter(({ kind }) => kind !== 'check' && kind !== 'move');
+    const { codec, has } = engine;
+    const others = { method: 'atomic', operations: this.#writes } as const;
+    this.#plan = planOf(others, { codec, has, mustKnow: false });
     this.#left = remainderOf(call, engine.clock);
     this.#contender = new Contender(engine.contention, call);
   }
@@ -73,18 +88,19 @@ class MovePlan {
     if (this.#engine.keepsOrder) await this.#afterEarlierWrites();
     for (let mustWait = this.#contender.mustWait(name); ; mustWait = this.#contender.lost(name)) {
       if (mustWait) await this.#contender.wait(name, await this.#look(), () => this.#look());
-      const outcome = await this.#try(await this.#head(limit));
+      const [head, others] = await Promise.all([this.#head(limit), this.#others()]);
+      const outcome = await this.#try(head, others);
       if (outcome === undefined) continue;
       if (outcome.moved?.length) this.#contender.won([name]);
       return outcome;
     }
   }
 
-  /** Each key takes two checks and two writes. On etcd a lock and an increment are checks, too. */
+  /** Each key takes two checks and two writes. A lock takes a check, and so may another write. */
   #limit(): number {
     const { operationsMax } = this.#engine;
-    const increments = this.#writes.filter(({ kind }) => kind === 'increment').length;
-    const checks = this.#checks.length + increments + (this.#left().lock?.length ?? 0) + 2;
+    const ofWrites = this.#writes.filter(needsCheck).length;
+    const checks = this.#checks.length + ofWrites + (this.#left().lock?.length ?? 0) + 2;
     const room = (operationsMax - Math.max(checks, this.#writes.length)) >> 1;
     if (room >= 1) return Math.min(room, this.#move.limit);
     const expected = `at most ${operationsMax - 4} checks and ${operationsMax - 2} writes beside it`;
@@ -100,11 +116,21 @@ class MovePlan {
     }
   }
 
+  /** The other writes as the engine accepts them, and the checks of what that has read. */
+  async #others(): Promise<Others> {
+    const { reads, decide } = this.#plan;
+    const found = await Promise.all(reads.map((key) => readKey(this.#engine, key, this.#left())));
+    const checks = reads.flatMap((key, at) => checkOf(key, found[at]?.revision ?? 0));
+    return { checks, writes: decide(found).operations };
+  }
+
   async #head(limit: number): Promise<Head> {
     const { from: prefix, to: target } = this.#move;
     const page = await this.#read({ limit: limit + 1, isRaw: true });
     const renames: Rename[] = [];
-    let bytesLeft = Math.min(moveBytesMax, this.#engine.writeBytesMax >> 1);
+    const taken = this.#writes.reduce((sum, one) => sum + bytesOfWrite(one), 0);
+    const room = Math.min(this.#engine.writeBytesMax, requestBytesMax) - taken;
+    let bytesLeft = Math.min(moveBytesMax, room >> 1);
     for (const entry of page.entries.slice(0, limit) as RawEntry[]) {
       const from = keyBytes(entry.key, anyKey);
       const to = Buffer.concat([target, from.subarray(prefix.length)]);
@@ -122,7 +148,7 @@ class MovePlan {
   }
 
   /** `undefined`: something has changed, and the plan has to look again. */
-  async #try({ renames, hasMore, guard }: Head): Promise<Outcome | undefined> {
+  async #try({ renames, hasMore, guard }: Head, others: Others): Promise<Outcome | undefined> {
     const engine = this.#engine;
     const isExact = engine.has(guard);
     const tooLong = renames.find(({ to }) => to.length > engine.keyBytesMax);
@@ -130,9 +156,10 @@ class MovePlan {
       ...this.#checks,
       ...renames.flatMap(({ to, name }) => checkOf(to, this.#replaced.get(name)?.revision ?? 0)),
       ...(isExact ? [guard] : renames.flatMap(({ from, entry }) => checkOf(from, entry.revision))),
+      ...others.checks,
     ];
     // A failed check comes before the refusal, as in the state machine.
-    const writes = tooLong ? [] : [...this.#writes, ...renames.flatMap(writesOf)];
+    const writes = tooLong ? [] : [...others.writes, ...renames.flatMap(writesOf)];
     const call = { ...this.#left(), once: undefined };
     this.#contender.sent();
     const result = await engine.commit([...fencesOf(call), ...guards, ...writes], call);
@@ -192,6 +219,11 @@ class MovePlan {
       throw failureOf(error, 'rejected');
     }
   }
+}
+
+/** Whether a write depends on what its key is now. */
+function needsCheck(one: StoreOperation): boolean {
+  return one.kind === 'increment' || (one.kind === 'set' && one.keepTtl === true);
 }
 
 function writesOf({ entry, from, to }: Rename): StoreOperation[] {

@@ -27,6 +27,7 @@ import {
   refusalReason,
 } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
+import { presentRules } from '../../store/settings.js';
 import { onAbort } from '../../time/call-deadline.js';
 import { type Clock, systemClock, type Timer } from '../../time/clock.js';
 import type { ClientCounters } from '../client.js';
@@ -48,6 +49,7 @@ import type { ClientSetup } from '../setup.js';
 import { answerReads, answerRegistration, answerWrites, dropReads } from './answers.js';
 import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
 import { BatchPool } from './batch-pool.js';
+import { refusalByHost } from './old-host.js';
 import { type ClientActor, Sender, type SenderReport } from './sender.js';
 import { type ClaimSender, settleCall } from './settlement.js';
 
@@ -81,6 +83,8 @@ export class Requests {
   readonly routing: Routing;
   /** The route of calls without `node` and `once`. */
   readonly usualRoute: ClientRoute;
+  /** See `PeerSetup.hostFormat`. */
+  readonly hostFormat: () => number;
   /** The newest revision that an answer has named. */
   newestRevision = 0;
   /** Gets the body of each `lock-news` frame. The bytes are valid only during the call. */
@@ -112,6 +116,7 @@ export class Requests {
   constructor(setup: ClientSetup) {
     const { actor, members, options, clock = systemClock, failures, peer, budget } = setup;
     this.#hasHost = peer?.hasHost ?? (() => true);
+    this.hostFormat = peer?.hostFormat ?? (() => presentRules);
     this.#isShared = peer !== undefined;
     this.limits = resolveClientOptions(options);
     const counter = (kind: CallKind): OutstandingBytes =>
@@ -183,6 +188,11 @@ export class Requests {
     this.outstandingOf(batch.options).count(batch.countedBytes, batch.countedHeapBytes);
     if (this.#isClosed || signal?.aborted) {
       this.#fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
+      return;
+    }
+    const refusal = refusalByHost(batch, this.hostFormat());
+    if (refusal !== undefined) {
+      this.#fail(batch, refusal, 'rejected');
       return;
     }
     if (signal) batch.abortListener = onAbort(signal, () => this.#fail(batch, signal.reason));

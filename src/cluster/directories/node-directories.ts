@@ -35,7 +35,7 @@ import { assertUnchanged, surveyAt } from './lookup.js';
 import { assertUnused, newDirectoryOf } from './member-files.js';
 import { RosterKeeper } from './roster-keeper.js';
 import { isCodecOf, recordedCodec } from './stored-codec.js';
-import { initialLimitsOf } from './stored-limits.js';
+import { initialLimitsOf, replayFormatOf } from './stored-limits.js';
 import { findingIn, readLogs, type Survey } from './survey.js';
 import {
   catchUp,
@@ -79,6 +79,7 @@ export interface NodeDirectoryOptions {
 export class NodeDirectories {
   /** What the directories record, once they are open. */
   initialLimits: Identity['initialLimits'];
+  replayFormat: Identity['replayFormat'];
   /** Called when somebody has removed the claim on the directory of a node. */
   onLost: (nodeId: NodeId, error: RaftError) => void = () => {};
   readonly #options: NodeDirectoryOptions;
@@ -325,6 +326,7 @@ export class NodeDirectories {
     const { leading, clusterId } = decision;
     this.#keeper.clusterId = clusterId;
     this.initialLimits = initialLimitsOf(leading.map(({ identity }) => identity));
+    this.replayFormat = replayFormatOf(leading.map(({ identity }) => identity));
     this.#codec = recordedCodec(leading) ?? this.#provenCodec(fs, leading);
     survey = yield* this.#catchUp(fs, survey, this.#names);
     // A founder may lack its files because it was removed, and all rosters may be lost since.

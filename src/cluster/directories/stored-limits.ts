@@ -3,7 +3,7 @@
 import { checkOptions } from '../../options/options.js';
 import type { Identity, InitialLimits, StoredLimits } from '../../storage/descriptions.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
-import { settingsFormat } from '../../storage/format.js';
+import { replayedFormat, settingsFormat } from '../../storage/format.js';
 import { storeBytesDefault } from '../../store/capacity.js';
 import { unconstrainedStoreBytes } from '../memory-limit.js';
 import { clusterOptions, type ResolvedOptions } from '../options.js';
@@ -42,6 +42,17 @@ export function initialLimitsOf(identities: readonly Identity[]): InitialLimits 
   const among = (some: readonly Identity[]): InitialLimits | undefined =>
     mostCommon(some.flatMap(({ initialLimits }) => initialLimits ?? []));
   return among(identities.filter(({ format }) => format >= settingsFormat)) ?? among(identities);
+}
+
+/**
+ * One answer for all nodes. A node that was upgraded has it already. Otherwise the newest release
+ * counts, because a node may have missed its start.
+ */
+export function replayFormatOf(identities: readonly Identity[]): number | undefined {
+  const newest = (some: readonly Identity[]): number =>
+    Math.max(0, ...some.map(({ replayFormat = 0 }) => replayFormat));
+  const upgraded = identities.filter(({ format }) => format >= replayedFormat);
+  return newest(upgraded) || newest(identities) || undefined;
 }
 
 /** A node that has missed the last start has the limits of an earlier one. */

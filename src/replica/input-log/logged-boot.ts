@@ -35,7 +35,8 @@ export function bootWithInputLog(
   const booted = bootReplica(record, { ...own, clients, exchange });
   const members = own.members.all.map(({ id, actor }) => ({ id, actor }));
   const time = { tickMs, calendarOffsetMs, startedAtMs: booted.startedAtMs, run: record.run };
-  const logged = { self, members, seed, raft, store, limits, ...time };
+  const { initialLimits, replayFormat } = record;
+  const logged = { self, members, seed, raft, store, initialLimits, replayFormat, limits, ...time };
   inputLog.begin({ run, record: logged, incarnation, clients, sizes, image });
   return { ...booted, inputLog };
 }

@@ -1,7 +1,7 @@
 /** The storage of a node, as its thread is told to open it. */
 
 import { type ErrorRecord, isRaftError, unpackError } from '../../errors.js';
-import type { Identity, MachineNames } from '../../storage/descriptions.js';
+import type { MachineNames, RecordedStart } from '../../storage/descriptions.js';
 import { GradualRemoval } from '../../storage/directory/gradual-removal.js';
 import { claimDirectory } from '../../storage/directory/identity.js';
 import { draftNames, makeSpaceToOpen } from '../../storage/disk-space.js';
@@ -27,7 +27,7 @@ export type NodeStorage =
       /** The node stops when this file is gone (`storage/owner/fence.ts`). */
       readonly claimFile?: string | undefined;
       /** What the directory is to record. */
-      readonly recorded?: Pick<Identity, 'limits' | 'initialLimits' | 'capacity'>;
+      readonly recorded?: RecordedStart;
     }
   /** The data of the node cannot be opened. */
   | { readonly kind: 'refused'; readonly error: ErrorRecord };

@@ -22,6 +22,7 @@ import { StoreReader } from '../../store/reader.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
 import { type Clock, sleep } from '../../time/clock.js';
 import {
+  formatOfHost,
   type GatewayNotice,
   type Hello,
   oldestProtocol,
@@ -100,7 +101,7 @@ export class Peer<Store extends EmbeddedClient> {
   #guest: { close(): Promise<void> } | undefined;
   #healer: Healer | undefined;
   /** Of the last host. It never falls: an earlier release does not open data of a later one. */
-  #protocol: number;
+  #hostFormat: number;
   #haveNodesChanged = false;
   #following: Promise<void> = Promise.resolve();
   #yielding: Promise<void> | undefined;
@@ -115,7 +116,7 @@ export class Peer<Store extends EmbeddedClient> {
     const { nodes, codec, machines, tickMs } = settings;
     const { owner } = sign;
     this.#plan = plan;
-    this.#protocol = welcome.protocol;
+    this.#hostFormat = formatOfHost(welcome);
     this.#sign = sign;
     this.#search = search;
     search.onAsked = () => this.#yield();
@@ -133,9 +134,9 @@ export class Peer<Store extends EmbeddedClient> {
     this.#failures = failures;
     const options = { ...limitsOf(settings), ...plan.options };
     const hasHost = (): boolean => this.#connection !== undefined || actor.isLocal;
-    const hasOldHost = (): boolean => this.#protocol < protocolVersion;
+    const hostFormat = (): number => this.#hostFormat;
     const { findRevision } = this.calls;
-    const peer = { owner, reader: this.#reader, findRevision, hasHost, hasOldHost };
+    const peer = { owner, reader: this.#reader, findRevision, hasHost, hostFormat };
     const leave = (): Promise<void> => this.#leave();
     const setup = { actor, members, failures, options, machines, tickMs, peer, leave };
     this.store = plan.createStore(
@@ -249,7 +250,7 @@ export class Peer<Store extends EmbeddedClient> {
     void connection.closed.then(() => kept[Symbol.dispose]());
     this.hostPid = welcome.pid;
     this.#hello = { ...this.#hello, hosts: welcome.hosts };
-    this.#protocol = welcome.protocol;
+    this.#hostFormat = formatOfHost(welcome);
     this.#actor.connect(connection, welcome.state);
     this.#noteFailures(welcome.state.failures);
     this.calls.connect(connection);

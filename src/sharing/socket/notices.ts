@@ -22,7 +22,7 @@ import type { ProcessRun } from './presence.js';
  * Raise it with every change of a notice, a frame, a command or an answer that the last release
  * would misread. A client ignores notices and fields of the gateway that it does not know.
  */
-export const protocolVersion = 2;
+export const protocolVersion = 3;
 /** That of releases 0.2.0 and 0.3.0. Their nodes decide no `once`, and know one commit in a batch. */
 export const oldestProtocol = 1;
 
@@ -151,7 +151,13 @@ export function storeReplaced(): RaftError {
 
 /** The version in which a gateway answers. */
 export function protocolFor({ protocol, newestProtocol = protocol }: Hello): number {
-  return newestProtocol === oldestProtocol ? oldestProtocol : protocolVersion;
+  return Math.max(oldestProtocol, Math.min(newestProtocol, protocolVersion));
+}
+
+/** The data format of the release that a host runs. It says which commands the host knows. */
+export function formatOfHost({ protocol, pid }: Welcome): number {
+  if (protocol === oldestProtocol) return pid === undefined ? 3 : 4;
+  return protocol === 2 ? 5 : 6;
 }
 
 /**

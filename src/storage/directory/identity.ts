@@ -14,12 +14,13 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { RaftError } from '../../errors.js';
 import { format3IdentityOf, oldIdentityOf } from '../../legacy/identity.js';
-import type { Identity, MachineNames, StoredCodec } from '../descriptions.js';
+import type { Identity, MachineNames, RecordedStart, StoredCodec } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import {
   dataFormat,
   mayBeFlipped,
   refuseNewer,
+  replayedFormat,
   settingsFormat,
   writtenVersions,
 } from '../format.js';
@@ -44,13 +45,20 @@ export function identityPath(directory: string): string {
  * has diverged, `RAFT_STORAGE_NEWER`, and `RAFT_STORAGE_FAILED` if it cannot be read.
  */
 export function readIdentity(fs: FileSystem, directory: string): Identity | undefined {
+  const identity = readAsWritten(fs, directory);
+  if (identity === undefined || identity.format >= replayedFormat) return identity;
+  // Whatever rewrites the identity replaces its format, and must keep this.
+  return { ...identity, replayFormat: identity.format };
+}
+
+function readAsWritten(fs: FileSystem, directory: string): Identity | undefined {
   const path = identityPath(directory);
   if (!fs.exists(path)) return undefined;
   const members = attempt('reading its identity', directory, () => readMembers(fs, path, bytesMax));
   const { checksum, ...identity } = members;
   const isSoundAs = (format: number): boolean => checksum === checksumOf({ ...identity, format });
   const { format } = identity;
-  if ((format === settingsFormat || format === dataFormat) && isSoundAs(format)) {
+  if (writtenVersions.some((one) => one === format && one >= settingsFormat && isSoundAs(one))) {
     const { divergedAt, nodeId } = identity as unknown as Identity;
     // So no start, export or repair takes the state of such a node.
     if (divergedAt !== undefined) throw diverged(nodeId, divergedAt);
@@ -86,7 +94,7 @@ export function claimDirectory(
   fs: FileSystem,
   directory: string,
   machines: MachineNames,
-  limits: Pick<Identity, 'limits' | 'initialLimits' | 'capacity'> = {},
+  limits: RecordedStart = {},
 ): void {
   const identity = readIdentity(fs, directory);
   if (identity === undefined) return;

@@ -257,12 +257,13 @@ export class Records extends KeyView<Pages> {
 
   /**
    * The keys of a span: from the key of a command up to its value, or to the last key. They are in
-   * two parts if the records of `once` lie between them.
+   * two parts if the records of `once` lie between them. Data format 3 took these for usual keys.
    */
-  rangesOf({ bytes, flags, keyStart, keyEnd, valueEnd }: BatchReader): KeyCursor[] {
+  rangesOf({ bytes, flags, keyStart, keyEnd, valueEnd, format }: BatchReader): KeyCursor[] {
     const isOpen = (flags & commandFlag.isOpen) !== 0;
     const start = this.#seek(bytes, keyStart, keyEnd);
     const end = isOpen ? this.#order.end : this.#seek(bytes, keyEnd, valueEnd);
+    if (format <= 3) return [{ start, end }];
     const endsBefore = !isOpen && onceStart.compare(bytes, keyEnd, valueEnd) >= 0;
     if (endsBefore || onceStart.compare(bytes, keyStart, keyEnd) <= 0) return [{ start, end }];
     const before = { start, end: this.#seek(onceStart, 0, onceStart.length) };

@@ -151,6 +151,12 @@ function callOf(prng: Prng, codec: string) {
       ),
     (store) => store.atomic().check({ key }).increment(other).commit(once),
     (store) => store.atomic().increment('n').move({ prefix: key, limit: 2 }, other).commit(),
+    (store) =>
+      store
+        .atomic()
+        .set('worker', value, { keepTtl: true })
+        .move({ prefix: key, limit: 1 }, other)
+        .commit(),
     (store) => store.atomic().check({ key: other }).move({ prefix: key, limit: 1 }, other).commit(),
   ]);
 }
@@ -168,7 +174,7 @@ for (const codec of Object.keys(valuesOf)) {
     async (t) => {
       let isOld = true;
       await using decided = await ready({ client: { codec } });
-      await using mixed = await ready({ client: { codec }, hasOldHost: () => isOld });
+      await using mixed = await ready({ client: { codec }, hostFormat: () => (isOld ? 4 : 6) });
       const prng = new Prng(1);
 
       for (let step = 0; step < 150; step += 1) {
@@ -199,7 +205,7 @@ for (const codec of Object.keys(valuesOf)) {
 
 test('writes keep their order when the host is upgraded, and an old one gets each commit alone', async (t) => {
   let isOld = true;
-  await using cluster = await ready({ hasOldHost: () => isOld });
+  await using cluster = await ready({ hostFormat: () => (isOld ? 4 : 6) });
   const { client } = cluster;
   await done(cluster, client.setMany([['a', 1]]), client.increment('b'), client.deleteMany(['a']));
   t.deepEqual(batchesOf(cluster), [
