@@ -27,6 +27,11 @@ export class Attempts {
     this.#inDoubt = Math.max(0, this.#inDoubt - 1);
   }
 
+  /** There is a proof that no attempt so far had an effect, or ever will. */
+  refusedAll(): void {
+    this.#inDoubt = 0;
+  }
+
   /** What is known if the write ends now, without a result. */
   get outcome(): FailedOutcome {
     return this.#inDoubt > 0 ? 'unknown' : 'rejected';

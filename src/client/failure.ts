@@ -39,6 +39,10 @@ const reasons: Readonly<Record<LastWord['reason'] | NoSpace, readonly [ErrorCode
     'says that the values of these keys are more than one answer can hold; ask for fewer',
   ],
   silent: ['RAFT_NO_QUORUM', 'did not answer: it has no quorum, or it cannot be heard'],
+  deferred: [
+    'RAFT_OVERLOADED',
+    'keeps too many long answers that their clients have not read yet; make fewer calls at once',
+  ],
   died: ['RAFT_NODE_DOWN', 'died'],
   full: ['RAFT_OVERLOADED', 'does not read its mailbox, which is full'],
 };

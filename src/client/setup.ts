@@ -5,7 +5,7 @@ import type { MemberTable } from '../memory/member-table.js';
 import type { Refable } from '../runtime/keep-alive.js';
 import type { Memories, StoreReader } from '../store/reader.js';
 import type { Clock } from '../time/clock.js';
-import type { ClientActor } from './batches/sender.js';
+import type { ClientActor } from './client-actor.js';
 import type { ClientOptions } from './options.js';
 import type { FailureBoard } from './routing/failure-board.js';
 

@@ -35,6 +35,16 @@ export function numbersAsBytes(...numbers: readonly number[]): Buffer {
   return bytes;
 }
 
+/** The log index in the header of an answer. */
+export function indexOfAnswer(answer: Uint8Array): number {
+  return new DataView(answer.buffer, answer.byteOffset).getFloat64(8, true);
+}
+
+/** Whether an answer says that its batch is deferred. */
+export function isDeferral(answer: Uint8Array): boolean {
+  return answer[headerBytes] === outcome.deferred;
+}
+
 /** Writes one answer after the other, always into the same memory. */
 export class AnswerWriter {
   readonly #bytesMax: number;
@@ -219,6 +229,16 @@ export class AnswerReader {
     if (this.valueEnd > this.#end) throw malformed('a value that ends after its answer');
     this.#at = at + roundUp(this.valueEnd - at, 8);
     return true;
+  }
+
+  /** Of the whole answer, before the first `next`. */
+  get byteLength(): number {
+    return this.#end - this.#at + headerBytes;
+  }
+
+  /** Before the first `next`. */
+  get isDeferral(): boolean {
+    return !this.isPlain && this.bytes[this.#at] === outcome.deferred;
   }
 
   /** A number of the value, which is a row of them. */

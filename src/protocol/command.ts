@@ -201,6 +201,8 @@ export const commandFlag = {
   isReverse: 32,
   /** page: without the values. */
   isKeysOnly: 64,
+  /** The first command of a batch of writes: its client understands the outcome `deferred`. */
+  mayDefer: 128,
   /** page: the number of keys only. */
   isCount: 128,
 } as const;
@@ -229,6 +231,9 @@ export function stampBatch(view: DataView, start: number, stamp: BatchStamp): vo
   view.setFloat64(start + batchField.lowestSerial, stamp.lowestSerial, true);
   view.setFloat64(start + batchField.timeMs, stamp.follows ?? 0, true);
 }
+
+/** Where the flags of the first command are in a batch. */
+export const firstFlagsOffset: number = batchHeaderBytes + 1;
 
 /**
  * Walks over the batches of a payload and over the commands of each.

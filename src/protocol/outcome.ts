@@ -46,6 +46,11 @@ export const outcome = {
   repeated: 18,
   /** A move would make a key too long. Nothing changed. The answer to `op.move` has its length. */
   keyTooLong: 19,
+  /**
+   * The only outcome of its batch, of which nothing is applied under these serial numbers. The
+   * session keeps too many answers (`store/sessions/answer-limits.ts`).
+   */
+  deferred: 20,
 } as const;
 
 export type Outcome = (typeof outcome)[keyof typeof outcome];

@@ -16,6 +16,7 @@ import {
   batchField,
   batchHeaderBytes,
   commandFlag,
+  firstFlagsOffset,
   op,
   roundUp,
 } from '../protocol/command.js';
@@ -181,6 +182,9 @@ function withoutAdditions(reader: BatchReader, sieve: Sieve): ByteRange {
     from = next;
     reservedLeft -= 1;
   }
+  // This flag is about the whole batch.
+  const mayDefer = reader.bytes.readUInt8(firstFlagsOffset) & commandFlag.mayDefer;
+  bytes.writeUInt8(bytes.readUInt8(firstFlagsOffset) | mayDefer, firstFlagsOffset);
   const end = roundUp(at, 8);
   bytes.writeUInt32LE(end, batchField.byteLength);
   return { bytes, start: 0, end };

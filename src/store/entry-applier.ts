@@ -17,6 +17,7 @@ import { doCommand } from './commands/dispatch.js';
 import { doPlainSet } from './commands/plain-set.js';
 import { expire, nextEndMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
+import { mustDefer } from './sessions/answer-limits.js';
 import type { Session } from './sessions/session.js';
 import type { State } from './state.js';
 import type { Work } from './work.js';
@@ -154,6 +155,7 @@ export class EntryApplier {
     const { sessions, time, contents } = this.#state;
     entry.session = clientId === 0 ? undefined : sessions.open(clientId, batch, time.sessionMs);
     entry.answer = clientId === 0 ? undefined : this.#earlierAnswer(entry.session, entry.index);
+    entry.answer ??= entry.session && this.#deferral(entry.session, entry.index);
     entry.stage = entry.answer === undefined ? 'commands' : 'answer';
     if (entry.answer !== undefined) return this.#publisher.publish();
     entry.revision = contents.records.revision;
@@ -183,6 +185,16 @@ export class EntryApplier {
     return this.#refuse(batch, index, outcome.answeredLongAgo);
   }
 
+  /** The answer to a new batch that has to wait (`sessions/answer-limits.ts`). */
+  #deferral(session: Session, index: number): Uint8Array | undefined {
+    const batch = this.#reader;
+    const { sessions } = this.#state;
+    if (!sessions.defers || !mustDefer(session, batch, this.#state)) return undefined;
+    const answer = this.#refuse({ count: 1 }, index, outcome.deferred);
+    sessions.keep(session, batch.firstSerial, answer);
+    return answer;
+  }
+
   /** Does commands up to the end of the batch, or up to work that may pause. Returns that work. */
   #doNext(index: number): Work | undefined {
     const batch = this.#reader;
@@ -202,7 +214,7 @@ export class EntryApplier {
   }
 
   /** The answer to a batch of which nothing is applied. */
-  #refuse({ count }: BatchReader, index: number, code: Outcome): Uint8Array {
+  #refuse({ count }: Pick<BatchReader, 'count'>, index: number, code: Outcome): Uint8Array {
     this.#answer.begin();
     for (let left = count; left > 0; left -= 1) this.#answer.push(code);
     return copyOf(this.#answer.finish(index, this.#state.contents.records.revision));

@@ -38,7 +38,7 @@ import {
 import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
-import { SessionTable } from './sessions/session.js';
+import { SessionTable } from './sessions/session-table.js';
 import { presentRules, type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
 import { entriesInPiecesOf } from './snapshot/contents-snapshot.js';
 import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snapshot.js';

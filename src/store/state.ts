@@ -3,7 +3,7 @@
 import type { RaftMembership } from '../raft/index.js';
 import type { Contents } from './contents.js';
 import type { Machines } from './machine-host.js';
-import type { SessionTable } from './sessions/session.js';
+import type { SessionTable } from './sessions/session-table.js';
 import type { StoreSettings } from './settings.js';
 import type { StoreTime } from './store-time.js';
 import type { Budget } from './work.js';

@@ -14,7 +14,7 @@ import {
 } from '../../src/actor/mailbox/link.js';
 import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/actor/space.js';
-import type { ClientActor } from '../../src/client/batches/sender.js';
+import type { ClientActor } from '../../src/client/client-actor.js';
 import { EmbeddedClient } from '../../src/client/embedded-client.js';
 import type { ClientOptions } from '../../src/client/options.js';
 import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.js';

@@ -18,11 +18,13 @@ import { Attempts } from '../../api/write-outcome.js';
 import type { FailedOutcome } from '../../errors.js';
 import type { Prng } from '../../prng.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
-import { batchHeaderBytes, followsNone, op } from '../../protocol/command.js';
+import { type BatchStamp, batchHeaderBytes } from '../../protocol/command.js';
 import type { Consistency, RefusalReason } from '../../protocol/frames.js';
 import type { Outcome } from '../../protocol/outcome.js';
 import type { NodeId } from '../../raft/index.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
+import { BatchQueue } from './batch-queue.js';
+import { ClientSession } from './client-session.js';
 
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;
@@ -54,6 +56,7 @@ export interface Answer {
 /** A call that changes keys, while it waits for its answer. */
 export interface CommitCallState {
   readonly commands: number;
+  readonly hasMove: boolean;
   /** Whether `resultOf` needs the answers after the first one even if the commit has succeeded. */
   readonly needsParts: boolean;
   /** Gets the answers of its commands. Throws what the call rejects with. */
@@ -64,7 +67,7 @@ export interface CommitCallState {
 export interface LastWord {
   readonly nodeId: NodeId;
   /** `silent`: no answer came; `died`: the node died; `full`: the ring to the node was full. */
-  readonly reason: RefusalReason | 'silent' | 'died' | 'full';
+  readonly reason: RefusalReason | 'silent' | 'died' | 'full' | 'deferred';
 }
 
 const heapBytesOf = { batch: 2_000, call: 300, commit: 800 } as const;
@@ -98,12 +101,14 @@ export class Batch {
   commits: (CommitCallState | undefined)[] | undefined;
   /** How many stored values its commits may copy, or get in their answers. */
   values = 0;
+  /** The most bytes that the answers to its moves may take. */
+  movedBytesMax = 0;
   /** Whether it has the reads of one call. */
   isWhole = false;
   /** Whether all calls are a `set` without options. */
   isOfSets = true;
   /** The session that this batch opens. Such a batch belongs to no call. */
-  registers: ClientSession | undefined;
+  registers: ClientSession<Batch> | undefined;
   /** The parts of a read's answer that have arrived. */
   fragments: Fragments | undefined;
   readonly delivery: Readonly<BatchDelivery> = new BatchDelivery();
@@ -163,10 +168,19 @@ export function batchOfOne(
   return batch;
 }
 
+/** The bytes of a batch without commands. Its stamp confirms answers. */
+export function emptyBatch(stamp: BatchStamp): Buffer {
+  const memory = Buffer.alloc(batchHeaderBytes);
+  const writer = new BatchWriter();
+  writer.reset(memory);
+  writer.finish(stamp);
+  return memory;
+}
+
 /** How a batch travels: its serial numbers and its attempts. Only `Sender` changes it. */
 export class BatchDelivery {
   /** The session that gave the serial numbers. Absent until the first attempt, and for reads. */
-  session: ClientSession | undefined;
+  session: ClientSession<Batch> | undefined;
   firstSerial = 0;
   /** Counts the batches of the client in the order of their calls. */
   sequence = 0;
@@ -185,6 +199,9 @@ export class BatchDelivery {
   sentAtMs = 0;
   /** What it has added to `Sender.sentBytes`. */
   sentBytes = 0;
+
+  /** What it has added to the moves that the nodes cannot defer. */
+  movedBytesMax = 0;
 
   attempts = 0;
   refusals = 0;
@@ -232,9 +249,9 @@ export class ClientRoute {
   readonly pin: NodeId | undefined;
   readonly writes: WaitingBatches = new WaitingBatches();
   readonly reads: WaitingBatches = new WaitingBatches();
-  session: ClientSession;
+  session: ClientSession<Batch>;
   /** The session before. Its batches come back one by one, and the new ones must not overtake. */
-  expired: ClientSession | undefined;
+  expired: ClientSession<Batch> | undefined;
   readonly #serialWindowMax: number;
 
   constructor(pin: NodeId | undefined, serialWindowMax: number, sessionName = '') {
@@ -244,7 +261,7 @@ export class ClientRoute {
   }
 
   /** The nodes have forgotten this client: it registers anew with its next write. */
-  renewSession(expired: ClientSession): void {
+  renewSession(expired: ClientSession<Batch>): void {
     if (this.session !== expired) return;
     this.expired = expired;
     this.session = new ClientSession(this.#serialWindowMax, expired.name);
@@ -257,8 +274,8 @@ const backOffMs = { min: 5, max: 100 } as const;
 /** Batches that wait to be sent. Bounded by the calls that a client may have under way. */
 export class WaitingBatches {
   /** Batches that were sent before, or that go before all others. */
-  readonly repeats: BatchQueue = new BatchQueue();
-  readonly fresh: BatchQueue = new BatchQueue();
+  readonly repeats: BatchQueue<Batch> = new BatchQueue();
+  readonly fresh: BatchQueue<Batch> = new BatchQueue();
   /** Batches that were sent, and are not settled. */
   underWay = 0;
   /** Nothing is sent before this time. */
@@ -283,145 +300,5 @@ export class WaitingBatches {
   accepted(): void {
     this.endBackOff();
     this.lastWord = undefined;
-  }
-}
-
-function isSettled(batch: Batch): boolean {
-  return batch.isSettled;
-}
-
-/** A queue closes the gap at its front when it has this many empty slots. */
-const emptyMax = 1_024;
-
-/** A queue that skips batches which are over: by default, those that were settled. */
-export class BatchQueue {
-  readonly #isOver: (batch: Batch) => boolean;
-  /** Slots at the front become empty when their batch is taken, so that nothing keeps it alive. */
-  #batches: (Batch | undefined)[] = [];
-  #first = 0;
-
-  constructor(isOver: (batch: Batch) => boolean = isSettled) {
-    this.#isOver = isOver;
-  }
-
-  /** Puts a batch behind those whose calls came before. That is mostly the end. */
-  push(batch: Batch): void {
-    const batches = this.#batches;
-    const { sequence } = batch.delivery;
-    let at = batches.length;
-    while (at > this.#first && (batches[at - 1] as Batch).delivery.sequence > sequence) at -= 1;
-    if (at === batches.length) batches.push(batch);
-    else batches.splice(at, 0, batch);
-  }
-
-  peek(): Batch | undefined {
-    let batch = this.#batches[this.#first];
-    while (batch !== undefined && this.#isOver(batch)) {
-      this.shift();
-      batch = this.#batches[this.#first];
-    }
-    return batch;
-  }
-
-  /** Empties the queue, and returns its batches. */
-  takeAll(): Batch[] {
-    const batches: Batch[] = [];
-    for (let batch = this.peek(); batch; batch = this.peek()) {
-      batches.push(batch);
-      this.shift();
-    }
-    return batches;
-  }
-
-  shift(): void {
-    if (this.#first === this.#batches.length) return;
-    this.#batches[this.#first] = undefined;
-    this.#first += 1;
-    if (this.#first < emptyMax) return;
-    this.#batches.splice(0, this.#first);
-    this.#first = 0;
-  }
-}
-
-/**
- * The client's side of exactly-once: serial numbers, and how many of them may be under way.
- *
- *         lowest                      next
- *     ------|---------------------------|------------------->  serial
- *    settled  sent, or waits for a repeat   not given yet
- *           |<------- serialWindowMax ------->|
- *
- * The nodes remember the outcomes of the last `serialWindowMax` numbers only. A batch that would
- * exceed them waits. Otherwise a repeat of the oldest command would look like a new command.
- */
-export class ClientSession {
-  /** Empty, unless a program wants to continue the session after a restart. */
-  readonly name: string;
-  /** 0 until the nodes have registered the client. */
-  clientId = 0;
-  /** The registration that is under way. */
-  registration: Batch | undefined;
-  readonly #serialWindowMax: number;
-  readonly #numbered = new BatchQueue((batch) => isSettled(batch) && !batch.delivery.isInDoubt);
-  #next = 1;
-  #last: Batch | undefined;
-
-  constructor(serialWindowMax: number, name = '') {
-    this.#serialWindowMax = serialWindowMax;
-    this.name = name;
-  }
-
-  /** The lowest serial number that still needs an answer. */
-  get lowestSerial(): number {
-    // Only the caller knows what it may repeat, so the nodes remember as much as they can.
-    if (this.name !== '') return 0;
-    return this.#numbered.peek()?.delivery.firstSerial ?? this.#next;
-  }
-
-  /**
-   * Whether this many more commands may be under way. A batch that is alone may have any length.
-   */
-  admits(commands: number): boolean {
-    if (this.name !== '') return true;
-    for (;;) {
-      const underWay = this.#next - this.lowestSerial;
-      if (underWay === 0 || underWay + commands <= this.#serialWindowMax) return true;
-      if (this.#numbered.peek()?.delivery.isInDoubt !== true) return false;
-      // New calls matter more than the answer that `settle()` might ask for.
-      this.#numbered.shift();
-    }
-  }
-
-  /** Gives out the serial numbers of a batch, and returns the first one. */
-  number(batch: Batch): number {
-    const first = batch.options.serial ?? this.#next;
-    if (this.name !== '') return first;
-    this.#next += batch.commands;
-    this.#numbered.push(batch);
-    (batch.delivery as BatchDelivery).previous = this.lastOpen();
-    this.#last = batch;
-    return first;
-  }
-
-  /** The last batch up to this one that still needs an answer in this session. Default: of all. */
-  lastOpen(upTo: Batch | undefined = this.#last): Batch | undefined {
-    let batch = upTo;
-    while (batch && (batch.isSettled || batch.delivery.session !== this)) {
-      batch = batch.delivery.previous;
-    }
-    return batch;
-  }
-
-  /** The open batch that this one must not overtake. It drops the links to those that are over. */
-  before(batch: Batch): Batch | undefined {
-    const delivery: BatchDelivery = batch.delivery;
-    delivery.previous &&= this.lastOpen(delivery.previous);
-    return delivery.previous;
-  }
-
-  /** `BatchStamp.follows`. The numbers of a named session, and claims, are in no order. */
-  follows(batch: Batch): number {
-    if (this.name !== '' || batch.codes[0] === op.claim) return 0;
-    return this.before(batch)?.delivery.firstSerial ?? followsNone;
   }
 }

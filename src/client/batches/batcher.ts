@@ -20,6 +20,7 @@ import { BatchWriter } from '../../protocol/batch-writer.js';
 import { batchHeaderBytes, op, opName } from '../../protocol/command.js';
 import { commandsMaxOf } from '../../protocol/custom-machine.js';
 import { consistencyCode, readHeaderBytes } from '../../protocol/frames.js';
+import { moveBytesMax } from '../../protocol/prefix.js';
 import type { Value } from '../../protocol/value.js';
 import {
   Batch,
@@ -83,6 +84,7 @@ export class Batcher {
   /** The results of this many commands for a custom machine surely fit into one answer. */
   readonly #commandsMax: number;
   readonly #valuesMax: number;
+  readonly #moveBytesMax: number;
   /** Where the batch begins in the body: reads have a header of their own before it. */
   readonly #start: number;
   readonly #bodyBytesMax: number;
@@ -103,6 +105,7 @@ export class Batcher {
     this.#batchMax = batchMax;
     this.#commandsMax = Math.min(batchMax, commandsMaxOf(batchBytesMax));
     this.#valuesMax = storedBytesMax / requests.limits.valueBytesMax;
+    this.#moveBytesMax = Math.max(moveBytesMax, requests.limits.valueBytesMax);
     this.#start = options.isRead ? readHeaderBytes : 0;
     this.#bodyBytesMax = this.#start + batchBytesMax;
     this.#writer = new BatchWriter(requests.limits);
@@ -171,6 +174,7 @@ export class Batcher {
     batch.commits ??= [];
     batch.commits[batch.codes.length] = sent;
     batch.values += values;
+    if (sent.hasMove) batch.movedBytesMax += this.#moveBytesMax;
     batch.isOfSets = false;
     const promise = this.#added<T>(code, key);
     if (isAlone) this.seal();

@@ -7,7 +7,7 @@
  */
 import { threadId } from 'node:worker_threads';
 import type { CallBudget, CallKind, OtherThreads } from '../../api/call-budget.js';
-import type { ClientActor } from './sender.js';
+import type { ClientActor } from '../client-actor.js';
 
 type Owner = Pick<ClientActor, 'id' | 'space'>;
 

@@ -19,6 +19,7 @@ import type { FailedOutcome } from '../../errors.js';
 import { Prng } from '../../prng.js';
 import { AnswerReader } from '../../protocol/answer.js';
 import type { ByteRange } from '../../protocol/bytes.js';
+import { op } from '../../protocol/command.js';
 import {
   clientFrame,
   leaderHintBytes,
@@ -27,10 +28,12 @@ import {
   refusalReason,
 } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
+import { deferringRules } from '../../store/sessions/answer-limits.js';
 import { presentRules } from '../../store/settings.js';
 import { onAbort } from '../../time/call-deadline.js';
 import { type Clock, systemClock, type Timer } from '../../time/clock.js';
 import type { ClientCounters } from '../client.js';
+import type { ClientActor } from '../client-actor.js';
 import {
   majorityLost,
   mayHeal,
@@ -47,26 +50,12 @@ import type { FailureBoard, NodeFailure } from '../routing/failure-board.js';
 import { Routing } from '../routing/routing.js';
 import type { ClientSetup } from '../setup.js';
 import { answerReads, answerRegistration, answerWrites, dropReads } from './answers.js';
+import type { Background } from './background.js';
 import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
 import { BatchPool } from './batch-pool.js';
 import { refusalByHost } from './old-host.js';
-import { type ClientActor, Sender, type SenderReport } from './sender.js';
+import { Sender, type SenderReport } from './sender.js';
 import { type ClaimSender, settleCall } from './settlement.js';
-
-/** What a client does beside its calls: watches, and holds of the history. */
-export interface Background {
-  /** Watches, scans and transactions that have not ended. */
-  readonly size: number;
-  /** Handles a `watch` or a `hold`. */
-  receive(nodeId: NodeId, frame: Frame): void;
-  /** A node may have died or come back, or another one may lead. */
-  review(): void;
-  /** A node has joined, or was removed. */
-  nodesChanged(): void;
-  /** No call is pending. True if the program still waits for changes that have happened. */
-  pursue(nowMs: number): boolean;
-  close(): void;
-}
 
 const passMs = 5;
 /** The same while a shared store has no host. */
@@ -131,7 +120,8 @@ export class Requests {
     this.#actor = actor;
     this.#failures = failures;
     const prng = new Prng(this.limits.seed).fork(actor.id);
-    this.#sender = new Sender({ actor, routing: this.routing, clock, prng });
+    const hostDefers = (): boolean => this.hostFormat() >= deferringRules;
+    this.#sender = new Sender({ actor, routing: this.routing, clock, prng, hostDefers });
     this.usualRoute = this.addRoute(undefined);
     this.#claims = {
       routeOf: ({ options: { route } }) => {
@@ -276,7 +266,12 @@ export class Requests {
   #answered(batch: Batch, answer: ByteRange, reader: AnswerReader = this.#reader): void {
     reader.reset(answer);
     this.newestRevision = Math.max(this.newestRevision, reader.revision);
-    this.#sender.accepted(batch);
+    // A claim gets the answer of the batch that it asks about.
+    if (reader.isDeferral && batch.codes[0] !== op.claim) {
+      this.#sender.deferred(batch);
+      return;
+    }
+    this.#sender.accepted(batch, reader.byteLength);
     if (batch.registers) {
       this.#registered(batch, answerRegistration(batch, reader));
     } else if (batch.options.isRead) {

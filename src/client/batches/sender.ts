@@ -9,17 +9,14 @@
  * call, and never calls `Requests`. Instead, `send` and `pumpAll` return reports.
  */
 
-import type { Lane, Refusal } from '../../actor/mailbox/link.js';
-import type { Mailbox } from '../../actor/mailbox/mailbox.js';
-import type { Silences } from '../../actor/silences.js';
-import type { ActorId, Space } from '../../actor/space.js';
 import { tooLarge } from '../../api/write-limits.js';
 import type { Prng } from '../../prng.js';
 import { bytesIn, viewOf } from '../../protocol/bytes.js';
-import { op, stampBatch } from '../../protocol/command.js';
+import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/command.js';
 import { clientFrame, type RefusalReason, readHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Clock } from '../../time/clock.js';
+import type { ClientActor, ClientLink } from '../client-actor.js';
 import { nodeDown } from '../failure.js';
 import type { Routing } from '../routing/routing.js';
 import {
@@ -27,29 +24,12 @@ import {
   type BatchDelivery,
   batchOfOne,
   type ClientRoute,
+  emptyBatch,
   type LastWord,
   unstamped,
   type WaitingBatches,
 } from './batch.js';
-
-/** What a client needs from the actor that it lives in. */
-export interface ClientActor {
-  readonly id: ActorId;
-  readonly space: Pick<Space, 'incarnation' | 'setWaiting'> & { readonly silences?: Silences };
-  readonly mailbox: Pick<Mailbox, 'drain' | 'release'>;
-  link(peer: ActorId): ClientLink | undefined;
-}
-
-/** How a client writes to a node. `LinkWriter` of the actor runtime is one. */
-export interface ClientLink {
-  /** For the last frame: which incarnation of the node will see it. */
-  readonly destinationIncarnation: number;
-  /** For the last frame: whether it takes a way on which a network may lose or copy it. */
-  readonly isDetoured: boolean;
-  /** After a refused `send`: why. */
-  readonly refusal: Refusal;
-  send(lane: Lane, kind: number, body: Uint8Array, correlationId: number): boolean;
-}
+import type { ClientSession } from './client-session.js';
 
 export interface SenderParts {
   readonly actor: ClientActor;
@@ -57,6 +37,8 @@ export interface SenderParts {
   readonly clock: Clock;
   /** For the jitter of back-offs. */
   readonly prng: Prng;
+  /** Whether the release of the nodes can defer a batch. */
+  readonly hostDefers: () => boolean;
 }
 
 /** Something that happened while batches were sent. */
@@ -76,6 +58,8 @@ const earlierMax = 128;
 const underWayMax = 1_024;
 /** Registrations under way. A longer burst would evict its own sessions before they are used. */
 const registrationsMax = 256;
+/** The answers to the moves under way that the nodes cannot defer. They keep four times as much. */
+const movedBytesMax = 2 ** 24;
 
 export class Sender {
   /** Of the batches that were sent, and are not settled. */
@@ -89,6 +73,7 @@ export class Sender {
   #lastId = 0;
   #sequence = 0;
   #registrations = 0;
+  #movedBytes = 0;
   /** Routes that wait until they may register, in their order. */
   readonly #unregistered = new Set<ClientRoute>();
   readonly #reports: SenderReport[] = [];
@@ -131,6 +116,7 @@ export class Sender {
       const isRemoved = route.pin !== undefined && !this.#parts.routing.has(route.pin);
       this.#pump(route, route.writes);
       this.#pump(route, route.reads);
+      if (route.writes.underWay === 0) this.#confirm(route);
       if (isRemoved) this.#routes.delete(route);
       if (route.session.name !== '' && this.#hasNoWork(route)) this.#routes.delete(route);
     }
@@ -188,8 +174,20 @@ export class Sender {
 
   // ── what the nodes have said ──
 
-  accepted(batch: Batch): void {
+  accepted(batch: Batch, answerBytes: number): void {
     batch.outbox.accepted();
+    batch.delivery.session?.answered(batch, answerBytes);
+  }
+
+  /** No attempt has applied the batch, or ever will. It waits for new serial numbers. */
+  deferred(batch: Batch): void {
+    const delivery = deliveryOf(batch);
+    delivery.session?.defer();
+    delivery.doubts.refusedAll();
+    delivery.lastWord = { nodeId: delivery.nodeId, reason: 'deferred' };
+    batch.outbox.lastWord = delivery.lastWord;
+    batch.outbox.backOff(this.#parts.clock.nowMs(), this.#parts.prng);
+    this.#renumber(batch);
   }
 
   /** A long answer may take longer than the time after which a node counts as silent. */
@@ -217,10 +215,14 @@ export class Sender {
     if (delivery.session) batch.options.route.renewSession(delivery.session);
     clearDoubt(batch);
     if (delivery.doubts.outcome === 'unknown') return false;
-    this.#forgetAttempts(batch);
-    delivery.session = undefined;
-    this.#queue(batch, 'fresh');
+    this.#renumber(batch);
     return true;
+  }
+
+  #renumber(batch: Batch): void {
+    this.#forgetAttempts(batch);
+    deliveryOf(batch).session = undefined;
+    this.#queue(batch, 'fresh');
   }
 
   // ── the end of a batch ──
@@ -234,6 +236,7 @@ export class Sender {
   forget(batch: Batch): void {
     this.#forgetAttempts(batch);
     this.sentBytes -= batch.delivery.sentBytes;
+    this.#movedBytes -= batch.delivery.movedBytesMax;
     if (batch.delivery.attempts > 0) batch.outbox.underWay -= 1;
     batch.delivery.session?.before(batch);
     if (batch.registers === undefined) return;
@@ -323,11 +326,32 @@ export class Sender {
       return false;
     }
     if (route.expired?.lastOpen() || !session.admits(batch.commands)) return false;
-    route.expired = undefined;
     const delivery = deliveryOf(batch);
+    if (batch.movedBytesMax > delivery.movedBytesMax && !this.#mayDefer(session)) {
+      const wanted = this.#movedBytes + batch.movedBytesMax;
+      if (this.#movedBytes > 0 && wanted > movedBytesMax) return false;
+      this.#movedBytes = wanted;
+      delivery.movedBytesMax = batch.movedBytesMax;
+    }
+    route.expired = undefined;
     delivery.session = session;
     delivery.firstSerial = session.number(batch);
     return true;
+  }
+
+  /** The numbers of a named session are the caller's, so its batches cannot get new ones. */
+  #mayDefer({ name }: ClientSession<Batch>): boolean {
+    return name === '' && this.#parts.hostDefers();
+  }
+
+  /** Lets the nodes forget long answers. If the frame is lost, they only keep them for longer. */
+  #confirm({ session, pin }: ClientRoute): void {
+    const { actor, routing } = this.#parts;
+    const stamp = session.takeConfirmation();
+    const nodeId = stamp && this.#mayDefer(session) && (pin ?? routing.leaderId);
+    if (!stamp || !nodeId || !routing.has(nodeId)) return;
+    const link = actor.link(routing.actorOf(nodeId));
+    link?.send('bulk', clientFrame.write, emptyBatch(stamp), this.#nextId());
   }
 
   /**
@@ -396,6 +420,9 @@ export class Sender {
         }
       : unstamped;
     stampBatch(viewOf(memory), isRead ? readHeaderBytes : 0, stamp);
+    if (session && batch.codes[0] !== op.claim && this.#mayDefer(session)) {
+      memory[firstFlagsOffset] = (memory[firstFlagsOffset] ?? 0) | commandFlag.mayDefer;
+    }
     const kind = isRead ? clientFrame.read : clientFrame.write;
     const body = bytesIn({ bytes: memory, start: 0, end: byteLength });
     return link.send('bulk', kind, body, requestId);

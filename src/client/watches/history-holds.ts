@@ -11,7 +11,7 @@ import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import { onAbort } from '../../time/call-deadline.js';
 import type { Clock, Timer } from '../../time/clock.js';
-import type { ClientActor } from '../batches/sender.js';
+import type { ClientActor } from '../client-actor.js';
 import type { Routing } from '../routing/routing.js';
 
 export interface HoldParts {

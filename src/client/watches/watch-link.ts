@@ -9,7 +9,7 @@ import { OrderedChannel } from '../../protocol/ordered-channel.js';
 import { encodeRequest, rowBytes, type WatchRow } from '../../protocol/watch-message.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Clock } from '../../time/clock.js';
-import type { ClientActor } from '../batches/sender.js';
+import type { ClientActor } from '../client-actor.js';
 import type { Routing } from '../routing/routing.js';
 import type { ClientWatch } from './watch.js';
 

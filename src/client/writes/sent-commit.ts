@@ -19,12 +19,12 @@ type Refusal = () => RaftError;
 
 export class SentCommit implements CommitCallState {
   readonly commands: number;
+  readonly hasMove: boolean;
   readonly needsParts: boolean;
   readonly #method: WriteMethod;
   readonly #use: OnceUse | undefined;
   readonly #codec: Codec;
   readonly #keyBytesMax: number;
-  readonly #hasMove: boolean;
   /** By operation: its error, if it is the one that the store refuses. */
   #refusals: (Refusal | undefined)[] | undefined;
 
@@ -35,9 +35,9 @@ export class SentCommit implements CommitCallState {
   ) {
     const { method, operations } = write;
     this.commands = commands;
-    this.#hasMove = moveIn(operations) !== undefined;
+    this.hasMove = moveIn(operations) !== undefined;
     this.#keyBytesMax = keyBytesMax;
-    this.needsParts = this.#hasMove || method === 'increment' || isDeletion(method);
+    this.needsParts = this.hasMove || method === 'increment' || isDeletion(method);
     this.#method = method;
     this.#use = write.use;
     this.#codec = codec;
@@ -61,7 +61,7 @@ export class SentCommit implements CommitCallState {
       code === outcome.done ||
       (code === outcome.absent && method === 'delete')
     ) {
-      if (this.#hasMove) return this.#moved(whole, parts.at(-1) as CommandAnswer);
+      if (this.hasMove) return this.#moved(whole, parts.at(-1) as CommandAnswer);
       if (method === 'increment')
         return { succeeded: true, revision, index, total: totalIn(parts) };
       if (isDeletion(method))
@@ -87,7 +87,7 @@ export class SentCommit implements CommitCallState {
       method === 'atomic' ? entriesOf(check.bytes, this.#codec)[0] : entryThere(check, this.#codec),
     );
     const failure = { succeeded: false, revision, index, entries };
-    return this.#hasMove ? { ...failure, moved: [], hasMore: false } : failure;
+    return this.hasMove ? { ...failure, moved: [], hasMore: false } : failure;
   }
 
   #moved({ revision, index }: CommandAnswer, { bytes }: CommandAnswer): Outcome {

@@ -9,7 +9,7 @@
  */
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../actor/space.js';
-import type { ClientLink } from '../../client/batches/sender.js';
+import type { ClientLink } from '../../client/client-actor.js';
 import { Network } from '../../network/network.js';
 import type { Channel } from '../../replica/channel.js';
 import { decodeMessage, frameName } from '../../replica/wire.js';

@@ -1,5 +1,5 @@
 /** What a peer needs of a cluster that runs in its own process, and of the directory. */
-import type { ClientActor } from '../../client/batches/sender.js';
+import type { ClientActor } from '../../client/client-actor.js';
 import type { FailureBoard } from '../../client/routing/failure-board.js';
 import type { MemberTable } from '../../memory/member-table.js';
 import type { NodeId } from '../../raft/index.js';

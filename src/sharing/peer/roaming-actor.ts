@@ -11,7 +11,7 @@
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
-import type { ClientActor, ClientLink } from '../../client/batches/sender.js';
+import type { ClientActor, ClientLink } from '../../client/client-actor.js';
 import {
   createMemberTable,
   type Member,

@@ -1,6 +1,6 @@
 /** The digest of the whole state: its settings, its time, its sessions and its contents. */
 import { pieceBytes as usualBytes } from '../../protocol/snapshot-format.js';
-import type { SessionTable } from '../sessions/session.js';
+import type { SessionTable } from '../sessions/session-table.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { digestContents } from './contents-digest.js';

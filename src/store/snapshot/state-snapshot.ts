@@ -14,7 +14,8 @@ import {
 } from '../../protocol/snapshot-format.js';
 import type { RaftMembership } from '../../raft/index.js';
 import type { ShardSnapshot } from '../sessions/evicted-names.js';
-import { type SessionRow, SessionTable } from '../sessions/session.js';
+import type { SessionRow } from '../sessions/session.js';
+import { SessionTable } from '../sessions/session-table.js';
 import type { StoreSettings } from '../settings.js';
 import type { State } from '../state.js';
 import { StoreTime, type TimeRow } from '../store-time.js';

@@ -152,7 +152,7 @@ export const clients: readonly Exhibit[] = [
       },
       // Otherwise the list of open batches may become a ring, and the client would never return.
       {
-        file: 'client/batches/batch.js',
+        file: 'client/batches/client-session.js',
         find: 'previous = this.lastOpen();',
         replace: 'previous = batch.seen ? undefined : this.lastOpen(); batch.seen = true;',
       },
@@ -171,7 +171,7 @@ export const clients: readonly Exhibit[] = [
           'state.sessions.isAsked = entry.answered !== undefined; ' + 'time.advance(batch.timeMs);',
       },
       {
-        file: 'store/sessions/session.js',
+        file: 'store/sessions/session-table.js',
         find: 'return group.use(session, nowMs);',
         replace: 'return this.isAsked ? group.use(session, nowMs) : session;',
       },

@@ -169,7 +169,7 @@ export const outcomes: readonly Exhibit[] = [
     scenario: repeatedLate,
     edits: [
       {
-        file: 'store/sessions/session.js',
+        file: 'store/sessions/session-table.js',
         find: 'this.evicted.add(name, { serial, usedAtMs });',
         replace: ';',
       },

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../../src/errors.js';
-import { Session, SessionTable } from '../../../src/store/sessions/session.js';
+import { Session } from '../../../src/store/sessions/session.js';
+import { SessionTable } from '../../../src/store/sessions/session-table.js';
 import type { StoreLimits } from '../../../src/store/settings.js';
 
 const windowMax = 8;
@@ -128,7 +129,7 @@ test('a full table does not forget the session that is asked for by its name', (
   t.deepEqual(idsOf(table), [2, 1]);
 });
 
-test('answers of more than 64 MiB cost the least recently used sessions', (t) => {
+test('under earlier rules, answers of more than 64 MiB cost the least recently used sessions', (t) => {
   const table = tableOf(3, {});
   const large = new Uint8Array(2 ** 24);
   const write = (clientId: number, firstSerial: number): void => {

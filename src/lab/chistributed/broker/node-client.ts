@@ -5,7 +5,7 @@
 
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../../actor/space.js';
-import type { ClientLink } from '../../../client/batches/sender.js';
+import type { ClientLink } from '../../../client/client-actor.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
 import { isRaftError } from '../../../errors.js';
 import { createMemberTable, type Member } from '../../../memory/member-table.js';

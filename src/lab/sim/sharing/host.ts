@@ -4,7 +4,7 @@
  */
 import type { ActorContext, Behavior } from '../../../actor/behavior.js';
 import type { ActorId } from '../../../actor/space.js';
-import type { ClientActor } from '../../../client/batches/sender.js';
+import type { ClientActor } from '../../../client/client-actor.js';
 import { allocateFailures, FailureBoard } from '../../../client/routing/failure-board.js';
 import { RaftError } from '../../../errors.js';
 import type { MemberTable } from '../../../memory/member-table.js';

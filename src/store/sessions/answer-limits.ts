@@ -1,0 +1,89 @@
+/**
+ * Bounds the answers that sessions keep for repeats, without losing one that a client waits for.
+ *
+ * Nobody knows the length of an answer before its batch is applied. So a session may keep some MiB
+ * that its client has not confirmed, and then its next batch is _deferred_: it is not applied, and
+ * its answer says so. All later batches are deferred too, until the client has confirmed that
+ * answer. The client then sends them again, in their order and under new serial numbers.
+ *
+ * The numbers here decide results, so they belong to the rules (`settings.ts`).
+ */
+import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import { resultBytesMax } from '../../protocol/custom-machine.js';
+import { moveBytesMax } from '../../protocol/prefix.js';
+import type { Contents } from '../contents.js';
+import { valueBytesOf } from '../keys/version.js';
+import type { Session } from './session.js';
+
+/** The first rules that defer batches. */
+export const deferringRules = 6;
+
+export const answerLimits = {
+  /** Of one session. The batch that passes it is still applied. */
+  sessionBytes: (4 << 20) as number,
+  /** Of all sessions with a name, and of all without one. Above it, they are _crowded_. */
+  allBytes: (64 << 20) as number,
+  /** Of one session while they are crowded, with what its next answer may take. One move fits. */
+  crowdedBytes: (2 * moveBytesMax) as number,
+  /** A session with no more than this never loses an answer. `sessionsMax` bounds all of those. */
+  uncountedBytes: 1_024,
+  /** A client that has been silent for longer is probably gone. */
+  silenceMs: 60_000,
+} as const;
+
+/** What a session adds to the bytes of all. */
+export function countedBytesOf({ byteLength }: Session): number {
+  return byteLength > answerLimits.uncountedBytes ? byteLength : 0;
+}
+
+/**
+ * While the sessions are crowded. A session with a name confirms no answer, and a client of an
+ * earlier release cannot be deferred. Only these can grow without a bound.
+ */
+export function mayLoseAnswers({ name, byteLength }: Session, silentMs: number): boolean {
+  return name !== '' || byteLength > answerLimits.allBytes || silentMs > answerLimits.silenceMs;
+}
+
+/** Whether a new batch has to wait. The reader stands before its first command, and stays there. */
+export function mustDefer(
+  session: Session,
+  batch: BatchReader,
+  {
+    contents,
+    sessions,
+  }: { readonly contents: Contents; readonly sessions: { isCrowded: boolean } },
+): boolean {
+  const isOver = session.isDeferred || session.byteLength > answerLimits.sessionBytes;
+  if (!isOver && !sessions.isCrowded) return false;
+  const mayDefer = batch.nextCommand() && batch.has(commandFlag.mayDefer);
+  batch.rewind();
+  if (!mayDefer) return false;
+  return isOver || session.byteLength + valueBytesFor(batch, contents) > answerLimits.crowdedBytes;
+}
+
+/** About what the values in the answer take if all its conditions fail, and all its moves are full. */
+function valueBytesFor(batch: BatchReader, contents: Contents): number {
+  const { records } = contents;
+  let bytes = 0;
+  while (batch.nextCommand()) {
+    if (batch.op === op.move) bytes += moveBytesMax;
+    else if (batch.op === op.command) bytes += resultBytesMax;
+    else if (hasCondition(batch)) {
+      const version = records.newest(contents.keyOf(batch));
+      if (version !== 0) bytes += valueBytesOf(records.memory, version);
+    }
+  }
+  batch.rewind();
+  return bytes;
+}
+
+function hasCondition(command: BatchReader): boolean {
+  switch (command.op) {
+    case op.set:
+    case op.update:
+    case op.delete:
+      return command.has(commandFlag.hasArguments) && command.argument(0) >= 0;
+    default:
+      return [op.cas, op.check, op.checkValue, op.once].some((code) => code === command.op);
+  }
+}

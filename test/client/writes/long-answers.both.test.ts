@@ -1,0 +1,162 @@
+/** Bursts of writes whose answers are far longer than the nodes keep, while answers get lost. */
+import { EmbeddedClient } from '../../../src/client/embedded-client.js';
+import { SimClient } from '../../../src/lab/sim/client.js';
+import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
+import { Prng } from '../../../src/prng.js';
+import { AnswerWriter } from '../../../src/protocol/answer.js';
+import { copyOf } from '../../../src/protocol/bytes.js';
+import { outcome } from '../../../src/protocol/outcome.js';
+import { seedsOf } from '../../seeds.js';
+import { sized, soak, test, times } from '../../soak.js';
+import { isRegistration, ready } from '../conversation.js';
+import { serialsOf } from '../fake-cluster.js';
+import { mebi, usualOptions } from '../simulated.js';
+
+const value = new Uint8Array(250_000);
+const nodes = ['n1', 'n2', 'n3'];
+
+/** Calls on the keys of one client, each with the result that it has if all happen once, in order. */
+function programOf(prng: Prng, name: string, length: number) {
+  let [from, to] = [`${name}/a/`, `${name}/b/`];
+  let sum = 0;
+  return Array.from({ length }, () => {
+    const kind = prng.pick(['move', 'move', 'cas', 'cas', 'increment']);
+    if (kind === 'increment') {
+      sum += 1;
+      return { call: (store) => store.increment(`${name}/sum`), wanted: sum };
+    }
+    if (kind === 'cas') {
+      const key = `${from}key`;
+      const call = async (store) => (await store.cas(key, 0, 1)).entry?.value.length;
+      return { call, wanted: value.length };
+    }
+    const [prefix, target] = [from, to];
+    [from, to] = [to, from];
+    const call = async (store) => {
+      const { moved } = await store.atomic().move({ prefix, limit: 1 }, target).commit();
+      return moved.map(({ key }) => key).join();
+    };
+    return { call, wanted: `${target}key` };
+  });
+}
+
+async function check(t, seed: number, { clients, calls }) {
+  const prng = new Prng(seed);
+  const options = { ...usualOptions, checkpointBytes: 256 * mebi, logBytesMax: 512 * mebi };
+  const world = new SimulatedCluster({ seed, nodes, clients: 0, clientsMax: clients + 1, options });
+  const open = (name: string) => {
+    const limits = { retry: true, batchMax: prng.pick([3, 16, 60]) };
+    const own = { isMain: false, isNamed: true, limits };
+    const client = world.addClient(name, (self) => new SimClient(world, self, own));
+    return { name, client, store: new EmbeddedClient(client.store) };
+  };
+  const heavy = Array.from({ length: clients }, (_, at) => open(`heavy${at}`)).map((one) => {
+    return { ...one, program: programOf(prng, one.name, calls), results: [] };
+  });
+  const light = { ...open('light'), results: [] };
+  for (const node of world.nodes) node.start();
+  const pass = (ms: number) => world.runUntil(world.time.nowMs() + ms);
+  const note = ({ results }, at: number, call: Promise<unknown>) =>
+    call.catch((error) => error.code).then((result) => results.splice(at, 1, result));
+  light.client.do(() => {
+    void light.store.set('open', true);
+  });
+  for (const { name, store, client } of heavy) client.do(() => store.set(`${name}/a/key`, value));
+  await pass(3_000);
+
+  // No client hears of an answer until another node leads.
+  const deaf = [light, ...heavy].map(({ name }) => {
+    return world.link({ between: { from: 'nodes', to: name }, lossRate: 1 });
+  });
+  light.client.do(() => note(light, 0, light.store.increment('light')));
+  await pass(20);
+  for (const one of heavy) {
+    one.results = Array(calls).fill('no result');
+    one.client.do(() => one.program.map(({ call }, at) => note(one, at, call(one.store))));
+  }
+  await pass(prng.int(100, 400));
+  world.restart([world.status().leaderId]);
+  for (const link of deaf) link.release();
+  const lossy = heavy.map(({ name }) => {
+    return world.link({ between: { from: name, to: 'nodes' }, ...prng.pick(faults) });
+  });
+  await pass(1_000);
+  for (const link of lossy) link.release();
+  const isOver = () => heavy.every(({ results }) => !results.includes('no result'));
+  for (let seconds = 0; seconds < 30 && !isOver(); seconds += 1) await pass(1_000);
+
+  for (const { store } of [light, ...heavy]) store.stop();
+  world.discard();
+  t.is(world.violation?.text, undefined, `seed ${seed}`);
+  t.deepEqual(light.results, [1], `seed ${seed}`);
+  for (const { program, results } of heavy) {
+    t.deepEqual(
+      results,
+      program.map(({ wanted }) => wanted),
+      `seed ${seed}`,
+    );
+  }
+}
+
+const faults = [
+  { lossRate: 0.2 },
+  { reorderRate: 0.5, reorderWithinMs: 60 },
+  { duplicateRate: 0.3, lossRate: 0.05 },
+];
+
+sized('each write of a burst gets its result, in order, and so does a bystander', async (t) => {
+  for (const seed of seedsOf('long answers', { quick: 1, full: 40 })) {
+    await check(t, seed, { clients: 1, calls: times(380, 600) });
+  }
+});
+
+soak('so it is if many clients together pass what the nodes keep', async (t) => {
+  for (const seed of seedsOf('long answers of many', { quick: 1, full: 20 })) {
+    await check(t, seed, { clients: 12, calls: 60 });
+  }
+});
+
+for (const [what, hostFormat, once] of [
+  ['with serial numbers', 6, (at) => ({ once: { session: `name ${at % 40}`, serial: at + 1 } })],
+  ['to a host of 0.4.0', 5, () => ({})],
+] as const) {
+  test(`moves ${what} cannot be deferred, so the client sends few at a time`, async (t) => {
+    await using cluster = await ready({ hostFormat: () => hostFormat });
+    cluster.reaction = (request) => (isRegistration(request) ? 'answer' : 'hold');
+
+    const moves = Array.from({ length: 100 }, (_, at) =>
+      cluster.client.atomic().move({ prefix: 'a/', limit: 1 }, 'b/').commit(once(at)),
+    );
+    await cluster.settle();
+    const commands = cluster.requests.filter((one) => !isRegistration(one)).map(serialsOf);
+    cluster.reaction = () => 'answer';
+    cluster.node('n1').release();
+    await cluster.settle();
+
+    t.is(
+      commands.reduce((sum, { count }) => sum + count / 2, 0),
+      32,
+    );
+    t.true((await Promise.all(moves)).every(({ succeeded }) => succeeded));
+  });
+}
+
+test('a write that times out while it is deferred was not done, and the next one is', async (t) => {
+  await using cluster = await ready();
+  const { client } = cluster;
+  const deferral = new AnswerWriter();
+  deferral.begin();
+  deferral.push(outcome.deferred);
+  const { apply } = cluster;
+  cluster.apply = () => Buffer.from(copyOf(deferral.finish(1, 0)));
+
+  const late = client.increment('n', 1, { timeoutMs: 300 }).catch((error) => error);
+  await cluster.advance(400);
+  cluster.apply = apply;
+  const next = client.increment('n');
+  await cluster.advance(200);
+
+  t.like(await late, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
+  t.regex((await late).message, /long answers/);
+  t.is(await next, 1);
+});

@@ -1,0 +1,126 @@
+/** The bytes of the answers that sessions keep, under the present rules. */
+import test from 'ava';
+import { AnswerReader } from '../../../src/protocol/answer.js';
+import { commandFlag, firstFlagsOffset } from '../../../src/protocol/command.js';
+import { outcomeName } from '../../../src/protocol/outcome.js';
+import { presentRules } from '../../../src/store/settings.js';
+import { StateMachine } from '../../../src/store/state-machine.js';
+import { clock, payloadOf, set } from '../../protocol/batches.js';
+
+const mebi = 2 ** 20;
+/** Each of these fails, and gets a little less than half a MiB. */
+const failing = (count: number) => Array(count).fill({ kind: 'delete', key: 'long', args: [0] });
+const adding = [{ kind: 'increment', key: 'sum', value: 1 }];
+
+class Nodes {
+  machine = new StateMachine();
+  nowMs = 0;
+  #index = 0;
+
+  constructor(names: string[], rules = presentRules) {
+    this.#apply({ commands: [{ ...clock('run'), value: { rules, machines: [] } }] });
+    this.#apply({ commands: [set('long', new Uint8Array(mebi / 2 - 200))] });
+    for (const key of names) this.#apply({ commands: [{ kind: 'register', key, args: [] }] });
+  }
+
+  /** The first outcome. A client with `isOld` understands no deferral. */
+  send(clientId, firstSerial, commands, { lowestSerial = 1, isOld = false } = {}): string {
+    return this.#apply({ clientId, firstSerial, lowestSerial, commands }, !isOld);
+  }
+
+  /** Goes on with a machine that has read a snapshot. */
+  restore(): void {
+    const [snapshot, next] = [this.machine.snapshot(), new StateMachine()];
+    const reader = next.restore();
+    for (let piece = snapshot.next(); piece; piece = snapshot.next()) reader.write(piece);
+    reader.finish();
+    this.machine = next;
+  }
+
+  #apply(batch, mayDefer = false): string {
+    const payload = payloadOf([{ ...batch, timeMs: this.nowMs }]);
+    if (mayDefer && batch.commands.length > 0) {
+      payload.bytes[firstFlagsOffset] |= commandFlag.mayDefer;
+    }
+    const reader = new AnswerReader();
+    this.#index += 1;
+    this.machine.apply(payload, { index: this.#index, term: 1 }, (answer) => {
+      const bytes = Buffer.from(answer.buffer, answer.byteOffset, answer.length);
+      reader.reset({ bytes, start: 0, end: bytes.length });
+    });
+    reader.next();
+    return outcomeName(reader.outcome);
+  }
+}
+
+test('above 4 MiB all batches of a session are deferred, until it has confirmed the deferrals', (t) => {
+  const nodes = new Nodes(['', '']);
+  t.is(nodes.send(1, 1, failing(8)), 'mismatch');
+  t.is(nodes.send(1, 9, failing(1)), 'mismatch');
+
+  t.is(nodes.send(1, 10, adding), 'deferred');
+  t.is(nodes.send(2, 1, adding), 'ok', 'another client goes on');
+  t.is(nodes.send(1, 1, failing(8)), 'mismatch', 'a repeat gets its answer');
+  t.is(nodes.send(1, 11, adding, { lowestSerial: 10 }), 'deferred', 'it would overtake');
+  nodes.restore();
+  t.is(nodes.send(1, 10, adding, { lowestSerial: 10 }), 'deferred', 'a repeat is not applied');
+  t.is(nodes.send(1, 12, adding, { lowestSerial: 11 }), 'deferred');
+  t.is(nodes.send(1, 13, adding, { lowestSerial: 13 }), 'ok');
+  t.is(nodes.machine.entries().get('sum'), 2);
+});
+
+test('neither a client nor a log of an earlier release gets a deferral', (t) => {
+  for (const [rules, isOld] of [
+    [presentRules, true],
+    [5, false],
+  ]) {
+    const nodes = new Nodes([''], rules);
+    nodes.send(1, 1, failing(9), { isOld });
+
+    t.is(nodes.send(1, 10, adding, { isOld }), 'ok');
+  }
+});
+
+test('above 64 MiB in all, only long answers wait, and only a silent client loses some', (t) => {
+  const nodes = new Nodes(Array(8).fill(''));
+  nodes.send(7, 1, adding);
+  for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
+
+  t.is(nodes.send(6, 1, failing(2)), 'deferred');
+  t.is(nodes.send(8, 1, [...adding, ...failing(1), set('long 2', 1)]), 'ok');
+  nodes.nowMs = 60_000;
+  t.is(nodes.send(6, 3, failing(2), { lowestSerial: 3 }), 'deferred');
+  t.is(nodes.send(1, 1, failing(26)), 'mismatch');
+  nodes.nowMs = 60_001;
+  t.is(nodes.send(6, 5, failing(2), { lowestSerial: 5 }), 'mismatch');
+
+  t.is(nodes.send(2, 1, failing(26)), 'answered-long-ago');
+  t.is(nodes.send(2, 27, adding, { lowestSerial: 27 }), 'ok', 'its session lives on');
+  for (const clientId of [1, 4, 5]) t.is(nodes.send(clientId, 1, failing(26)), 'mismatch');
+  t.is(nodes.send(7, 1, adding), 'ok');
+  t.is(nodes.machine.entries().get('sum'), 3);
+});
+
+test('an empty batch confirms answers, and so makes room for other clients', (t) => {
+  const nodes = new Nodes(Array(6).fill(''));
+  for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
+
+  nodes.send(1, 27, [], { lowestSerial: 27 });
+
+  t.is(nodes.send(6, 1, failing(2)), 'mismatch');
+});
+
+for (const name of ['', 'import']) {
+  test(`a session that cannot be deferred loses its own oldest answers only (name: '${name}')`, (t) => {
+    const nodes = new Nodes([name && 'other', name]);
+    const old = { isOld: true, lowestSerial: 0 };
+    nodes.send(1, 1, adding, old);
+
+    for (let serial = 1; serial < 140; serial += 20) nodes.send(2, serial, failing(20), old);
+
+    t.is(nodes.send(2, 1, failing(20), old), 'answered-long-ago');
+    t.is(nodes.send(2, 21, failing(20), old), 'mismatch');
+    t.is(nodes.send(1, 1, adding, old), 'ok');
+    t.is(nodes.machine.entries().get('sum'), 1);
+  });
+}
