@@ -13,6 +13,7 @@ import { MemoryReads } from './reads/memory-reads.js';
 import { Routes } from './routing/routes.js';
 import type { ClientSetup } from './setup.js';
 import { ClientWatches } from './watches/watches.js';
+import { SameKeyWrites } from './writes/same-key-writes.js';
 
 /** The most checks, and the most writes, of one atomic write. */
 const operationsMax = 1_024;
@@ -22,6 +23,7 @@ export interface ClientCore {
   readonly requests: Requests;
   readonly writes: Batcher;
   readonly reads: Batcher;
+  readonly sameKeys: SameKeyWrites;
   readonly watches: ClientWatches;
   readonly memory: MemoryReads;
   readonly routes: Routes;
@@ -55,8 +57,9 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const { steady = requests.clock } = requests.clock;
   const silence = actor.space.silences?.of(actor.id);
   const reader = peer?.reader ?? (stores && new StoreReader(stores, steady, silence));
+  const sameKeys = new SameKeyWrites();
   const batcher = (own: Batcher['options']): Batcher =>
-    new Batcher(requests, whenTickEnds, { ...own, timeoutMs: callTimeoutMs });
+    new Batcher({ requests, whenTickEnds, sameKeys }, { ...own, timeoutMs: callTimeoutMs });
   const writes = batcher({ ...options, isRead: false });
   const reads = batcher(readOptions);
   const watches = new ClientWatches({ setup, requests, reader, readOptions, writes, reads });
@@ -71,6 +74,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
     requests,
     writes,
     reads,
+    sameKeys,
     watches,
     memory: new MemoryReads(reader, engine),
     routes,

@@ -237,8 +237,9 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   /** The one short cut: a `set` without options is encoded straight into its batch. */
   override set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
-    if (options !== undefined || !this.common.order.isEmpty) return super.set(key, value, options);
-    const { writes } = this.#core;
+    const { writes, sameKeys } = this.#core;
+    const isFree = this.common.order.isEmpty && sameKeys.isEmpty;
+    if (options !== undefined || !isFree) return super.set(key, value, options);
     try {
       checkValue(value);
       const own = this.#encoder.value(value);

@@ -59,6 +59,13 @@ export interface CommitToSend {
   readonly isAlone: boolean;
 }
 
+export interface BatcherParts {
+  readonly requests: Requests;
+  readonly whenTickEnds: (callback: () => void) => void;
+  /** See `writes/same-key-writes.ts`. */
+  readonly sameKeys: { readonly uncounted: number };
+}
+
 // The executor runs within `new Promise`. One executor for all saves a closure for each call.
 let filling: Batch | undefined;
 const keepSettlers = (resolve: Resolve, reject: Reject): void => {
@@ -77,6 +84,7 @@ export class Batcher {
   readonly options: BatchOptions;
   readonly #writer: BatchWriter;
   readonly #requests: Requests;
+  readonly #sameKeys: BatcherParts['sameKeys'];
   readonly #whenTickEnds: (callback: () => void) => void;
   readonly #batchMax: number;
   /** With `retry`, calls above `outstandingMax` wait for room in the window of their session. */
@@ -92,15 +100,12 @@ export class Batcher {
   #isEncoding = false;
   #overload: RaftError | undefined;
 
-  constructor(
-    requests: Requests,
-    whenTickEnds: (callback: () => void) => void,
-    options: BatchOptions,
-  ) {
+  constructor({ requests, whenTickEnds, sameKeys }: BatcherParts, options: BatchOptions) {
     const { batchMax, batchBytesMax, outstandingMax, retry } = requests.limits;
     this.#pendingMax = retry ? waitingMax : outstandingMax;
     this.options = options;
     this.#requests = requests;
+    this.#sameKeys = sameKeys;
     this.#whenTickEnds = whenTickEnds;
     this.#batchMax = batchMax;
     this.#commandsMax = Math.min(batchMax, commandsMaxOf(batchBytesMax));
@@ -114,6 +119,11 @@ export class Batcher {
   /** For what the client asks by itself. Nobody could end that, so it always has a time limit. */
   get ownOptions(): BatchOptions {
     return { ...this.options, timeoutMs: this.#requests.limits.requestTimeoutMs };
+  }
+
+  /** How many more calls it accepts. */
+  get freeCalls(): number {
+    return this.#pendingMax - this.#requests.pendingCalls + this.#sameKeys.uncounted;
   }
 
   /**
@@ -233,11 +243,10 @@ export class Batcher {
   }
 
   #admit(code: number): void {
-    const { pendingCalls } = this.#requests;
     if (this.#isEncoding) {
       throw invalidOption('value', 'called the client while it was read', 'one that does not');
     }
-    if (pendingCalls >= this.#pendingMax) throw this.#overloaded();
+    if (this.freeCalls <= 0) throw this.#overloaded();
     if (mayBeLong(code)) this.#requests.outstandingOf(this.options).admit();
   }
 

@@ -59,6 +59,12 @@ export class CommitSender implements Decider {
   }
 
   commit(write: CalledWrite): Promise<Outcome> {
+    const { sameKeys, writes } = this.#core;
+    if (!sameKeys.tracks(write, writes.freeCalls)) return this.#commit(write);
+    return sameKeys.send(write, () => this.#commit(write));
+  }
+
+  #commit(write: CalledWrite): Promise<Outcome> {
     const { method, call, use } = write;
     const own = (use ? { ...call, once: undefined } : call) as CommitCall;
     const code = codeOfOne(write);
@@ -88,10 +94,12 @@ export class CommitSender implements Decider {
       if (one.kind === 'check' || one.kind === 'value' || one.kind === 'expire') values += 1;
       if (one.kind === 'move') values += Math.ceil(moveBytesMax / engine.valueBytesMax);
     }
-    const isAlone = hasOldHost();
     // A later release replays the log of an old host, and would then find a meaning in the reserve.
-    const reserveBytes = isAlone ? undefined : call.reserveBytes;
-    const numbers = reserveBytes === undefined ? [parts] : [parts, reserveBytes];
+    const reserveBytes = hasOldHost() ? undefined : call.reserveBytes;
+    const isAlone = hasOldHost() || byteLength > engine.writeBytesMax;
+    // A commit that is alone needs no count, and the largest ones have no room for it.
+    const count = isAlone ? undefined : [parts];
+    const numbers = reserveBytes === undefined ? count : [parts, reserveBytes];
     // A span has its key twice, and counts what it deletes. An atomic write needs neither.
     const add = (writer: BatchWriter, one: StoreOperation): boolean =>
       one.kind === 'delete' && method === 'atomic' && isOneKey(one.span)
