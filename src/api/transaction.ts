@@ -5,12 +5,11 @@
  *                        ^                               │
  *                        └── with the current values ────┘
  */
-import { RaftError } from '../errors.js';
 import { callback, checkOption, invalidOption } from '../options/options.js';
 import { CallDeadline } from '../time/call-deadline.js';
 import type { Clock } from '../time/clock.js';
 import type { BalsaTransaction } from './balsa-store.js';
-import type { CheckedCall, WriteCall } from './call-options.js';
+import type { WriteCall } from './call-options.js';
 import { Contender, type Contention } from './contention.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
 import { anyKey, keyBytes } from './key-range.js';
@@ -20,6 +19,7 @@ import type { TransactionOptions } from './store.js';
 import type { TimeLimits } from './time-limits.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
 import { type Known, lookAt, type RunEngine, TransactionRun, tooMany } from './transaction-run.js';
+import { Progress } from './transaction-timeout.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
 import { failureOf, outcomeSaidBy, settledBy } from './write-outcome.js';
 import { OnceUse } from './writes/once.js';
@@ -88,7 +88,7 @@ class Runs<T> {
   readonly #code: Code<T, TransactionRun>;
   readonly #locker: KeyLocker;
   readonly #contender: Contender;
-  readonly #progress: Progress = { runs: 0, isCommitting: false };
+  readonly #progress = new Progress();
   readonly #deadline: CallDeadline;
   #run: TransactionRun | undefined;
   /** The commit that may have written. A commit that only checks can never do so. */
@@ -107,7 +107,7 @@ class Runs<T> {
       clock: engine.limits,
       signals: [call.signal, engine.closing],
       timeoutMs: call.timeoutMs,
-      late: () => late(this.#progress, call),
+      late: () => this.#progress.timedOut(call.timeoutMs),
     });
   }
 
@@ -168,9 +168,12 @@ class Runs<T> {
     // A run that writes nothing has its place in the order at the revision that it has read.
     const guards = writes.size > 0 && ranges.length > 0 ? guardsOf(ranges) : [];
     const newer = this.#newerIn(guards);
+    if (newer.length > 0) this.#progress.conflicted(undefined);
     for (const [key, observation] of reads) {
       const latest = this.#newerThan(key, observation);
-      if (latest) newer.push(latest);
+      if (latest === undefined) continue;
+      newer.push(latest);
+      this.#progress.conflicted(key);
     }
     if (newer.length > 0) return { ...nothing, from: latestOf(newer) };
     if (writes.size === 0 && run.isProven && this.#call.lock === undefined) return undefined;
@@ -179,7 +182,9 @@ class Runs<T> {
     for (const [key, { revision }] of reads) {
       const mustWait = writes.has(key) && this.#contender.mustWait(key);
       const next = mustWait ? await this.#waitFor(key, revision) : undefined;
-      if (next) return next;
+      if (next === undefined) continue;
+      this.#progress.conflicted(key);
+      return next;
     }
     return await this.#commit(run, guards);
   }
@@ -283,6 +288,11 @@ class Runs<T> {
       return undefined;
     }
     this.#write = undefined;
+    const changed = [...reads].filter(([, read], at) => {
+      return at < entries.length && read.revision !== (entries[at]?.revision ?? 0);
+    });
+    for (const [key] of changed) this.#progress.conflicted(key);
+    if (changed.length === 0 && guards.length > 0) this.#progress.conflicted(undefined);
     if (entries.length < reads.size) return { ...alone, from: revision };
     const observations = new Map<string, Observation>();
     for (const [at, key] of [...reads.keys()].entries()) {
@@ -310,19 +320,4 @@ class Runs<T> {
 /** Nobody needs to look at anything older. */
 function latestOf(observations: readonly Observation[]): number {
   return Math.max(...observations.map(({ since }) => since));
-}
-
-interface Progress {
-  runs: number;
-  isCommitting: boolean;
-}
-
-/** `Runs.failure` makes it unknown if the commit may have written. */
-function late({ runs, isCommitting }: Progress, { timeoutMs }: CheckedCall): RaftError {
-  const times = runs === 1 ? 'once' : `${runs} times`;
-  const what = isCommitting ? 'its commit has no answer' : 'its code has not ended';
-  const message = `no end within ${timeoutMs} ms; the transaction ran ${times}, and ${what}`;
-  return new RaftError('RAFT_TIMEOUT', message, {
-    details: { outcome: 'rejected', timeoutMs, runs },
-  });
 }

@@ -1,0 +1,48 @@
+/** The error of a transaction that has run out of time: how far it came, and what held it up. */
+import { RaftError } from '../errors.js';
+import { describe } from '../options/options.js';
+
+export class Progress {
+  runs = 0;
+  isCommitting = false;
+  /** How often each key was the reason for another run. `undefined` stands for a range. */
+  #conflicts: Map<string | undefined, number> | undefined;
+
+  /** Others have changed this key, or else a range, after a run had read it. */
+  conflicted(key: string | undefined): void {
+    this.#conflicts ??= new Map();
+    this.#conflicts.set(key, (this.#conflicts.get(key) ?? 0) + 1);
+  }
+
+  /** Its outcome is `rejected`. The caller makes that unknown if a commit may have written. */
+  timedOut(timeoutMs: number): RaftError {
+    const { runs } = this;
+    const times = runs === 1 ? 'once' : `${runs} times`;
+    const what = this.isCommitting ? 'its commit has no answer' : 'its code has not ended';
+    const message = `no end within ${timeoutMs} ms; the transaction ran ${times}`;
+    const [busiest] = [...(this.#conflicts ?? [])].sort(([, a], [, b]) => b - a);
+    const details = { outcome: 'rejected', timeoutMs, runs } as const;
+    if (busiest === undefined) {
+      return new RaftError('RAFT_TIMEOUT', `${message}, and ${what}`, { details });
+    }
+    const [key, conflicts] = busiest;
+    const why = `${key === undefined ? 'a range' : `the key ${describe(key)}`} after it had read it`;
+    const count = conflicts === 1 ? 'once' : `${conflicts} times`;
+    const advice = key === undefined ? adviceOn.range : adviceOn.key;
+    return new RaftError(
+      'RAFT_TIMEOUT',
+      `${message}: others changed ${why} (${count}), and now ${what}. ${advice}`,
+      { details: { ...details, conflicts, ...(key !== undefined && { key }) } },
+    );
+  }
+}
+
+/** A longer timeout is no advice: plain writes never wait for a transaction. */
+const adviceOn = {
+  key:
+    'To add to a number, call tx.increment and do not read the key. Otherwise let every writer ' +
+    'of that key use withLock, or read it before the transaction if an older value will do',
+  range:
+    'Read a smaller range, let every writer of that range use withLock, or read it before the ' +
+    'transaction if older values will do',
+} as const;
