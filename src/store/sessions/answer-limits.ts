@@ -23,6 +23,8 @@ export const answerLimits = {
   sessionBytes: (4 << 20) as number,
   /** Of all sessions with a name, and of all without one. Above it, they are _crowded_. */
   allBytes: (64 << 20) as number,
+  /** Of those that may lose answers, while all are crowded. The others free theirs by themselves. */
+  keptBytes: (48 << 20) as number,
   /** Of one session while they are crowded, with what its next answer may take. One move fits. */
   crowdedBytes: (2 * moveBytesMax) as number,
   /** A session with no more than this never loses an answer. `sessionsMax` bounds all of those. */

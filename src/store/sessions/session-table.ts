@@ -87,11 +87,12 @@ class Group {
     return this.#countedBytes > answerLimits.allBytes;
   }
 
-  /** While it is crowded, drops the oldest answers of the sessions that may lose some. */
+  /** Drops the oldest answers of the sessions that may lose some, until these have `keptBytes`. */
   dropAnswers(mayLose: (session: Session) => boolean): void {
     const losers = [...this.sessions.values()].filter((one) => countedBytesOf(one) && mayLose(one));
+    const bytesOf = (): number => losers.reduce((sum, one) => sum + countedBytesOf(one), 0);
     // The steps grow, so that few of them reach any index.
-    for (let step = 0; this.isCrowded; step = 2 * step + 1) {
+    for (let step = 0; bytesOf() > answerLimits.keptBytes; step = 2 * step + 1) {
       const oldest = losers.reduce((min, { oldestIndex }) => Math.min(min, oldestIndex), Infinity);
       if (oldest === Infinity) return;
       for (const session of losers) {

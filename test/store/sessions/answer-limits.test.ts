@@ -101,6 +101,16 @@ test('above 64 MiB in all, only long answers wait, and only a silent client lose
   t.is(nodes.machine.entries().get('sum'), 3);
 });
 
+test('a silent client keeps its answers if those of the others make up the 64 MiB', (t) => {
+  const nodes = new Nodes(Array(6).fill(''));
+  nodes.send(1, 1, failing(26));
+  nodes.nowMs = 3_600_000;
+
+  for (const clientId of [2, 3, 4, 5, 6]) nodes.send(clientId, 1, failing(26));
+
+  t.is(nodes.send(1, 1, failing(26)), 'mismatch');
+});
+
 test('an empty batch confirms answers, and so makes room for other clients', (t) => {
   const nodes = new Nodes(Array(6).fill(''));
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
@@ -119,7 +129,7 @@ for (const name of ['', 'import']) {
     for (let serial = 1; serial < 140; serial += 20) nodes.send(2, serial, failing(20), old);
 
     t.is(nodes.send(2, 1, failing(20), old), 'answered-long-ago');
-    t.is(nodes.send(2, 21, failing(20), old), 'mismatch');
+    t.is(nodes.send(2, 61, failing(20), old), 'mismatch');
     t.is(nodes.send(1, 1, adding, old), 'ok');
     t.is(nodes.machine.entries().get('sum'), 1);
   });
