@@ -25,26 +25,24 @@ const failures = {
 };
 for (const [how, fail] of Object.entries(failures)) {
   test(`a worker starts the next job after a last attempt that ${how}, in any turn`, (t) =>
-    virtually(async ({ store }) => {
-      // The number of added jobs decides whose turn it is.
+    virtually(async ({ queue }) => {
+      let fails: ReturnType<typeof gate>;
+      queue.work(untilAbort);
+      await queue.add('long');
+      await sleep(200);
+      queue.work((job) => job.data === 'fails' && fails.then(() => fail(job)));
+      // The number of jobs so far decides whose turn it is: first it is odd, and then even.
       for (const count of [1, 2]) {
-        const queue = openQueue(store, `q${count}`);
-        const fails = gate();
-        const other = queue.work(untilAbort);
-        await queue.add('long');
-        await sleep(200);
+        fails = gate();
         await queue.add('fails', { attemptsMax: 1, timeoutMs: 1_000 });
-        const worker = queue.work((job) => job.data === 'fails' && fails.then(() => fail(job)));
         await sleep(200);
         await queue.addMany(Array(count).fill('short'));
         await sleep(200);
-        const signal = AbortSignal.abort();
 
         fails.open();
         await sleep(1_000);
 
-        t.deepEqual(await queue.counts(), { ...none, active: 1, failed: 1 });
-        await Promise.all([worker.close(), other.close({ signal })]);
+        t.deepEqual(await queue.counts(), { ...none, active: 1, failed: count });
       }
     }));
 }
