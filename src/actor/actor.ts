@@ -28,6 +28,13 @@ export type WorkerRecord = ActorRecord & { readonly control: MessagePort };
  */
 export type HostedRecord = WorkerRecord & { readonly life: MessagePort };
 
+/** The message that brings an actor to a worker thread which several actors share. */
+export interface HostMessage {
+  readonly record: HostedRecord;
+  /** The doorbell of that thread. */
+  readonly bell: number;
+}
+
 /** The error that an actor ended with, if there was one. */
 export interface IncarnationEnd {
   readonly error?: ErrorRecord;
@@ -50,9 +57,9 @@ export async function runActor<Data = unknown>(
   const begin = start as StartActor<never>;
   if (!workerData) {
     let loop: Loop | undefined;
-    parentPort?.on('message', (record: HostedRecord) => {
+    parentPort?.on('message', ({ record, bell }: HostMessage) => {
       // A host does not block: its actors need the event loop to start, to sync files and to close.
-      loop ??= new Loop(new Space(record.space), record.id);
+      loop ??= new Loop(new Space(record.space), bell);
       startHosted(record, begin, loop);
     });
     return;

@@ -9,9 +9,10 @@
 import { constants, runInThisContext } from 'node:vm';
 import { packError } from '../errors.js';
 import type { Refable } from '../runtime/keep-alive.js';
-import { type HostedRecord, type IncarnationEnd, startHosted } from './actor.js';
+import { type HostedRecord, type HostMessage, type IncarnationEnd, startHosted } from './actor.js';
 import type { StartActor } from './behavior.js';
 import type { Loop } from './loop.js';
+import type { Space } from './space.js';
 import type { Inheritance } from './supervisor/preloads.js';
 import { type StartedThread, startThread } from './supervisor/thread-entry.js';
 
@@ -30,11 +31,14 @@ export interface Host {
 /** A worker thread for several actors. It starts with the first of them. */
 export class HostThread implements Host {
   readonly #worker: URL;
+  readonly #bell: number;
   readonly #listeners = new Set<OnEnd>();
   #started: StartedThread | undefined;
 
-  constructor(worker: URL) {
+  /** `index` counts the hosts of the space, from 0. */
+  constructor(worker: URL, space: Space, index: number) {
     this.#worker = worker;
+    this.#bell = space.bellOfHost(index);
   }
 
   /** @internal */
@@ -44,7 +48,8 @@ export class HostThread implements Host {
 
   begin(record: HostedRecord, onEnd: OnEnd, inheritance: Inheritance = {}): Disposable {
     this.#started ??= this.#start(inheritance);
-    this.#started.thread.postMessage(record, [record.control, record.life]);
+    const message: HostMessage = { record, bell: this.#bell };
+    this.#started.thread.postMessage(message, [record.control, record.life]);
     this.#listeners.add(onEnd);
     return { [Symbol.dispose]: () => void this.#listeners.delete(onEnd) };
   }

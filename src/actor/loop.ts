@@ -35,7 +35,7 @@ const runsAtSkipMax = 1_000;
 
 export class Loop {
   readonly space: Space;
-  /** The actor whose doorbell all actors here share. It must not live in another thread. */
+  /** The doorbell that all actors here share. No other thread may listen to it. */
   readonly #bell: ActorId;
   readonly #canBlock: boolean;
   readonly #registrations = new Map<ActorId, Registration>();
@@ -106,6 +106,8 @@ export class Loop {
 
   readonly #run = (): void => {
     this.#isScheduled = false;
+    // The last actor has left, so its id and its doorbell may belong to another thread by now.
+    if (this.#registrations.size === 0) return;
     this.#isRunning = true;
     this.space.announceAwake(this.#bell);
     let staysLeft = this.#canBlock ? staysMax : 0;

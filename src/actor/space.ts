@@ -20,7 +20,7 @@ export const supervisorId: ActorId = 0;
 export interface SpaceBuffers {
   readonly incarnations: SharedArrayBuffer;
   readonly doorbells: SharedArrayBuffer;
-  /** Whose doorbell an actor listens to: actors of one thread share one. */
+  /** Which doorbell an actor listens to: actors of one thread share one. */
   readonly homes: SharedArrayBuffer;
   readonly pauses: SharedArrayBuffer;
   readonly waits: SharedArrayBuffer;
@@ -32,6 +32,8 @@ const wordBytes = 4;
 // A cache line an actor: two bells in one line would make two sleeping threads disturb each other.
 // Its second word says why another thread has rung for this actor.
 const doorbellStride = 16;
+/** Doorbells for threads that several actors share. They come after those of the actors. */
+const hostsMax = 32;
 
 /** Why somebody rings, as bits. A reminder leaves nothing in the mailbox. */
 export const ringReason = { mail: 1, reminder: 2 } as const;
@@ -56,7 +58,7 @@ export function allocateSpace(actorsMax: number): SpaceBuffers {
   });
   return {
     incarnations: new SharedArrayBuffer(actorsMax * wordBytes),
-    doorbells: new SharedArrayBuffer(actorsMax * wordBytes * doorbellStride),
+    doorbells: new SharedArrayBuffer((actorsMax + hostsMax) * wordBytes * doorbellStride),
     homes,
     pauses: new SharedArrayBuffer(actorsMax * wordBytes),
     // The last word counts who waits.
@@ -153,6 +155,14 @@ export class Space {
       if (Atomics.compareExchange(this.#waits, id, quiescent, roused) === quiescent)
         this.remind(id);
     }
+  }
+
+  /**
+   * @internal The doorbell of a thread that several actors share. It is that of no actor, because
+   * the thread outlives them, and another thread may get their ids.
+   */
+  bellOfHost(index: number): number {
+    return this.actorsMax + index;
   }
 
   /** If this thread rings its own doorbell, `onRing` is called instead. */

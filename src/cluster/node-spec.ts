@@ -48,8 +48,8 @@ export function hostsOf(
   { loop }: Supervisor,
 ): readonly Host[] {
   if (threads === nodes.length) return [];
-  if (threads > 0) return Array.from({ length: threads }, () => new HostThread(worker));
-  return [hostHere(loop, () => loadHere(worker))];
+  if (threads === 0) return [hostHere(loop, () => loadHere(worker))];
+  return Array.from({ length: threads }, (_, index) => new HostThread(worker, loop.space, index));
 }
 
 /** All nodes in this thread share their code. */

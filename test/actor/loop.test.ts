@@ -281,3 +281,19 @@ function counted(turn: () => boolean): { turns: () => number; turn: () => boolea
     },
   };
 }
+
+test('a loop without actors leaves its doorbell to the next thread that gets it', async (t) => {
+  const { space, mailbox } = pair();
+  const { turns, turn } = counted(() => false);
+  const lodging = enter({ space, mailbox }, { turn });
+  await until(() => turns() > 0);
+
+  lodging[Symbol.dispose]();
+  const next = new Space(space.buffers);
+  next.announceSleep(mailbox.owner);
+  // The wait of the old loop has ended, and its callback comes in the next round of the event loop.
+  for (let round = 0; round < 3; round += 1) await new Promise((resolve) => setImmediate(resolve));
+
+  t.not(next.waitForRing(mailbox.owner), undefined, 'the doorbell says that its thread is awake');
+  space.remind(mailbox.owner);
+});

@@ -1,7 +1,9 @@
 // This tests threads that several nodes share.
 
+import { once } from 'node:events';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
+import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
 import { type Cluster, createCluster } from '../../src/index.js';
 import { directoryOf } from '../directory.js';
@@ -228,4 +230,22 @@ soak('a shared thread never blocks, because its event loop reports the syncs', a
   t.is(await waitsWith(1), 0);
   t.is(await waitsWith(2), 0);
   t.not(await waitsWith(3), 0, 'the thread of a single node does block');
+});
+
+test.serial('a thread that gets the actor id of a removed node reaches the others', async (t) => {
+  await using cluster = await createCluster({ ...quick, size: 2, threads: 1 });
+  await cluster.removeNode('n1');
+  const ids = [];
+
+  // The id is free a moment after the removal, and each client takes the one that was freed last.
+  while (!ids.includes(1)) {
+    const workerData = { port: await cluster.port() };
+    const thread = new Worker(new URL('fixtures/pinging-thread.js', import.meta.url), {
+      workerData,
+    });
+    t.teardown(() => thread.terminate());
+    ids.push(...(await once(thread, 'message')));
+  }
+
+  t.is(await cluster.get('pings'), ids.length);
 });
