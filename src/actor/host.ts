@@ -31,6 +31,7 @@ export interface Host {
 /** A worker thread for several actors. It starts with the first of them. */
 export class HostThread implements Host {
   readonly #worker: URL;
+  readonly #space: Space;
   readonly #bell: number;
   readonly #listeners = new Set<OnEnd>();
   #started: StartedThread | undefined;
@@ -38,6 +39,7 @@ export class HostThread implements Host {
   /** `index` counts the hosts of the space, from 0. */
   constructor(worker: URL, space: Space, index: number) {
     this.#worker = worker;
+    this.#space = space;
     this.#bell = space.bellOfHost(index);
   }
 
@@ -55,10 +57,13 @@ export class HostThread implements Host {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#started?.thread.terminate(), this.#started?.exited]);
+    if (this.#started === undefined) return;
+    this.#space.forbidWaits(this.#bell);
+    await Promise.all([this.#started.thread.terminate(), this.#started.exited]);
   }
 
   #start(inheritance: Inheritance): StartedThread {
+    this.#space.allowWaits(this.#bell);
     const started = startThread(this.#worker, inheritance);
     let end: IncarnationEnd = {};
     started.thread.on('error', (error) => {

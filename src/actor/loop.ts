@@ -47,6 +47,8 @@ export class Loop {
   #mustYield = false;
   #ticks = 0;
   #cancelLook: Cancel | undefined;
+  /** The hook for the exit of this thread, while it has actors. */
+  #exit: Disposable | undefined;
   #timer: Timer | undefined;
   /** When the timer fires. */
   #timerMs = never;
@@ -63,6 +65,7 @@ export class Loop {
   enter(runnable: Runnable): Disposable {
     const { owner } = runnable.mailbox;
     const registration = { runnable, isReady: true };
+    this.#exit ??= this.space.forbidWaitsAtExit();
     this.space.setHome(owner, this.#bell);
     this.#registrations.set(owner, registration);
     this.#ringHere(owner);
@@ -78,7 +81,9 @@ export class Loop {
     this.#isScheduled = false;
     this.#timer?.[Symbol.dispose]();
     this.#timerMs = never;
-    this.space.endWait(this.#bell);
+    this.space.cancelWait(this.#bell);
+    this.#exit?.[Symbol.dispose]();
+    this.#exit = undefined;
   }
 
   #ringHere(id: ActorId): void {

@@ -3,9 +3,14 @@
  *
  * One row an actor, each column a SharedArrayBuffer of 32-bit words. The supervisor allocates the
  * space once and hands it to every thread; nothing in it is ever moved.
+ *
+ * A thread must have no open `Atomics.waitAsync` when it ends. Before Node.js 22.16 and 24, a notify
+ * at that moment can crash the process (nodejs/node#56236). See `forbidWaits`.
  */
 
+import { isMainThread } from 'node:worker_threads';
 import { addFenced, exchangeFenced, orFenced } from '../memory/fences.js';
+import { atExit } from '../runtime/exit.js';
 import type { Clock } from '../time/clock.js';
 import { allocateClock, SharedClock } from './shared-clock.js';
 import { allocateSilences, Silences } from './silences.js';
@@ -32,6 +37,8 @@ const wordBytes = 4;
 // A cache line an actor: two bells in one line would make two sleeping threads disturb each other.
 // Its second word says why another thread has rung for this actor.
 const doorbellStride = 16;
+/** This word of the line is 1 if the thread that listens to the bell is about to end. */
+const forbiddenWord = 2;
 /** Doorbells for threads that several actors share. They come after those of the actors. */
 const hostsMax = 32;
 
@@ -60,7 +67,8 @@ export function allocateSpace(actorsMax: number): SpaceBuffers {
     incarnations: new SharedArrayBuffer(actorsMax * wordBytes),
     doorbells: new SharedArrayBuffer((actorsMax + hostsMax) * wordBytes * doorbellStride),
     homes,
-    pauses: new SharedArrayBuffer(actorsMax * wordBytes),
+    // The last word counts the changes that somebody may wait for.
+    pauses: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
     // The last word counts who waits.
     waits: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
     clock: allocateClock(),
@@ -105,6 +113,7 @@ export class Space {
 
   /** Only the supervisor calls this: before it starts a thread, and with 0 once it is dead. */
   setIncarnation(id: ActorId, incarnation: number): void {
+    if (incarnation > 0) this.allowWaits(id);
     Atomics.store(this.#incarnations, id, incarnation);
     if (incarnation > 0) return;
     this.silences.of(id).clear();
@@ -202,6 +211,46 @@ export class Space {
     }
   }
 
+  /**
+   * @internal When this returns, no wait for the doorbell is open, and no thread is in the middle of
+   * ending one: V8 runs one notify at a time. It notifies even if the bell says awake, because
+   * whoever has set that may not have notified yet.
+   */
+  cancelWait(bell: ActorId): void {
+    exchangeFenced(this.#doorbells, bell * doorbellStride, bellAwake);
+    Atomics.notify(this.#doorbells, bell * doorbellStride);
+  }
+
+  /**
+   * @internal Call it before the thread of a doorbell is terminated. It ends the asynchronous waits
+   * of that thread, which opens no further one.
+   *
+   * A waiter first fixes the value that it expects, then looks at the ban, and then waits. This sets
+   * the ban, then changes the value, and then notifies. So a waiter that has missed the ban either
+   * finds another value, or is notified here.
+   */
+  forbidWaits(bell: ActorId): void {
+    Atomics.store(this.#doorbells, bell * doorbellStride + forbiddenWord, 1);
+    this.cancelWait(bell);
+    this.#endPauseWaits();
+  }
+
+  /** @internal A new thread is about to get this doorbell. */
+  allowWaits(bell: ActorId): void {
+    Atomics.store(this.#doorbells, bell * doorbellStride + forbiddenWord, 0);
+  }
+
+  /**
+   * @internal Forbids the waits of this thread when it exits, unless disposed before. The exit of the
+   * main thread, or of the supervisor's, terminates other threads. So it forbids all waits.
+   */
+  forbidWaitsAtExit(): Disposable {
+    return atExit('last', () => {
+      if (!isMainThread && this.#ownBell > supervisorId) this.forbidWaits(this.#ownBell);
+      else for (let bell = 0; bell < this.actorsMax + hostsMax; bell += 1) this.forbidWaits(bell);
+    });
+  }
+
   /** Makes an actor take a turn without mail, for example when a full ring has room again. */
   remind(id: ActorId): void {
     this.ring(id, ringReason.reminder);
@@ -227,7 +276,15 @@ export class Space {
 
   /** Resolves at the next ring; `undefined` when the bell has rung since the announcement. */
   waitForRing(id: ActorId): Promise<unknown> | undefined {
-    const wait = Atomics.waitAsync(this.#doorbells, id * doorbellStride, bellAsleep);
+    return this.#waitAsync(this.#doorbells, id * doorbellStride, bellAsleep);
+  }
+
+  /** `undefined` if the word has another value. In a thread that is about to end, it never resolves. */
+  #waitAsync(words: Int32Array, at: number, value: number): Promise<unknown> | undefined {
+    const bell = Math.max(this.#ownBell, supervisorId);
+    const isForbidden = Atomics.load(this.#doorbells, bell * doorbellStride + forbiddenWord) === 1;
+    if (isForbidden) return new Promise(() => {});
+    const wait = Atomics.waitAsync(words, at, value);
     return wait.async ? wait.value : undefined;
   }
 
@@ -247,6 +304,7 @@ export class Space {
   resume(id: ActorId): void {
     Atomics.store(this.#pauses, id, running);
     Atomics.notify(this.#pauses, id);
+    this.#endPauseWaits();
   }
 
   isPaused(id: ActorId): boolean {
@@ -258,14 +316,13 @@ export class Space {
   standStill(id: ActorId): boolean {
     if (Atomics.compareExchange(this.#pauses, id, toPause, paused) !== toPause) return false;
     Atomics.notify(this.#pauses, id);
+    this.#endPauseWaits();
     return true;
   }
 
   /** Resolves when a paused actor stands still, or has been resumed. */
   async waitForPause(id: ActorId): Promise<void> {
-    while (Atomics.load(this.#pauses, id) === toPause) {
-      await Atomics.waitAsync(this.#pauses, id, toPause).value;
-    }
+    await this.#whilePause(() => Atomics.load(this.#pauses, id) === toPause);
   }
 
   /** As `waitForPause`, but blocks this thread, for at most `timeoutMs`. */
@@ -275,8 +332,21 @@ export class Space {
 
   /** Resolves when an actor is not paused. */
   async whenResumed(id: ActorId): Promise<void> {
-    while (this.isPaused(id)) {
-      await Atomics.waitAsync(this.#pauses, id, Atomics.load(this.#pauses, id)).value;
+    if (this.isPaused(id)) await this.#whilePause(() => this.isPaused(id));
+  }
+
+  /** It waits for the count of changes, which `forbidWaits` can raise without ending a pause. */
+  async #whilePause(lasts: () => boolean): Promise<void> {
+    using _ = this.forbidWaitsAtExit();
+    for (;;) {
+      const changes = Atomics.load(this.#pauses, this.actorsMax);
+      if (!lasts()) return;
+      await this.#waitAsync(this.#pauses, this.actorsMax, changes);
     }
+  }
+
+  #endPauseWaits(): void {
+    addFenced(this.#pauses, this.actorsMax, 1);
+    Atomics.notify(this.#pauses, this.actorsMax);
   }
 }

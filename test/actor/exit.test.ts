@@ -15,3 +15,12 @@ test('a disposed supervisor leaves no thread, timer, port or listener behind', a
   t.deepEqual(JSON.parse(stdout), []);
   t.is(stderr, '');
 });
+
+test('no thread has an open waitAsync when it ends, which could crash Node.js 20', async (t) => {
+  const program = fileURLToPath(new URL('./fixtures/open-waits.js', import.meta.url));
+
+  const { stdout } = await run(process.execPath, [program], { timeout: 60_000 });
+
+  const ends = ['crash', 'pause', 'host', 'guest exits', 'guest throws', 'exit'];
+  t.is(stdout, ends.map((end) => `${end}: 0\n`).join(''));
+});

@@ -297,3 +297,21 @@ test('a loop without actors leaves its doorbell to the next thread that gets it'
   t.not(next.waitForRing(mailbox.owner), undefined, 'the doorbell says that its thread is awake');
   space.remind(mailbox.owner);
 });
+
+test('a thread that is about to end opens no wait, but the next incarnation does', (t) => {
+  const { space, mailbox } = pair();
+  const { owner } = mailbox;
+  const own = new Space(space.buffers);
+  own.listen(owner, () => {});
+  const openWaits = (): number => {
+    own.announceSleep(owner);
+    void own.waitForRing(owner);
+    return Atomics.notify(new Int32Array(space.buffers.doorbells), owner * 16);
+  };
+
+  space.forbidWaits(owner);
+  const before = openWaits();
+  space.setIncarnation(owner, 2);
+
+  t.deepEqual([before, openWaits()], [0, 1]);
+});

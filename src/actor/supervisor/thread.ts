@@ -36,6 +36,7 @@ interface Execution {
 function startOwnThread(
   { id, worker, resourceLimits, inheritance }: ValidChildSpec,
   record: WorkerRecord,
+  space: Space,
 ): Execution {
   const { thread, exited } = startThread(worker, {
     ...inheritance,
@@ -48,8 +49,18 @@ function startOwnThread(
   thread.on('error', (thrown) => {
     error ??= thrown;
   });
-  const ended = exited.then((exitCode) => ({ error, exitCode }));
-  return { end: () => void thread.terminate(), handles: [thread], ended };
+  let hasExited = false;
+  const ended = exited.then((exitCode) => {
+    hasExited = true;
+    return { error, exitCode };
+  });
+  const end = (): void => {
+    // The doorbell may belong to the next incarnation by now.
+    if (hasExited) return;
+    space.forbidWaits(record.id);
+    void thread.terminate();
+  };
+  return { end, handles: [thread], ended };
 }
 
 function startAtHost(
@@ -121,7 +132,9 @@ export class Thread implements Refable {
       const data: unknown = typeof spec.data === 'function' ? spec.data() : spec.data;
       const whole = { ...record, data, control: port2 };
       const { host } = spec;
-      this.#execution = host ? startAtHost(host, spec, whole, clock) : startOwnThread(spec, whole);
+      this.#execution = host
+        ? startAtHost(host, spec, whole, clock)
+        : startOwnThread(spec, whole, space);
     } catch (error) {
       port2.close();
       this.#error = error;
