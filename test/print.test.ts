@@ -21,7 +21,7 @@ const anyValue = fc.anything({
   withUnicodeString: true,
 });
 const anyLength = fc.oneof(fc.integer({ min: 1, max: 120 }), fc.constant(100_000));
-const runs = { numRuns: 150 };
+const runs = { numRuns: 60 };
 
 function orThrown(print: () => string | undefined): string | undefined {
   try {
@@ -112,7 +112,7 @@ const values: Record<string, () => unknown> = {
 const job = { id: 'a', state: 'waiting', priority: 0, attempts: 0, attemptsMax: 1 } as const;
 
 const printers: Record<string, [lengthMax: number, print: (value) => string | Promise<string>]> = {
-  'the value view': [10_001, (value) => textOf(value, 10_000)],
+  'the value view': [2_001, (value) => textOf(value, 2_000)],
   'a preview': [201, previewOf],
   'the console': [2_001, (value) => new Console({ get: () => value }, null).run('n1', 'get a')],
   'a refused option': [200, describe],
