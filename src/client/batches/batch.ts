@@ -278,6 +278,10 @@ export class WaitingBatches {
   readonly fresh: BatchQueue<Batch> = new BatchQueue();
   /** Batches that were sent, and are not settled. */
   underWay = 0;
+  /** Only of writes: the bytes of the longest answer in parts since none was under way. */
+  longestAnswer = 0;
+  /** When a part of such an answer has last come. The other answers wait behind it. */
+  partAtMs: number = -Infinity;
   /** Nothing is sent before this time. */
   notBeforeMs = 0;
   /** What the last node that refused has said. Cleared when a node accepts. */

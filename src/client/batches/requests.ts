@@ -54,16 +54,13 @@ import type { Background } from './background.js';
 import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
 import { BatchPool } from './batch-pool.js';
 import { refusalByHost } from './old-host.js';
+import { isSilent } from './patience.js';
 import { Sender, type SenderReport } from './sender.js';
 import { type ClaimSender, settleCall } from './settlement.js';
 
 const passMs = 5;
 /** The same while a shared store has no host. */
 const dozeMsMax = 1_000;
-/** An attempt is given up after this long, or after a third of the call's time. */
-const attemptMs = 500;
-/** It gets a ms more for so many bytes in flight. Repeats would only make a burst take longer. */
-const bytesPerMs = 10_000;
 
 export class Requests {
   readonly limits: ResolvedClientOptions;
@@ -314,7 +311,7 @@ export class Requests {
       if (batch.fragments?.requestId === batch.delivery.requestId) return;
       batch.fragments = new Fragments(correlationId, total);
     }
-    this.#sender.answeredInPart(batch);
+    this.#sender.answeredInPart(batch, total);
     if (!batch.fragments.add(bytes.subarray(partStart, end), offset)) return;
     this.#answered(
       batch,
@@ -419,7 +416,7 @@ export class Requests {
       this.#fail(batch, timedOut(batch, batch.outbox.lastWord));
     } else if (this.#hasDied(batch)) {
       this.#lost(batch);
-    } else if (this.#isSilent(batch, nowMs)) {
+    } else if (isSilent(batch, this.#sender.sentBytes, nowMs)) {
       this.#counts.silences += 1;
       this.routing.suspect(batch.delivery.nodeId, nowMs);
       this.#repeat(batch, 'silent');
@@ -430,12 +427,6 @@ export class Requests {
   #lostMajority(): readonly NodeFailure[] | undefined {
     const lost = this.#failures?.lostMajority();
     return lost && this.limits.retry && this.#isShared && mayHeal(lost) ? undefined : lost;
-  }
-
-  #isSilent({ delivery, options }: Batch, nowMs: number): boolean {
-    const { isSent, sentAtMs } = delivery;
-    const patienceMs = attemptMs + this.#sender.sentBytes / bytesPerMs;
-    return isSent && nowMs - sentAtMs >= Math.min(patienceMs, options.timeoutMs / 3);
   }
 
   #nodesChanged(): void {

@@ -191,8 +191,12 @@ export class Sender {
   }
 
   /** A long answer may take longer than the time after which a node counts as silent. */
-  answeredInPart(batch: Batch): void {
+  answeredInPart(batch: Batch, answerBytes: number): void {
+    const { outbox, options } = batch;
     deliveryOf(batch).sentAtMs = this.#parts.clock.nowMs();
+    if (options.isRead) return;
+    outbox.partAtMs = batch.delivery.sentAtMs;
+    outbox.longestAnswer = Math.max(outbox.longestAnswer, answerBytes);
   }
 
   /** A node has refused the attempt that has this request id. */
@@ -238,6 +242,7 @@ export class Sender {
     this.sentBytes -= batch.delivery.sentBytes;
     this.#movedBytes -= batch.delivery.movedBytesMax;
     if (batch.delivery.attempts > 0) batch.outbox.underWay -= 1;
+    if (batch.outbox.underWay === 0) batch.outbox.longestAnswer = 0;
     batch.delivery.session?.before(batch);
     if (batch.registers === undefined) return;
     batch.registers.registration = undefined;

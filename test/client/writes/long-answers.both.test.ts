@@ -5,6 +5,7 @@ import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import { Prng } from '../../../src/prng.js';
 import { AnswerWriter } from '../../../src/protocol/answer.js';
 import { copyOf } from '../../../src/protocol/bytes.js';
+import { clientFrame } from '../../../src/protocol/frames.js';
 import { outcome } from '../../../src/protocol/outcome.js';
 import { seedsOf } from '../../seeds.js';
 import { sized, soak, test, times } from '../../soak.js';
@@ -159,4 +160,24 @@ test('a write that times out while it is deferred was not done, and the next one
   t.like(await late, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
   t.regex((await late).message, /long answers/);
   t.is(await next, 1);
+});
+
+test('a client repeats no write while a long answer comes in, and then ever more rarely', async (t) => {
+  await using cluster = await ready({ client: { retry: true } });
+  cluster.reaction = () => 'lose';
+  const calls = [1, 2].map((at) => cluster.client.cas('long', 0, at, { timeoutMs: 600_000 + at }));
+  await cluster.settle();
+  const { requestId } = cluster.requests[0];
+
+  for (const part of cluster.node('n1').parts(Buffer.alloc(10_000_000)).slice(0, 5)) {
+    cluster.node('n1').send(clientFrame.partOfReply, part, requestId);
+    await cluster.advance(400);
+  }
+  t.is(cluster.requests.length, 2);
+  await cluster.advance(5_000);
+
+  t.is(cluster.requests.length, 6, 'each is repeated after 1.5 s, and after 2.5 s more');
+  cluster.reaction = () => 'answer';
+  await cluster.advance(3_000);
+  t.like(await Promise.all(calls), [{ succeeded: false }, { succeeded: false }]);
 });
