@@ -1,6 +1,7 @@
 /** The first module of a worker thread, and its end. */
-import { MessageChannel, Worker, type WorkerOptions } from 'node:worker_threads';
+import { MessageChannel, type Worker, type WorkerOptions } from 'node:worker_threads';
 import { isExitFinal } from '../../runtime/engine.js';
+import { newThread } from '../../runtime/new-thread.js';
 import type { Inheritance } from './preloads.js';
 
 export interface StartedThread {
@@ -18,7 +19,7 @@ export function startThread(worker: URL, options: WorkerOptions): StartedThread 
   const closed = life && new Promise((resolve) => life.port1.once('close', resolve));
   life?.port1.on('message', () => {}).unref();
   const transferList = [...(options.transferList ?? []), ...(life ? [life.port2] : [])];
-  const thread = new Worker(entryFor(worker, options), { ...options, transferList });
+  const thread = newThread(entryFor(worker, options), { ...options, transferList });
   const exited = new Promise<number>((resolve) => {
     thread.once('exit', (exitCode) => {
       life?.port1.ref();

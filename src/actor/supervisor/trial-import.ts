@@ -1,5 +1,6 @@
 /** Finds out whether a thread can import some modules, in a thread that does nothing else. */
-import { Worker, workerData } from 'node:worker_threads';
+import { workerData } from 'node:worker_threads';
+import { newThread } from '../../runtime/new-thread.js';
 import { CallDeadline } from '../../time/call-deadline.js';
 import { systemClock } from '../../time/clock.js';
 import type { Inheritance } from './preloads.js';
@@ -32,7 +33,7 @@ export async function runTrial(body: string, { inheritance, timeoutMs }: Trial):
   const source = `const result = await (async () => {${body}})();
     (await import('node:worker_threads')).parentPort.postMessage(['${trialMark}', result]);`;
   const entry = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
-  const thread = new Worker(entry, { ...inheritance, workerData: trialMark });
+  const thread = newThread(entry, { ...inheritance, workerData: trialMark });
   const late = (): Error => new Error(`it took longer than ${timeoutMs} ms`);
   using deadline = new CallDeadline({ clock: systemClock, signals: [], timeoutMs, late });
   const result = new Promise((resolve, reject) => {

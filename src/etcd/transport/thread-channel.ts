@@ -1,10 +1,11 @@
 /** A channel in another thread (`channel-server.ts`). All of them share one thread. */
 import { EventEmitter } from 'node:events';
 import { existsSync } from 'node:fs';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import { Preloads } from '../../actor/supervisor/preloads.js';
 import { entryFor } from '../../actor/supervisor/thread-entry.js';
 import { builtFile } from '../../built-file.js';
+import { newThread } from '../../runtime/new-thread.js';
 import type { Ended, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
 import { bufferOf, type ChannelNews, type ChannelOrder, type Target } from './protocol.js';
 
@@ -19,7 +20,7 @@ class ChannelThread {
   constructor() {
     const preloads = Preloads.ofThisThread();
     const inheritance = preloads.only(preloads.essential);
-    this.#worker = new Worker(entryFor(builtFile(threadFile), inheritance), inheritance);
+    this.#worker = newThread(entryFor(builtFile(threadFile), inheritance), inheritance);
     this.#worker.on('message', (news: ChannelNews) => this.#hear(news));
     this.#worker.on('error', (error) => this.#fail(error));
     this.#worker.unref();
