@@ -3,8 +3,9 @@
  *
  *     dist/workers/replica-*  a node as one script (`build/threads.js`)
  *     dist/workers/gateway-*  the gateway for other processes as one script
+ *     dist/workers/check-*    the thread of the checker as one script
  *     dist/web/               the pages
- *     lib/                    the same program as the package has it, with types and source maps
+ *     lib/                    the same program as the package has it, with types; ES modules have maps
  *     examples/               the examples, because Node.js runs no TypeScript in node_modules
  *
  * The thread of a node and a page must work without any other file. So they contain the packages
@@ -14,9 +15,10 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { basename, dirname, relative } from 'node:path';
 import { build } from 'esbuild';
 import { writeDeclarations } from './build/declarations.js';
+import { embed } from './build/embedded.js';
 import { noticeComment, noticeFile, packagesIn } from './build/notices.js';
 import { splitForCommonJs, withWholeLibrary } from './build/shared-code.js';
-import { nodeFile, textFiles, withoutMap, withThreadTexts } from './build/threads.js';
+import { nodeFile, threadText, withoutMap } from './build/threads.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
 
@@ -63,12 +65,7 @@ const programs = [
 const lateModules = ['src/cli/chi/batch-run', 'src/cli/chi/session'];
 
 /** Those with files of their own: they use little of it, or measure how long it takes to load. */
-const smallPrograms = [
-  'workers/check-history',
-  'workers/etcd-channels',
-  'workers/job',
-  'workers/mailbox-peer',
-];
+const smallPrograms = ['workers/etcd-channels', 'workers/job', 'workers/mailbox-peer'];
 
 const adapter = 'comlink/dist/esm/node-adapter.mjs';
 
@@ -120,16 +117,16 @@ const bundled = new Set();
 
 /**
  * Runs esbuild and writes its files. A file ends with the licences of the packages in it, so they
- * go with every copy.
+ * go with every copy. Resolves to the folders of those packages.
  * @param {BuildOptions} options
- * @param {string[]} alsoOf Folders of more packages whose licence each file carries.
+ * @param {(text: string) => string[]} alsoOf More packages whose licence a file carries.
  */
-async function bundle(options, alsoOf = []) {
+async function bundle(options, alsoOf = () => []) {
   const { metafile, outputFiles } = await build({ ...options, metafile: true, write: false });
   for (const { path, text } of outputFiles) {
     const packages = packagesIn([metafile.outputs[relative('.', path).replaceAll('\\', '/')]]);
     for (const folder of packages) bundled.add(folder);
-    const notices = [...alsoOf, ...packages];
+    const notices = [...new Set([...alsoOf(text), ...packages])];
     let content = text;
     if (/\.(?:c?js|css)$/.test(path)) {
       if (notices.length > 0) content += noticeComment(notices);
@@ -138,17 +135,18 @@ async function bundle(options, alsoOf = []) {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, content, { mode: text.startsWith('#!') ? 0o755 : 0o644 });
   }
+  return packagesIn(Object.values(metafile.outputs));
 }
 
 /** @param {string} folder */
 async function buildNode(folder) {
-  await bundle({ ...published, ...nodeFile, outfile: `${folder}/workers/replica-bundle.js` });
   await bundle({
     ...published,
     ...commonJs,
     entryPoints: ['dist/workers/replica-start.js'],
     outfile: `${folder}/workers/replica-start.cjs`,
   });
+  return bundle({ ...published, ...nodeFile, outfile: `${folder}/workers/replica-bundle.js` });
 }
 
 /** @param {string} folder */
@@ -161,35 +159,64 @@ function buildGateway(folder) {
   });
 }
 
-/**
- * Users save and share pages, so these carry the licence of balsa, too.
- * @param {string} outdir
- */
-function buildPages(outdir) {
-  const pages = { entryPoints: ['./web/**/page.*'], outbase: 'web', loader: { '.html': 'copy' } };
+/** Users save and share pages, so these carry the licence of balsa, too. */
+async function buildPages() {
+  const outdir = 'dist/web';
+  const entryPoints = readdirSync('web', { recursive: true, encoding: 'utf8' })
+    .map((path) => path.replaceAll('\\', '/'))
+    .filter((path) => /\/page\.\w+$/.test(path))
+    .sort();
+  const pages = { outbase: 'web', outdir, loader: { '.html': 'copy' }, logLevel: 'warning' };
   const small = { bundle: true, minify: true, charset: 'utf8' };
-  return bundle({ ...pages, ...small, outdir, logLevel: 'warning' }, ['.']);
+  const options = { ...pages, ...small, entryPoints: entryPoints.map((path) => `web/${path}`) };
+  const packages = await bundle(options, () => ['.']);
+  const files = entryPoints
+    .map((path) => path.replace(/\.ts$/, '.js'))
+    .map((path) => [path, readFileSync(`${outdir}/${path}`, 'utf8')]);
+  return { text: JSON.stringify(Object.fromEntries(files)), packages };
 }
 
-async function buildLibrary() {
+/** Builds the threads and the pages, which the library embeds. */
+async function buildEmbedded() {
+  const checkFile = 'dist/workers/check-bundle.js';
+  const [node, gateway, check, pages] = await Promise.all([
+    buildNode('lib'),
+    buildGateway('lib'),
+    bundle({ ...common, entryPoints: ['dist/workers/check-history.js'], outfile: checkFile }),
+    buildPages(),
+  ]);
+  const thread = (path, name, packages) => ({ text: threadText(path, name), packages });
+  return embed({
+    NODE_THREAD: thread('lib/workers/replica-bundle.js', 'balsa-node-thread', node),
+    GATEWAY_THREAD: thread('lib/workers/gateway-bundle.cjs', 'balsa-gateway-thread', gateway),
+    CHECK_THREAD: thread(checkFile, 'balsa-check-thread', check),
+    WEB_FILES: pages,
+  });
+}
+
+/** @param {ReturnType<typeof embed>} embedded */
+async function buildLibrary(embedded) {
   const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
   const packages = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
   const external = [manifest.name, ...packages];
   const library = { ...published, outdir: 'lib', external };
   // Chunks lie in src/, too: `src/built-file.ts` counts on it.
   const chunks = { splitting: true, chunkNames: 'src/[name]-[hash]' };
+  const define = { ...version, ...embedded.define };
+  // Node.js prints the line of an uncaught error.
+  const lineLimit = 400;
   const modules = { ...library, alias: comlink.module, define: version };
-  const required = { ...modules, ...commonJs, outExtension: { '.js': '.cjs' } };
+  const required = {
+    ...library,
+    ...commonJs,
+    define: { ...define, ...commonJs.define },
+    lineLimit,
+    sourcemap: false,
+    outExtension: { '.js': '.cjs' },
+  };
   const doors = doorsOf(clusterEntries);
   const sharing = [...doors, ...[...programs, ...lateModules].map(programAt)];
-  const whole = withWholeLibrary(sharing.map((file) => file.in));
-  const { define: texts, lineLimit } = textFiles();
-  const withTexts = { define: { ...version, ...texts }, lineLimit, plugins: [whole] };
-  const shared = {
-    ...chunks,
-    define: version,
-    plugins: [whole, withThreadTexts],
-  };
+  const shared = { ...chunks, define, plugins: [withWholeLibrary(sharing.map((file) => file.in))] };
   const entryPoints = [...doors, ...doorsOf(smallEntries), ...programs.map(programAt)];
   const split = splitForCommonJs({
     ...library,
@@ -197,25 +224,19 @@ async function buildLibrary() {
     entryPoints: doors,
     alias: comlink.commonJs,
   });
-  await Promise.all([
-    bundle({ ...modules, ...shared, ...withTexts, entryPoints }),
-    bundle({ ...modules, ...chunks, entryPoints: doorsOf(adapters) }),
-    bundle({ ...modules, ...chunks, entryPoints: smallPrograms.map(programAt) }),
-    split.then(({ entryPoints, plugins = [] }) => {
-      return bundle({
-        ...required,
-        entryPoints,
-        plugins: [...plugins, withThreadTexts],
-        alias: {},
-      });
-    }),
+  const builds = [
+    { ...modules, ...shared, lineLimit, entryPoints },
+    { ...modules, ...chunks, entryPoints: doorsOf(adapters) },
+    { ...modules, ...chunks, entryPoints: smallPrograms.map(programAt) },
+    split.then((options) => ({ ...required, ...options })),
     // In CommonJS, a call into another chunk goes through a getter. So these stay in one piece.
-    bundle({
+    {
       ...required,
       entryPoints: doorsOf({ ...smallEntries, ...adapters }),
       alias: comlink.commonJs,
-    }),
-  ]);
+    },
+  ];
+  await Promise.all(builds.map(async (options) => bundle(await options, embedded.packagesIn)));
 }
 
 /** @param {string} out */
@@ -247,15 +268,7 @@ function removeBytecode() {
 
 rmSync('lib', { recursive: true, force: true });
 removeBytecode();
-const threads = Promise.all([buildNode('lib'), buildGateway('lib')]);
-await Promise.all([
-  buildNode('dist'),
-  threads.then(() => bundle({ ...published, ...textFiles() })),
-  buildGateway('dist'),
-  buildPages('dist/web'),
-  buildPages('lib/web'),
-  threads.then(buildLibrary),
-]);
+await Promise.all([buildNode('dist'), buildGateway('dist'), buildEmbedded().then(buildLibrary)]);
 writeDeclarations({ ...clusterEntries, ...smallEntries, ...adapters });
 copyExamples();
 writeFileSync('lib/THIRD-PARTY-NOTICES.txt', noticeFile([...bundled].sort()));

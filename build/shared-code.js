@@ -50,7 +50,7 @@ const chunksAsCommonJs = {
 export async function splitForCommonJs(options) {
   const outdir = 'dist/chunks';
   rmSync(outdir, { recursive: true, force: true });
-  const { metafile } = await build({ ...options, outdir, sourcemap: 'linked', metafile: true });
+  const { metafile } = await build({ ...options, outdir, sourcemap: false, metafile: true });
   const scripts = Object.keys(metafile.outputs).filter((path) => path.endsWith('.js'));
   const entryPoints = scripts.map((path) => ({ in: path, out: `src/${basename(path, '.js')}` }));
   return { entryPoints, plugins: [chunksAsCommonJs] };

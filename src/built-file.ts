@@ -12,6 +12,12 @@ export function builtFile(path: string): URL {
   return new URL(`../${path}`, here);
 }
 
+/** The text of a file that the build has put into the code (`build/embedded.js`). */
+export function embeddedText(base64: string): string {
+  const { gunzipSync } = process.getBuiltinModule('node:zlib');
+  return gunzipSync(Buffer.from(base64, 'base64')).toString();
+}
+
 /**
  * Options for a Piscina pool whose threads run `worker`.
  *

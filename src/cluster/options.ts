@@ -362,8 +362,10 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
 
 /** Resolves to the text of the URL. */
 function urlSuchAs(example: string): Option<string> {
+  // In parts, because Nitro replaces these words even in a string.
+  const base = ['import', 'meta', 'url'].join('.');
   return {
-    expected: `a URL, such as new URL('${example}', import.meta.url)`,
+    expected: `a URL, such as new URL('${example}', ${base})`,
     // Under jsdom, the global class is not that of Node.js.
     accept: (url) => (Object(url)[Symbol.toStringTag] === 'URL' ? (url as URL).href : undefined),
   };

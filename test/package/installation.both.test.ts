@@ -3,7 +3,9 @@ import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { soak, test } from '../soak.js';
+import { embeddedIn } from './embedded.js';
 import { apps, emptyProject, filesIn, manifest, root, run, unpacked } from './project.js';
+import { sourcesOf } from './sources.js';
 
 const bytesMax = 25_000_000;
 
@@ -48,9 +50,9 @@ for (const extension of ['js', 'cjs']) {
     const read = (path: string): string => readFileSync(join(lib, path), 'utf8');
     const scripts = filesIn(lib).filter((path) => path.endsWith(`.${extension}`));
 
-    const copies = scripts.filter((path) => {
-      return !path.startsWith('web/') && read(`${path}.map`).includes('/src/cluster/cluster.ts"');
-    });
+    const copies = scripts.filter((path) =>
+      sourcesOf(path).join().includes('/src/cluster/cluster.'),
+    );
     const chunks = new Set(read(`src/index.${extension}`).match(/chunk-\w+/g));
 
     t.is(copies.length, 1, `${copies}`);
@@ -58,17 +60,17 @@ for (const extension of ['js', 'cjs']) {
   });
 }
 
-test('the code of a node is there once as a file, and as text for each kind of module', (t) => {
+test('the code of a node is there once as a file, and embedded for each kind of module', (t) => {
   const lib = join(root, 'lib');
   const scripts = filesIn(lib).filter((path) => /\.c?js$/.test(path));
 
   const copies = scripts.filter((path) => {
-    const text = readFileSync(join(lib, path), 'utf8').replaceAll('\\\n', '');
-    return text.includes('function mustRefuse(');
+    const texts = [readFileSync(join(lib, path), 'utf8'), ...embeddedIn(path)];
+    return texts.some((text) => text.includes('function mustRefuse('));
   });
 
   const names = copies.map((path) => path.replace(/chunk-\w+/, 'chunk')).sort();
-  t.deepEqual(names, ['src/chunk.js', 'src/thread-code.cjs', 'workers/replica-bundle.js']);
+  t.deepEqual(names, ['src/chunk.cjs', 'src/chunk.js', 'workers/replica-bundle.js']);
   // Plain Rollup could not follow such an import.
   const modules = scripts.filter((path) => path.endsWith('.js'));
   const importsCommonJs = (path) =>

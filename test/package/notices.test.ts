@@ -1,10 +1,12 @@
 /** What the package contains of other packages, and their licences. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
+import { extname, join } from 'node:path';
 import test from 'ava';
 import { webPage } from '../../src/lab/check/page/web-page.js';
+import { embeddedIn } from './embedded.js';
 import { emptyProject, filesIn, root } from './project.js';
+import { sourcesOf } from './sources.js';
 
 const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');
 
@@ -13,12 +15,11 @@ const notices: {
   noticeComment(folders: string[]): string;
 } = createRequire(import.meta.url)(join(root, 'build/notices.js'));
 
-const scripts = filesIn(join(root, 'lib')).filter((path) => /(?<!\/page)\.c?js$/.test(path));
+const scripts = filesIn(join(root, 'lib')).filter((path) => /\.c?js$/.test(path));
 
-/** The build asks the metafile. This asks the source map, so the two check each other. */
+/** The build asks the metafile. This asks the script, so the two check each other. */
 function packagesIn(script: string): string[] {
-  const { sources } = JSON.parse(read('lib', `${script}.map`)) as { sources: string[] };
-  const names = sources.flatMap(
+  const names = sourcesOf(script).flatMap(
     (source) => /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1] ?? [],
   );
   return [...new Set(names)];
@@ -45,6 +46,20 @@ test('each file has the whole licence of each package in it, and so has the list
   t.regex(read('lib/workers/replica-bundle.js'), /Copyright 20\d\d Google/);
 });
 
+test('a script shows the licences of the threads and pages that it embeds', (t) => {
+  const shown = new Set<string>();
+
+  for (const script of scripts) {
+    const embedded = embeddedIn(script).join();
+    for (const name of ['comlink', 'uplot'].filter((name) => embedded.includes(`== ${name} `))) {
+      t.true(read('lib', script).includes(licenceOf(name)), `${name} in ${script}`);
+      shown.add(name + extname(script));
+    }
+  }
+
+  t.deepEqual([...shown].sort(), ['comlink.cjs', 'comlink.js', 'uplot.cjs', 'uplot.js']);
+});
+
 test('only the threads of nodes and gateway, and the pages, contain other packages', (t) => {
   const others = scripts.filter((path) => !/^workers\/(?:replica|gateway)-/.test(path));
 
@@ -58,9 +73,9 @@ test('a page that users save has the licences of what it embeds', (t) => {
 
   t.true(webPage('dashboard', content).includes(licenceOf('uplot')));
   for (const name of ['dashboard', 'history']) t.true(webPage(name, content).includes(own), name);
-  t.true(read('lib/web/report/page.css').includes(own));
+  t.true(read('dist/web/report/page.css').includes(own));
   for (const file of ['page.js', 'page.css']) {
-    t.true(read('lib/web/dashboard', file).includes(licenceOf('uplot')), file);
+    t.true(read('dist/web/dashboard', file).includes(licenceOf('uplot')), file);
   }
 });
 

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { soak, test } from '../soak.js';
 import { root, run, unpacked } from './project.js';
+import { sourcesOf } from './sources.js';
 
 /** Resolves to `2 1 true`. */
 const program = `async function tryQueue(store) {
@@ -56,12 +57,14 @@ for (const [own, other] of [
 }
 
 test('the queue contains no store, and the library no queue', (t) => {
-  const sourcesOf = (name: string): string => readFileSync(join(root, `lib/src/${name}`), 'utf8');
+  const read = (name: string): string => readFileSync(join(root, `lib/src/${name}`), 'utf8');
 
   for (const extension of ['js', 'cjs']) {
-    t.notRegex(sourcesOf(`queue.${extension}.map`), /src\/(?:client|cluster|etcd)\//);
-    const chunks = sourcesOf(`index.${extension}`).match(/chunk-\w+\.c?js/g) ?? [];
+    const sources = sourcesOf(`src/queue.${extension}`).join();
+    t.regex(sources, /src\/queue\//);
+    t.notRegex(sources, /src\/(?:client|cluster|etcd)\//);
+    const chunks = read(`index.${extension}`).match(/chunk-\w+\.c?js/g) ?? [];
     t.true(chunks.length > 0);
-    for (const chunk of chunks) t.false(sourcesOf(chunk).includes('"croner"'), chunk);
+    for (const chunk of chunks) t.false(read(chunk).includes('"croner"'), chunk);
   }
 });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { directoryOf } from '../directory.js';
 import { soak, test } from '../soak.js';
 import { root, run } from './project.js';
+import { sourcesOf } from './sources.js';
 
 const loads = ['require', 'await import'];
 
@@ -28,7 +29,7 @@ for (const load of loads) {
       }`);
 
     t.is(printed, 'true true\ntrue true\n');
-    const script = readFileSync(join(root, 'lib/web/dashboard/page.js'), 'utf8');
+    const script = readFileSync(join(root, 'dist/web/dashboard/page.js'), 'utf8');
     t.true(readFileSync(page, 'utf8').includes(script.slice(0, 200)));
   });
 
@@ -51,9 +52,10 @@ test('the main entry loads nothing of the laboratory', (t) => {
   const read = (name: string): string => readFileSync(join(root, 'lib/src', name), 'utf8');
 
   for (const door of ['index.js', 'index.cjs']) {
-    const maps = (read(door).match(/chunk-\w+\.c?js/g) ?? []).map((name) => read(`${name}.map`));
+    const chunks = read(door).match(/chunk-\w+\.c?js/g) ?? [];
+    const sources = chunks.flatMap((name) => sourcesOf(`src/${name}`));
 
-    t.true(maps.some((map) => map.includes('/src/cluster/cluster.ts')));
-    t.false(maps.some((map) => map.includes('/src/lab/')));
+    t.true(sources.some((path) => path.includes('/src/cluster/cluster.')));
+    t.false(sources.some((path) => path.includes('/src/lab/')));
   }
 });

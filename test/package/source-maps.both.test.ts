@@ -46,6 +46,8 @@ soak('with --enable-source-maps, stacks of a node and of the library name the li
 
     const { node, library } = JSON.parse(stdout) as { node: string; library: string };
     t.regex(firstLineOf(node), /^[^\n]*\.apply\([^\n]*$/, `${words}`);
+    // The library in CommonJS has no maps.
+    if (app === 'app.cjs') continue;
     t.regex(firstLineOf(library), /^[^\n]*new RaftError\([^\n]*$/, `${words}`);
     t.notRegex(node + library, /balsa\/lib\//, `${words}`);
   }
@@ -54,13 +56,17 @@ soak('with --enable-source-maps, stacks of a node and of the library name the li
   await t.notThrowsAsync(run(cwd, process.execPath, ...flags, 'app.js', '{}'));
 });
 
-test('each script names its map, and each map names files of the repository', (t) => {
+test('each ES module and thread names its map, which names files of the repository', (t) => {
   const lib = join(root, 'lib');
-  const scripts = filesIn(lib).filter((path) => /(?<!\/page)\.c?js$/.test(path));
+  const scripts = filesIn(lib).filter((path) => /\.c?js$/.test(path));
 
   for (const script of scripts) {
     const text = readFileSync(join(lib, script), 'utf8');
     const named = Array.from(text.matchAll(/\/\/# sourceMappingURL=(.*)/g), ([, name]) => name);
+    if (/^src\/.*\.cjs$/.test(script)) {
+      t.deepEqual([named, existsSync(join(lib, `${script}.map`))], [[], false], script);
+      continue;
+    }
     t.deepEqual(named, [`${script.split('/').at(-1)}.map`]);
     const { sources } = JSON.parse(readFileSync(join(lib, `${script}.map`), 'utf8'));
     for (const source of sources as string[]) {
@@ -72,7 +78,7 @@ test('each script names its map, and each map names files of the repository', (t
 test('the scripts can be read without their maps', (t) => {
   const lib = join(root, 'lib');
 
-  for (const script of filesIn(lib).filter((path) => /(?<!\/page)\.c?js$/.test(path))) {
+  for (const script of filesIn(lib).filter((path) => /\.c?js$/.test(path))) {
     const lines = readFileSync(join(lib, script), 'utf8').split('\n');
     t.true(lines.some((line) => line.startsWith('  ')) || lines.length < 40, script);
     t.true(

@@ -1,8 +1,8 @@
 /** The whole report as one HTML file: a summary, the contents, the chapters. */
-import { readFileSync } from 'node:fs';
-import { builtFile } from '../../built-file.js';
+
 import { Markup, markup } from '../../format/markup.js';
 import { plotStyle } from '../../format/plot/plot-style.js';
+import { webFile } from '../../lab/check/page/web-page.js';
 import { type Chapter, prose, verdictMarkup } from './chapter.js';
 
 export interface Front {
@@ -19,7 +19,7 @@ export interface Front {
 export function documentOf(chapters: readonly Chapter[], front: Front): string {
   const { version, atMs, command, origin } = front;
   const date = new Intl.DateTimeFormat('en', { dateStyle: 'long' }).format(atMs);
-  const style = readFileSync(builtFile('web/report/page.css'), 'utf8');
+  const style = webFile('report/page.css');
   const numbered = chapters.map((chapter, at) => ({ ...chapter, id: `chapter-${at + 1}` }));
   const appendices = chapters
     .flatMap(({ appendix }) => appendix ?? [])

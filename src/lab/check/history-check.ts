@@ -1,6 +1,4 @@
 /** Checks a whole history, part by part, and the hard parts in parallel. */
-import { Piscina } from 'piscina';
-import { builtFile, poolOptions } from '../../built-file.js';
 import {
   abortSignal,
   anyList,
@@ -12,6 +10,7 @@ import {
 } from '../../options/options.js';
 import { systemClock } from '../../time/clock.js';
 import { bounds, type CheckLimits } from './call-check.js';
+import { checkInThreads, type PoolOptions } from './check-pool.js';
 import type { CheckTask } from './check-task.js';
 import { hasKnownOutcome, type Operation } from './operation.js';
 import { checkPart, type Part, type PartResult, partsOf, problemOf } from './part.js';
@@ -23,11 +22,6 @@ export interface HistoryCheckOptions extends Partial<CheckLimits> {
   readonly threads?: number;
   /** Rejects with the signal's reason. */
   readonly signal?: AbortSignal;
-}
-
-interface PoolOptions {
-  readonly threads: number | undefined;
-  readonly signal: AbortSignal | undefined;
 }
 
 export const historyCheckOptions: OptionTable<CheckLimits & PoolOptions> = {
@@ -104,7 +98,7 @@ export async function checkHistory(
       hard.push({ at, problem, deadlineMs, cacheMax });
     } else keys[at] = keyResult(part, result);
   }
-  for (const { at, result } of await inParallel(hard, { threads, signal })) {
+  for (const { at, result } of await checkInThreads(hard, { threads, signal })) {
     keys[at] = keyResult(parts[at] as Part, result);
   }
   const results = keys as KeyResult[];
@@ -131,24 +125,4 @@ function keyResult({ key, operations }: Part, result: PartResult): KeyResult {
     stuck: result.stuck.map(operationAt),
     reason: result.reason,
   };
-}
-
-const worker = builtFile('workers/check-history.js');
-
-async function inParallel(
-  tasks: readonly (CheckTask & { readonly at: number })[],
-  { threads, signal }: PoolOptions,
-): Promise<{ readonly at: number; readonly result: PartResult }[]> {
-  if (tasks.length === 0) return [];
-  const size = { minThreads: 1, ...(threads === undefined ? {} : { maxThreads: threads }) };
-  const pool = new Piscina<CheckTask, PartResult>({ ...poolOptions(worker), ...size });
-  try {
-    const runs = tasks.map(async ({ at, ...task }) => {
-      const result = await pool.run(task, signal === undefined ? {} : { signal });
-      return { at, result };
-    });
-    return await Promise.all(runs);
-  } finally {
-    await pool.destroy();
-  }
 }

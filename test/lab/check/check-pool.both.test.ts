@@ -1,0 +1,54 @@
+/** The threads of the checker. */
+import type { Worker } from 'node:worker_threads';
+import type { ExecutionContext } from 'ava';
+import { checkInThreads } from '../../../src/lab/check/check-pool.js';
+import { operationsOf } from '../../../src/lab/check/operation.js';
+import { problemOf } from '../../../src/lab/check/part.js';
+import { soak, test } from '../../soak.js';
+
+/** A read of a key that nobody has written. It is legal if it finds nothing. */
+const tasks = [null, 7, null, null, 7].map((value, at) => {
+  const call = { process: 0, op: 'get', key: 'k' } as const;
+  const operations = operationsOf([
+    { ...call, type: 'invoke', time: 1 },
+    { ...call, type: 'ok', time: 2, value },
+  ]);
+  return { at, problem: problemOf({ key: 'k', operations }), deadlineMs: Infinity, cacheMax: 99 };
+});
+
+function startedThreads(t: ExecutionContext): Worker[] {
+  const threads: Worker[] = [];
+  const note = (thread: Worker): number => threads.push(thread);
+  process.on('worker', note);
+  t.teardown(() => void process.off('worker', note));
+  return threads;
+}
+
+test.serial('two threads check five parts, and end', async (t) => {
+  const threads = startedThreads(t);
+
+  const results = await checkInThreads(tasks, { threads: 2, signal: undefined });
+
+  t.deepEqual(results.map(({ at, result }) => `${at} ${result.verdict}`).sort(), [
+    ...['0 linearizable', '1 illegal', '2 linearizable', '3 linearizable', '4 illegal'],
+  ]);
+  t.deepEqual(
+    threads.map(({ threadId }) => threadId),
+    [-1, -1],
+  );
+});
+
+soak('a signal ends the threads, and the check rejects with its reason', async (t) => {
+  const threads = startedThreads(t);
+  const controller = new AbortController();
+  const reason = new Error('enough');
+
+  const checking = checkInThreads(tasks, { threads: 9, signal: controller.signal });
+  controller.abort(reason);
+
+  await t.throwsAsync(checking, { is: reason });
+  t.deepEqual(
+    threads.map(({ threadId }) => threadId),
+    [-1, -1, -1, -1, -1],
+  );
+});
