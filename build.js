@@ -11,7 +11,7 @@
  * The thread of a node and a page must work without any other file. So they contain the packages
  * that they use, and their licences. All other code imports the dependencies in package.json.
  */
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, relative } from 'node:path';
 import { build } from 'esbuild';
 import { writeDeclarations } from './build/declarations.js';
@@ -198,7 +198,7 @@ async function buildEmbedded() {
 async function buildLibrary(embedded) {
   const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
   const packages = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
-  const external = [manifest.name, ...packages];
+  const external = [manifest.name, ...packages, ...Object.keys(manifest.imports)];
   const library = { ...published, outdir: 'lib', external };
   // Chunks lie in src/, too: `src/built-file.ts` counts on it.
   const chunks = { splitting: true, chunkNames: 'src/[name]-[hash]' };
@@ -269,6 +269,7 @@ function removeBytecode() {
 rmSync('lib', { recursive: true, force: true });
 removeBytecode();
 await Promise.all([buildNode('dist'), buildGateway('dist'), buildEmbedded().then(buildLibrary)]);
+copyFileSync('build/grpc-by-name.cjs', 'lib/src/grpc-by-name.cjs');
 writeDeclarations({ ...clusterEntries, ...smallEntries, ...adapters });
 copyExamples();
 writeFileSync('lib/THIRD-PARTY-NOTICES.txt', noticeFile([...bundled].sort()));

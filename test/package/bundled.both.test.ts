@@ -1,11 +1,14 @@
 /** A program that esbuild has bundled, as docs/guide/bundlers.md says. */
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { warnOfBuildOutput } from '../../src/cluster/directories/build-output.js';
 import { directoryOf } from '../directory.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
 import { soak, test } from '../soak.js';
-import { run, unpacked } from './project.js';
+import { filesIn, link, root, run, unpacked } from './project.js';
+
+const etcd = etcdOfFile(quickEtcd);
 
 const files = {
   'server.js': `import { inspect } from 'node:util';
@@ -49,6 +52,38 @@ soak('a machine is a second entry point, and the error without it is short', asy
     const failed = await serve(options);
     t.regex(failed.stdout, /jobs\.js cannot be loaded: .* a file of its own/);
     t.true(failed.stdout.length < 10_000, `${failed.stdout.length} characters`);
+  }
+});
+
+soakWithEtcd('a bundle that was built without gRPC uses it once it is installed', async (t) => {
+  const program = `import { openStore } from 'balsa';
+    const closed = openStore(process.argv[2]).then((store) => store.close());
+    console.log(await closed.then(() => 'opened', (error) => error.code));`;
+  const cwd = await unpacked(t, { 'app.js': program });
+  const options = { absWorkingDir: cwd, entryPoints: ['app.js'], outfile: 'out.js', bundle: true };
+  await build({ ...options, platform: 'node', format: 'esm', logLevel: 'error' });
+  const words = ['out.js', urlOf(await etcd())];
+
+  t.is((await run(cwd, process.execPath, ...words)).stdout, 'RAFT_GRPC_MISSING\n');
+  link(cwd, '@grpc/grpc-js');
+  t.is((await run(cwd, process.execPath, ...words)).stdout, 'opened\n');
+});
+
+test('the library has no code that Turbopack or Nitro would misread', (t) => {
+  const folder = join(root, 'lib/src');
+  const scripts = filesIn(folder).filter((path) => /^[^/]*\.c?js$/.test(path));
+  const misread = [
+    // Turbopack compiles the whole folder for it (src/runtime/new-thread.ts).
+    /new (?:\w+\.)?Worker\d*\(/,
+    // Nitro replaces these, even in a string. src/built-file.ts copes with that.
+    /import\.meta(?!\.url \?\? "file:)/,
+    /typeof window|process\.env\.(?:NODE_ENV|DEBUG)|process\.(?:server|client|dev)\b/,
+  ];
+
+  t.true(scripts.includes('index.cjs'));
+  for (const script of scripts) {
+    const text = readFileSync(join(folder, script), 'utf8');
+    for (const pattern of misread) t.is(pattern.exec(text)?.[0], undefined, script);
   }
 });
 

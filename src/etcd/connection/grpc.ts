@@ -25,14 +25,23 @@ export async function loadGrpc(
 }
 
 async function importGrpc(): Promise<GrpcPackage> {
-  // Bundlers accept a package that is not installed if it is imported within `try`.
+  const name = '@grpc/grpc-js';
+  // Bundlers accept a package that is not installed if it is imported within `try`. Nitro also
+  // needs the alias of package.json (`build/grpc-by-name.cjs`).
   try {
-    return await import('@grpc/grpc-js');
+    return await import('#grpc');
   } catch (error) {
     // In Jest, files cannot use `import()`.
-    if (!String(Object(error).code).startsWith('ERR_VM_DYNAMIC_IMPORT')) throw error;
-    // What is required here belongs to the main context, and refuses callbacks of another one.
-    chooseThread();
-    return process.getBuiltinModule('node:module').createRequire(builtFile('.'))('@grpc/grpc-js');
+    if (String(Object(error).code).startsWith('ERR_VM_DYNAMIC_IMPORT')) {
+      // What is required here belongs to the main context, and refuses callbacks of another one.
+      chooseThread();
+      return process.getBuiltinModule('node:module').createRequire(builtFile('.'))(name);
+    }
+    // A bundle does not know the alias, and the package may be installed beside it.
+    try {
+      return await import(/* webpackIgnore: true */ /* @vite-ignore */ name);
+    } catch {
+      throw error;
+    }
   }
 }
