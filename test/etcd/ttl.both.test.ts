@@ -1,6 +1,6 @@
-/** Keys with `ttlMs` share leases of etcd, and never end early. No empty lease stays for long. */
+/** Keys with `ttlMs` share leases of etcd, and never end early. Empty leases are used again. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encode } from '../../src/etcd/protobuf/wire.js';
+import { decode, encode } from '../../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { codeOf, inShort, until } from '../store/suite/stage.js';
 import { until as eventually } from '../until.js';
@@ -14,7 +14,7 @@ import {
   urlOf,
   withEtcd,
 } from './members.js';
-import { Relay } from './relay.js';
+import { type Exchange, Relay } from './relay.js';
 
 const etcd = etcdOfFile(quickEtcd);
 const long = { ttlMs: 600_000 };
@@ -165,22 +165,62 @@ soakWithEtcd('a key that lands on a lease that is over gets another one', async 
   );
 });
 
-soakWithEtcd('a lease goes when it has no key left, whoever has removed them', async (t) => {
-  const [store, other] = [await open(t), await open(t)];
+/** etcd 3.4 and 3.5 answer like this while a put is under way. */
+function listingNoKeys(one: Exchange): unknown {
+  if (one.method !== 'LeaseTimeToLive') return one.pass();
+  return one.rewrite((answer) => {
+    const { key: _, ...rest } = decode('LeaseTimeToLiveResponse', answer);
+    return encode('LeaseTimeToLiveResponse', rest);
+  });
+}
+
+soakWithEtcd('a lease is used again when it has no key left, and not before', async (t) => {
+  const [{ relay, store }, other] = [await behindRelay(t), await open(t)];
+  relay.handler = listingNoKeys;
   const hours = (count) => ({ ttlMs: count * 3_600_000 });
-  const keys = ['replaced', 'range/deleted', 'kept'];
+  const keys = ['kept', 'replaced', 'range/deleted'];
   for (const [at, key] of keys.entries()) await store.set(key, 1, hours(at + 1));
-  await store.set('gone beside kept', 1, hours(3));
-  const [replaced, deleted, kept] = await Promise.all(keys.map((key) => leaseOf(store, key)));
+  await store.set('gone beside kept', 1, hours(1));
+  const [kept, replaced, deleted] = await Promise.all(keys.map((key) => leaseOf(store, key)));
+  const leaseFor = async (count) => {
+    await store.set('new', 1, hours(count));
+    return await leaseOf(store, 'new');
+  };
 
   await other.set('replaced', 2);
   await other.delete({ prefix: 'range/' });
   await other.delete('gone beside kept');
+  await eventually(() => relay.methods.filter((one) => one === 'LeaseTimeToLive').length >= 5);
 
-  await eventually(async () => !(await exists(replaced)) && !(await exists(deleted)));
-  await store.close();
-  t.true(await exists(kept));
-  t.deepEqual(await other.getMany(keys), [2, undefined, 1]);
+  await eventually(async () => (await leaseFor(2)) === replaced);
+  await eventually(async () => (await leaseFor(3)) === deleted);
+  t.true((await store.ttl('new')) >= hours(3).ttlMs - 1_000);
+  t.not(await leaseFor(1), kept);
+  t.deepEqual(await other.getMany(keys), [1, 2, undefined]);
+});
+
+soakWithEtcd('spare leases that pile up are revoked, but not that of a moved key', async (t) => {
+  const [{ relay, store }, other] = [
+    await behindRelay(t),
+    await open(t, undefined, { prefix: '' }),
+  ];
+  relay.handler = listingNoKeys;
+  await store.set('from/key', 1, long);
+  await other
+    .atomic()
+    .move({ prefix: `${t.title}from/`, limit: 1 }, 'beyond/')
+    .commit();
+  const leases: string[] = [];
+
+  // Other tests have left keys, and a scan waits for one spare lease for every 16 keys.
+  for (let at = 0; at < 20 + (await other.count()) / 8; at += 1) {
+    await store.set('hot', at, { ttlMs: long.ttlMs + 5_000 * (at + 1) });
+    leases.push(await leaseOf(store, 'hot'));
+  }
+
+  await eventually(async () => !(await exists(leases[0])));
+  t.is(await other.get('beyond/key'), 1);
+  t.is(await store.get('hot'), leases.length - 1);
 });
 
 soakWithEtcd(
@@ -190,6 +230,8 @@ soakWithEtcd(
     const before = await leasesOf(await etcd());
     await store.set('taken', 1);
     await store.set('taken', 2, { ...long, ifAbsent: true });
+    await store.set('deleted', 1, { ttlMs: 3 * long.ttlMs });
+    await store.delete('deleted');
     const held = relay.next(/Put/, async (one) => {
       const deliver = await one.hold();
       one.fail(14, 'upstream reset');

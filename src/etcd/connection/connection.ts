@@ -41,6 +41,8 @@ const attemptTimeoutMs = 1_000;
 /** The waits before a repeat. The last one counts for all that follow. */
 const pausesMs = [0, 20, 50, 100] as const;
 const checkCall = { timeoutMs: 5_000, signal: undefined, node: undefined };
+/** For the reads that find empty leases. They go on while the store closes. */
+export const cleanUpCall: CheckedCall = { ...checkCall };
 
 export class Connection {
   readonly clock: Clock;
@@ -76,6 +78,11 @@ export class Connection {
     });
   }
 
+  /** The newest term of etcd that an answer has shown. */
+  get raftTerm(): number {
+    return this.#raftTerm;
+  }
+
   /** The call with the time that is left for it, whenever it is asked. */
   remainderOf<Call extends CheckedCall>(call: Call): () => Call {
     return remainderOf(call, this.clock);
@@ -102,7 +109,7 @@ export class Connection {
       try {
         const isReady = member.isReady;
         if (!isReady) await member.prepare({ timeoutMs: patienceMs, signal });
-        this.#checkOpen(method, signal);
+        this.#checkOpen(method, call);
         const restMs = isReady ? leftMs : Math.min(leftMs, Math.max(1, endMs - this.clock.nowMs()));
         const timeoutMs = isRepeatable ? Math.min(restMs, patienceMs) : restMs;
         const { before } = this.restores;
@@ -112,7 +119,7 @@ export class Connection {
         this.#observe(before, method, request, answer);
         return answer;
       } catch (failure) {
-        this.#checkOpen(method, signal);
+        this.#checkOpen(method, call);
         const { effect, isFinal, error } = member.explain(failure);
         if (isSent) write?.ended(effect);
         if (isFinal) throw error;
@@ -158,10 +165,10 @@ export class Connection {
       attempts.wasIgnored = false;
       try {
         if (member.login.isNeeded) await member.prepare({ timeoutMs: attemptTimeoutMs, signal });
-        this.#checkOpen('watch', signal);
+        this.#checkOpen('watch', call);
         yield* responsesOf(member, create(), signal, attempts);
       } catch (failure) {
-        this.#checkOpen('watch', signal);
+        this.#checkOpen('watch', call);
         const { isFinal, error } = member.explain(failure);
         if (isFinal) throw error;
         member.watches.redial();
@@ -212,28 +219,29 @@ export class Connection {
   }
 
   /** Throws if the call has been aborted, or the store closed. */
-  #checkOpen(method: MethodName, signal: AbortSignal | undefined): void {
-    signal?.throwIfAborted();
+  #checkOpen(method: MethodName, call: CheckedCall): void {
+    call.signal?.throwIfAborted();
     if (!this.#isStopped) return;
-    const endsLease = method === 'leaseRevoke' || method === 'leaseTimeToLive';
+    const endsLease = method === 'leaseRevoke' || call === cleanUpCall;
     if (this.#isClosed || !endsLease) throw stopped('rejected');
   }
 
   /** Resolves to `undefined` if there is none until the end. */
   async #memberFor(
     method: MethodName,
-    { node, signal }: CheckedCall,
+    call: CheckedCall,
     endMs: number,
   ): Promise<EtcdMember | undefined> {
+    const { node, signal } = call;
     for (;;) {
-      this.#checkOpen(method, signal);
+      this.#checkOpen(method, call);
       const member = node === undefined ? this.#members.chosen : this.#members.named(node);
       const leftMs = endMs - this.clock.nowMs();
       if (member || leftMs <= 0) return member;
       this.restores.doubt();
       const until = this.#members.look();
       await sleep(this.clock, leftMs, signal ? { signal, until } : { until });
-      this.#checkOpen(method, signal);
+      this.#checkOpen(method, call);
       if (this.#members.isHopeless) return undefined;
     }
   }

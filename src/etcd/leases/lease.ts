@@ -11,7 +11,10 @@ import type { Renewable } from './renewals.js';
 /** Longer than it takes to elect another leader. */
 const revokeTimeoutMs = 5_000;
 
-interface Grant {
+/** For requests that no caller waits for. */
+export const backgroundCall = { timeoutMs: 5_000, signal: undefined, node: undefined } as const;
+
+export interface Grant {
   readonly id: LeaseId;
   readonly ttlMs: number;
   /** It does not end before. */
@@ -27,6 +30,14 @@ export async function grantLease(
   // A lease whose answer is lost does not matter: nobody knows its id, and it ends by itself.
   const { id, ttl } = await connection.call('leaseGrant', { ttl: Math.ceil(ttlMs / 1_000) }, call);
   return { id, ttlMs: ttl * 1_000, endMs: beganMs + ttl * 1_000 };
+}
+
+/** Gives a lease its full time again. Resolves to its new end, or to 0 if it has ended. */
+export async function renewLease(connection: Connection, id: LeaseId): Promise<number> {
+  const beganMs = connection.clock.nowMs();
+  const { leases } = await connection.call('leaseKeepAlive', { leases: [{ id }] }, backgroundCall);
+  const ttl = leases[0]?.ttl ?? 0;
+  return ttl > 0 ? beganMs + ttl * 1_000 : 0;
 }
 
 /** Ends a lease and deletes its keys. One that has ended before is no error. */

@@ -15,8 +15,9 @@ import type { LeaseId } from '../../api/store.js';
 import { CallDeadline } from '../../time/call-deadline.js';
 import type { Connection } from '../connection/connection.js';
 import { leaseIs } from '../connection/request.js';
-import { grantLease } from './lease.js';
-import { backgroundCall, marginMs, TtlLease, TtlPool } from './ttl-pool.js';
+import { backgroundCall, grantLease, renewLease } from './lease.js';
+import { SpareLeases } from './spare-leases.js';
+import { marginMs, TtlLease, TtlPool } from './ttl-pool.js';
 
 /** Keys of one request that moves them. Each is a transaction within it. */
 const movesMax = 100;
@@ -24,35 +25,50 @@ const movesMax = 100;
 export class TtlLeases {
   readonly #connection: Connection;
   readonly #pool: TtlPool;
+  readonly #spares: SpareLeases;
   /** The least time that etcd grants, once it has given more than was asked for. */
   #grantedMsMin = 0;
 
   constructor(connection: Connection) {
     this.#connection = connection;
-    this.#pool = new TtlPool(connection);
+    this.#spares = new SpareLeases(connection);
+    this.#pool = new TtlPool(connection, this.#spares);
   }
 
-  /** A lease for so many keys of a write that begins now. Count the end of the write in `ended`. */
-  async take(ttlMs: number, keys: number, remaining: () => CheckedCall): Promise<TtlLease> {
+  /** A lease for the keys of a write that begins now. Count the end of the write in `ended`. */
+  async take(
+    ttlMs: number,
+    keys: readonly Uint8Array[],
+    remaining: () => CheckedCall,
+  ): Promise<TtlLease> {
     const nowMs = this.#connection.clock.nowMs();
     const wantedMs = Math.ceil((ttlMs + 2 * marginMs) / 1_000) * 1_000;
     const grantedMs = Math.max(wantedMs, this.#grantedMsMin);
     const shared = this.#pool.find(nowMs + ttlMs + marginMs, nowMs + grantedMs);
     if (shared) {
       shared.taken += 1;
-      shared.keys += keys;
+      this.#pool.noteKeys(shared, keys);
       if (shared.id === '') await this.#waitFor(shared, remaining());
       if (shared.id !== '') return shared;
       shared.ended += 1;
     }
     const lease = new TtlLease(this.#connection.clock.nowMs(), grantedMs);
     lease.taken = 1;
-    lease.keys = keys;
     this.#pool.add(lease);
-    const granting = this.#grant(lease, grantedMs, remaining());
+    this.#pool.noteKeys(lease, keys);
+    const granting = this.#grant(lease, remaining);
     lease.granting = granting.catch(() => this.#pool.forget(lease));
     await granting;
     return lease;
+  }
+
+  /** A write has put these keys on the lease, or may have. */
+  wrote(lease: TtlLease, keys: readonly Uint8Array[]): void {
+    lease.isWritten = true;
+    this.#pool.noteKeys(lease, keys);
+    // A replaced leader may still answer a renewal, and its successor does not know of that.
+    if ((lease.renewalTerm ?? Infinity) < this.#connection.raftTerm) lease.endMs = 0;
+    lease.renewalTerm = undefined;
   }
 
   /** Whether the keys of a write that was done by now would end early. */
@@ -81,9 +97,10 @@ export class TtlLeases {
     this.#pool.forget(lease);
   }
 
-  /** Resolves when the new leases without keys are gone. */
-  close(): Promise<void> {
-    return this.#pool.close();
+  /** Resolves when the leases that are known to be empty are gone. Never rejects. */
+  async close(): Promise<void> {
+    await this.#pool.close();
+    await this.#spares.close();
   }
 
   /** The grant has the signal and the time limit of another write, so it may fail or hang. */
@@ -97,21 +114,24 @@ export class TtlLeases {
     await deadline.race(Promise.resolve(granting)).catch(() => undefined);
   }
 
-  async #grant(lease: TtlLease, ttlMs: number, call: CheckedCall): Promise<void> {
-    const granted = await grantLease(this.#connection, { ...call, ttlMs });
+  async #grant(lease: TtlLease, remaining: () => CheckedCall): Promise<void> {
+    const { ttlMs } = lease;
+    const { raftTerm } = this.#connection;
+    const spare = await this.#spares.renew(ttlMs, remaining());
+    const granted = spare ?? (await grantLease(this.#connection, { ...remaining(), ttlMs }));
     if (granted.ttlMs > ttlMs) this.#grantedMsMin = granted.ttlMs;
+    if (spare) lease.renewalTerm = raftTerm;
+    lease.isWritten = spare !== undefined;
+    lease.ttlMs = granted.ttlMs;
     lease.id = granted.id;
     lease.endMs = granted.endMs;
   }
 
   /** Resolves to false if the lease has ended. */
   async #renew(lease: TtlLease): Promise<boolean> {
-    const beganMs = this.#connection.clock.nowMs();
     try {
-      const request = { leases: [{ id: lease.id }] };
-      const { leases } = await this.#connection.call('leaseKeepAlive', request, backgroundCall);
-      lease.endMs = beganMs + (leases[0]?.ttl ?? 0) * 1_000;
-      return lease.endMs > beganMs;
+      lease.endMs = await renewLease(this.#connection, lease.id);
+      return lease.endMs > 0;
     } finally {
       lease.renewing = undefined;
     }
@@ -123,7 +143,7 @@ export class TtlLeases {
 
   /** Sets the keys again with another lease, if they are still on this one. */
   async #move(keys: readonly Uint8Array[], from: TtlLease, ttlMs: number): Promise<void> {
-    const to = await this.take(ttlMs, keys.length, () => backgroundCall);
+    const to = await this.take(ttlMs, keys, () => backgroundCall);
     const moves = keys.map((key) => {
       const success = [{ put: { key, ignoreValue: true, lease: to.id } }];
       return { txn: { compare: [leaseIs(key, from.id)], success } };
@@ -134,6 +154,7 @@ export class TtlLeases {
       const { responses } = await this.#connection.call('txn', { success }, backgroundCall);
       isMoved ||= responses.some(({ txn }) => txn?.succeeded);
     }
+    this.wrote(to, keys);
     // Its end is not counted: a repeat of these requests may still be under way.
     if (isMoved && this.isShort(to, ttlMs)) await this.prolong(to, ttlMs, keys);
   }

@@ -3,17 +3,21 @@
  * ones are of no use any more.
  *
  * etcd keeps a lease until its time is over, even if its keys were replaced long before. So the pool
- * looks at each lease, ever more rarely, and revokes it if it has no key. No other client may do
- * that: only this one knows whether a write with the lease is under way.
+ * checks each lease, ever more rarely, and hands it to `spare-leases.ts` if it seems to have no key.
+ *
+ * That is only a hint, and nothing is deleted because of it. etcd 3.4 and 3.5 leave a key out of the
+ * list of its lease during each put, and a member that is behind does not know all keys. So the
+ * pool also compares the keys that it knows, which is linearizable.
  */
 import type { LeaseId } from '../../api/store.js';
 import type { Timer } from '../../time/clock.js';
 import { wallOffsetMs } from '../../time/thread-time.js';
-import type { Connection } from '../connection/connection.js';
+import { type Connection, cleanUpCall } from '../connection/connection.js';
+import { leaseIsNot } from '../connection/request.js';
+import { nameOf } from '../key-space.js';
 import { revokeLease } from './lease.js';
+import { type SpareLeases, shortMs } from './spare-leases.js';
 
-/** For requests that no caller waits for. */
-export const backgroundCall = { timeoutMs: 5_000, signal: undefined, node: undefined } as const;
 /** A shared lease has this much more time than a key needs, for the way of its write. */
 export const marginMs = 200;
 
@@ -25,11 +29,14 @@ const sharedMs = { min: 1_000, max: 600_000 } as const;
  * authentication it checks all of them for each put.
  */
 const keysMax = 256;
-/** The age of a lease at the first look, and the factor from each look to the next. */
-const firstLookMs = 2_000;
-const lookFactor = 8;
-/** A lease with less time left is not looked at. */
-const shortMs = 60_000;
+/** The age of a lease at the first check, and the factor from each check to the next. */
+const firstCheckMs = 2_000;
+const checkFactor = 8;
+/** etcd accepts so many in one transaction. */
+const comparisonsMax = 128;
+/** Of the names of keys in memory. Beyond it, the pool forgets those of its oldest leases. */
+const namesBytesMax = 8 * 2 ** 20;
+const nameOverheadBytes = 48;
 /** Older leases are forgotten, and end by themselves. */
 const leasesMax = 16_384;
 
@@ -39,15 +46,20 @@ export class TtlLease {
   /** Resolves when etcd has answered, or nobody waits for that any more. */
   granting: Promise<unknown> | undefined;
   renewing: Promise<boolean> | undefined;
+  /** What a renewal gives it. */
+  ttlMs: number;
   /** It does not end before. */
   endMs: number;
+  /** For a spare lease until its first write: the term of etcd before its renewal. */
+  renewalTerm: number | undefined;
   /** The writes that have taken it, and those of them that can no longer reach etcd. */
   taken = 0;
   ended = 0;
-  /** Of those writes. */
+  /** The keys of those writes, by `nameOf`. `undefined` once the pool has forgotten them. */
+  names: Set<string> | undefined = new Set();
   keys = 0;
-  /** Of the last write that is known to be done. */
-  revision = 0;
+  /** Whether it may ever have had a key. */
+  isWritten = false;
   timer: Timer | undefined;
   readonly beganMs: number;
   readonly sharedUntilMs: number;
@@ -56,6 +68,7 @@ export class TtlLease {
   constructor(beganMs: number, grantedMs: number) {
     const { min, max } = sharedMs;
     this.beganMs = beganMs;
+    this.ttlMs = grantedMs;
     this.endMs = beganMs + grantedMs;
     this.sharedUntilMs = beganMs + Math.min(max, Math.max(min, grantedMs * sharedPart));
     this.slot = slotOf(this.endMs);
@@ -64,15 +77,19 @@ export class TtlLease {
 
 export class TtlPool {
   readonly #connection: Connection;
+  readonly #spares: SpareLeases;
   /** The oldest first. */
   readonly #all = new Set<TtlLease>();
   /** For each stretch of time, the newest lease that ends in it. */
   readonly #slots = new Map<number, TtlLease>();
-  readonly #looks = new Set<Promise<void>>();
+  /** Those that have `names`, the oldest first. */
+  readonly #named = new Set<TtlLease>();
+  #namesBytes = 0;
   #wallOffsetMs = wallOffsetMs();
 
-  constructor(connection: Connection) {
+  constructor(connection: Connection, spares: SpareLeases) {
     this.#connection = connection;
+    this.#spares = spares;
   }
 
   /** A lease that ends within these times, and is neither old nor full. */
@@ -93,59 +110,103 @@ export class TtlPool {
 
   add(lease: TtlLease): void {
     this.#all.add(lease);
+    this.#named.add(lease);
     this.#slots.set(lease.slot, lease);
-    this.#plan(lease, firstLookMs);
+    this.#plan(lease, firstCheckMs);
     const [oldest] = this.#all.size > leasesMax ? this.#all : [];
     if (oldest) this.forget(oldest);
   }
 
+  /** These keys may be on the lease. */
+  noteKeys(lease: TtlLease, keys: readonly Uint8Array[]): void {
+    for (const key of keys) {
+      const name = nameOf(key);
+      if (lease.names?.has(name)) continue;
+      lease.keys += 1;
+      if (lease.names?.add(name)) this.#namesBytes += name.length + nameOverheadBytes;
+    }
+    if (this.#namesBytes <= namesBytesMax) return;
+    // A quarter at once, because a `Set` is slow to find its first member after many deletes.
+    for (const oldest of this.#named) {
+      if (this.#namesBytes <= 0.75 * namesBytesMax) return;
+      this.#forgetNames(oldest);
+    }
+  }
+
   forget(lease: TtlLease): void {
+    this.#forgetNames(lease);
     lease.timer?.[Symbol.dispose]();
     this.#all.delete(lease);
     if (this.#slots.get(lease.slot) === lease) this.#slots.delete(lease.slot);
   }
 
-  /** Gives the youngest leases their first look. Never rejects. */
+  /**
+   * Gives the youngest leases their first check. One whose writes were all refused is revoked: no
+   * key has ever shown its id, so no other client can use it. Never rejects.
+   */
   async close(): Promise<void> {
-    const youngMs = this.#connection.clock.nowMs() - firstLookMs;
+    const youngMs = this.#connection.clock.nowMs() - firstCheckMs;
+    const steps: Promise<void>[] = [];
+    this.#slots.clear();
     for (const lease of this.#all) {
-      if (lease.beganMs >= youngMs) this.#look(lease);
-      this.forget(lease);
+      lease.timer?.[Symbol.dispose]();
+      if (!this.#isIdle(lease)) continue;
+      if (!lease.isWritten) steps.push(revokeLease(this.#connection, lease.id));
+      else if (lease.beganMs >= youngMs) steps.push(this.#check(lease));
     }
-    await Promise.all(this.#looks);
+    await Promise.allSettled(steps);
+  }
+
+  #forgetNames(lease: TtlLease): void {
+    for (const name of lease.names ?? []) this.#namesBytes -= name.length + nameOverheadBytes;
+    lease.names = undefined;
+    this.#named.delete(lease);
   }
 
   #plan(lease: TtlLease, ageMs: number): void {
     const { clock } = this.#connection;
     const atAge = (): void => {
       const nowMs = clock.nowMs();
-      this.#plan(lease, lookFactor * Math.max(ageMs, nowMs - lease.beganMs));
+      this.#plan(lease, checkFactor * Math.max(ageMs, nowMs - lease.beganMs));
       if (nowMs > lease.sharedUntilMs && lease.endMs < nowMs + shortMs) this.forget(lease);
-      else this.#look(lease);
+      // If it fails, there is another check, or the lease ends by itself.
+      else if (this.#isIdle(lease)) this.#check(lease).catch(() => undefined);
     };
     const delayMs = Math.max(0, Math.min(lease.beganMs + ageMs, lease.endMs) - clock.nowMs());
     lease.timer = clock.setTimer(delayMs, atAge, { keepsAlive: false });
   }
 
-  /** If it fails, there is another look, or the lease ends by itself. */
-  #look(lease: TtlLease): void {
+  /** Whether no write with it is under way, and it is worth a request. */
+  #isIdle(lease: TtlLease): boolean {
     const isShort = lease.endMs < this.#connection.clock.nowMs() + shortMs;
-    if (isShort || lease.id === '' || lease.ended < lease.taken) return;
-    const look = this.#revokeIfEmpty(lease)
-      .catch(() => undefined)
-      .finally(() => this.#looks.delete(look));
-    this.#looks.add(look);
+    return !isShort && lease.id !== '' && lease.ended === lease.taken;
   }
 
-  async #revokeIfEmpty(lease: TtlLease): Promise<void> {
-    const { id, taken } = lease;
-    const request = { id, withKeys: true };
-    const { header, key } = await this.#connection.call('leaseTimeToLive', request, backgroundCall);
-    // A member that is behind does not know all keys.
-    const isCurrent = taken === lease.taken && (header?.revision ?? 0) >= lease.revision;
-    if (key.length > 0 || !isCurrent) return;
+  async #check(lease: TtlLease): Promise<void> {
+    const { id, ttlMs, taken, names } = lease;
+    // Only the list shows a key that another client has moved here, so it is read twice.
+    if ((await this.#listsKey(lease)) || (await this.#isOnAny(id, [...(names ?? [])]))) return;
+    if ((await this.#listsKey(lease)) || taken !== lease.taken || !this.#all.has(lease)) return;
     this.forget(lease);
-    await revokeLease(this.#connection, id);
+    this.#spares.add({ id, ttlMs, endMs: lease.endMs }, { isReusable: names !== undefined });
+  }
+
+  async #listsKey(lease: TtlLease): Promise<boolean> {
+    const request = { id: lease.id, withKeys: true };
+    const { key } = await this.#connection.call('leaseTimeToLive', request, cleanUpCall);
+    return key.length > 0;
+  }
+
+  async #isOnAny(id: LeaseId, names: readonly string[]): Promise<boolean> {
+    for (let at = 0; at < names.length; at += comparisonsMax) {
+      const keys = names.slice(at, at + comparisonsMax).map((name) => Buffer.from(name, 'latin1'));
+      const compare = keys.map((key) => leaseIsNot(key, id));
+      // Without a read, etcd treats a transaction as serializable.
+      const failure = [{ range: { key: keys[0], countOnly: true } }];
+      const answer = await this.#connection.call('txn', { compare, failure }, cleanUpCall);
+      if (!answer.succeeded) return true;
+    }
+    return false;
   }
 }
 

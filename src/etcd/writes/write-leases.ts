@@ -45,9 +45,9 @@ export class WriteLeases {
       if (ttlMs === undefined) continue;
       this.#keys.set(ttlMs, [...(this.#keys.get(ttlMs) ?? []), space.inside(key)]);
     }
-    const takes = Array.from(this.#keys, async ([ttlMs, { length }]) => {
+    const takes = Array.from(this.#keys, async ([ttlMs, keys]) => {
       if (this.#taken.has(ttlMs)) return;
-      this.#taken.set(ttlMs, await ttlLeases.take(ttlMs, length, this.#remaining));
+      this.#taken.set(ttlMs, await ttlLeases.take(ttlMs, keys, this.#remaining));
     });
     // If one fails, the others have to be known, so that they can be given back.
     await Promise.allSettled(takes);
@@ -55,21 +55,21 @@ export class WriteLeases {
     return this.#taken;
   }
 
-  /** The write was done at this revision; 0 if nobody knows. Never rejects. */
-  async done(revision: number): Promise<void> {
+  /** The write was done, or may be. Never rejects. */
+  async done(): Promise<void> {
     const { connection, ttlLeases } = this.#parts;
     const steps: Promise<void>[] = [];
     for (const [ttlMs, lease] of this.#taken) {
       const keys = this.#keys.get(ttlMs);
-      lease.revision = Math.max(lease.revision, revision);
-      if (keys && ttlLeases.isShort(lease, ttlMs))
-        steps.push(ttlLeases.prolong(lease, ttlMs, keys));
+      if (keys === undefined) continue;
+      ttlLeases.wrote(lease, keys);
+      if (ttlLeases.isShort(lease, ttlMs)) steps.push(ttlLeases.prolong(lease, ttlMs, keys));
     }
     if (steps.length === 0) return;
     await cleanUp(Promise.all(steps), { ...this.#remaining(), clock: connection.clock });
   }
 
-  /** No attempt can reach etcd any more, or its revision is known. */
+  /** No attempt can reach etcd any more. */
   giveBack(): void {
     for (const lease of this.#taken.values()) lease.ended += 1;
     this.#taken.clear();

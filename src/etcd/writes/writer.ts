@@ -88,12 +88,12 @@ export class Writer {
         });
       try {
         const written = await write();
-        if (written.succeeded) await leases.done(written.revision);
+        if (written.succeeded) await leases.done();
         leases.giveBack();
         return written;
       } catch (error) {
         // If the write may have happened, or still may, its keys need the leases.
-        if (attempts.isInDoubt) void leases.done(0);
+        if (attempts.isInDoubt) void leases.done();
         else leases.giveBack();
         throw error;
       }
