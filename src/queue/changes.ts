@@ -183,6 +183,26 @@ export async function commitAll(ledger: Ledger, changes: readonly Change[]): Pro
   return true;
 }
 
+/** Removes failed jobs. Resolves to false as soon as another one has left since `departures`. */
+export async function trimFailed(
+  ledger: Ledger,
+  jobs: readonly StoredJob[],
+  departures: readonly Pick<StoredJob, 'key' | 'revision'>[],
+): Promise<boolean> {
+  let checks = departures;
+  for (let rest = jobs.map((job) => ({ job })); rest.length > 0; ) {
+    const { write, count } = batchOf(ledger, rest);
+    for (const check of checks) write.check(check);
+    const { succeeded, revision } = await write.commit(reserve);
+    if (!succeeded) return false;
+    checks = checks.map((check, shard) =>
+      shard === ledger.shard ? { ...check, revision } : check,
+    );
+    rest = rest.slice(count);
+  }
+  return true;
+}
+
 /** A delayed job is due. Its record stays, so a full store does not grow by it. */
 export function promoted(job: StoredJob): Change {
   return { job, to: { state: 'waiting', record: job.record } };

@@ -144,6 +144,15 @@ export class Ledger {
     return totals;
   }
 
+  /** The counters that change when a failed job is retried or removed, as checks of a commit. */
+  departuresOfFailed(): Promise<Pick<StoredJob, 'key' | 'revision'>[]> {
+    const shards = Array.from({ length: this.traits.isEtcd ? etcdShards : 1 }, async (_, shard) => {
+      const key = `${this.prefix}meta/departed/failed-${shard}`;
+      return { key, revision: (await this.store.entry(key))?.revision ?? 0 };
+    });
+    return Promise.all(shards);
+  }
+
   async counts(): Promise<JobCounts> {
     const [{ waiting, delayed, failed }, claimed] = await Promise.all([
       this.totals(),

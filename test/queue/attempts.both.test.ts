@@ -243,3 +243,32 @@ test('many jobs that have lost two workers are all due within ten seconds', (t) 
     const spanMs = starts.at(-1) - starts[0];
     t.true(starts.length === 30 && spanMs > 9_000 && spanMs < 10_000, `${spanMs}`);
   }));
+
+test('an old failed job stays if a newer one is removed before the trimming commits', (t) =>
+  virtually(async ({ store, queue }) => {
+    for (const data of [1, 2, 3]) await queue.add(data, { id: `${data}`, attemptsMax: 1 });
+    const first = queue.work(() => sleep(5).then(() => Promise.reject(new Error('no'))));
+    await drainedSoon(queue);
+    await first.close();
+    const trimmed = gate();
+    const entries = store.entries.bind(store);
+    let hasReadJobs = false;
+    store.entries = async function* (range, options) {
+      yield* entries(range, options);
+      const isLastRead = hasReadJobs && range.lt?.endsWith('meta/f');
+      hasReadJobs ||= range.prefix.endsWith('/failed/');
+      if (!isLastRead) return;
+      store.entries = entries;
+      trimmed.open(await queue.remove('3'));
+    };
+
+    const worker = openQueue(store, 'q', { failedMax: 2 }).work(ignore);
+    t.true(await trimmed);
+    await sleep(1_000);
+    await worker.close();
+
+    t.deepEqual(
+      (await queue.jobs('failed')).jobs.map(({ data }) => data),
+      [1, 2],
+    );
+  }));

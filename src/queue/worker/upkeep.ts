@@ -11,7 +11,7 @@ import type { Change as KeyChange } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
 import type { Adder } from '../adder.js';
 import { nowMs } from '../ambient.js';
-import { afterLoss, type Change, commitAll, promoted } from '../changes.js';
+import { afterLoss, type Change, commitAll, promoted, trimFailed } from '../changes.js';
 import { placeOf, timeIn, timePart } from '../keys.js';
 import { type Ledger, workerPath } from '../ledger.js';
 import { fire, readSchedules } from '../schedules.js';
@@ -171,9 +171,11 @@ export class Upkeep {
     const limit = Math.min(await excess(), pageJobs);
     if (limit <= 0) return;
     const oldest = await this.#ledger.jobs({ prefix: 'failed/', limit });
+    const departures = await this.#ledger.departuresOfFailed();
     const jobs = oldest.slice(0, Math.max(0, await excess()));
     if (jobs.length === 0) return;
-    this.#again(this.#tasks.trim, await this.#commit(jobs.map((job) => ({ job }))));
+    this.#presence.signal.throwIfAborted();
+    this.#again(this.#tasks.trim, await trimFailed(this.#ledger, jobs, departures));
   }
 
   #commit(changes: readonly Change[]): Promise<boolean> {
