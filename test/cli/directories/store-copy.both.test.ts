@@ -41,6 +41,7 @@ function copy(source: Cluster, target: Cluster, options: Partial<CopyOptions> = 
     source: { store: source, timeLeftOf },
     target,
     isDryRun: false,
+    mayReplace: true,
     ...quiet,
     ...options,
   });
@@ -129,4 +130,17 @@ test.serial('digests differ if a key, a value or their border does', async (t) =
   );
 
   t.is(new Set(digests).size, stores.length);
+});
+
+test.serial('without --replace, a key that comes to the target meanwhile stays', async (t) => {
+  const source = await storeWith([['a', 'copied']]);
+  const refusal = { code: 'RAFT_INVALID_OPTION', message: /--to has got a key during the copy/ };
+  const [early, late] = [await storeWith([['b', 'theirs']]), await storeWith([])];
+  // It comes after the target was read, and before the write of the copy.
+  const tell = () => void late.set('a', Buffer.from('theirs'));
+
+  await t.throwsAsync(copy(source, early, { mayReplace: false }), refusal);
+  await t.throwsAsync(copy(source, late, { mayReplace: false, tell }), refusal);
+
+  t.like([await textsIn(early), await textsIn(late)], [{ b: 'theirs' }, { a: 'theirs' }]);
 });

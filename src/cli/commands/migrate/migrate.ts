@@ -75,7 +75,8 @@ async function run(flags: Flags, terminal: Terminal): Promise<number> {
   await using opened = await openTarget(flags, { ...(codec && { codec }), ...toOptions });
   const target = opened?.store;
   if (!replace) await refuseKeys(target);
-  const { copied, found } = await copyAndVerify({ source, target, isDryRun }, terminal);
+  const stores = { source, target, isDryRun, mayReplace: replace };
+  const { copied, found } = await copyAndVerify(stores, terminal);
   stdout.write(`${summary(flags, copied)}\n`);
   if (found === undefined) return exitCode.ok;
   const { digest } = copied.source;
@@ -102,7 +103,7 @@ async function checkKeysFitEtcd(store: Store): Promise<void> {
   }
 }
 
-type Stores = Pick<CopyOptions, 'source' | 'target' | 'isDryRun'>;
+type Stores = Pick<CopyOptions, 'source' | 'target' | 'isDryRun' | 'mayReplace'>;
 
 async function copyAndVerify(
   stores: Stores,

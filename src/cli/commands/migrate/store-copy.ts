@@ -8,7 +8,9 @@
  * So a copy that was interrupted goes on where something is missing, whatever that is.
  */
 import { anyKey, keyBytes } from '../../../api/key-range.js';
+import { onceRange } from '../../../api/once-records.js';
 import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
+import { invalidOption } from '../../../options/options.js';
 import { onceStart } from '../../../protocol/once-keys.js';
 import { Digest } from '../../../store/digest/digest.js';
 import { systemClock } from '../../../time/clock.js';
@@ -27,6 +29,8 @@ export interface CopyOptions {
   /** The same codec. Absent: it is new, and nothing is written. */
   readonly target: Store | undefined;
   readonly isDryRun: boolean;
+  /** If not, the copy fails instead of replacing or deleting a key of the target. */
+  readonly mayReplace: boolean;
   readonly signal: AbortSignal;
   /** `done` is from 0 to 1. */
   readonly tell: (done: number, what: string) => void;
@@ -92,19 +96,20 @@ export class Totals {
  * under way any more.
  */
 export async function copyStore(options: CopyOptions): Promise<CopyResult> {
-  const { source, target, isDryRun, signal, tell } = options;
+  const { source, target, isDryRun, mayReplace, signal, tell } = options;
   // The scan keeps its revision itself, but only once it has begun.
   using _history = source.holdHistory?.();
   const { revision } = await source.store.atomic().commit(copyCall);
   const count = await source.store.count({}, { ...copyCall, revision });
   const totals = new Totals();
   const numbers = { set: 0, deleted: 0, same: 0 };
-  const writes = isDryRun || target === undefined ? undefined : new Writes(target, source);
+  const writes = isDryRun || target === undefined ? undefined : new Writes(target, options);
   const wanted = source.store.entries<Uint8Array>({}, { ...copyCall, revision });
   const found = target?.entries<Uint8Array>({}, copyCall);
   try {
     for await (const pair of pairsOf(wanted, found)) {
       signal.throwIfAborted();
+      if (pair.found && !mayReplace) throw notEmpty();
       if (pair.wanted) totals.add(pair.wanted);
       const change = changeOf(pair);
       numbers[change] += 1;
@@ -183,10 +188,17 @@ function bytesOf(key: string): Uint8Array {
   return keyBytes(key, anyKey);
 }
 
+function notEmpty(): Error {
+  const expected =
+    'a target that nobody else writes to; then --replace makes it equal to the source';
+  return invalidOption('--to', 'has got a key during the copy', expected);
+}
+
 /** Writes batches, several at a time. Their order does not matter. */
 class Writes {
   readonly #target: Store;
   readonly #source: CopySource;
+  readonly #mayReplace: boolean;
   readonly #timesLeft = new Map<LeaseId, Promise<number>>();
   readonly #underWay = new Set<Promise<void>>();
   #timesFromMs = 0;
@@ -194,8 +206,9 @@ class Writes {
   #batchBytes = 0;
   #failure: unknown;
 
-  constructor(target: Store, source: CopySource) {
+  constructor(target: Store, { source, mayReplace }: CopyOptions) {
     this.#target = target;
+    this.#mayReplace = mayReplace;
     this.#source = source;
   }
 
@@ -240,12 +253,14 @@ class Writes {
       const leftMs = times[at];
       if (wanted && leftMs !== 0) {
         const ttlMs = leftMs === undefined ? {} : { ttlMs: Math.ceil(leftMs) };
+        const isOfOnce = wanted.key.startsWith(onceRange.prefix);
+        if (!this.#mayReplace && !isOfOnce) atomic.check({ key: wanted.key, revision: 0 });
         atomic.set(wanted.key, wanted.value, ttlMs);
       } else if (found) {
         atomic.delete(found.key);
       }
     }
-    await atomic.commit(copyCall);
+    if (!(await atomic.commit(copyCall)).succeeded) throw notEmpty();
   }
 
   /** `undefined` without a lease. Many keys may share one, so an answer counts for a while. */
