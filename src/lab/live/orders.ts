@@ -64,7 +64,7 @@ function tablesFor(nodes: readonly string[]): Tables {
     check: {},
     'retry-job': job,
     'remove-job': { ...job, state: stateOption },
-    'delete-key': { key: anyText },
+    'delete-key': { key: anyText, revision: optional(whole({ min: 1 })) },
     'break-lock': { name: text('the name of a lock'), token: whole({ min: 1 }) },
   };
 }

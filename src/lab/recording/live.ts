@@ -34,7 +34,7 @@ export type StoreOrder =
       readonly id: string;
       readonly state: JobState;
     }
-  | { readonly order: 'delete-key'; readonly key: string }
+  | { readonly order: 'delete-key'; readonly key: string; readonly revision?: number | undefined }
   | { readonly order: 'break-lock'; readonly name: string; readonly token: number };
 
 /** What a person can ask of a live cluster. */

@@ -98,6 +98,7 @@ export interface KeyRow {
   readonly preview?: string;
   readonly valueBytes: number;
   readonly hasLease: boolean;
+  readonly revision?: number;
   readonly ttlMs?: number;
 }
 

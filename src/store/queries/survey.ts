@@ -7,7 +7,7 @@
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { onceStart } from '../../protocol/once-keys.js';
 import { afterPrefix } from '../../protocol/prefix.js';
-import { leaseOf, valueBytesOf, versionBytes } from '../keys/version.js';
+import { leaseOf, revisionOf, valueBytesOf, versionBytes } from '../keys/version.js';
 import type { Address } from '../memory/memory.js';
 import type { StateMachine } from '../state-machine.js';
 import type { Work } from '../work.js';
@@ -35,6 +35,8 @@ export interface KeyFacts {
   readonly key: string;
   readonly valueBytes: number;
   readonly hasLease: boolean;
+  /** A host of release 0.4.0 does not tell it. */
+  readonly revision?: number;
   /** Absent if it has no TTL. */
   readonly ttlMs?: number;
 }
@@ -100,6 +102,7 @@ export function* listKeys(
     rows.push({
       key: text.toString('latin1'),
       valueBytes: valueBytesOf(memory, version),
+      revision: revisionOf(memory, version),
       hasLease: lease > 0 && lease < firstDeadlineId,
       ...(ttlMs < Infinity && { ttlMs: Math.ceil(ttlMs) }),
     });

@@ -137,6 +137,20 @@ test.serial('failed jobs are listed with their errors, retried and removed', asy
   t.like((await page.ask('queues', {})).rows, [{ name: 'mails', waiting: 1, failed: 0 }]);
 });
 
+test.serial('a key that has changed since it was listed is not deleted', async (t) => {
+  const { cluster, page } = await open(t);
+  await cluster.set('a', 'seen');
+  const deleteListed = ({ rows: [{ key, revision }] }) =>
+    page.order({ order: 'delete-key', key, revision });
+  const listed = await page.ask('keys', { prefix: '' });
+  await cluster.set('a', 'new');
+
+  t.regex((await deleteListed(listed)).text, /has changed/);
+  t.is(await cluster.get('a'), 'new');
+  t.true((await deleteListed(await page.ask('keys', { prefix: '' }))).isDone);
+  t.false(await cluster.has('a'));
+});
+
 test.serial('a question that makes no sense is answered with the reason', async (t) => {
   const { page } = await open(t);
 

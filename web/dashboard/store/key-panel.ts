@@ -82,10 +82,10 @@ export class KeyPanel {
     return { text: visible(preview ?? 'Show the value'), act };
   }
 
-  #deleteOf({ key, kind }: KeyRow): Cell {
+  #deleteOf({ key, kind, revision }: KeyRow): Cell {
     if (kind !== 'key') return [];
     const label = `Delete ${visible(key)}`;
-    const act = () => this.#context.change({ order: 'delete-key', key }, `${label}?`);
+    const act = () => this.#context.change({ order: 'delete-key', key, revision }, `${label}?`);
     return [{ text: 'Delete', label, act }];
   }
 }

@@ -18,12 +18,21 @@ export async function changeStore(store: BalsaStore, order: StoreOrder): Promise
         state === 'active' ? 'A worker runs this job.' : `This job is not ${state} now.`,
       );
     }
-    case 'delete-key':
+    case 'delete-key': {
       // The counts of a queue would be wrong from then on.
       if (kindOf(order.key) === 'queue') throw refused('This key is of a queue. Remove its job.');
       if (kindOf(order.key) === 'once') throw refused('This key is a record of once.');
-      if ((await store.delete(order.key)).existed) return 'The key is deleted.';
-      throw refused('This key is gone already.');
+      const { key, revision: ifRevision } = order;
+      const { succeeded, existed, entry } = await store.delete(
+        key,
+        ifRevision ? { ifRevision } : {},
+      );
+      if (succeeded && existed) return 'The key is deleted.';
+      if (entry === undefined) throw refused('This key is gone already.');
+      throw refused(
+        'This key has changed since it was listed. Try again, or delete it under "Ask the store".',
+      );
+    }
     case 'break-lock':
       if (await store.breakLock(order.name, { token: order.token })) return 'The lock is broken.';
       throw refused('That holder has released the lock meanwhile.');
