@@ -42,7 +42,10 @@ export async function revokeClaims(
   for (const claim of revoked) {
     if (claim.kind !== 'format-1') removeClaim(place, claim);
     const earlier = claim.kind === 'format-1' && readFormat1Lock(system.files, directory);
-    if (earlier) takeFormat1Lock(system.files, directory, earlier, undefined);
+    // A later lock is that of another process, which nobody has judged.
+    if (earlier && earlier.name === claim.name) {
+      takeFormat1Lock(system.files, directory, earlier, undefined);
+    }
   }
   return rivals.map(({ claim }) => claim.mark);
 }

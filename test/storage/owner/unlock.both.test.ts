@@ -4,8 +4,11 @@ import { basename, join } from 'node:path';
 import { foundingRoster } from '../../../src/cluster/directories/logged-members.js';
 import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
 import { createCluster, openStore } from '../../../src/index.js';
+import { readFormat1Lock } from '../../../src/legacy/format-1-lock.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
 import { Fence } from '../../../src/storage/owner/fence.js';
+import { revokeClaims } from '../../../src/storage/owner/revocation.js';
+import { nodeSystem } from '../../../src/system/node-system.js';
 import { balsaHere } from '../../cli/in-process.js';
 import { quiescence } from '../../cluster/quiescence.js';
 import { directoryOf } from '../../directory.js';
@@ -191,4 +194,21 @@ soak('the filter of the docs copies a directory with sockets, and the copy opens
 
   await using copied = await openStore({ dataDir: copy, threads: 0 });
   t.is(await copied.get('k'), 1);
+});
+
+test('a revocation leaves the lock that a process of format 1 has taken meanwhile', async (t) => {
+  const directory = directoryOf(t);
+  const lock = (number: number, pid: number): void => {
+    const holder = JSON.stringify({ host: 'elsewhere', pid });
+    fs.writeFileSync(join(directory, `holder-${number}.lock`), holder);
+  };
+  lock(1, 7);
+  const list = (path: string): string[] => {
+    lock(2, 8);
+    return nodeFileSystem.list(path);
+  };
+
+  t.like(await revokeClaims(nodeSystem, directory, { ...nodeFileSystem, list }), [{ pid: 7 }]);
+
+  t.like(readFormat1Lock(nodeSystem.files, directory), { holder: { pid: 8 } });
 });
