@@ -2,10 +2,20 @@
  * Files and folders that the user names and a command writes. A command tries them before it runs
  * anything: found out at the end, it would cost the whole run.
  */
-import { closeSync, existsSync, fstatSync, openSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  openSync,
+  readlinkSync,
+  realpathSync,
+  statSync,
+} from 'node:fs';
 import { access, constants, mkdir, open, rm, stat, writeFile } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import { RaftError } from '../errors.js';
 import { whenFree } from '../system/held-files.js';
+import { codeOf } from '../system/system.js';
 
 /**
  * How a file begins that a command writes, by the option or argument that names it. A file that
@@ -49,15 +59,26 @@ export async function writeOutput(option: Output, file: string, text: string): P
 export async function tryFile(option: Output, file: string): Promise<void> {
   await refuseOther(option, file);
   await writeFor(option, async () => {
-    const wasThere = existsSync(file);
+    if (!existsSync(file) && (await isNew(file))) return;
     // Without O_NONBLOCK, this would wait until somebody reads a FIFO.
-    const { O_APPEND, O_CREAT, O_NONBLOCK, O_WRONLY } = constants;
-    const fd = openSync(file, O_APPEND | O_CREAT | O_NONBLOCK | O_WRONLY);
+    const fd = openSync(file, constants.O_APPEND | constants.O_NONBLOCK | constants.O_WRONLY);
     // If a FIFO is closed, its reader believes that the output has ended.
-    if (fstatSync(fd).isFIFO()) return;
-    closeSync(fd);
-    if (!wasThere) await whenFree(() => rm(file));
+    if (!fstatSync(fd).isFIFO()) closeSync(fd);
   });
+}
+
+/** Makes the file and removes it again, unless it exists. A link stays, wherever it leads. */
+async function isNew(file: string): Promise<boolean> {
+  try {
+    closeSync(openSync(file, 'wx'));
+  } catch (error) {
+    if (codeOf(error) !== 'EEXIST') throw error;
+    // A loop of links fails here.
+    if (statSync(file, { throwIfNoEntry: false }) !== undefined) return false;
+    return await isNew(resolve(realpathSync(dirname(file)), readlinkSync(file)));
+  }
+  await whenFree(() => rm(file));
+  return true;
 }
 
 /** Rejects with `RAFT_INVALID_OPTION` if there is a file that this option may not replace. */

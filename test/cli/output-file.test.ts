@@ -1,0 +1,19 @@
+/** The trial of an output file removes only what it has made itself. */
+import { readdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { tryFile } from '../../src/cli/output-file.js';
+import { directoryOf } from '../directory.js';
+
+test('a trial leaves no new file, and keeps a link to a file that is not there yet', async (t) => {
+  const directory = directoryOf(t);
+  symlinkSync('today.html', join(directory, 'latest.html'));
+  symlinkSync('missing/today.html', join(directory, 'broken.html'));
+
+  await tryFile('--html', join(directory, 'new.html'));
+  await tryFile('--html', join(directory, 'latest.html'));
+  const broken = tryFile('--html', join(directory, 'broken.html'));
+
+  await t.throwsAsync(broken, { code: 'RAFT_INVALID_OPTION' });
+  t.deepEqual(readdirSync(directory).sort(), ['broken.html', 'latest.html']);
+});
