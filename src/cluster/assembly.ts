@@ -223,14 +223,10 @@ export class Assembly implements AsyncDisposable {
     const { nodes } = this.members;
     const { dataDir, recordTo, restoreFrom } = this.options;
     if (dataDir !== undefined) this.#prepareDisk(dataDir);
-    if (restoreFrom !== undefined) {
-      await restoreCluster(
-        this.options,
-        nodes.flatMap(({ memory }) => memory ?? []),
-      );
-    }
+    const memories = nodes.flatMap(({ memory }) => memory ?? []);
+    const lastIndex = restoreFrom === undefined ? 0 : await restoreCluster(this.options, memories);
     if (recordTo !== undefined) await prepareInputLogs(recordTo, 'recordTo');
-    await this.#data?.open();
+    await this.#data?.open(lastIndex);
     await this.#gateway?.sweep();
     const inheritance = await inheritanceOf(this.options);
     const worker = threadOf(this.options);
@@ -279,7 +275,7 @@ export class Assembly implements AsyncDisposable {
   /** The start has failed. Closing takes back what it has written to the disk. */
   refuse(error: unknown): void {
     this.#isRefused = true;
-    this.#data?.refuse(error);
+    this.#data?.refuse(error, { hadPeers: this.#gateway?.isNeededAtOnce === true });
   }
 
   #prepareDisk(dataDir: Readonly<Record<string, string>>): void {

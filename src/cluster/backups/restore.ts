@@ -38,12 +38,13 @@ import type { ResolvedOptions } from '../options.js';
 
 /**
  * Puts the state of `restoreFrom` where the nodes will find it: into their directories, or into
- * their memory. It checks the whole file before it makes anything.
+ * their memory. It checks the whole file before it makes anything. Resolves to the last index of
+ * their logs.
  */
 export async function restoreCluster(
   { restoreFrom = '', ...options }: ResolvedOptions,
   memories: readonly MemoryStorageBuffers[],
-): Promise<void> {
+): Promise<number> {
   const { dataDir, newClusterId, machines, statedCodec } = options;
   const storeBytesMax = unconstrainedStoreBytes(options);
   using backup = await openBackup(restoreFrom);
@@ -60,6 +61,7 @@ export async function restoreCluster(
   const state = { ...backup, description: { ...backup.description, codec: statedCodec } };
   if (dataDir) await foundFrom(state, { clusterId: newClusterId, directories: dataDir });
   else await inSteps(() => fillStorages(backup, memories.map(openMemoryStorage)));
+  return backup.next.index;
 }
 
 /**

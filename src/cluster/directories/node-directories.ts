@@ -97,6 +97,7 @@ export class NodeDirectories {
   #codec: StoredCodec | undefined;
   #footprint: Footprint | undefined;
   #isRefused = false;
+  #hadPeers = false;
 
   constructor(options: NodeDirectoryOptions) {
     this.#options = options;
@@ -135,19 +136,21 @@ export class NodeDirectories {
   }
 
   /** The cluster does not start, because of this error. `close` takes back what was written. */
-  refuse(error: unknown): void {
+  refuse(error: unknown, { hadPeers }: { readonly hadPeers: boolean }): void {
+    this.#hadPeers = hadPeers;
     // The holder of the lock may be founding a cluster in these directories.
     this.#isRefused = !isRaftError(error, 'RAFT_STORAGE_LOCKED');
   }
 
   /**
-   * Locks all directories, and founds the cluster if there is none.
+   * Locks all directories, and founds the cluster if there is none. `restoredIndex` is the end of
+   * the log that this start has made of a backup.
    *
    * Rejects with `RAFT_STORAGE_NEWER` if a later release wrote a file, with `RAFT_STORAGE_LOCKED`
    * if another process uses a directory, with `RAFT_INVALID_OPTION` if the cluster has other nodes
    * or another codec, and with the first refusal if no majority of the nodes can be served.
    */
-  async open(): Promise<void> {
+  async open(restoredIndex: number = 0): Promise<void> {
     // A lock is a change, too.
     refuseNewerFiles(readOnlyFileSystem, Object.values(this.directories));
     const survey = surveyAt(readOnlyFileSystem, this.#layout, this.directories);
@@ -161,6 +164,7 @@ export class NodeDirectories {
       const failure = this.#failures.get(nodeId);
       if (isRaftError(failure, 'RAFT_STORAGE_LOCKED')) throw failure;
     }
+    this.#footprint?.noteLocked(restoredIndex);
     await inSteps((fs) => this.admitAll(fs));
     await sweepFormerNodes(survey, this.#places);
   }
@@ -279,6 +283,7 @@ export class NodeDirectories {
     await this.#removal.close();
     const footprint = this.#isRefused ? this.#footprint : undefined;
     if (this.#locks.size === this.#names.length) {
+      if (this.#hadPeers) footprint?.keepIfUsed();
       footprint?.removeFiles(this.#options.isRestored ? 'restoring' : 'founding');
       footprint?.restoreIdentities();
     }

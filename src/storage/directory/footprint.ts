@@ -2,7 +2,7 @@
  * What the start of a cluster adds to the disk, so that a start that is refused can take it back.
  *
  * Only the nodes can tell whether their machines load and fit. By then a new cluster is founded, or
- * restored from a backup. Nobody has used that cluster yet, so its files can go.
+ * restored from a backup. Its files can go, unless another process may have written to it.
  */
 
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
@@ -10,6 +10,7 @@ import { dirname, join } from 'node:path';
 import { orNothing } from '../../errors.js';
 import type { Identity } from '../descriptions.js';
 import { nodeFileSystem } from '../file-system/file-system.js';
+import { readContents } from '../node-contents.js';
 import { identityPath, readIdentity, writeIdentity } from './identity.js';
 
 const nodeFile = /\.(?:wal|snapshot|snapshot-part)$/;
@@ -19,9 +20,11 @@ export class Footprint {
   readonly #clusterId: string;
   /** Directories that did not exist, each before its parent. */
   readonly #missing: readonly string[];
-  /** Whether no directory had a file of a node. */
-  readonly #wasEmpty: boolean;
-  readonly #identities: readonly (Identity | undefined)[];
+  /** Whether no directory had a file of a node, and no other process has used them since. */
+  #isOwn: boolean;
+  #identities: readonly (Identity | undefined)[] = [];
+  /** Where the logs of the new cluster end until it has a leader. */
+  #lastIndex = 0;
 
   /** Looks at the disk before the start. `clusterId` is the id that a new cluster gets. */
   constructor(directories: readonly string[], clusterId: string) {
@@ -29,10 +32,29 @@ export class Footprint {
     this.#clusterId = clusterId;
     const missing = new Set(directories.flatMap(missingAbove));
     this.#missing = [...missing].sort((one, other) => other.length - one.length);
-    this.#identities = directories.map(identityOf);
-    this.#wasEmpty = directories.every((directory) => {
+    this.#isOwn = directories.every((directory) => {
       const isEmpty = (): boolean => filesIn(directory).length === 0;
       return !existsSync(identityPath(directory)) && orNothing(isEmpty) === true;
+    });
+  }
+
+  /**
+   * The start has got the locks. Until then, another process may have run here. `lastIndex` is that
+   * of the log which this start has restored, or 0.
+   */
+  noteLocked(lastIndex: number): void {
+    this.#identities = this.#directories.map(identityOf);
+    this.#lastIndex = lastIndex;
+    this.keepIfUsed();
+  }
+
+  /** If a log has grown, `removeFiles` does nothing. The caller holds the locks, and no node runs. */
+  keepIfUsed(): void {
+    this.#isOwn &&= this.#directories.every((directory) => {
+      const identity = identityOf(directory);
+      const contents =
+        identity && orNothing(() => readContents(nodeFileSystem, directory, identity));
+      return (contents?.last.index ?? 0) <= this.#lastIndex;
     });
   }
 
@@ -41,7 +63,7 @@ export class Footprint {
    * node runs. `state` is what the identities said before the cluster counted as founded.
    */
   removeFiles(state: 'founding' | 'restoring'): void {
-    if (!this.#wasEmpty) return;
+    if (!this.#isOwn) return;
     orNothing(() => {
       const nodes = this.#directories.flatMap((directory) => {
         const identity = readIdentity(nodeFileSystem, directory);

@@ -3,7 +3,11 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
-import { type ClusterOptions, createCluster } from '../../../src/index.js';
+import { Assembly } from '../../../src/cluster/assembly.js';
+import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
+import { type ClusterOptions, createCluster, openStore } from '../../../src/index.js';
+import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.js';
+import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
 import { balsaHere } from '../../cli/in-process.js';
 import { directoryOf } from '../../directory.js';
 import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.js';
@@ -94,6 +98,70 @@ test.serial('a new or restored cluster whose modules do not fit is taken back', 
   await isRefused(t, folder, { worker: missing, threads: 3 }, 'RAFT_WORKER_FAILED');
   await isRefused(t, folder, { restoreFrom, stateMachine }, 'RAFT_WRONG_MACHINE');
 });
+
+/** Lets the next call of a method run `instead`, which gets the original call. */
+function replaceOnce(t: ExecutionContext, owner, name: string, instead): void {
+  const original = owner[name];
+  const restore = (): void => {
+    owner[name] = original;
+  };
+  t.teardown(restore);
+  owner[name] = function (...given) {
+    restore();
+    return instead(() => original.apply(this, given));
+  };
+}
+
+test.serial('a new store whose start fails keeps what a peer has written meanwhile', async (t) => {
+  const options = { dataDir: directoryOf(t), shared: true, size: 1, threads: 0 };
+  replaceOnce(t, Assembly.prototype, 'start', async (start) => {
+    await start();
+    await using peer = await openStore(options);
+    await peer.set('a', 1);
+    throw new Error('a late failure');
+  });
+
+  await t.throwsAsync(openStore(options), { message: 'a late failure' });
+
+  await using store = await openStore(options);
+  t.is(await store.get('a'), 1);
+});
+
+test.serial('a restored cluster that another process has used is not taken back', async (t) => {
+  const restoreFrom = join(await closedCluster(t), 'export.balsa');
+  const options = { dataDir: directoryOf(t), threads: 0 };
+  replaceOnce(t, NodeDirectories.prototype, 'open', async (open) => {
+    {
+      await using other = await createCluster(options);
+      await other.set('b', 2);
+    }
+    await open();
+    throw new Error('a late failure');
+  });
+
+  await t.throwsAsync(createCluster({ ...options, restoreFrom }), { message: 'a late failure' });
+
+  await using cluster = await createCluster(options);
+  t.deepEqual(await cluster.getMany(['a', 'b']), [1, 2]);
+});
+
+test.serial(
+  'a refused start keeps a machine that was recorded before it had the locks',
+  async (t) => {
+    const dataDir = join(await closedCluster(t), 'data');
+    const directory = join(dataDir, 'n1');
+    replaceOnce(t, NodeDirectories.prototype, 'open', async (open) => {
+      const identity = readIdentity(nodeFileSystem, directory);
+      writeIdentity(nodeFileSystem, directory, { ...identity, machines: { '': 'theirs' } });
+      await open();
+      throw new Error('a late failure');
+    });
+
+    await t.throwsAsync(createCluster({ dataDir, threads: 0 }), { message: 'a late failure' });
+
+    t.like(readIdentity(nodeFileSystem, directory), { machines: { '': 'theirs' } });
+  },
+);
 
 test.serial('a machine that cannot restore the state does not claim the directory', async (t) => {
   const own = { stateMachine: machineWith(t, ''), threads: 0 };
