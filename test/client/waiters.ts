@@ -1,10 +1,10 @@
 /** Random steps with one lock and one watched key, for any engine, and what must hold after them. */
-import { pick, type Rounds } from '../lab/test/rounds.js';
+import { pick as pickBySeed, type Rounds } from '../lab/test/rounds.js';
 
 const ignore = () => {};
 
-/** `run` calls its work with the store of a client. */
-export function waitersOf(store, run): Omit<Rounds, 'count'> {
+/** `run` calls its work with the store of a client. Outside of `simulate`, give a seeded `pick`. */
+export function waitersOf(store, run, pick = pickBySeed): Omit<Rounds, 'count'> {
   /** The calls of `lock` that wait or hold, and the watches that are open. */
   const [callers, watchers] = [new Set(), new Set()];
   const on = (name, work) => void run(name, work).catch(ignore);
