@@ -19,6 +19,7 @@ test.serial(
       (at) => cluster.delete({ prefix: 'p/' }, { once: `range ${at}` }),
       () => cluster.increment('k', 1, { lock }),
       () => cluster.cas('k', 1, 2, { ttlMs }),
+      () => cluster.set('missing', 1, { ifPresent: true }),
       () => cluster.atomic().set('kept', 1, { keepTtl: true }).commit(),
       (at) => (at % 2 === 0 ? cluster.expire('plain', ttlMs) : cluster.set('plain', at)),
       (at) => cluster.expire(`one of ${at % 16}`, ttlMs),

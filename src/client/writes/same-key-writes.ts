@@ -1,7 +1,7 @@
 /**
  * Lets a burst of writes to one key count as one call against `outstandingMax`, if it begins with
- * `once`, `lock`, `keepTtl`, `expire`, `persist`, or a `cas` with a TTL. Programs of release 0.3.0
- * rely on that: it sent such writes one after the other. Here they still travel together.
+ * `once`, `lock`, `keepTtl`, `ifPresent`, `expire`, `persist`, or a `cas` with a TTL. Programs of
+ * release 0.3.0 rely on that: it sent such writes one after the other. Here they travel together.
  */
 import { hasExpiry } from '../../api/call-options.js';
 import { overloaded } from '../../api/client-limits.js';
@@ -60,6 +60,7 @@ function beginsBurst({ method, operations, call, use }: CalledWrite): boolean {
   return operations.some(
     (one) =>
       one.kind === 'expire' ||
+      one.kind === 'present' ||
       (one.kind === 'set' && (method === 'cas' ? hasExpiry(one) : one.keepTtl)),
   );
 }
