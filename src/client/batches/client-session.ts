@@ -34,6 +34,8 @@ interface NumberedBatch<Batch> {
 /** The nodes keep answers until a later batch confirms them. So many are not left to wait for one. */
 const unconfirmedBytesMax = 2 ** 16;
 
+const none: readonly never[] = [];
+
 export class ClientSession<Batch extends NumberedBatch<Batch>> {
   /** Empty, unless a program wants to continue the session after a restart. */
   readonly name: string;
@@ -50,6 +52,8 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   #window: number;
   /** Batches were deferred. They get new numbers when no batch with an old one is open. */
   #isDeferred = false;
+  /** No batch with an old number is open, and `takeDoubts` has given out the others. */
+  #hasAsked = false;
   #unconfirmedBytes = 0;
 
   constructor(serialWindowMax: number, name = '') {
@@ -73,8 +77,10 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     if (this.#isDeferred && !this.#resume()) return false;
     for (;;) {
       const underWay = this.#next - this.lowestSerial;
-      if (underWay === 0 || underWay + commands <= this.#window) return true;
-      if (this.#numbered.peek()?.delivery.isInDoubt !== true) return false;
+      const isInDoubt = this.#numbered.peek()?.delivery.isInDoubt === true;
+      const window = isInDoubt ? this.#serialWindowMax : this.#window;
+      if (underWay === 0 || underWay + commands <= window) return true;
+      if (!isInDoubt) return false;
       // New calls matter more than the answer that `settle()` might ask for.
       this.#numbered.shift();
     }
@@ -86,12 +92,24 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     this.#window = 0;
   }
 
-  /** Gives up all numbers, also those that `settle()` might ask about. False while one is open. */
+  /**
+   * The end of a deferral confirms all answers, also those that `settle()` might ask for. So it
+   * waits until the batches that this returns are no longer in doubt. Each is given out once.
+   */
+  takeDoubts(): readonly Batch[] {
+    if (!this.#isDeferred || this.#hasAsked || this.lastOpen()) return none;
+    this.#hasAsked = true;
+    const doubts = this.#numbered.takeAll().filter(({ delivery }) => delivery.isInDoubt);
+    for (const batch of doubts) this.#numbered.push(batch);
+    return doubts;
+  }
+
+  /** False while an old number is still needed. */
   #resume(): boolean {
-    if (this.lastOpen()) return false;
-    this.#numbered.takeAll();
+    if (!this.#hasAsked || this.#numbered.peek()) return false;
     this.#last = undefined;
     this.#isDeferred = false;
+    this.#hasAsked = false;
     return true;
   }
 

@@ -56,7 +56,7 @@ import { BatchPool } from './batch-pool.js';
 import { refusalByHost } from './old-host.js';
 import { isSilent } from './patience.js';
 import { Sender, type SenderReport } from './sender.js';
-import { type ClaimSender, settleCall } from './settlement.js';
+import { type ClaimSender, settleAhead, settleCall } from './settlement.js';
 
 const passMs = 5;
 /** The same while a shared store has no host. */
@@ -227,6 +227,7 @@ export class Requests {
     if (reports.length === 0) return;
     for (const report of reports) {
       if (report.kind === 'registering') this.#unsettled.add(report.batch);
+      else if (report.kind === 'in-doubt') settleAhead(this.#claims, report.batch);
       else this.#fail(report.batch, report.reason);
     }
   }

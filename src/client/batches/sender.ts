@@ -45,6 +45,8 @@ export interface SenderParts {
 export type SenderReport =
   /** The sender has made a batch that opens a session. It has a deadline like any other. */
   | { readonly kind: 'registering'; readonly batch: Batch }
+  /** The outcome of this failed batch is unknown, and the nodes are about to forget it. */
+  | { readonly kind: 'in-doubt'; readonly batch: Batch }
   /** The batch can never be sent, and has left its outbox. */
   | { readonly kind: 'undeliverable'; readonly batch: Batch; readonly reason: unknown };
 
@@ -103,7 +105,8 @@ export class Sender {
     const { route } = batch.options;
     this.#sequence += 1;
     deliveryOf(batch).sequence = this.#sequence;
-    batch.outbox.fresh.push(batch);
+    // A claim has its serial numbers, so it need not wait behind batches that lack theirs.
+    batch.outbox[batch.delivery.session ? 'repeats' : 'fresh'].push(batch);
     this.#routes.add(route);
     this.#pump(route, batch.outbox);
     return this.#takeReports();
@@ -330,6 +333,7 @@ export class Sender {
       if (session.registration === undefined) this.#register(route, batch, nowMs);
       return false;
     }
+    for (const one of session.takeDoubts()) this.#reports.push({ kind: 'in-doubt', batch: one });
     if (route.expired?.lastOpen() || !session.admits(batch.commands)) return false;
     const delivery = deliveryOf(batch);
     if (batch.movedBytesMax > delivery.movedBytesMax && !this.#mayDefer(session)) {

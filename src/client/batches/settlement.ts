@@ -71,6 +71,11 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
   return { done: isDone, revision: isDone ? answer?.revision : undefined };
 }
 
+/** Asks about a batch while the nodes still know it. A later `settleCall` gets that answer. */
+export function settleAhead(sender: ClaimSender, batch: Batch): void {
+  settleCall(sender, batch, 0).catch(() => sender.dropAnswer(batch));
+}
+
 function firstCommandOf({ commits }: Batch, call: number): number {
   let first = 0;
   for (let at = 0; at < call; at += 1) first += commits?.[at]?.commands ?? 1;

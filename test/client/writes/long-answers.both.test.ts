@@ -117,6 +117,46 @@ soak('so it is if many clients together pass what the nodes keep', async (t) => 
   }
 });
 
+test('settle() learns the outcome of a write, also before and after deferrals', async (t) => {
+  const options = usualOptions;
+  const world = new SimulatedCluster({ seed: 1, nodes, clients: 0, clientsMax: 1, options });
+  const own = { isMain: false, isNamed: true, limits: { retry: true } };
+  const client = world.addClient('one', (self) => new SimClient(world, self, own));
+  const store = new EmbeddedClient(client.store);
+  const run = async (call: () => Promise<unknown>, ms = 300) => {
+    let result: unknown = 'no result';
+    const keep = (one: unknown) => {
+      result = one;
+    };
+    client.do(() => call().then(keep, keep));
+    await world.settle();
+    await world.runUntil(world.time.nowMs() + ms);
+    return result;
+  };
+  const timeOut = async (between) => {
+    const link = world.link({ between, lossRate: 1 });
+    const error = await run(() => store.increment('n', 1, { timeoutMs: 100 }));
+    link.release();
+    return error;
+  };
+  const many = (length: number, call) =>
+    run(() => Promise.all(Array.from({ length }, call)), 1_500);
+  for (const node of world.nodes) node.start();
+  await run(() => store.set('long', value), 3_000);
+
+  const errors = [await timeOut({ from: 'nodes', to: 'one' })];
+  errors.push(await timeOut({ from: 'one', to: 'nodes' }));
+  await many(18, () => store.cas('long', 0, 1));
+  t.is(await run(() => store.increment('n'), 1_500), 2);
+  errors.push(await timeOut({ from: 'nodes', to: 'one' }));
+  await many(50, () => store.increment('other'));
+
+  const settled = await run(() => Promise.all(errors.map((error) => error.settle())), 1_500);
+  store.stop();
+  world.discard();
+  t.like(settled, [{ done: true }, { done: false }, { done: true }]);
+});
+
 for (const [what, hostFormat, once] of [
   ['with serial numbers', 6, (at) => ({ once: { session: `name ${at % 40}`, serial: at + 1 } })],
   ['to a host of 0.4.0', 5, () => ({})],
