@@ -25,8 +25,10 @@ export const answerLimits = {
   allBytes: (64 << 20) as number,
   /** Of those that may lose answers, while all are crowded. The others free theirs by themselves. */
   keptBytes: (48 << 20) as number,
-  /** Of one session while they are crowded, with what its next answer may take. One move fits. */
-  crowdedBytes: (2 * moveBytesMax) as number,
+  /** Up to this, crowded sessions may fill their `sessionBytes`. So a few dead ones stop nobody. */
+  reserveEndBytes: (128 << 20) as number,
+  /** Of one session above that, with what its next answer may take. One move fits. */
+  leastBytes: (2 * moveBytesMax) as number,
   /** A session with no more than this never loses an answer. `sessionsMax` bounds all of those. */
   uncountedBytes: 1_024,
   /** A client that has been silent for longer is probably gone. */
@@ -50,17 +52,16 @@ export function mayLoseAnswers({ name, byteLength }: Session, silentMs: number):
 export function mustDefer(
   session: Session,
   batch: BatchReader,
-  {
-    contents,
-    sessions,
-  }: { readonly contents: Contents; readonly sessions: { isCrowded: boolean } },
+  { contents, sessions }: { readonly contents: Contents; readonly sessions: { allBytes: number } },
 ): boolean {
   const isOver = session.isDeferred || session.byteLength > answerLimits.sessionBytes;
-  if (!isOver && !sessions.isCrowded) return false;
+  if (!isOver && sessions.allBytes <= answerLimits.allBytes) return false;
   const mayDefer = batch.nextCommand() && batch.has(commandFlag.mayDefer);
   batch.rewind();
   if (!mayDefer) return false;
-  return isOver || session.byteLength + valueBytesFor(batch, contents) > answerLimits.crowdedBytes;
+  const { sessionBytes, reserveEndBytes, leastBytes } = answerLimits;
+  const bytesMax = sessions.allBytes > reserveEndBytes ? leastBytes : sessionBytes;
+  return isOver || session.byteLength + valueBytesFor(batch, contents) > bytesMax;
 }
 
 /** About what the values in the answer take if all its conditions fail, and all its moves are full. */

@@ -83,8 +83,8 @@ class Group {
     this.#count(session, 1);
   }
 
-  get isCrowded(): boolean {
-    return this.#countedBytes > answerLimits.allBytes;
+  get countedBytes(): number {
+    return this.#countedBytes;
   }
 
   /** Drops the oldest answers of the sessions that may lose some, until these have `keptBytes`. */
@@ -161,9 +161,9 @@ export class SessionTable {
     return this.#defers;
   }
 
-  /** Whether the sessions without a name keep more answers than they should. */
-  get isCrowded(): boolean {
-    return this.#unnamed.isCrowded;
+  /** Of the answers that the sessions without a name keep. */
+  get allBytes(): number {
+    return this.#unnamed.countedBytes;
   }
 
   /** The log has new limits. A lower one may evict many sessions, so this work may pause. */
@@ -228,7 +228,7 @@ export class SessionTable {
       const session = group.sessions.get(clientId);
       if (session === undefined) continue;
       group.open(session, batch, this.#limits.serialWindowMax);
-      if (this.#defers && group.isCrowded) {
+      if (this.#defers && group.countedBytes > answerLimits.allBytes) {
         group.dropAnswers((one) => mayLoseAnswers(one, one === session ? 0 : nowMs - one.usedAtMs));
       }
       return group.use(session, nowMs);

@@ -86,19 +86,31 @@ test('above 64 MiB in all, only long answers wait, and only a silent client lose
   nodes.send(7, 1, adding);
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
 
-  t.is(nodes.send(6, 1, failing(2)), 'deferred');
+  t.is(nodes.send(6, 1, failing(9)), 'deferred');
   t.is(nodes.send(8, 1, [...adding, ...failing(1), set('long 2', 1)]), 'ok');
   nodes.nowMs = 60_000;
-  t.is(nodes.send(6, 3, failing(2), { lowestSerial: 3 }), 'deferred');
+  t.is(nodes.send(6, 10, failing(9), { lowestSerial: 10 }), 'deferred');
   t.is(nodes.send(1, 1, failing(26)), 'mismatch');
   nodes.nowMs = 60_001;
-  t.is(nodes.send(6, 5, failing(2), { lowestSerial: 5 }), 'mismatch');
+  t.is(nodes.send(6, 19, failing(9), { lowestSerial: 19 }), 'mismatch');
 
   t.is(nodes.send(2, 1, failing(26)), 'answered-long-ago');
   t.is(nodes.send(2, 27, adding, { lowestSerial: 27 }), 'ok', 'its session lives on');
   for (const clientId of [1, 4, 5]) t.is(nodes.send(clientId, 1, failing(26)), 'mismatch');
   t.is(nodes.send(7, 1, adding), 'ok');
   t.is(nodes.machine.entries().get('sum'), 3);
+});
+
+test('clients that die in a burst leave room for the answers of others, up to 128 MiB', (t) => {
+  const nodes = new Nodes(Array(23).fill(''));
+  for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
+
+  for (let clientId = 6; clientId <= 21; clientId += 1) {
+    t.is(nodes.send(clientId, 1, failing(8)), 'mismatch');
+  }
+
+  t.is(nodes.send(22, 1, failing(2)), 'deferred');
+  t.is(nodes.send(23, 1, failing(1)), 'mismatch');
 });
 
 test('a silent client keeps its answers if those of the others make up the 64 MiB', (t) => {
@@ -117,7 +129,7 @@ test('an empty batch confirms answers, and so makes room for other clients', (t)
 
   nodes.send(1, 27, [], { lowestSerial: 27 });
 
-  t.is(nodes.send(6, 1, failing(2)), 'mismatch');
+  t.is(nodes.send(6, 1, failing(9)), 'mismatch');
 });
 
 for (const name of ['', 'import']) {
