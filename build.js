@@ -11,7 +11,7 @@
  * The thread of a node and a page must work without any other file. So they contain the packages
  * that they use, and their licences. All other code imports the dependencies in package.json.
  */
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, relative } from 'node:path';
 import { build } from 'esbuild';
 import { writeDeclarations } from './build/declarations.js';
@@ -269,7 +269,7 @@ function removeBytecode() {
 rmSync('lib', { recursive: true, force: true });
 removeBytecode();
 await Promise.all([buildNode('dist'), buildGateway('dist'), buildEmbedded().then(buildLibrary)]);
-copyFileSync('build/grpc-by-name.cjs', 'lib/src/grpc-by-name.cjs');
+cpSync('build/grpc', 'lib/src/grpc', { recursive: true });
 writeDeclarations({ ...clusterEntries, ...smallEntries, ...adapters });
 copyExamples();
 writeFileSync('lib/THIRD-PARTY-NOTICES.txt', noticeFile([...bundled].sort()));

@@ -63,7 +63,7 @@ test('each ES module and thread names its map, which names files of the reposito
   for (const script of scripts) {
     const text = readFileSync(join(lib, script), 'utf8');
     const named = Array.from(text.matchAll(/\/\/# sourceMappingURL=(.*)/g), ([, name]) => name);
-    if (/^src\/.*\.cjs$/.test(script)) {
+    if (/^src\/(?:.*\.cjs$|grpc\/)/.test(script)) {
       t.deepEqual([named, existsSync(join(lib, `${script}.map`))], [[], false], script);
       continue;
     }

@@ -6,6 +6,11 @@ import { chooseThread, needsThread } from '../transport/switching-channel.js';
 
 export type GrpcPackage = typeof Grpc;
 
+/** A module of `build/grpc/`. */
+interface Importer {
+  importByName(): Promise<GrpcPackage>;
+}
+
 /** Loads the package. Rejects with `RAFT_GRPC_MISSING` if it is not installed. */
 export async function loadGrpc(
   load: () => Promise<GrpcPackage> = importGrpc,
@@ -24,12 +29,20 @@ export async function loadGrpc(
   }
 }
 
+/**
+ * With `noExternals`, Nitro fails at an import that it cannot resolve, even within `try`. So the
+ * import goes through `#grpc` in package.json, whose conditions lead to:
+ *
+ * - the package, for Node.js, and for Nitro (`module`, `node`, and a mode), which bundles it;
+ * - `build/grpc/absent.js`, if Nitro finds no package, and tries again with `import` and `require`;
+ * - `build/grpc/by-name.js`, for other bundlers. The option `externals` of webpack needs the real
+ *   name, and Rollup's node-resolve up to 16.0.1 crashes at an alias of a missing package.
+ */
 async function importGrpc(): Promise<GrpcPackage> {
   const name = '@grpc/grpc-js';
-  // Bundlers accept a package that is not installed if it is imported within `try`. Nitro also
-  // needs the alias of package.json (`build/grpc-by-name.cjs`).
   try {
-    return await import('#grpc');
+    const found = (await import('#grpc')) as GrpcPackage | Importer;
+    return 'importByName' in found ? await found.importByName() : found;
   } catch (error) {
     // In Jest, files cannot use `import()`.
     if (String(Object(error).code).startsWith('ERR_VM_DYNAMIC_IMPORT')) {
