@@ -108,7 +108,10 @@ const commonJs = {
   format: 'cjs',
   define: { 'import.meta.url': 'fileUrl' },
   banner: {
-    js: "'use strict'; const fileUrl = require('node:url').pathToFileURL(__filename).href;",
+    // A bundler that makes an ES module of it leaves no `__filename`.
+    js:
+      "'use strict'; const fileUrl = typeof __filename === 'string' ? " +
+      "require('node:url').pathToFileURL(__filename).href : undefined;",
   },
 };
 

@@ -1,7 +1,7 @@
 /** Files that the program opens by name: threads and pages. */
 import { isNodeJs } from './runtime/engine.js';
 
-// A bundler that makes CommonJS leaves no URL here. Then there are no such files either.
+// A bundler that changes the kind of module may leave no URL here. Then the files are gone, too.
 const here: string = import.meta.url ?? 'file:///';
 
 /**

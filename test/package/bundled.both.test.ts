@@ -1,6 +1,8 @@
 /** A program that esbuild has bundled, as docs/guide/bundlers.md says. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { compileFunction } from 'node:vm';
 import { build } from 'esbuild';
 import { warnOfBuildOutput } from '../../src/cluster/directories/build-output.js';
 import { directoryOf } from '../directory.js';
@@ -85,6 +87,15 @@ test('the library has no code that Turbopack or Nitro would misread', (t) => {
     const text = readFileSync(join(folder, script), 'utf8');
     for (const pattern of misread) t.is(pattern.exec(text)?.[0], undefined, script);
   }
+});
+
+test('CommonJS loads without __filename, as it must in a bundle of Nitro', (t) => {
+  const path = join(root, 'lib/src/keyv.cjs');
+  const module = { exports: {} };
+
+  compileFunction(readFileSync(path, 'utf8'), ['module', 'require'])(module, createRequire(path));
+
+  t.true('KeyvStore' in module.exports);
 });
 
 test('a directory in the output of a framework is warned of, and no other one', (t) => {
