@@ -36,6 +36,9 @@ export interface Printed {
 /** The text of each file by its name. */
 export type ProjectFiles = Readonly<Record<string, string>>;
 
+/** Otherwise Next.js reports each build to its makers. */
+const quiet = { NEXT_TELEMETRY_DISABLED: '1' } as const;
+
 /** Runs a program. Its error has all that it printed, because compilers complain on stdout. */
 export async function run(cwd: string, program: string, ...words: string[]): Promise<Printed> {
   const isNpm = program === 'npm' || program === 'sh';
@@ -46,7 +49,12 @@ export async function run(cwd: string, program: string, ...words: string[]): Pro
   );
   // Jest and tsx leave caches in the temporary folder. That of a project goes with it.
   const own = basename(cwd) === 'my app' ? { TMPDIR: dirname(cwd) } : {};
-  const env = { ...Object.fromEntries(inherited), ...own, NODE_EXTRA_CA_CERTS: certificates };
+  const env = {
+    ...Object.fromEntries(inherited),
+    ...own,
+    ...quiet,
+    NODE_EXTRA_CA_CERTS: certificates,
+  };
   try {
     return await promisify(execFile)(program, words, { cwd, env, maxBuffer: 2 ** 26 });
   } catch (error) {
@@ -120,7 +128,14 @@ async function mirror(from: string, to: string): Promise<void> {
 }
 
 /** A folder of test/projects/: packages of others, with a lock file. */
-export type LockedProject = 'engines' | 'frameworks' | 'runners' | 'suites' | 'tools';
+export type LockedProject =
+  | 'engines'
+  | 'frameworks'
+  | 'next'
+  | 'nitro'
+  | 'runners'
+  | 'suites'
+  | 'tools';
 
 /** Gives a project the packages of a locked one. Only its first use needs the registry. */
 export async function addPackages(cwd: string, project: LockedProject): Promise<void> {

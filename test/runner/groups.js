@@ -39,6 +39,8 @@ const alone = [
   /^releases\/surface\./,
   // It would make its group the last one to end.
   /^package\./,
+  // Each builds whole applications, so CI can give it to another part.
+  /^package\/(?:next|nitro)\./,
 ];
 
 /**

@@ -8,10 +8,12 @@ import { posix } from 'node:path';
  */
 export const testedBy = [
   ['src/actor/', ['host/']],
+  ['src/adapters/unstorage/', ['package/nitro']],
   ['src/api/', ['store/', 'client/', 'cluster/calls/', 'etcd/', 'adapters/', 'lab/test/']],
   ['src/cli/', ['etcd/commands', 'etcd/migrate', 'releases/', 'package', 'docs.']],
   ['src/client/', ['store/', 'cluster/calls/', 'sharing/', 'lab/sim/', 'lab/test/', 'museum/']],
   ['src/cluster/', ['host/', 'sharing/', 'releases/', 'lab/sim/', 'museum/']],
+  ['src/etcd/connection/grpc', ['package/bundled', 'package/next', 'package/nitro']],
   ['src/format/', ['cli/bench/']],
   ['src/lab/live/', ['web/', 'cli/lab/']],
   ['src/lab/load/', ['cli/bench/']],

@@ -42,6 +42,18 @@ test('a file without a known place touches all tests, and a setting of the linte
   t.deepEqual(touched('biome.json'), []);
 });
 
+test('a change of the build touches the applications of Next.js and Nitro', (t) => {
+  const applications = ['package/next.soak.test.ts', 'package/nitro.soak.test.ts'];
+  const withThem = new Map([...texts, ...applications.map((path) => [path, ''])]);
+  const changes = ['build.js', 'build/embedded.js', 'package.json', 'src/built-file.ts'];
+
+  t.true(applications.every((path) => testPaths().includes(path)));
+  for (const path of [...changes, 'src/runtime/new-thread.ts', 'test/projects/next/package.json']) {
+    const found = touchedTests([path], withThem).filter((test) => test.startsWith('package/'));
+    t.deepEqual(found, applications, path);
+  }
+});
+
 test('the table of what a change touches names only folders that exist', (t) => {
   const tests = testPaths().map((path) => `${path}/`);
   const exists = (start) => {

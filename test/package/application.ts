@@ -1,0 +1,190 @@
+/** What the applications of Next.js and Nitro have in common: their use of balsa, and a server. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { directoryOf } from '../directory.js';
+import { etcdOfFile, isEtcdInstalled, quickEtcd, urlOf } from '../etcd/members.js';
+import { hangMs } from '../hang.js';
+import { until } from '../until.js';
+import { addPackages, installed, type ProjectFiles, root, run } from './project.js';
+
+const etcd = etcdOfFile(quickEtcd);
+
+/**
+ * A module that uses the entries which a server may need. `tour()` resolves to what each has read.
+ * It lacks express-session, because that package itself fails with Nitro's `noExternals`.
+ */
+const tour = `import { createCluster, openStore } from 'balsa';
+import { checkHistory, operationsOf } from 'balsa/chaos';
+import { dashboard } from 'balsa/dashboard';
+import { RateLimitStore } from 'balsa/express-rate-limit';
+import { FastifySessionStore } from 'balsa/fastify-session';
+import { KeyvStore } from 'balsa/keyv';
+import { BalsaLevel } from 'balsa/level';
+import { openQueue } from 'balsa/queue';
+import { balsaDriver } from 'balsa/unstorage';
+
+async function served(store, set = 'set', get = 'get') {
+  await store[set]('k', 'served');
+  return await store[get]('k');
+}
+
+async function once(opening) {
+  const store = await opening;
+  return await served(store).finally(() => store.close());
+}
+
+/** Bundlers remember a module that has failed, so the second call may differ from the first. */
+const onEtcd = () => once(openStore(process.env.ETCD_URL)).catch((error) => error.code);
+
+function session(store) {
+  return new Promise((resolve) => store.set('id', { cookie: {}, is: 'served' }, () =>
+    store.get('id', (error, found) => resolve(found?.is ?? error))));
+}
+
+async function job(store) {
+  const queue = openQueue(store, 'jobs');
+  await queue.schedule('yearly', '0 0 1 1 *');
+  await queue.add('served');
+  let worker;
+  const data = await new Promise((resolve) => (worker = queue.work((job) => resolve(job.data))));
+  await worker.close();
+  return data;
+}
+
+async function page() {
+  const cluster = await createCluster({ size: 1, threads: 0 });
+  const html = await (await fetch((await dashboard(cluster)).url, { cache: 'no-store' })).text();
+  await cluster.close();
+  return html.includes('uplot') && html.includes('<script>');
+}
+
+/** So long a history is checked on a thread. */
+async function verdict() {
+  const events = Array.from({ length: 40_002 }, (_, at) => ({
+    process: 0, op: 'increment', key: 'k', time: at,
+    ...(at % 2 ? { type: 'ok', value: (at + 1) / 2 } : { type: 'invoke', value: 1 }),
+  }));
+  return (await checkHistory(operationsOf(events), { timeoutMs: 200_000 })).verdict;
+}
+
+export async function tour() {
+  const patient = { requestTimeoutMs: 200_000 };
+  const store = await openStore({ dataDir: process.env.DATA_DIR, shared: true, ...patient });
+  const limiter = new RateLimitStore(store);
+  limiter.init({ windowMs: 60_000 });
+  return {
+    threads: await once(openStore(patient)),
+    noThreads: await once(openStore({ threads: 0, ...patient })),
+    shared: await served(store),
+    etcd: [await onEtcd(), await onEtcd()].join(),
+    queue: await job(store),
+    fastifySession: await session(new FastifySessionStore(store)),
+    keyv: await served(new KeyvStore(store)),
+    level: await served(new BalsaLevel(store), 'put'),
+    unstorage: await served(balsaDriver({ store }), 'setItem', 'getItem'),
+    hits: (await limiter.increment('client')).totalHits,
+    page: await page(),
+    verdict: await verdict(),
+    advice: await createCluster({ worker: 7 }).catch((error) => error.message.split(', ').at(-1)),
+  };
+}`;
+
+export interface Application {
+  readonly framework: 'next' | 'nitro';
+  /** Besides `tour.js`. */
+  readonly files: ProjectFiles;
+  readonly hasGrpc: boolean;
+}
+
+/** Resolves to the folder of the project. */
+export async function application(
+  t: ExecutionContext,
+  { framework, files, hasGrpc }: Application,
+): Promise<string> {
+  t.timeout(600_000);
+  const cwd = await installed(t, { 'tour.js': tour, ...files });
+  await addPackages(cwd, framework);
+  if (!hasGrpc) rmSync(join(cwd, 'node_modules/@grpc'), { recursive: true });
+  return cwd;
+}
+
+export interface Server {
+  readonly dataDir: string;
+  text(path: string): Promise<string>;
+}
+
+/** Starts `script` in a copy of the build output, after it has deleted the project. */
+export async function serve(
+  t: ExecutionContext,
+  { cwd, output, script }: Record<'cwd' | 'output' | 'script', string>,
+): Promise<Server> {
+  const [copy, dataDir] = [directoryOf(t), directoryOf(t)];
+  cpSync(join(cwd, output), copy, { recursive: true, verbatimSymlinks: true });
+  rmSync(cwd, { recursive: true });
+  const port = await freePort();
+  // Without etcd, the store loads gRPC, and then fails at the server itself.
+  const ETCD_URL = isEtcdInstalled ? urlOf(await etcd()) : `etcd://127.0.0.1:${port}`;
+  const address = { HOST: '127.0.0.1', HOSTNAME: '127.0.0.1', PORT: `${port}` };
+  const env = { ...process.env, ...address, DATA_DIR: dataDir, ETCD_URL };
+  const server = spawn(process.execPath, [script], { cwd: copy, env });
+  const closed = once(server, 'close');
+  let printed = '';
+  for (const stream of [server.stdout, server.stderr]) stream.on('data', (s) => (printed += s));
+  t.teardown(async () => {
+    server.kill('SIGKILL');
+    await closed;
+  });
+  await until(() => server.exitCode !== null || /Ready|Listening/.test(printed));
+  t.is(server.exitCode, null, printed);
+  return {
+    dataDir,
+    async text(path) {
+      const signal = AbortSignal.timeout(hangMs);
+      const answer = await fetch(`http://127.0.0.1:${port}${path}`, { signal });
+      const text = await answer.text();
+      if (!answer.ok) throw new Error(`${path} has the status ${answer.status}: ${printed}`);
+      return text;
+    },
+  };
+}
+
+async function freePort(): Promise<number> {
+  const probe = createServer().listen(0, '127.0.0.1');
+  await once(probe, 'listening');
+  const { port } = probe.address() as AddressInfo;
+  await once(probe.close(), 'close');
+  return port;
+}
+
+/** What another process reads in the shared store of the server. */
+export async function readBeside({ dataDir }: Server, key: string): Promise<string> {
+  const words = ['lib/src/cli/main.js', 'get', key, '--data-dir', dataDir];
+  return (await run(root, process.execPath, ...words)).stdout;
+}
+
+/** Asks the route `/tour`, which must answer with the result of `tour()`. */
+export async function checkTour(
+  t: ExecutionContext,
+  server: Server,
+  { hasGrpc }: Pick<Application, 'hasGrpc'>,
+): Promise<void> {
+  const { etcd, ...found } = JSON.parse(await server.text('/tour'));
+
+  const stores = ['threads', 'noThreads', 'shared', 'queue'];
+  const adapters = ['fastifySession', 'keyv', 'level', 'unstorage'];
+  t.deepEqual(found, {
+    ...Object.fromEntries([...stores, ...adapters].map((name) => [name, 'served'])),
+    hits: 1,
+    page: true,
+    verdict: 'linearizable',
+    advice: 'import.meta.url)',
+  });
+  if (!hasGrpc) t.is(etcd, 'RAFT_GRPC_MISSING,RAFT_GRPC_MISSING');
+  else if (isEtcdInstalled) t.is(etcd, 'served,served');
+  else t.notRegex(etcd, /RAFT_GRPC_MISSING/);
+  t.regex(await readBeside(server, 'k'), /served/);
+}

@@ -1,0 +1,48 @@
+/** Applications that Nitro, and Rollup below it, have bundled with balsa. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { application, checkTour, serve } from './application.js';
+import { apps, run } from './project.js';
+
+const files = {
+  'routes/tour.js': `import { tour } from '../tour.js';
+    export default defineEventHandler(tour);`,
+  'routes/item.js': `export default defineEventHandler(async () => {
+    await useStorage('data').setItem('colour', 'blue');
+    return await useStorage('data').getItem('colour');
+  });`,
+};
+
+for (const { title, settings, hasGrpc } of [
+  { title: 'noExternals, without gRPC', settings: { noExternals: true }, hasGrpc: false },
+  { title: 'externals.inline', settings: { externals: { inline: ['balsa'] } }, hasGrpc: true },
+]) {
+  test.serial(`Nitro serves with ${title}`, async (t) => {
+    const storage = { data: { driver: 'balsa/unstorage', dataDir: 'items' } };
+    const config = { compatibilityDate: '2025-01-01', sourceMap: false, storage, ...settings };
+    const all = { ...files, 'nitro.config.js': `export default ${JSON.stringify(config)};` };
+    const cwd = await application(t, { framework: 'nitro', files: all, hasGrpc });
+
+    await run(cwd, process.execPath, 'node_modules/nitropack/dist/cli/index.mjs', 'build');
+
+    t.false(existsSync(join(cwd, '.output/server/node_modules/balsa')));
+    const server = await serve(t, { cwd, output: '.output/server', script: 'index.mjs' });
+    await checkTour(t, server, { hasGrpc });
+    t.is(await server.text('/item'), 'blue');
+  });
+}
+
+test.serial(
+  'Rollup builds without gRPC, with a plugin that crashes at an alias of it',
+  async (t) => {
+    const config = `import { nodeResolve } from 'node-resolve-15';
+    export default { input: 'app.js', output: { dir: 'out' }, plugins: [nodeResolve()] };`;
+    const all = { ...apps, 'rollup.config.js': config };
+    const cwd = await application(t, { framework: 'nitro', files: all, hasGrpc: false });
+
+    await run(cwd, process.execPath, 'node_modules/rollup/dist/bin/rollup', '--config');
+
+    t.is((await run(cwd, process.execPath, 'out/app.js')).stdout, 'served served\n');
+  },
+);
