@@ -71,6 +71,22 @@ soakWithEtcd('a bundle that was built without gRPC uses it once it is installed'
   t.is((await run(cwd, process.execPath, ...words)).stdout, 'opened\n');
 });
 
+soak('an empty module in the place of gRPC counts as a missing package', async (t) => {
+  const program = `import { createServer } from 'node:net';
+    import { openStore } from 'balsa';
+    const server = createServer().listen(0, '127.0.0.1', async () => {
+      const url = 'etcd://127.0.0.1:' + server.address().port;
+      console.log(await openStore(url).catch((error) => error.code));
+      server.close();
+    });`;
+  const cwd = await unpacked(t, { 'app.js': program, 'empty.cjs': '' });
+  const options = { absWorkingDir: cwd, entryPoints: ['app.js'], outfile: 'out.js', bundle: true };
+  const alias = { '@grpc/grpc-js': './empty.cjs' };
+  await build({ ...options, alias, platform: 'node', format: 'esm', logLevel: 'error' });
+
+  t.is((await run(cwd, process.execPath, 'out.js')).stdout, 'RAFT_GRPC_MISSING\n');
+});
+
 test('the library has no code that Turbopack or Nitro would misread', (t) => {
   const folder = join(root, 'lib/src');
   const scripts = filesIn(folder).filter((path) => /^[^/]*\.c?js$/.test(path));

@@ -42,7 +42,10 @@ async function importGrpc(): Promise<GrpcPackage> {
   const name = '@grpc/grpc-js';
   try {
     const found = (await import('#grpc')) as GrpcPackage | Importer;
-    return 'importByName' in found ? await found.importByName() : found;
+    const grpc = 'importByName' in found ? await found.importByName() : found;
+    // With webpack, Next.js puts an empty module in the place of a missing optional package.
+    if (grpc.Client === undefined) throw new Error('the bundle does not contain it');
+    return grpc;
   } catch (error) {
     // In Jest, files cannot use `import()`.
     if (String(Object(error).code).startsWith('ERR_VM_DYNAMIC_IMPORT')) {
