@@ -19,6 +19,7 @@ import { expire, nextEndMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
 import { mustDefer } from './sessions/answer-limits.js';
 import type { Session } from './sessions/session.js';
+import { presentRules } from './settings.js';
 import type { State } from './state.js';
 import type { Work } from './work.js';
 
@@ -46,7 +47,7 @@ export class EntryApplier {
   parts = 0;
   readonly #state: State;
   readonly #publisher: Publisher;
-  readonly #replayFormat: number;
+  readonly #replayFormat: number | undefined;
   readonly #reader = new BatchReader();
   readonly #answer = new AnswerWriter();
   /** The newest entry that was applied since the start or the last `reset`. */
@@ -55,7 +56,7 @@ export class EntryApplier {
   #paused: OpenEntry | undefined;
 
   /** See `StoreParts.replayFormat`. */
-  constructor(state: State, publisher: Publisher, replayFormat: number) {
+  constructor(state: State, publisher: Publisher, replayFormat: number | undefined) {
     this.#state = state;
     this.#publisher = publisher;
     this.#replayFormat = replayFormat;
@@ -140,7 +141,7 @@ export class EntryApplier {
     const { time } = state;
     entry.stage = 'open';
     entry.commands += batch.count;
-    batch.format = Math.max(state.settings.rules ?? 0, this.#replayFormat);
+    batch.format = Math.max(state.settings.rules ?? 0, this.#replayFormat ?? 0) || presentRules;
     time.advance(batch.timeMs);
     const isFormat2Term = entry.term > state.term && time.run === undefined;
     state.term = entry.term;

@@ -39,7 +39,7 @@ import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
 import { SessionTable } from './sessions/session-table.js';
-import { presentRules, type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
+import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
 import { entriesInPiecesOf } from './snapshot/contents-snapshot.js';
 import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snapshot.js';
 import { snapshotOf, snapshotReaderOf } from './snapshot/state-snapshot.js';
@@ -78,7 +78,7 @@ export class StateMachine {
    * written before settings were logged (`settings.ts`).
    */
   constructor(initial?: Partial<StoreLimits>, parts: StoreParts = {}) {
-    const { memory, machines = new Map(), history = {}, replayFormat = presentRules } = parts;
+    const { memory, machines = new Map(), history = {}, replayFormat } = parts;
     const settings = storeLimitsOf(initial);
     const sessions = new SessionTable(settings);
     this.#initial = settings;
