@@ -5,6 +5,7 @@ import fc from 'fast-check';
 import { isRaftError } from '../../../src/errors.js';
 import { FrameReader, FrameWriter, headerBytes } from '../../../src/sharing/socket/frames.js';
 import { checkAgreement, protocolFor, readNotice } from '../../../src/sharing/socket/notices.js';
+import { dataFormat } from '../../../src/storage/format.js';
 
 const runs = { seed: 25, numRuns: 500 };
 const anyFrame = fc.record({
@@ -125,10 +126,12 @@ test('a notice is an object with a kind, and another version or cluster is refus
   t.notThrows(meet({ clusterId: undefined, settings: { nodes: ['n2', 'n1'] } }));
   t.throws(meet({ protocol: 2 }), { code: 'RAFT_WRONG_SERVER', message: /version 1 .* version 2/ });
   t.notThrows(meet({ newestProtocol: 2 }));
-  const spoken = [{}, { newestProtocol: 2 }, { newestProtocol: 3 }];
+  const spoken = [{}, { newestProtocol: 2 }, { newestProtocol: 3 }, { newestProtocol: 4 }];
   t.deepEqual(
     spoken.map((hello) => protocolFor({ protocol: 1, ...hello })),
-    [1, 2, 2],
+    [1, 2, 3, 3],
   );
+  const hosts = [{ protocol: 1 }, { protocol: 1, pid: 7 }, { protocol: 2, pid: 7 }];
+  t.deepEqual([...hosts, { protocol: protocolVersion }].map(formatOfHost), [3, 4, 5, dataFormat]);
   t.throws(meet({ clusterId: 'b' }), { code: 'RAFT_STORAGE_LOST' });
 });
