@@ -107,7 +107,7 @@ const faults = [
 
 sized('each write of a burst gets its result, in order, and so does a bystander', async (t) => {
   for (const seed of seedsOf('long answers', { quick: 1, full: 40 })) {
-    await check(t, seed, { clients: 1, calls: times(380, 600) });
+    await check(t, seed, { clients: 1, calls: times(80, 600) });
   }
 });
 

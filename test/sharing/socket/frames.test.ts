@@ -4,7 +4,13 @@ import test from 'ava';
 import fc from 'fast-check';
 import { isRaftError } from '../../../src/errors.js';
 import { FrameReader, FrameWriter, headerBytes } from '../../../src/sharing/socket/frames.js';
-import { checkAgreement, protocolFor, readNotice } from '../../../src/sharing/socket/notices.js';
+import {
+  checkAgreement,
+  formatOfHost,
+  protocolFor,
+  protocolVersion,
+  readNotice,
+} from '../../../src/sharing/socket/notices.js';
 import { dataFormat } from '../../../src/storage/format.js';
 
 const runs = { seed: 25, numRuns: 500 };
