@@ -24,6 +24,8 @@ export const failedSeeds = {
   'queue wake-ups': [],
   'wake-ups of locks and watches': [],
   'lease reads': [],
+  'long answers': [],
+  'long answers of many': [],
   'order of writes': [],
   'failing disks': [],
   'damaged directories': [700_141, 700_156, 2_149_400_027, 2_938_800_005, 2_938_800_010],
