@@ -35,7 +35,9 @@ async function checkFrozen(t: ExecutionContext, store, freeze: () => () => void)
   while ((await endingOf('logout', () => sessions.destroy('ann'))).error) await sleep(10);
 
   t.deepEqual(notTimedOut([...endings.flat(), logout]), []);
-  t.is(logout.error.details.outcome, 'rejected');
+  // The logout waits behind a save that may still happen. On etcd, the save may end at its lease.
+  const isHeldBack = endings[3].error.details.outcome === 'unknown';
+  t.is(logout.error.details.outcome, isHeldBack ? 'rejected' : 'unknown');
   t.false(await store.has('express-session/default/ann'));
   t.is((await openQueue(store, 'q').counts()).waiting, 0);
 }

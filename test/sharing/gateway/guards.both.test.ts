@@ -118,7 +118,10 @@ soak(
       return raw.notices.at(-1).error.code;
     };
 
-    t.is(await refusalOf(await greet(t, machine, { protocol: 3 })), 'RAFT_WRONG_SERVER');
+    t.is(
+      await refusalOf(await greet(t, machine, { protocol: protocolVersion + 1 })),
+      'RAFT_WRONG_SERVER',
+    );
     t.is(await refusalOf(await greet(t, machine, { owner: '../n1' })), 'RAFT_WRONG_SERVER');
     const raw = await greet(t, machine);
     raw.socket.write(Buffer.alloc(16, 0x7f));
@@ -133,7 +136,7 @@ soak('a client refuses a host that speaks another protocol', async (t) => {
   const answers = [
     (socket: Socket) => {
       const writer = new FrameWriter(socket, () => {});
-      addNotice(writer, { kind: 'welcome', protocol: 3 });
+      addNotice(writer, { kind: 'welcome', protocol: protocolVersion + 1 });
       writer.flush();
     },
     (socket: Socket) => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'),
