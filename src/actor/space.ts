@@ -214,7 +214,7 @@ export class Space {
   /**
    * @internal When this returns, no wait for the doorbell is open, and no thread is in the middle of
    * ending one: V8 runs one notify at a time. It notifies even if the bell says awake, because
-   * whoever has set that may not have notified yet.
+   * the thread that has set the bell may not have notified yet.
    */
   cancelWait(bell: ActorId): void {
     exchangeFenced(this.#doorbells, bell * doorbellStride, bellAwake);

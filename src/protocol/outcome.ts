@@ -47,7 +47,7 @@ export const outcome = {
   /** A move would make a key too long. Nothing changed. The answer to `op.move` has its length. */
   keyTooLong: 19,
   /**
-   * The only outcome of its batch, of which nothing is applied under these serial numbers. The
+   * The batch is not applied under these serial numbers, and has no other outcome. Its
    * session keeps too many answers (`store/sessions/answer-limits.ts`).
    */
   deferred: 20,

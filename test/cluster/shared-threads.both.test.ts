@@ -237,7 +237,7 @@ test.serial('a thread that gets the actor id of a removed node reaches the other
   await cluster.removeNode('n1');
   const ids = [];
 
-  // The id is free a moment after the removal, and each client takes the one that was freed last.
+  // The id is free a moment after the removal, and a new client takes the id that was freed last.
   while (!ids.includes(1)) {
     const workerData = { port: await cluster.port() };
     const thread = new Worker(new URL('fixtures/pinging-thread.js', import.meta.url), {

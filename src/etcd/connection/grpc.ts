@@ -49,7 +49,7 @@ async function importGrpc(): Promise<GrpcPackage> {
   } catch (error) {
     // In Jest, files cannot use `import()`.
     if (String(Object(error).code).startsWith('ERR_VM_DYNAMIC_IMPORT')) {
-      // What is required here belongs to the main context, and refuses callbacks of another one.
+      // A required module belongs to the main context, and refuses callbacks of other contexts.
       chooseThread();
       return process.getBuiltinModule('node:module').createRequire(builtFile('.'))(name);
     }

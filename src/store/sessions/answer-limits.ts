@@ -1,5 +1,5 @@
 /**
- * Bounds the answers that sessions keep for repeats, without losing one that a client waits for.
+ * Bounds the answers that sessions keep for repeats. A client that waits slows down instead.
  *
  * Nobody knows the length of an answer before its batch is applied. So a session may keep some MiB
  * that its client has not confirmed, and then its next batch is _deferred_: it is not applied, and

@@ -7,7 +7,7 @@
  * Everything here follows from the log alone, and time is what the leaders write there. So all
  * replicas know the same clients at the same index. A session that was not used for long is
  * forgotten, and so is the least recently used one when there are too many. Sessions with a name
- * have such limits for themselves. One that is evicted loses its answers, but leaves its highest
+ * have such limits for themselves. An evicted session loses its answers, but leaves its highest
  * number behind until its time is over (`evicted-names.ts`). So its repeats are refused, and not
  * done again. `answer-limits.ts` bounds the bytes of the answers.
  */
