@@ -1,8 +1,10 @@
 /** The bytes of the answers that sessions keep, under the present rules. */
 import test from 'ava';
-import { AnswerReader } from '../../../src/protocol/answer.js';
+import { AnswerReader, AnswerWriter } from '../../../src/protocol/answer.js';
+import { copyOf } from '../../../src/protocol/bytes.js';
 import { commandFlag, firstFlagsOffset } from '../../../src/protocol/command.js';
-import { outcomeName } from '../../../src/protocol/outcome.js';
+import { outcome, outcomeName } from '../../../src/protocol/outcome.js';
+import { Session } from '../../../src/store/sessions/session.js';
 import { presentRules } from '../../../src/store/settings.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { clock, payloadOf, set } from '../../protocol/batches.js';
@@ -146,3 +148,18 @@ for (const name of ['', 'import']) {
     t.is(nodes.machine.entries().get('sum'), 1);
   });
 }
+
+test('a session that loses its answers keeps its deferrals, so no later batch overtakes', (t) => {
+  const session = new Session({ clientId: 1, name: '', usedAtMs: 0 });
+  const writer = new AnswerWriter();
+  for (const [at, code] of [outcome.done, outcome.deferred].entries()) {
+    writer.begin();
+    writer.push(code);
+    session.keep(at + 1, copyOf(writer.finish(at + 7, 0)));
+  }
+  t.is(session.oldestIndex, 7);
+
+  session.forgetUpTo(9);
+
+  t.like(session, { floor: 2, isDeferred: true, oldestIndex: Infinity });
+});
