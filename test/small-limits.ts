@@ -1,0 +1,2 @@
+/** Tiny internal bounds, drawn from a seed. */
+export { drawLimits, type SmallValues } from '../src/lab/sim/swarm/draw-limits.js';
