@@ -1,2 +1,29 @@
 /** Tiny internal bounds, drawn from a seed. */
-export { drawLimits, type SmallValues } from '../src/lab/sim/swarm/draw-limits.js';
+import type { BalsaStore } from '../src/api/balsa-store.js';
+import { drawLimits, type SmallValues } from '../src/lab/sim/swarm/draw-limits.js';
+import type { Prng } from '../src/prng.js';
+import { type QueueLimits, queueLimits } from '../src/queue/limits.js';
+import { queueOf } from '../src/queue/open.js';
+import type { Queue, QueueOptions } from '../src/queue/types.js';
+
+export { drawLimits, type SmallValues };
+
+export const smallQueueLimits: SmallValues<QueueLimits> = {
+  commitBytesMax: [1, 1_000, 4_000],
+  // A commit keeps 8 for the counters, and a change of a job takes 3.
+  commitOperationsMax: [11, 14, 20],
+  waitingBytesMax: [10_000, 50_000],
+  pageJobs: [1, 2, 5],
+  firstPages: [1, 2],
+  turnsMax: [0, 1],
+};
+
+/** `openQueue` with the limits that `prng` draws. It forks `prng`, and draws nothing from it. */
+export function openSmallQueue<T>(
+  prng: Prng,
+  store: BalsaStore,
+  name: string,
+  options: QueueOptions = {},
+): Queue<T> {
+  return queueOf<T>(store, name, options, drawLimits(prng, queueLimits, smallQueueLimits));
+}

@@ -42,8 +42,6 @@ const jobBytes = 400;
 /** What a call that waits takes beside its jobs. */
 const callBytes = 1_000;
 
-const waitingBytesMax = 192 * 2 ** 20;
-
 export class Adder {
   readonly #ledger: Ledger;
   readonly #token = newToken();
@@ -80,7 +78,8 @@ export class Adder {
     }
     if (tx) return await this.#addWithin(tx, jobs, call.signal);
     call.signal?.throwIfAborted();
-    if (this.#waitingBytes > waitingBytesMax) throw overloaded();
+    const { waitingBytesMax } = this.#ledger.limits;
+    if (this.#waitingBytes > waitingBytesMax) throw overloaded(waitingBytesMax);
     const parts = Array.from(this.#partsOf(jobs), (part) =>
       call.track(this.#send(part, call.signal)),
     );
@@ -250,7 +249,7 @@ export class Adder {
 /** The keys of the ids that the jobs of a run of a transaction have got. */
 const takenIn = new WeakMap<BalsaTransaction, Set<string>>();
 
-function overloaded(): RaftError {
+function overloaded(waitingBytesMax: number): RaftError {
   const message = `more than ${waitingBytesMax} bytes of jobs wait to be added; await some first`;
   return new RaftError('RAFT_OVERLOADED', message, { details: { outcome: 'rejected' } });
 }

@@ -29,9 +29,6 @@ interface Writer {
   increment(key: string, by: number): unknown;
 }
 
-/** So much data keeps a commit short. A larger job has a commit of its own. */
-const commitBytesMax = 256 * 1_024;
-
 /** Each counter may take one operation, and so may the key of a worker or of a schedule. */
 const otherOperations = 8;
 
@@ -116,9 +113,9 @@ export class Room {
   #bytes: number;
   #isEmpty = true;
 
-  constructor({ traits, records }: Ledger) {
-    this.operations = traits.operationsMax - otherOperations;
-    this.#bytes = Math.min(commitBytesMax, records.bytesMax);
+  constructor({ traits, limits, records }: Ledger) {
+    this.operations = Math.min(traits.operationsMax, limits.commitOperationsMax) - otherOperations;
+    this.#bytes = Math.min(limits.commitBytesMax, records.bytesMax);
   }
 
   /** `bytes`: of the values. Returns false, and takes nothing, if they do not fit. */

@@ -5,12 +5,11 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import { CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
-import { type StoreTraits, traitsOf } from '../api/write-limits.js';
-import { checkOption, checkOptions, invalidValue } from '../options/options.js';
 import { Ledger } from './ledger.js';
+import { queueLimits } from './limits.js';
 import { metricsOf, namesIn, prometheusOf } from './metrics.js';
-import { boundsOf, nameOption, queueOptions } from './options.js';
-import { StoreQueue } from './queue.js';
+import { checkStore, queueOf } from './open.js';
+import { boundsOf } from './options.js';
 import type { Queue, QueueCallOptions, QueueOptions } from './types.js';
 
 export type * from './types.js';
@@ -29,9 +28,7 @@ export function openQueue<T = Value>(
   name: string,
   options: QueueOptions = {},
 ): Queue<T> {
-  const traits = checkStore(store);
-  const ledger = new Ledger(store, checkOption(nameOption, 'name', name), traits);
-  return new StoreQueue<T>(ledger, checkOptions(queueOptions, options));
+  return queueOf<T>(store, name, options, queueLimits);
 }
 
 /** The names of the queues that have had a job, a schedule or a worker since their last `clear`. */
@@ -60,10 +57,4 @@ export async function queuePrometheus(
     }
     return prometheusOf(queues);
   }, boundsOf(options));
-}
-
-function checkStore(store: BalsaStore): StoreTraits {
-  const traits = typeof store?.lease === 'function' ? traitsOf(store) : undefined;
-  if (traits) return traits;
-  throw invalidValue('store', store, 'a store of balsa; await the result of openStore');
 }

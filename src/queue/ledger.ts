@@ -6,6 +6,7 @@ import type { StoreEntry } from '../api/store.js';
 import type { StoreTraits } from '../api/write-limits.js';
 import { random } from './ambient.js';
 import { generatedId, type Place, pathsOf, placeOf, prefixOf } from './keys.js';
+import { type QueueLimits, queueLimits } from './limits.js';
 import { type JobRecord, Records } from './records.js';
 import type { JobCounts } from './types.js';
 
@@ -37,16 +38,23 @@ export class Ledger {
   readonly name: string;
   readonly store: BalsaStore;
   readonly traits: StoreTraits;
+  readonly limits: QueueLimits;
   readonly records: Records;
   readonly prefix: string;
   /** Which of the counters of a state this handle writes. */
   readonly shard: number;
 
-  /** With `origin`, it is another view of that one. */
-  constructor(store: BalsaStore, name: string, traits: StoreTraits, origin?: Ledger) {
+  /** With a ledger as its `origin`, it is another view of that one. */
+  constructor(
+    store: BalsaStore,
+    name: string,
+    traits: StoreTraits,
+    origin?: Partial<Pick<Ledger, 'limits' | 'records' | 'shard'>>,
+  ) {
     this.name = name;
     this.store = store;
     this.traits = traits;
+    this.limits = origin?.limits ?? queueLimits;
     this.records = origin?.records ?? new Records(traits);
     this.prefix = prefixOf(name);
     this.shard = origin?.shard ?? (traits.isEtcd ? Math.floor(random() * etcdShards) : 0);

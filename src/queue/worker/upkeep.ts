@@ -28,15 +28,6 @@ export interface UpkeepParts {
 /** The time between the turns of two workers: a few commits. */
 const turnMs = { claim: 5, upkeep: 25 } as const;
 
-/** Beyond so many workers, the turns are shared. */
-const turnsMax = 20;
-
-/** How many jobs are read at once. */
-const pageJobs = 250;
-
-/** A new worker moves up to so many pages of due jobs before its first claim: they may be first. */
-const firstPages = 20;
-
 export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #ledger: Ledger;
@@ -67,6 +58,7 @@ export class Upkeep {
   /** The tasks begin when both first steps have ended. A late one would cancel their timers. */
   async start(): Promise<void> {
     const { report, revision, signal } = this.#presence;
+    const { firstPages } = this.#ledger.limits;
     const steps = await Promise.allSettled([this.#recover(), this.#promote(firstPages)]);
     const failure = steps.find((step) => step.status === 'rejected');
     if (failure && !signal.aborted) report(failure.reason);
@@ -103,6 +95,7 @@ export class Upkeep {
       // The counter says whose turn it is, so single jobs go to all workers alike.
       const serial = value === undefined ? 0 : this.#ledger.records.fromValue<number>(value);
       const { index, count } = this.#place;
+      const { turnsMax } = this.#ledger.limits;
       this.#claims.wake(Math.min((index + serial) % count, turnsMax) * turnMs.claim);
     } else if (path.startsWith('meta/entered/delayed')) promote.wake(this.#waitMs);
     else if (path.startsWith('meta/entered/failed')) trim.wake(this.#waitMs);
@@ -113,7 +106,7 @@ export class Upkeep {
   }
 
   get #waitMs(): number {
-    return Math.min(this.#place.index, turnsMax) * turnMs.upkeep;
+    return Math.min(this.#place.index, this.#ledger.limits.turnsMax) * turnMs.upkeep;
   }
 
   /** Runs the task again. Whoever has lost a race leaves the winner some time. */
@@ -131,6 +124,7 @@ export class Upkeep {
     this.#sinceMs = workers.reduce((first, { startedAt }) => Math.min(first, startedAt), Infinity);
     const dead = new Set(active.map((path) => placeOf(path).group));
     for (const { name: worker } of workers) dead.delete(worker);
+    const { pageJobs } = this.#ledger.limits;
     for (const worker of dead) {
       const jobs = await this.#ledger.jobs({ prefix: `active/${worker}/`, limit: pageJobs });
       const hasWon = await this.#commit(afterLoss(jobs));
@@ -140,6 +134,7 @@ export class Upkeep {
 
   async #promote(pages: number): Promise<void> {
     const task = this.#tasks.promote;
+    const { pageJobs } = this.#ledger.limits;
     for (let page = 0; page < pages; page += 1) {
       const [first] = await this.#ledger.paths({ prefix: 'delayed/', limit: 1 });
       const dueAt = first === undefined ? Infinity : timeIn(placeOf(first));
@@ -168,7 +163,7 @@ export class Upkeep {
   async #trim(): Promise<void> {
     const excess = async (): Promise<number> =>
       (await this.#ledger.totals()).failed - this.#parts.failedMax;
-    const limit = Math.min(await excess(), pageJobs);
+    const limit = Math.min(await excess(), this.#ledger.limits.pageJobs);
     if (limit <= 0) return;
     const oldest = await this.#ledger.jobs({ prefix: 'failed/', limit });
     const departures = await this.#ledger.departuresOfFailed();

@@ -1,0 +1,25 @@
+/** The internal bounds of a queue. Handles of one queue may have different ones. */
+
+export interface QueueLimits {
+  /** So much data keeps a commit short. A larger job has a commit of its own. */
+  readonly commitBytesMax: number;
+  /** The writes of one commit, unless the store allows fewer. */
+  readonly commitOperationsMax: number;
+  /** Of the calls of `add` that wait for a commit. More are refused. */
+  readonly waitingBytesMax: number;
+  /** How many jobs are read at once. */
+  readonly pageJobs: number;
+  /** A new worker moves up to so many pages of due jobs before its first claim: they may be first. */
+  readonly firstPages: number;
+  /** Beyond so many workers, the turns are shared. */
+  readonly turnsMax: number;
+}
+
+export const queueLimits: QueueLimits = {
+  commitBytesMax: 256 * 1_024,
+  commitOperationsMax: 1_024,
+  waitingBytesMax: 192 * 2 ** 20,
+  pageJobs: 250,
+  firstPages: 20,
+  turnsMax: 20,
+};
