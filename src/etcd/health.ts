@@ -1,9 +1,8 @@
 /** Asks every member of an etcd how it is, also those that the URL does not name. */
 
 import { RaftError } from '../errors.js';
-import { systemClock } from '../time/clock.js';
-import { loadGrpc } from './connection/grpc.js';
 import { EtcdMember, type MemberCall } from './connection/member.js';
+import { loadEnvironment } from './environment.js';
 import { KeySpace } from './key-space.js';
 import { type EtcdOptions, membersOfUrl, resolveEtcdOptions } from './options.js';
 import type { Received, ResponseOf } from './protobuf/messages.js';
@@ -29,10 +28,10 @@ export async function healthOfEtcd(
 ): Promise<MemberHealth[]> {
   const addresses = membersOfUrl(target);
   const resolved = resolveEtcdOptions(options);
-  const grpc = await loadGrpc();
+  const environment = await loadEnvironment();
   const { key } = new KeySpace(resolved).nothing;
   const ask = async (address: string): Promise<Asked> => {
-    const member = new EtcdMember(systemClock, grpc, address, resolved);
+    const member = new EtcdMember(environment, address, resolved);
     return await askMember(member, key, call).finally(() => member.close());
   };
   const named = await Promise.all(addresses.map(ask));

@@ -27,20 +27,21 @@ export class EtcdTimeline {
 }
 
 export class Newest implements Disposable {
-  static readonly #all = new Map<string, Newest>();
+  readonly #all: Map<string, Newest>;
   readonly #name: string;
   #users = 0;
   #timeline = new EtcdTimeline(0);
 
-  private constructor(name: string) {
+  private constructor(name: string, all: Map<string, Newest>) {
+    this.#all = all;
     this.#name = name;
   }
 
   /** All who give the same addresses share it, until the last one has disposed of it. */
-  static of(addresses: readonly string[]): Newest {
+  static of(addresses: readonly string[], all: Map<string, Newest>): Newest {
     const name = addresses.toSorted().join();
-    const newest = Newest.#all.get(name) ?? new Newest(name);
-    Newest.#all.set(name, newest);
+    const newest = all.get(name) ?? new Newest(name, all);
+    all.set(name, newest);
     newest.#users += 1;
     return newest;
   }
@@ -60,7 +61,7 @@ export class Newest implements Disposable {
   /** The next etcd at these addresses may be a new one, which counts from 1. */
   [Symbol.dispose](): void {
     this.#users -= 1;
-    if (this.#users === 0) Newest.#all.delete(this.#name);
+    if (this.#users === 0) this.#all.delete(this.#name);
   }
 }
 

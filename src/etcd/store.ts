@@ -26,11 +26,11 @@ import type { Key, KeyRange, Value } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
 import { bytesOfWrite } from '../api/write-limits.js';
 import { checkOption, whole } from '../options/options.js';
-import { limitClock, sleep, systemClock } from '../time/clock.js';
+import { sleep } from '../time/clock.js';
 import { refuseClusterMethods } from './cluster-methods.js';
 import { Connection } from './connection/connection.js';
-import { loadGrpc } from './connection/grpc.js';
 import { changeOf, type Reading } from './entry.js';
+import { type EtcdEnvironment, loadEnvironment } from './environment.js';
 import { answerIn } from './failure.js';
 import { KeySpace } from './key-space.js';
 import { EtcdLease, grantLease } from './leases/lease.js';
@@ -62,8 +62,7 @@ const closingTimeoutMs = 1_000;
 export async function openEtcdStore(target: string, options?: EtcdOptions): Promise<EtcdStore> {
   const addresses = membersOfUrl(target);
   const resolved = resolveEtcdOptions(options);
-  const connection = new Connection(systemClock, await loadGrpc(), addresses, resolved);
-  const store = new EtcdStore(connection, resolved);
+  const store = new EtcdStore(await loadEnvironment(), addresses, resolved);
   try {
     // Finds out whether all of it works: the address, the user, and a majority of the members.
     await store.atomic().commit({ timeoutMs: resolved.requestTimeoutMs });
@@ -88,13 +87,19 @@ export class EtcdStore extends StoreMethods {
   #watches = 0;
   #ended: Promise<void> | undefined;
 
-  constructor(connection: Connection, options: ResolvedEtcdOptions) {
+  constructor(
+    environment: EtcdEnvironment,
+    addresses: readonly string[],
+    options: ResolvedEtcdOptions,
+  ) {
+    const { clock, limitClock } = environment;
+    const connection = new Connection(environment, addresses, options);
     const { codec, requestTimeoutMs, retry, exactlyOnce, valueBytesMax } = options;
     const share = options.callBudget && new BudgetShare(options.callBudget, 'writes');
     // The idempotency key of a write takes one operation in each list.
     const keysMax = exactlyOnce ? operationsMax - 1 : operationsMax;
     super({
-      clock: connection.clock,
+      clock,
       limitClock,
       codec: codecs[codec],
       requestTimeoutMs: retry ? Number.POSITIVE_INFINITY : requestTimeoutMs,

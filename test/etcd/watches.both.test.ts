@@ -2,8 +2,7 @@
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
 import type { RevisionChanges, Store } from '../../src/api/store.js';
-import { Connection } from '../../src/etcd/connection/connection.js';
-import { loadGrpc } from '../../src/etcd/connection/grpc.js';
+import { loadEnvironment } from '../../src/etcd/environment.js';
 import { resolveEtcdOptions } from '../../src/etcd/options.js';
 import { EtcdStore } from '../../src/etcd/store.js';
 import { openStore } from '../../src/index.js';
@@ -66,8 +65,8 @@ soakWithEtcd(
     let nowMs = 0;
     const clock = { ...systemClock, nowMs: () => nowMs };
     const options = resolveEtcdOptions(patient);
-    const connection = new Connection(clock, await loadGrpc(), members.addresses, options);
-    await using store = new EtcdStore(connection, options);
+    const environment = { ...(await loadEnvironment()), clock };
+    await using store = new EtcdStore(environment, members.addresses, options);
     const nextAfter = async (blockedMs: number): Promise<string> => {
       await store.set('idle', 1);
       await ask(members, 'kv/put', { key: base64('other') });

@@ -14,6 +14,7 @@ import { type CheckedCall, remainderOf } from '../../api/call-options.js';
 import { stopped } from '../../api/refusal.js';
 import { isRaftError, RaftError } from '../../errors.js';
 import { type Clock, sleep } from '../../time/clock.js';
+import type { EtcdEnvironment } from '../environment.js';
 import { KeySpace } from '../key-space.js';
 import { Renewals } from '../leases/renewals.js';
 import { Newest } from '../newest.js';
@@ -29,7 +30,6 @@ import {
 import { type Before, RestoreCheck, versionIn } from '../restore-check.js';
 import { responsesOf, type WatchAttempts } from '../watches/watch-attempt.js';
 import type { WriteAttempts } from '../writes/attempts.js';
-import type { GrpcPackage } from './grpc.js';
 import { EtcdMember } from './member.js';
 import { Members } from './members.js';
 
@@ -58,17 +58,17 @@ export class Connection {
   #isClosed = false;
 
   constructor(
-    clock: Clock,
-    grpc: GrpcPackage,
+    environment: EtcdEnvironment,
     addresses: readonly string[],
     options: ResolvedEtcdOptions,
   ) {
+    const { clock } = environment;
     this.clock = clock;
     this.retry = options.retry;
     this.#requestTimeoutMs = Math.max(options.requestTimeoutMs, attemptTimeoutMs);
-    const all = addresses.map((address) => new EtcdMember(clock, grpc, address, options));
+    const all = addresses.map((address) => new EtcdMember(environment, address, options));
     const { key } = new KeySpace(options).nothing;
-    this.#newest = Newest.of(addresses);
+    this.#newest = Newest.of(addresses, environment.seen);
     this.#members = new Members(clock, all, key);
     this.restores = new RestoreCheck(clock, this.#newest, key, (request) => {
       return this.call('range', request, checkCall);

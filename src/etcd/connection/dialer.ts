@@ -2,7 +2,7 @@
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
 import { invalidOption } from '../../options/options.js';
 import type { Certificates } from '../options.js';
-import { type GrpcChannel, LocalChannel } from '../transport/channel.js';
+import { type ChannelSource, type GrpcChannel, LocalChannel } from '../transport/channel.js';
 import type { Target } from '../transport/protocol.js';
 import { SwitchingChannel } from '../transport/switching-channel.js';
 import type { GrpcPackage } from './grpc.js';
@@ -28,8 +28,8 @@ const channelOptions = {
 /** Where grpc-js looks for a proxy, in this order. */
 const proxyVariables = ['grpc_proxy', 'https_proxy', 'http_proxy'];
 
-export class Dialer {
-  /** What an error says about HTTP proxies. It leaves the URL out, which may hold a password. */
+export class Dialer implements ChannelSource {
+  /** It leaves the URL out, which may hold a password. */
   readonly proxyNote: string | undefined;
   readonly #grpc: GrpcPackage;
   readonly #target: Target;
@@ -53,7 +53,6 @@ export class Dialer {
     this.proxyNote = variable && `the proxy in ${variable} ${use}`;
   }
 
-  /** It connects with its first request. */
   dial(): GrpcChannel {
     return new SwitchingChannel(this.dialHere(), this.#target);
   }

@@ -7,7 +7,6 @@ import type { Metadata } from '@grpc/grpc-js';
 import { answerIn } from '../failure.js';
 import type { ResolvedEtcdOptions } from '../options.js';
 import type { RequestOf, ResponseOf } from '../protobuf/messages.js';
-import type { GrpcPackage } from './grpc.js';
 
 type Authenticate = (
   user: RequestOf<'authenticate'>,
@@ -22,9 +21,9 @@ export class Login {
   #isNeeded: boolean;
   #login: Promise<void> | undefined;
 
-  constructor(grpc: GrpcPackage, options: ResolvedEtcdOptions, authenticate: Authenticate) {
+  constructor(empty: Metadata, options: ResolvedEtcdOptions, authenticate: Authenticate) {
     const { username: name, password } = options;
-    this.#anonymous = new grpc.Metadata();
+    this.#anonymous = empty;
     // A member without a leader says so at once, instead of taking what it cannot do.
     this.#anonymous.set('hasleader', 'true');
     this.#metadata = this.#anonymous;

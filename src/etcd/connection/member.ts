@@ -4,6 +4,7 @@ import type { Metadata } from '@grpc/grpc-js';
 import { ExponentialBackoff } from '../../time/backoff.js';
 import { CallDeadline, onAbort } from '../../time/call-deadline.js';
 import type { Clock } from '../../time/clock.js';
+import type { EtcdEnvironment } from '../environment.js';
 import { answerIn, type FailureMeaning, meaningOf } from '../failure.js';
 import type { ResolvedEtcdOptions } from '../options.js';
 import {
@@ -16,10 +17,8 @@ import {
   type ResponseOf,
 } from '../protobuf/messages.js';
 import { decode, encode } from '../protobuf/wire.js';
-import type { Ended, GrpcChannel, GrpcStream } from '../transport/channel.js';
+import type { ChannelSource, Ended, GrpcChannel, GrpcStream } from '../transport/channel.js';
 import { WatchPool } from '../watches/watch-pool.js';
-import { Dialer } from './dialer.js';
-import type { GrpcPackage } from './grpc.js';
 import { Login } from './login.js';
 
 export interface MemberCall {
@@ -40,21 +39,22 @@ export class EtcdMember {
   readonly login: Login;
   readonly watches: WatchPool;
   readonly #clock: Clock;
-  readonly #dialer: Dialer;
+  readonly #dialer: ChannelSource;
   readonly #calls = new Set<{ cancel(): void }>();
   #client: GrpcChannel;
   #dialedAtMs: number;
   readonly #redials = new ExponentialBackoff(redialMs);
   #isClosed = false;
 
-  constructor(clock: Clock, grpc: GrpcPackage, address: string, options: ResolvedEtcdOptions) {
+  constructor(environment: EtcdEnvironment, address: string, options: ResolvedEtcdOptions) {
+    const { clock } = environment;
     this.address = address;
     this.#clock = clock;
-    this.#dialer = new Dialer(grpc, address, options);
+    this.#dialer = environment.dialerOf(address, options);
     this.#client = this.#dialer.dial();
     this.#dialedAtMs = clock.nowMs();
     this.watches = new WatchPool(clock, this.#dialer);
-    this.login = new Login(grpc, options, (user, metadata) => {
+    this.login = new Login(environment.newMetadata(), options, (user, metadata) => {
       return this.#send('authenticate', user, { timeoutMs: loginTimeoutMs }, metadata);
     });
   }

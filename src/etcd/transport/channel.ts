@@ -30,6 +30,14 @@ export interface GrpcChannel {
   close(): void;
 }
 
+/** Opens connections to one address. */
+export interface ChannelSource {
+  /** What an error says about HTTP proxies. */
+  readonly proxyNote?: string | undefined;
+  /** It connects with its first request. */
+  dial(): GrpcChannel;
+}
+
 /** `connectivityState.READY` of gRPC. */
 const ready = 2;
 

@@ -6,9 +6,8 @@
  */
 import type { Metadata } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../time/clock.js';
-import type { Dialer } from '../connection/dialer.js';
 import { type Given, methods } from '../protobuf/messages.js';
-import type { GrpcChannel } from '../transport/channel.js';
+import type { ChannelSource, GrpcChannel } from '../transport/channel.js';
 import { WatchStream } from './watch-stream.js';
 
 /** Streams on one connection. HTTP/2 recommends that servers allow no fewer (RFC 9113 §6.5.2). */
@@ -25,7 +24,7 @@ const openingsPerTick = 50;
 
 export class WatchPool {
   readonly #clock: Clock;
-  readonly #dialer: Dialer;
+  readonly #dialer: ChannelSource;
   readonly #connections = new Map<GrpcChannel, Set<WatchStream>>();
   /** They take no new stream. */
   readonly #retired = new WeakSet<GrpcChannel>();
@@ -33,7 +32,7 @@ export class WatchPool {
   /** Ticks that the present burst of new watches has been given. */
   #burstTicks = 0;
 
-  constructor(clock: Clock, dialer: Dialer) {
+  constructor(clock: Clock, dialer: ChannelSource) {
     this.#clock = clock;
     this.#dialer = dialer;
   }
