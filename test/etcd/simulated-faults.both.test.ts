@@ -1,0 +1,45 @@
+/** Each fault of the simulated etcd reaches a store, heals, and repeats with its seed. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { simulate } from '../../src/lab/test/index.js';
+import { soak } from '../soak.js';
+import { type FaultName, faults } from './simulated/faults.js';
+import { etcdStage } from './simulated/stage.js';
+
+/** A client counts, with a watch open, until the fault is over. */
+async function countThrough(seed: number, fault: FaultName) {
+  const result = { calls: [] as [ms: number, total: number][], watched: [] as number[] };
+  await simulate({ seed, faults: 'none', size: 1 }, async (sim) => {
+    const stage = etcdStage(sim, { retry: true });
+    let isOver = false;
+    const counting = stage.run('a', async (store) => {
+      await using watch = store.watch<number>('n', { since: 1 });
+      while (!isOver) {
+        const total = await store.increment('n').catch((error) => {
+          if (error.code !== 'RAFT_STORAGE_CORRUPT') throw error;
+        });
+        if (total) result.calls.push([performance.now(), total]);
+        if (total) result.watched.push((await watch.next()).value.changes[0].value);
+        await sleep(100);
+      }
+    });
+    await sleep(1_000);
+    await stage.hurt('a', fault, 8_000);
+    await sleep(1_000);
+    isOver = true;
+    await counting;
+  });
+  return result;
+}
+
+for (const fault of Object.keys(faults) as FaultName[]) {
+  soak(`with retry, each increment is done once and watched once: ${fault}`, async (t) => {
+    for (let seed = 1; seed <= 3; seed += 1) {
+      const { calls, watched } = await countThrough(seed, fault);
+
+      const expected = calls.map((_, at) => at + 1);
+      t.true(calls.length > 5);
+      t.deepEqual([calls.map(([, total]) => total), watched], [expected, expected]);
+      if (seed === 1) t.deepEqual((await countThrough(seed, fault)).calls, calls);
+    }
+  });
+}

@@ -1,0 +1,268 @@
+/** One thread that uses the simulated etcd: its stores, their connections, and the network. */
+import { EventEmitter } from 'node:events';
+import type { EtcdEnvironment } from '../../../src/etcd/environment.js';
+import { type EtcdOptions, resolveEtcdOptions } from '../../../src/etcd/options.js';
+import { type MethodName, methods } from '../../../src/etcd/protobuf/messages.js';
+import { decode, encode } from '../../../src/etcd/protobuf/wire.js';
+import { EtcdStore } from '../../../src/etcd/store.js';
+import type { Ended, GrpcChannel, GrpcRequest } from '../../../src/etcd/transport/channel.js';
+import type { Prng } from '../../../src/prng.js';
+import type { Clock, Timer } from '../../../src/time/clock.js';
+import type { Exchange, Member, SimulatedEtcd } from './etcd.js';
+
+/** What a fault does to a message: it returns the ms that it is late, or `Infinity` to lose it. */
+export type Hazard = (direction: 'request' | 'reply') => number;
+
+export interface ClientSetup {
+  /** That of its thread. It may stand still while that of etcd runs. */
+  readonly clock: Clock;
+  readonly prng: Prng;
+  /** Default: all three. */
+  readonly members?: readonly Member[];
+  /** The most time that a message takes without a fault. Default 0. */
+  readonly latencyMsMax?: number;
+}
+
+const methodsByPath = new Map(Object.entries(methods).map(([name, [path]]) => [path, name]));
+const dropped = { code: 14, details: 'Connection dropped' };
+
+class Metadata extends Map {
+  clone = (): Metadata => new Metadata(this);
+}
+
+export class SimulatedClient {
+  readonly etcd: SimulatedEtcd;
+  readonly clock: Clock;
+  readonly hazards = new Set<Hazard>();
+  readonly channels = new Set<SimulatedChannel>();
+  readonly environment: EtcdEnvironment;
+  readonly #setup: ClientSetup;
+  readonly #members: Map<string, Member>;
+
+  constructor(etcd: SimulatedEtcd, setup: ClientSetup) {
+    const { clock, members = etcd.members } = setup;
+    this.etcd = etcd;
+    this.clock = clock;
+    this.#setup = setup;
+    this.#members = new Map(members.map((member) => [`${member.id}:2379`, member]));
+    this.environment = {
+      clock,
+      limitClock: clock,
+      seen: new Map(),
+      dialerOf: (address) => ({
+        dial: () => new SimulatedChannel(this, this.#members.get(address)),
+      }),
+      newMetadata: () => new Metadata(),
+    };
+  }
+
+  /** It connects with its first call. */
+  store(options?: EtcdOptions): EtcdStore {
+    return new EtcdStore(this.environment, [...this.#members.keys()], resolveEtcdOptions(options));
+  }
+
+  /** The same, once it has an answer, as `openStore` does. */
+  async open(options?: EtcdOptions): Promise<EtcdStore> {
+    const store = this.store(options);
+    await store.atomic().commit();
+    return store;
+  }
+
+  breakConnections(): void {
+    for (const channel of [...this.channels]) channel.break();
+  }
+
+  /** The time that the next message takes. Most are quick. */
+  delayMs(direction: 'request' | 'reply'): number {
+    const { prng, latencyMsMax = 0 } = this.#setup;
+    let delayMs = latencyMsMax * (0.05 + 0.95 * prng.next() ** 4);
+    for (const hazard of this.hazards) delayMs += hazard(direction);
+    return delayMs;
+  }
+}
+
+/** One direction of a call or a stream. It keeps its order, so after a loss nothing more comes. */
+class Pipe {
+  readonly #clock: Clock;
+  readonly #delayMs: () => number;
+  readonly #queue: (() => void)[] = [];
+  #lastMs = 0;
+
+  constructor(clock: Clock, delayMs: () => number) {
+    this.#clock = clock;
+    this.#delayMs = delayMs;
+  }
+
+  send(arrive: () => void): void {
+    const nowMs = this.#clock.nowMs();
+    this.#lastMs = Math.max(this.#lastMs, nowMs + this.#delayMs());
+    if (this.#lastMs === Infinity) return;
+    this.#queue.push(arrive);
+    this.#clock.setTimer(this.#lastMs - nowMs, () => this.#queue.shift()());
+  }
+}
+
+/** A call or a stream, as grpc-js gives it. What it has sent still arrives after its end. */
+class SimulatedStream extends EventEmitter {
+  readonly #client: SimulatedClient;
+  readonly #member: Member;
+  readonly #exchange: Exchange;
+  readonly #requests: Pipe;
+  readonly #deadline: Timer | undefined;
+  /** What was written before there was a connection. */
+  #unsent: Buffer[] | undefined = [];
+  #isOver = false;
+
+  constructor(client: SimulatedClient, member: Member, { path, timeoutMs }: GrpcRequest) {
+    super();
+    const method = methodsByPath.get(path) as MethodName;
+    const replies = new Pipe(client.clock, () => client.delayMs('reply'));
+    const name = method === 'leaseKeepAlive' ? 'LeaseResponse' : methods[method][2];
+    this.#client = client;
+    this.#member = member;
+    this.#requests = new Pipe(client.etcd.clock, () => client.delayMs('request'));
+    this.#exchange = {
+      method,
+      watches: [],
+      answer: (message) => {
+        const bytes = encode(name, message);
+        replies.send(() => this.#isOver || this.emit('data', bytes));
+      },
+      fail: (failure) => {
+        this.#leave();
+        replies.send(() => this.finish(failure));
+      },
+    };
+    if (method === 'watch') member.exchanges.add(this.#exchange);
+    const late = (): void => this.finish({ code: 4, details: 'Deadline exceeded' });
+    this.#deadline = timeoutMs === undefined ? undefined : client.clock.setTimer(timeoutMs, late);
+  }
+
+  connected(): void {
+    const unsent = this.#unsent ?? [];
+    this.#unsent = undefined;
+    for (const bytes of unsent) this.write(bytes);
+  }
+
+  write(bytes: Buffer): void {
+    if (this.#isOver) return;
+    if (this.#unsent) return void this.#unsent.push(bytes);
+    const { method } = this.#exchange;
+    const request = decode(
+      method === 'leaseKeepAlive' ? 'LeaseRequest' : methods[method][1],
+      bytes,
+    );
+    const { etcd } = this.#client;
+    this.#requests.send(() => etcd.receive(this.#member, this.#exchange, request, bytes.length));
+  }
+
+  end(): void {
+    this.finish();
+  }
+
+  cancel(): void {
+    this.abandon({ code: 1, details: 'Cancelled on client' });
+  }
+
+  /** Nothing more is sent. The caller hears of it in a later turn. */
+  abandon(failure: object): void {
+    this.#unsent &&= [];
+    this.#leave();
+    this.#client.clock.setTimer(0, () => this.finish(failure));
+  }
+
+  finish(failure?: unknown): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#deadline?.[Symbol.dispose]();
+    this.#leave();
+    if (failure) this.emit('error', { ...(failure as object) });
+    this.emit('status');
+    this.emit('end');
+  }
+
+  #leave(): void {
+    this.#member.exchanges.delete(this.#exchange);
+    for (const watch of this.#exchange.watches) watch[Symbol.dispose]();
+  }
+}
+
+class SimulatedChannel implements GrpcChannel {
+  isConnected = false;
+  readonly #client: SimulatedClient;
+  readonly #member: Member;
+  readonly #streams = new Set<SimulatedStream>();
+  #connecting: Timer | undefined;
+  #isClosed = false;
+
+  constructor(client: SimulatedClient, member: Member) {
+    this.#client = client;
+    this.#member = member;
+  }
+
+  call(request: GrpcRequest, bytes: Buffer, ended: Ended): { cancel(): void } {
+    const stream = this.stream(request);
+    stream.on('error', ended).on('data', (answer) => {
+      stream.finish();
+      ended(undefined, answer);
+    });
+    stream.write(bytes);
+    return stream;
+  }
+
+  stream(request: GrpcRequest): SimulatedStream {
+    if (this.#isClosed) throw new Error('Channel has been shut down');
+    const stream = new SimulatedStream(this.#client, this.#member, request);
+    this.#streams.add(stream);
+    stream.on('status', () => {
+      this.#streams.delete(stream);
+      this.#forgetIfDone();
+    });
+    if (this.isConnected) stream.connected();
+    else this.#connect();
+    return stream;
+  }
+
+  /** What is under way goes on. */
+  close(): void {
+    this.#isClosed = true;
+    this.#forgetIfDone();
+  }
+
+  readonly break = (failure = dropped): void => {
+    this.isConnected = false;
+    this.#forget();
+    for (const stream of this.#streams) stream.abandon(failure);
+    this.#streams.clear();
+  };
+
+  #forgetIfDone(): void {
+    if (this.#isClosed && this.#streams.size === 0) this.#forget();
+  }
+
+  #forget(): void {
+    this.#client.channels.delete(this);
+    this.#member.connections.delete(this.break);
+  }
+
+  /** As TCP does, it tries again each second. A member that hangs never finishes the handshake. */
+  #connect(): void {
+    if (this.#connecting) return;
+    const client = this.#client;
+    const tookMs = client.delayMs('request') + client.delayMs('reply');
+    const isHeard = tookMs < 1_000 && this.#member.outage !== 'hung';
+    this.#connecting = client.clock.setTimer(isHeard ? tookMs : 1_000, () => {
+      this.#connecting = undefined;
+      if (this.#streams.size === 0) return;
+      if (!isHeard) return this.#connect();
+      if (this.#member.outage === 'down') {
+        const details = 'No connection established. Last error: connect ECONNREFUSED';
+        return this.break({ code: 14, details });
+      }
+      this.isConnected = true;
+      client.channels.add(this);
+      this.#member.connections.add(this.break);
+      for (const stream of this.#streams) stream.connected();
+    });
+  }
+}

@@ -1,0 +1,97 @@
+/** The leases of an etcd. Only the leader knows when they end. */
+import type { Clock, Timer } from '../../../src/time/clock.js';
+import { type Keys, leaseNotFound, refusal } from './keys.js';
+
+/** The leader looks for expired leases so often, and ends at most so many each time. */
+const lookMs = 500;
+const revokesMax = 500;
+export const electionMs = 1_000;
+
+export class Leases {
+  /** `ttl` is in seconds. */
+  readonly all = new Map<string, { readonly ttl: number; endMs: number }>();
+  /** Expired leases of other programs, which end before ours. */
+  backlog = 0;
+  readonly #clock: Clock;
+  readonly #keys: Keys;
+  readonly #expire: (id: string) => void;
+  #lastId = 0x694d5a1f3c8e0a00n;
+  #isStopped = false;
+  #look: { readonly atMs: number; readonly timer: Timer } | undefined;
+
+  constructor(clock: Clock, keys: Keys, expire: (id: string) => void) {
+    this.#clock = clock;
+    this.#keys = keys;
+    this.#expire = expire;
+  }
+
+  grant(wanted: number): { id: string; ttl: number } {
+    if (wanted > 9e9) throw refusal(11, 'too large lease TTL');
+    this.#lastId += 1n;
+    const id = this.#lastId.toString(16);
+    this.all.set(id, { ttl: Math.max(2, wanted), endMs: Infinity });
+    this.#keys.attached.set(id, new Set());
+    return { id, ttl: this.renew(id) };
+  }
+
+  /** Returns its seconds, or 0 if it is gone. */
+  renew(id: string, extraMs = 0): number {
+    const lease = this.all.get(id);
+    if (lease === undefined) return 0;
+    lease.endMs = this.#clock.nowMs() + lease.ttl * 1_000 + extraMs;
+    this.#lookAfter(lease.endMs);
+    return lease.ttl;
+  }
+
+  /** Whether its time is over. It takes keys until it is revoked, but no renewal. */
+  isExpired(id: string): boolean {
+    return this.all.get(id)?.endMs <= this.#clock.nowMs();
+  }
+
+  /** -1 if it is gone, or has been expired for a second. */
+  secondsLeft(id: string): number {
+    const lease = this.all.get(id);
+    return lease ? Math.trunc((lease.endMs - this.#clock.nowMs()) / 1_000) || 0 : -1;
+  }
+
+  revoke(id: string): void {
+    if (!this.all.delete(id)) throw leaseNotFound();
+    this.#keys.revoke(id);
+  }
+
+  /** No lease ends until `resume`. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  resume(): void {
+    this.#isStopped = false;
+    this.#lookAfter(0);
+  }
+
+  /** A new leader gives each lease its full time again. */
+  restart(): void {
+    for (const id of this.all.keys()) this.renew(id, electionMs);
+  }
+
+  #lookAfter(dueMs: number): void {
+    const nowMs = this.#clock.nowMs();
+    const atMs = (Math.floor(Math.max(dueMs, nowMs + 1) / lookMs) + 1) * lookMs;
+    if (atMs >= (this.#look?.atMs ?? Infinity)) return;
+    this.#look?.timer[Symbol.dispose]();
+    this.#look = { atMs, timer: this.#clock.setTimer(atMs - nowMs, () => this.#endExpired()) };
+  }
+
+  #endExpired(): void {
+    this.#look = undefined;
+    if (this.#isStopped) return;
+    const foreign = Math.min(this.backlog, revokesMax);
+    this.backlog -= foreign;
+    const leases = [...this.all].sort(([, a], [, b]) => a.endMs - b.endMs);
+    for (const [id, { endMs }] of leases.slice(0, revokesMax - foreign)) {
+      if (endMs <= this.#clock.nowMs()) this.#expire(id);
+    }
+    const next = leases.find(([id]) => this.all.has(id))?.[1].endMs ?? Infinity;
+    this.#lookAfter(this.backlog > 0 ? 0 : next);
+  }
+}

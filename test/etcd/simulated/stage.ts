@@ -1,0 +1,90 @@
+/** The simulated etcd within a seed of `simulate({ faults: 'none', size: 1 })`. */
+import type { EtcdOptions } from '../../../src/etcd/options.js';
+import type { EtcdStore } from '../../../src/etcd/store.js';
+import { simulatedKey } from '../../../src/lab/sim/client.js';
+import { current } from '../../../src/lab/test/ambient/context.js';
+import type { Sim } from '../../../src/lab/test/sim.js';
+import { Prng } from '../../../src/prng.js';
+import { type Clock, sleep } from '../../../src/time/clock.js';
+import { SimulatedClient } from './client.js';
+import { SimulatedEtcd, type Weaknesses } from './etcd.js';
+import { drawWeaknesses, type FaultName, faults } from './faults.js';
+
+/** What the seed would draw otherwise. */
+export interface EtcdPlan {
+  readonly weak?: Partial<Weaknesses>;
+  /** Those that `hurt` chooses from. */
+  readonly faults?: readonly FaultName[];
+}
+
+export interface EtcdStage {
+  readonly etcd: SimulatedEtcd;
+  /** The test's own. No fault is aimed at it, and its calls wait. */
+  readonly store: EtcdStore;
+  /** The faults that have begun, in words. */
+  readonly hurts: string[];
+  /** As `sim.run`. The runs of one name share a store, until it crashes or is closed. */
+  run<T>(name: string, work: (store: EtcdStore) => T | PromiseLike<T>): Promise<T>;
+  /** Begins a fault of etcd or of this client. Resolves when it has ended. */
+  hurt(name: string, fault?: FaultName, forMs?: number): Promise<void>;
+  crash(name: string): void;
+}
+
+const dayMs = 86_400_000;
+const lengthsMs = [30, 300, 1_500, 4_000, 8_000, 20_000, 70_000];
+/** After a fault, etcd may need an election, and its lost requests their timeout. */
+const recoveryMs = 2_500;
+
+/** `options` are those of the stores of `run`. */
+export function etcdStage(sim: Sim, options: EtcdOptions = {}, plan: EtcdPlan = {}): EtcdStage {
+  const prng = new Prng(sim.seed).fork('etcd');
+  const clock = clockOfThread();
+  const weak = { ...drawWeaknesses(prng.fork('weak')), ...plan.weak };
+  const etcd = new SimulatedEtcd(clock, prng.fork('server'), weak);
+  const latencyMsMax = prng.pick([1, 4, 30]);
+  const some = Object.keys(faults).filter(() => prng.chance(2 / 3)) as FaultName[];
+  const names = plan.faults ?? (some.length > 0 ? some : (['cut off'] as const));
+  const own = new SimulatedClient(etcd, { clock, prng, members: [etcd.spared], latencyMsMax: 1 });
+  const threads = new Map<string, { client: SimulatedClient; store: EtcdStore }>();
+  const hurts: string[] = [];
+  const storeOf = (name: string): EtcdStore => {
+    const setup = { clock: clockOfThread(), prng: prng.fork(name), latencyMsMax };
+    const { client = new SimulatedClient(etcd, setup), store } = threads.get(name) ?? {};
+    if (!store || store.isClosed) threads.set(name, { client, store: client.store(options) });
+    return threads.get(name).store;
+  };
+  return {
+    etcd,
+    hurts,
+    store: own.store({ ...options, retry: false, exactlyOnce: false, requestTimeoutMs: dayMs }),
+    run: (name, work) => sim.run(name, () => work(storeOf(name))),
+    async hurt(name, fault = prng.pick(names), forMs = prng.pick(lengthsMs) * (0.5 + prng.next())) {
+      const thread = threads.get(name);
+      const client = thread?.client ?? { hazards: new Set(), breakConnections() {} };
+      const pause = () => (thread ? sim.pause(name).release : () => {});
+      hurts.push(`${Math.round(clock.nowMs())} ms: ${fault}, ${name}, ${Math.round(forMs)} ms`);
+      const heal = faults[fault]({ etcd, prng, client, pause, forMs });
+      if (heal) await sleep(clock, forMs);
+      heal?.();
+      if (/^(member|leader) /.test(fault)) await sleep(clock, recoveryMs);
+    },
+    crash(name) {
+      sim.crash(name);
+      threads.get(name)?.client.breakConnections();
+      threads.delete(name);
+    },
+  };
+}
+
+/** The clock of the simulated thread that calls this. Its timers wait while that is paused. */
+function clockOfThread(): Clock {
+  const thread = current();
+  return {
+    nowMs: () => thread.nowMs(),
+    setTimer: (delayMs, callback, { keepsAlive = true } = {}) => {
+      if (!(delayMs >= 0)) throw new RangeError(`a timer of ${delayMs} ms; expected ms >= 0`);
+      return thread.setTimer(delayMs, callback, () => keepsAlive);
+    },
+    [simulatedKey]: true,
+  };
+}
