@@ -1,23 +1,10 @@
 /** No work waits beside a worker that could do it. Under virtual time. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
 import { openQueue } from '../../src/queue/index.js';
-import { simulateEach } from '../lab/test/many-seeds.js';
-import { runRounds } from '../lab/test/rounds.js';
-import { seedsOf } from '../seeds.js';
-import { sized, test } from '../soak.js';
 import { gate, none, untilAbort, virtually } from './helpers.js';
-import { workersOf } from './workers.js';
 
 const ignore = () => {};
-
-const seeds = seedsOf('queue wake-ups', { quick: 1, full: 160, first: 15 });
-sized('once the faults have ended, no due job waits beside a free worker', async (t) => {
-  const report = await simulateEach({ seeds, faults: 'none' }, (sim) =>
-    runRounds(sim, { ...workersOf(sim.cluster, sim.run), count: 20 }),
-  );
-
-  t.is(report.seeds, seeds.length);
-});
 
 const failures = {
   throws: () => Promise.reject(new Error('bad')),

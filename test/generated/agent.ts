@@ -1,0 +1,97 @@
+/**
+ * Makes the calls of a program in one client, and says how they ended. It imports nothing of
+ * balsa, so it also runs beside another release.
+ */
+import type { Call } from './dice.js';
+
+export interface Outcome {
+  readonly beginMs: number;
+  readonly endMs: number;
+  readonly kind: 'ok' | 'rejected' | 'unknown';
+  readonly result?: unknown;
+  /** Of the error. `aborted` and `thrown` are the program's own. */
+  readonly code?: string;
+  readonly message?: string;
+  /** What `settle()` has said of an unknown outcome. `endMs` is then the time of that answer. */
+  readonly done?: boolean;
+  /** `onRepeat` was called. */
+  readonly isRepeat?: boolean;
+}
+
+/** What happens in a client between its calls, such as the start of a job. */
+export interface Event {
+  readonly type: string;
+  readonly handle: string;
+  readonly atMs: number;
+  readonly [field: string]: unknown;
+}
+
+/** What an agent works with. */
+export interface Client {
+  readonly store: unknown;
+  /** What `balsa/queue` exports. */
+  readonly queues: unknown;
+  emit(type: string, handle: string, fields?: object): void;
+  /** The locks, leases, watches, workers and jobs of this client. */
+  readonly handles: Map<string, unknown>;
+}
+
+/** Makes one call. Its options are the real ones. */
+export type Methods = Record<string, (client: Client, call: Call) => unknown>;
+
+/** All processes of a machine share this clock. */
+export function nowMs(): number {
+  return Number(process.hrtime.bigint() / 1_000n) / 1_000;
+}
+
+export function ownError(code: 'aborted' | 'thrown'): Error {
+  return Object.assign(new Error(code), { code });
+}
+
+export function clientOf(store, queues, onEvent: (event: Event) => void): Client {
+  const emit = (type, handle, fields) => onEvent({ type, handle, atMs: nowMs(), ...fields });
+  return { store, queues, emit, handles: new Map() };
+}
+
+export function perform(client: Client, methods: Methods, call: Call): Promise<Outcome> {
+  const make = (options) => methods[call.method](client, { ...call, options });
+  return outcomeOf(client, call.options, make);
+}
+
+/** `make` gets the real options. */
+export async function outcomeOf(client: Client, options, make): Promise<Outcome> {
+  const beginMs = nowMs();
+  const repeat = {};
+  try {
+    const result = await make(realOptions(client, options, repeat));
+    return { beginMs, endMs: nowMs(), kind: 'ok', result, ...repeat };
+  } catch (error) {
+    const { code = error.stack, message, details } = error;
+    const wasAborted = code === 'aborted' && options.signal !== 0;
+    const kind = wasAborted || details?.outcome === 'unknown' ? 'unknown' : 'rejected';
+    const settled = kind === 'unknown' ? await error.settle?.().catch(() => {}) : undefined;
+    return { beginMs, endMs: nowMs(), kind, code, message, done: settled?.done };
+  }
+}
+
+/** Plain data stands for signals, locks and callbacks. No options at all are the usual case. */
+function realOptions({ handles }: Client, options, repeat): object | undefined {
+  if (Object.keys(options ?? {}).length === 0) return undefined;
+  const { signal, lock, once } = options;
+  const lockOf = (handle: string) => handles.get(handle).lock;
+  const onRepeat = () => Object.assign(repeat, { isRepeat: true });
+  return {
+    ...options,
+    ...(signal !== undefined && { signal: signalOf(signal) }),
+    ...(lock && { lock: Array.isArray(lock) ? lock.map(lockOf) : lockOf(lock) }),
+    ...(once?.onRepeat && { once: { ...once, onRepeat } }),
+  };
+}
+
+function signalOf(afterMs: number | 'never'): AbortSignal {
+  const controller = new AbortController();
+  const abort = () => controller.abort(ownError('aborted'));
+  if (afterMs === 0) abort();
+  else if (afterMs !== 'never') setTimeout(abort, afterMs);
+  return controller.signal;
+}

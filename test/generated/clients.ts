@@ -1,0 +1,49 @@
+/** The clients of a program, as the program sees them: in this thread, or in other processes. */
+import * as queues from '../../src/queue/index.js';
+import { clientOf, type Event, type Outcome, perform } from './agent.js';
+import type { Call } from './dice.js';
+import { methods } from './methods.js';
+import type { Stage } from './stage.js';
+
+/** The client that looks on. No fault is aimed at it. */
+export const observer = 'observer';
+
+export interface Listeners {
+  onEvent(name: string, event: Event): void;
+  /** Nothing more comes from this client. Its next call starts a new one. */
+  onCrash(name: string): void;
+}
+
+export interface Clients extends Pick<Stage, 'hurt' | 'crash' | 'nodes' | 'isEtcd' | 'isRealTime'> {
+  /** Never settles if the client crashes first. */
+  perform(name: string, call: Call): Promise<Outcome>;
+  /** False if the release of this client has no such call. Default: all are known. */
+  knows?(name: string, call: Call): boolean;
+  /** Whether the documents allow this failure even without a fault. Default: none. */
+  mayRefuse?(name: string, call: Call, outcome: Outcome): boolean;
+}
+
+export function clientsOn(stage: Stage, { onEvent, onCrash }: Listeners): Clients {
+  const known = new Map();
+  const performOn = (name: string, call: Call, store) => {
+    const emit = (event: Event) => onEvent(name, event);
+    const openQueue = stage.openQueue ?? queues.openQueue;
+    if (!known.has(name)) known.set(name, clientOf(store, { ...queues, openQueue }, emit));
+    return perform(known.get(name), methods, call);
+  };
+  const crash = (name: string): void => {
+    stage.crash(name);
+    known.delete(name);
+    onCrash(name);
+  };
+  return {
+    ...stage,
+    crash: stage.crash && crash,
+    perform: (name, call) =>
+      name === observer
+        ? performOn(name, call, stage.store)
+        : new Promise((resolve) => {
+            stage.run(name, (store) => performOn(name, call, store)).then(resolve, () => {});
+          }),
+  };
+}

@@ -1,0 +1,101 @@
+/** The generated programs draw every public method and option, and leave each option out, too. */
+import { readFileSync } from 'node:fs';
+import test from 'ava';
+import { Dice, pathsOf, type Table } from './dice.js';
+import { openCalls, queueCalls } from './queue/calls.js';
+import { atomicSteps, storeCalls, transactionSteps } from './store/calls.js';
+
+const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
+const surface = read('test/releases/surface.txt').split('\n');
+
+/** The names in the lines of the public surface that begin like this. */
+const namesAfter = (start: string): string[] =>
+  surface.filter((line) => line.startsWith(start)).map((line) => line.slice(start.length));
+
+const membersOf = (type: string): string[] =>
+  ['balsa', 'balsa/queue'].flatMap((entry) => namesAfter(`member ${entry} ${type}.`));
+
+const handles = ['one', 'other'];
+const storeContext = {
+  ...{ nodes: ['n1'], restRevision: 1, leaseIds: ['1'], tokens: [1], repeatable: [] },
+  recent: [{ key: 'g/a/1', value: 1, revision: 1 }],
+  handles: { lock: handles, withLock: handles, lease: handles, watch: handles },
+};
+const queueContext = {
+  ids: [['x', 'x']],
+  workers: ['one'],
+  running: handles,
+  cursors: [['failed', 'a']],
+};
+const tables: [Table<unknown>, unknown][] = [
+  ...[storeCalls, atomicSteps, transactionSteps].map((table) => [table, storeContext]),
+  ...[queueCalls, openCalls].map((table) => [table, queueContext]),
+];
+
+/** Each public row of the tables, with calls that it has drawn. */
+const rows = tables.flatMap(([table, context]) => {
+  const dice = Array.from({ length: 200 }, (_, seed) => new Dice(seed));
+  return Object.values(table)
+    .filter(({ member }) => member)
+    .map((row) => ({ ...row, calls: dice.flatMap((one) => row.draw(one, context) ?? []) }));
+});
+
+/** The agents call these themselves, in every program or as a part of another call. */
+const implied = [...['BalsaAtomic.commit', 'Job.finish', 'Worker.on', 'Worker.once', 'Worker.off']];
+const fields =
+  /^(?:Queue\.name|Job\.(?!finish)\w+|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs))$/;
+
+test('the generated programs draw every public method of a store and of a queue', (t) => {
+  const types = [
+    'BalsaStore',
+    'BalsaAtomic',
+    'BalsaTransaction',
+    'Lock',
+    'Lease',
+    'Queue',
+    'Worker',
+    'Job',
+  ];
+  const members = types.flatMap((type) => membersOf(type).map((name) => `${type}.${name}`));
+  const methods = members.filter((name) => /^\w+\.\w+$/.test(name) && !fields.test(name));
+  const drawn = rows.filter(({ calls }) => calls.length > 0).map(({ member }) => member);
+
+  const all = [...methods, ...namesAfter('export balsa/queue ')];
+
+  t.true(all.length > 50);
+  t.deepEqual(
+    all.filter((name) => ![...drawn, ...implied].includes(name)),
+    [],
+  );
+});
+
+test('each method is drawn with each of its options, and without any', (t) => {
+  const missing = rows.flatMap(({ member, types = [], calls }) => {
+    const drawn = new Set(calls.flatMap(({ options }) => pathsOf(options)));
+    const hasDefaults = calls.some(({ options }) => pathsOf(options).length === 0);
+    const inline = namesAfter(`member balsa ${member}(`).map((name) =>
+      name.replace(/^\d\)\.?/, ''),
+    );
+    const options = [
+      ...types.flatMap(membersOf),
+      ...(member?.match(/ttl|increment|cas|setMany/) ? inline : []),
+    ];
+    const lacks = options.filter((name) => name !== '' && !drawn.has(name));
+    return [...lacks, ...(hasDefaults ? [] : ['its defaults'])].map((name) => `${member}: ${name}`);
+  });
+
+  t.deepEqual(missing, []);
+});
+
+test('each public type of options belongs to a method that is drawn', (t) => {
+  const declared = ['src/api/store-options.ts', 'src/queue/types.ts'].flatMap((path) =>
+    Array.from(read(path).matchAll(/^export interface (\w+Options)\b/gm), ([, name]) => name),
+  );
+  const used = rows.flatMap(({ types = [] }) => types);
+
+  t.true(declared.length > 20);
+  t.deepEqual(
+    declared.filter((name) => !used.includes(name)),
+    [],
+  );
+});

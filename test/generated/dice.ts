@@ -1,0 +1,105 @@
+/**
+ * The random choices of a program. Each seed prefers some methods and options, and leaves others
+ * out, so that rare ones meet each other (swarm testing).
+ */
+import { Prng } from '../../src/prng.js';
+
+/** A call as plain data, so that it can be printed, and sent to a process of another release. */
+export interface Call {
+  readonly method: string;
+  readonly args: readonly unknown[];
+  readonly options?: Record<string, unknown>;
+  /** The calls on the `tx` of a transaction, or on an atomic write. */
+  readonly steps?: readonly Call[];
+  /** The lock, lease, watch, worker or job that the call opens or works on. */
+  readonly handle?: string;
+}
+
+/** How to draw the calls of one method. */
+export interface Row<Context> {
+  /** The public name, as test/releases/surface.txt has it. Absent if the call is the program's own. */
+  readonly member?: string;
+  /** The public types of its options. */
+  readonly types?: readonly string[];
+  /** How often it is drawn. Default 1. */
+  readonly weight?: number;
+  /** Returns nothing if the call makes no sense now. */
+  readonly draw: (dice: Dice, context: Context) => Omit<Call, 'method'> | undefined;
+}
+
+export type Table<Context> = Readonly<Record<string, Row<Context>>>;
+
+const optionRates = [0, 0.05, 0.15, 0.3, 0.6];
+const methodFactors = [0, 1, 1, 1, 1, 4];
+
+export class Dice extends Prng {
+  readonly #tastes = new Map<string, number>();
+  #serial = 0;
+
+  /** A number that it has not given before. */
+  serial(): number {
+    return ++this.#serial;
+  }
+
+  /** The same pick in the whole seed. */
+  taste(name: string, list: readonly number[]): number {
+    if (!this.#tastes.has(name)) this.#tastes.set(name, this.pick(list));
+    return this.#tastes.get(name);
+  }
+
+  /** `undefined` for an empty list. */
+  any<T>(list: readonly T[]): T | undefined {
+    return list.length > 0 ? this.pick(list) : undefined;
+  }
+
+  times<T>(counts: readonly number[], draw: () => T): T[] {
+    return Array.from({ length: this.pick(counts) }, draw);
+  }
+
+  /** Some of these options. The others keep their defaults. */
+  some(options: Record<string, () => unknown>): Record<string, unknown> {
+    const drawn = Object.entries(options)
+      .filter(([name]) => this.chance(this.taste(name, optionRates)))
+      .map(([name, draw]) => [name, draw()]);
+    return Object.fromEntries(drawn.filter(([, value]) => value !== undefined));
+  }
+
+  /** At most one of these options, which exclude each other. */
+  one(options: Record<string, () => unknown>): Record<string, unknown> {
+    const drawn = this.any(Object.entries(this.some(options)));
+    return Object.fromEntries(drawn ? [drawn] : []);
+  }
+
+  /** What every call accepts. `signal` is the time of its abort: 0 is before the call. */
+  bounds(timeout = 'timeoutMs'): Record<string, unknown> {
+    return this.some({
+      [timeout]: () => this.pick([1, 5, 5_000, 5_000, 12_000]),
+      signal: () => this.pick([0, 1, 5, 'never', 'never', 'never']),
+    });
+  }
+
+  call<Context>(table: Table<Context>, context: Context): Call {
+    const rows = Object.entries(table);
+    const weights = rows.map(
+      ([method, { weight = 1 }]) => weight * (this.taste(`${method}()`, methodFactors) + 0.02),
+    );
+    for (;;) {
+      let left = this.next() * weights.reduce((sum, weight) => sum + weight);
+      let at = 0;
+      for (; left > weights[at] && at < rows.length - 1; at += 1) left -= weights[at];
+      const [method, row] = rows[at];
+      const drawn = row.draw(this, context);
+      if (drawn) return { method, ...drawn };
+    }
+  }
+}
+
+/** The names of options as test/releases/surface.txt has them, such as `once.key`. */
+export function pathsOf(options: object = {}): string[] {
+  return Object.entries(options).flatMap(([name, value]) => [
+    name,
+    ...(name === 'once' && typeof value === 'object'
+      ? pathsOf(value).map((own) => `once.${own}`)
+      : []),
+  ]);
+}

@@ -1,0 +1,109 @@
+/** What has happened in a generated program, and how to tell a person about it. */
+import { inspect } from 'node:util';
+import { type Event, nowMs, type Outcome } from './agent.js';
+import type { Call } from './dice.js';
+import type { DeadEnd, Moment } from './search.js';
+
+/** A call that was made. */
+export interface Made {
+  readonly name: string;
+  readonly call: Call;
+  readonly sentMs: number;
+  outcome?: Outcome;
+}
+
+export interface Round {
+  readonly beginMs: number;
+  endMs: number;
+  hasFaults: boolean;
+  readonly calls: Made[];
+}
+
+export class History {
+  readonly calls: Made[] = [];
+  readonly events: (Event & { name: string })[] = [];
+  readonly rounds: Round[] = [];
+  /** Add it to a time of `Date`, which is then off by up to 2 ms. */
+  readonly dateToNowMs = nowMs() - Date.now();
+  #ended: Made[] = [];
+
+  get round(): Round {
+    return this.rounds.at(-1);
+  }
+
+  get pending(): Made[] {
+    return this.calls.filter(({ outcome }) => !outcome);
+  }
+
+  nextRound(): Round {
+    if (this.round) this.round.endMs = nowMs();
+    this.rounds.push({ beginMs: nowMs(), endMs: Infinity, hasFaults: false, calls: [] });
+    return this.round;
+  }
+
+  /** The rounds in which a moment may lie. */
+  roundsAt({ sinceMs, untilMs }: Moment): Round[] {
+    return this.rounds.filter(({ beginMs, endMs }) => beginMs <= untilMs && endMs > sinceMs);
+  }
+
+  begin(name: string, call: Call): Made {
+    const made = { name, call, sentMs: nowMs() };
+    this.calls.push(made);
+    this.round?.calls.push(made);
+    return made;
+  }
+
+  end(made: Made, outcome: Outcome): void {
+    made.outcome = outcome;
+    this.#ended.push(made);
+  }
+
+  /** The calls that have ended since the last question. */
+  ended(): Made[] {
+    return this.#ended.splice(0);
+  }
+
+  crash(name: string): void {
+    this.round.hasFaults = true;
+    this.events.push({ name, type: 'crash', handle: name, atMs: nowMs() });
+    for (const made of this.pending.filter((one) => one.name === name)) {
+      made.outcome = { beginMs: made.sentMs, endMs: nowMs(), kind: 'unknown', code: 'crashed' };
+    }
+  }
+
+  /** Throws, with what has happened in the round of a time. */
+  fail(what: string, atMs = nowMs()): never {
+    const index = this.rounds.findLastIndex(({ beginMs }) => beginMs <= atMs);
+    const { beginMs, endMs, calls, hasFaults } = this.rounds[Math.max(0, index)];
+    const events = this.events.filter(({ atMs }) => atMs >= beginMs && atMs < endMs);
+    const lines = [
+      ...calls.filter(({ name }) => name !== 'observer').map((made) => [made.sentMs, lineOf(made)]),
+      ...events.map(({ name, atMs, ...event }) => [atMs, `${atMs} ${name}: ${shown(event)}`]),
+    ].sort(([a], [b]) => a - b);
+    const head = `round ${index}, ${hasFaults ? 'with' : 'without'} faults:`;
+    throw new Error([what, head, ...lines.slice(0, 80).map(([, line]) => line)].join('\n  '));
+  }
+
+  /** Operations have a `made` or an `event` to show. */
+  failAt(subject: string, { state, next, last }: DeadEnd<unknown>): never {
+    const list = (operations) =>
+      operations.map(({ made, ...rest }) => `\n    ${made ? lineOf(made) : shown(rest)}`).join('');
+    const what = `the model cannot explain ${subject}: after${list(last)}\n  in ${shown(state)}`;
+    this.fail(`${what}\n  none of these can follow:${list(next)}`, next[0].endMs);
+  }
+}
+
+/** When a call may take effect. After an unknown outcome, only `settle()` gives that an end. */
+export function timesOf({ sentMs, outcome }: Made): { beginMs: number; endMs: number } {
+  const isOpen = !outcome || (outcome.kind === 'unknown' && outcome.done === undefined);
+  return { beginMs: outcome?.beginMs ?? sentMs, endMs: isOpen ? Infinity : outcome.endMs };
+}
+
+export function shown(value: unknown): string {
+  return inspect(value, { depth: 6, breakLength: Infinity, compact: 99, maxStringLength: 200 });
+}
+
+export function lineOf({ name, call, sentMs, outcome }: Made): string {
+  const { beginMs = sentMs, endMs = '', ...rest } = outcome ?? {};
+  return `${beginMs}..${endMs} ${name}: ${shown(call)}${outcome ? ` -> ${shown(rest)}` : ''}`;
+}

@@ -1,0 +1,280 @@
+/** Random calls of a queue, with its workers, handlers and schedules. */
+import { type Event, nowMs } from '../agent.js';
+import { observer } from '../clients.js';
+import type { Call } from '../dice.js';
+import { lineOf, type Made, shown } from '../history.js';
+import { isExcused, type Program, type Run } from '../rounds.js';
+import { deadEndOf, type Moment } from '../search.js';
+import { type Context, openCalls, queueCalls, states } from './calls.js';
+import { identityOf, markPrefix, queueName } from './methods.js';
+import { jobModel, scheduleModel } from './model.js';
+import { addedBy, infosIn, jobOperations, scheduleOperations } from './operations.js';
+import { faultOf, hasCalled, type Sight, stallsOf } from './rests.js';
+
+export const queueProgram = (run: Run): Program => new QueueProgram(run);
+
+class QueueProgram implements Program {
+  readonly #run: Run;
+  readonly #open: Call;
+  readonly #failedMax: number;
+  /** Those that have neither closed nor crashed, by handle. */
+  readonly #workers = new Map();
+  /** The runs of handlers, by handle. Each has its events by their type, and its worker. */
+  readonly #runs = new Map();
+  /** The key of each id, the latest last. */
+  readonly #keys = new Map<string, string>();
+  /** The ids that the observer has not found since they were last heard of. */
+  readonly #gone = new Set<string>();
+  /** That of each rest. */
+  readonly #sights: Sight[] = [];
+  readonly #opened = new Set<string>();
+  #sight: Sight | undefined;
+
+  constructor(run: Run) {
+    this.#run = run;
+    this.#open = run.dice.call(openCalls, undefined);
+    this.#failedMax = this.#open.options.failedMax ?? Infinity;
+  }
+
+  async begin(): Promise<void> {
+    await this.#run.look('openQueue');
+  }
+
+  draw(name: string): Call | undefined {
+    const { dice, clients, send } = this.#run;
+    if (clients.knows?.(name, { method: 'openQueue' }) === false) return undefined;
+    if (!this.#opened.has(name)) {
+      const isKnown = clients.knows?.(name, this.#open) !== false;
+      const { callTimeoutMs, ...others } = this.#open.options;
+      send(name, isKnown ? this.#open : { ...this.#open, options: others });
+      this.#opened.add(name);
+    }
+    const call = dice.call(queueCalls, this.#contextOf(name));
+    if (clients.knows?.(name, call) === false) return undefined;
+    const { method, handle, options } = call;
+    if (method === 'queue.work') {
+      const { concurrency = 1 } = options;
+      const times = { beginMs: nowMs(), lagMs: clients.isRealTime ? 1_000 : 0 };
+      this.#workers.set(handle, { name, handle, concurrency, slots: concurrency, ...times });
+    }
+    if (method === 'worker.close') this.#workers.get(handle).slots = 0;
+    return call;
+  }
+
+  onEvent(_name: string, event: Event): void {
+    const { type, handle, worker, id, key, atMs } = event;
+    if (type === 'close') this.#workers.delete(handle);
+    else if (type === 'start') {
+      const dateMs = atMs - this.#run.history.dateToNowMs;
+      const own = this.#workers.get(worker);
+      const beside = own && this.#runningOn(own).length;
+      this.#runs.set(handle, { start: { ...event, dateMs }, worker: own, beside });
+      this.#learn(id, key);
+    } else if (type !== 'error') this.#runs.get(handle)[type] = event;
+  }
+
+  onCrash(name: string): void {
+    this.#opened.delete(name);
+    for (const worker of this.#workers.values())
+      if (worker.name === name) this.#workers.delete(worker.handle);
+  }
+
+  isOfModel({ call, outcome }: Made): boolean {
+    return outcome.code === 'thrown' && call.options.tx === 'throws';
+  }
+
+  mayWait({ call }: Made): boolean {
+    const { signal, timeoutMs = Infinity } = call.options ?? {};
+    return call.method === 'worker.close' && typeof signal !== 'number' && timeoutMs > 1_000;
+  }
+
+  async stalls(): Promise<string[]> {
+    const { look } = this.#run;
+    const times = { atMs: Date.now(), nowMs: nowMs() };
+    const page = { options: { limit: 1_000 } };
+    const [counts, schedules, ...pages] = await Promise.all([
+      look('queue.counts'),
+      look('queue.schedules'),
+      ...states.map((state) => look('queue.jobs', [state], page)),
+    ]);
+    const lists = Object.fromEntries(states.map((state, at) => [state, pages[at].jobs]));
+    this.#sight = { ...lists, counts, schedules, ...times };
+    const workers = [...this.#workers.values()].map((one) => ({
+      ...one,
+      running: this.#runningOn(one),
+    }));
+    const stalls = stallsOf(this.#sight, workers, this.#failedMax);
+    const finishing = [...this.#runs.values()].filter((run) => this.#isFinishing(run));
+    if (stalls.length === 0) await this.#readUnlisted(pages.flatMap(({ jobs }) => jobs));
+    return [
+      ...stalls,
+      ...finishing.map(({ start }) => `no answer to the finish of ${start.handle}`),
+    ];
+  }
+
+  rest(): boolean {
+    const { history } = this.#run;
+    const seen = new Set(this.#keys.values());
+    const fault =
+      faultOf(history, [this.#sights.at(-1), this.#sight], seen) ?? this.#faultOfRound();
+    if (fault) history.fail(fault);
+    this.#sights.push(this.#sight);
+    return true;
+  }
+
+  /** The workers go on, so the marks are read as one of the last operations. */
+  async verify(): Promise<void> {
+    const { history, look } = this.#run;
+    const entries = await look('entries', [{ prefix: markPrefix }]);
+    const { beginMs, endMs } = history.calls.findLast(({ name }) => name === observer).outcome;
+    const list = entries.flatMap(({ key, value }) =>
+      Array(value).fill(key.slice(markPrefix.length)),
+    );
+    const marks = { list, times: { beginMs, endMs } };
+    this.#learnFromCalls();
+    const model = jobModel({
+      mayLose: (moment) => history.roundsAt(moment).some(({ hasFaults }) => hasFaults),
+      mayTrim: (moment) => this.#mayTrim(moment),
+    });
+    const searches = [
+      [model, jobOperations(history, { keys: this.#keys, runs: this.#runs, marks })],
+      [scheduleModel, scheduleOperations(history)],
+    ];
+    for (const [model, operations] of searches) {
+      for (const [key, own] of operations) {
+        const deadEnd = deadEndOf(model, own);
+        if (deadEnd) history.failAt(key, deadEnd);
+      }
+    }
+  }
+
+  #learn(id: string, key: string): void {
+    this.#keys.delete(id);
+    this.#keys.set(id, key);
+    this.#gone.delete(id);
+  }
+
+  #learnFromCalls(): void {
+    for (const made of this.#run.history.calls.filter((one) => one.outcome && !one.isLearnt)) {
+      made.isLearnt = true;
+      const { result } = made.outcome;
+      for (const info of infosIn(made)) this.#learn(info.id, identityOf(info).key);
+      for (const [at, { key }] of result ? addedBy(made).entries() : [])
+        this.#learn(result.id ?? result[at], key);
+    }
+  }
+
+  /** A job that is lost is in no list. Only a read of its id tells the model. */
+  async #readUnlisted(listed: readonly { id: string }[]): Promise<void> {
+    this.#learnFromCalls();
+    const unlisted = [...this.#keys.keys()].filter(
+      (id) => !this.#gone.has(id) && !listed.some((one) => one.id === id),
+    );
+    for (const id of unlisted) this.#gone.add(id);
+    await Promise.all(unlisted.map((id) => this.#run.look('queue.job', [id])));
+  }
+
+  #runningOn({ handle }): object[] {
+    return [...this.#runs.values()].filter(({ start, stop }) => start.worker === handle && !stop);
+  }
+
+  #isFinishing({ start, finishing, finished }): boolean {
+    const isCrash = ({ type, name, atMs }) =>
+      type === 'crash' && name === start.name && atMs >= start.atMs;
+    return finishing && !finished && !this.#run.history.events.some(isCrash);
+  }
+
+  #mayTrim(moment: Moment): boolean {
+    const { history } = this.#run;
+    return history.roundsAt(moment).some((round) => {
+      const { failed = [] } = this.#sights[history.rounds.indexOf(round)] ?? {};
+      const mayHaveLeft = this.#failedMax < Infinity && hasCalled(round, /clear|remove|retry/);
+      return (
+        failed.length >= this.#failedMax ||
+        mayHaveLeft ||
+        (round === history.round && this.#failedMax < Infinity)
+      );
+    });
+  }
+
+  #contextOf(name: string): Context {
+    this.#learnFromCalls();
+    const { calls } = this.#run.history;
+    const workers = [...this.#workers.values()].filter((worker) => worker.name === name);
+    const isOpen = ({ start, stop, finishing }) =>
+      workers.some(({ handle }) => handle === start.worker) &&
+      !finishing &&
+      // A handler that has lost its job may still end.
+      (!stop || (stop.how.startsWith('RAFT_') && stop.atMs > nowMs() - 500));
+    const pages = calls.filter(({ outcome }) => outcome?.result?.next).slice(-2);
+    return {
+      ids: [...this.#keys].slice(-8),
+      workers: workers.filter(({ slots }) => slots > 0).map(({ handle }) => handle),
+      running: [...this.#runs.values()].filter(isOpen).map(({ start }) => start.handle),
+      cursors: pages.map(({ call, outcome }) => [call.args[0], outcome.result.next]),
+    };
+  }
+
+  #faultOfRound(): string | undefined {
+    const { history } = this.#run;
+    const { round } = history;
+    const mayLose = round.hasFaults || hasCalled(round, /clear/);
+    const events = history.events.filter(({ atMs }) => atMs >= round.beginMs);
+    const isUnexpected = ({ type, code }) =>
+      type === 'error' &&
+      !mayLose &&
+      code !== 'thrown' &&
+      code !== 'RAFT_TIMEOUT' &&
+      code !== 'RAFT_STOPPED';
+    const error = events.find(isUnexpected);
+    if (error) return `a worker reports an error without a fault: ${shown(error)}`;
+    for (const { handle, type } of events.filter(({ handle }) => this.#runs.has(handle))) {
+      const fault = faultOfRun(this.#runs.get(handle), type, { mayLose, round });
+      if (fault) return `${handle} ${fault}`;
+    }
+    const wrong = round.calls.find((made) => made.outcome?.kind === 'ok' && !isPlausible(made));
+    return wrong && `this result cannot be: ${lineOf(wrong)}`;
+  }
+}
+
+/** What is wrong with one event of a run. */
+function faultOfRun(run, type: string, { mayLose, round }): string | false {
+  const { start, stop, failed, finishing, finished, worker, beside } = run;
+  if (type === 'start') {
+    return worker
+      ? beside >= worker.concurrency && 'exceeds the concurrency'
+      : 'starts after close';
+  }
+  if (type === 'finished') {
+    const { outcome } = finished;
+    const isOver = stop?.atMs <= finished.atMs && outcome.code === stop.how;
+    const isExpected =
+      isOver || outcome.code === 'thrown' || isExcused(finishing.options, outcome, round);
+    return !isExpected && `cannot finish: ${shown(outcome)}`;
+  }
+  if (type === 'failed')
+    return failed.code !== stop?.how && `has an event failed with ${failed.code}`;
+  if (type !== 'stop') return false;
+  const { how, atMs } = stop;
+  if (how === 'RAFT_LEASE_ENDED') return !mayLose && 'has lost its job without a fault';
+  if (how === 'RAFT_STOPPED' && worker.slots > 0) return 'is interrupted without a close';
+  if (how === 'RAFT_TIMEOUT' && !(atMs + 2 + worker.lagMs >= start.atMs + start.options?.timeoutMs))
+    return 'times out early';
+  return how !== 'returned' && !finishing && !failed && !round.hasFaults && 'has no event failed';
+}
+
+/** Reads of several jobs need not see one moment. At a rest, `stallsOf` compares them exactly. */
+function isPlausible({ call: { method, args, options }, outcome: { result } }: Made): boolean {
+  if (method === 'queue.counts' || method === 'queue.metrics') {
+    return Object.values(result).every((count) => Number.isInteger(count) && count >= 0);
+  }
+  if (method === 'queue.jobs') {
+    const { limit = 100 } = options;
+    const isOfState = result.jobs.every(({ state }) => state === args[0]);
+    return isOfState && (result.next ? result.jobs.length === limit : result.jobs.length <= limit);
+  }
+  if (method === 'queue.add') return result.id === (options.id ?? result.id);
+  if (method === 'queue.addMany') return new Set(result).size === args[0].length;
+  if (method === 'listQueues') return result.every((name) => name === queueName);
+  return method !== 'queuePrometheus' || !/ (?:-|NaN)/.test(result);
+}

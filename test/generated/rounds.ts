@@ -1,0 +1,178 @@
+/**
+ * Runs a generated program. A round makes a few random calls, and perhaps faults. Then the faults
+ * end, and all that can go on must do so. No later call can hide a lost wake-up. After the last
+ * round, a model must explain all that has happened.
+ */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { nowMs, type Outcome } from './agent.js';
+import { type Clients, clientsOn, type Listeners, observer } from './clients.js';
+import { type Call, Dice } from './dice.js';
+import { History, lineOf, type Made, type Round } from './history.js';
+import type { Stage } from './stage.js';
+
+/** The part that is the feature's own. */
+export interface Program extends Listeners {
+  begin(): Promise<void>;
+  /** Returns nothing if this client has to leave the call out. */
+  draw(name: string): Call | undefined;
+  /** The model says when the call may fail in this way. */
+  isOfModel(made: Made): boolean;
+  /** Whether the call may wait for a later one, as `lock` does. */
+  mayWait(made: Made): boolean;
+  /** What waits although it could go on. One that lasts must keep its words. */
+  stalls(): Promise<string[]>;
+  /** Nothing is left to do in this round. Returns false if the program cannot go on. */
+  rest(): boolean;
+  /** Throws unless the model explains the history. */
+  verify(): Promise<void>;
+}
+
+export interface Run {
+  readonly dice: Dice;
+  readonly clients: Clients;
+  readonly history: History;
+  /** Makes a call as the observer. It is part of the history, and must succeed. */
+  look(method: string, args?: unknown[], more?: Partial<Call>): Promise<unknown>;
+  /** Makes a call, and does not wait for it. */
+  send(name: string, call: Call): void;
+}
+
+export interface Plan {
+  readonly seed: number;
+  readonly rounds: number;
+  readonly program: (run: Run) => Program;
+}
+
+export const names = ['a', 'b', 'c'];
+
+/** Most calls meet the one before them. */
+const gapsMs = [0, 0, 0, 0, 1, 2, 5, 10, 30, 300];
+/** After a fault, a lease may run out, and a call may time out and be repeated after a backoff. */
+const recoveryMs = { embedded: 15_000, etcd: 30_000 };
+/** Shorter than the default backoff of a job, and than the interval of any poll. */
+const progressMsMax = 800;
+/** In real time, this is a hang. */
+const hangMs = 60_000;
+
+/** Resolves to the history. Rejects with what is wrong, and the calls that came before it. */
+export async function runProgram(
+  stage: Stage | ((listeners: Listeners) => Clients),
+  { seed, rounds, program: programOf }: Plan,
+): Promise<History> {
+  const history = new History();
+  const listeners: Listeners = {
+    onEvent(name, event) {
+      history.events.push({ name, ...event });
+      program.onEvent(name, history.events.at(-1));
+    },
+    onCrash(name) {
+      history.crash(name);
+      program.onCrash(name);
+    },
+  };
+  const clients = typeof stage === 'function' ? stage(listeners) : clientsOn(stage, listeners);
+  const run = runOf(new Dice(seed), clients, history);
+  const program = programOf(run);
+  for (const name of names) await clients.perform(name, { method: 'has', args: ['begins'] });
+  await program.begin();
+  for (let isGoingOn = true; isGoingOn && history.rounds.length < rounds; ) {
+    await playRound(run, program, history.rounds.length === rounds >> 1);
+    await awaitProgress(run, program);
+    checkFailures(run, program);
+    isGoingOn = program.rest();
+  }
+  await program.verify();
+  return history;
+}
+
+function runOf(dice: Dice, clients: Clients, history: History): Run {
+  const make = async (name: string, call: Call): Promise<Made> => {
+    const made = history.begin(name, call);
+    history.end(made, await clients.perform(name, call));
+    return made;
+  };
+  async function look(method: string, args = [], more = {}) {
+    const made = await make(observer, { method, args, ...more });
+    assert.ok(made.outcome.kind === 'ok', `the observer has failed: ${lineOf(made)}`);
+    return made.outcome.result;
+  }
+  async function send(name: string, call: Call): Promise<void> {
+    if (call.method !== 'close') return void make(name, call);
+    // For the other calls of the client, this is a fault. A new client takes its place.
+    if (!clients.crash) return;
+    history.round.hasFaults = true;
+    const { outcome } = await make(name, call);
+    if (outcome.code !== 'crashed') clients.crash(name);
+  }
+  return { dice, clients, history, look, send };
+}
+
+/** The round in the middle always has a fault. */
+async function playRound(run: Run, program: Program, isMiddle: boolean): Promise<void> {
+  const { dice, clients, history } = run;
+  const hasFaults = isMiddle || dice.chance(dice.taste('faults', [0, 0.15, 0.3]));
+  const round = history.nextRound();
+  const faults = [];
+  for (let left = dice.pick([1, 2, 4, 8, 12]); left > 0; left -= 1) {
+    if (clients.hurt && hasFaults && (dice.chance(0.3) || (left === 1 && !round.hasFaults))) {
+      round.hasFaults = true;
+      const fault = clients.crash && dice.chance(0.15) ? clients.crash : clients.hurt;
+      faults.push(fault(dice.pick(names)));
+    }
+    const name = dice.pick(names);
+    for (let burst = dice.chance(0.04) ? 16 : 1; burst > 0; burst -= 1) {
+      const call = program.draw(name);
+      if (call) run.send(name, call);
+    }
+    await sleep(dice.pick(gapsMs) / (clients.isRealTime ? 10 : 1));
+  }
+  await Promise.all(faults);
+  if (clients.isRealTime) return;
+  const recovery = recoveryMs[clients.isEtcd ? 'etcd' : 'embedded'];
+  await sleep(round.hasFaults ? recovery : dice.pick([200, 200, 200, 200, 1_500, 4_000]));
+}
+
+async function awaitProgress({ clients, history }: Run, program: Program): Promise<void> {
+  const boundMs = clients.isRealTime ? hangMs : progressMsMax;
+  const beginMs = nowMs();
+  for (let since = new Map<string, number>(); ; await sleep(clients.isRealTime ? 10 : 100)) {
+    const pending = history.pending.filter((made) => !program.mayWait(made));
+    const looked = await within(hangMs, program.stalls());
+    const stalls = [...pending.map((made) => `no answer to ${lineOf(made)}`), ...looked];
+    if (stalls.length === 0) return;
+    since = new Map(stalls.map((stall) => [stall, since.get(stall) ?? nowMs()]));
+    const lasting = stalls.filter((stall) => nowMs() > since.get(stall) + boundMs);
+    if (lasting.length > 0) history.fail(`no progress: ${lasting.join('; ')}`);
+    if (nowMs() > beginMs + 2 * hangMs) history.fail(`no rest: ${stalls.join('; ')}`);
+  }
+}
+
+async function within(ms: number, stalls: Promise<string[]>): Promise<string[]> {
+  const timer = new AbortController();
+  const late = sleep(ms, ['no answer to the observer'], timer).catch(() => []);
+  return await Promise.race([stalls, late]).finally(() => timer.abort());
+}
+
+/** What a fault may do to a call. */
+const codesOfFaults =
+  /^RAFT_(?:TIMEOUT|NO_LEADER|NODE_DOWN|LEASE_ENDED|COMPACTED|STOPPED|OVERLOADED|SESSION_EXPIRED)$/;
+
+/** Without a fault, a call fails only if it has asked for that. */
+export function isExcused(options, { kind, code }: Outcome, round: Round): boolean {
+  const { signal, timeoutMs, callTimeoutMs } = options ?? {};
+  if (code === 'aborted') return typeof signal === 'number';
+  if (code === 'RAFT_TIMEOUT' && (callTimeoutMs < 1_000 || timeoutMs < 1_000)) return true;
+  return kind === 'ok' || (round.hasFaults && codesOfFaults.test(code));
+}
+
+function checkFailures({ clients, history }: Run, program: Program): void {
+  for (const made of history.ended()) {
+    const { name, call, outcome } = made;
+    const isAllowed =
+      isExcused(call.options, outcome, history.round) ||
+      clients.mayRefuse?.(name, call, outcome) ||
+      program.isOfModel(made);
+    if (!isAllowed) history.fail(`a call has failed without a reason: ${lineOf(made)}`);
+  }
+}

@@ -1,0 +1,48 @@
+/** Where a generated program runs: an engine with its clients and its faults. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { BalsaStore } from '../../src/api/balsa-store.js';
+import type { Sim } from '../../src/lab/test/index.js';
+import { Prng } from '../../src/prng.js';
+
+/** An engine whose clients live in this thread. */
+export interface Stage {
+  /** The test's own. No fault is aimed at it, and its calls wait. */
+  readonly store: BalsaStore;
+  /** As `sim.run`: one client for each name. */
+  run<T>(name: string, work: (store: BalsaStore) => T | Promise<T>): Promise<T>;
+  /** Begins a random fault of the engine or of this client. Resolves when it has ended. */
+  hurt?(name: string): Promise<void>;
+  /** As `sim.crash`. */
+  crash?(name: string): void;
+  /** What the option `node` may name. Default: it is not drawn. */
+  readonly nodes?: readonly string[];
+  readonly isEtcd?: boolean;
+  /** Then no wait says anything about progress, unless it hangs. Default: time is virtual. */
+  readonly isRealTime?: boolean;
+  /** Default: that of `balsa/queue`. */
+  readonly openQueue?: (store: BalsaStore, name: string, options: object) => unknown;
+}
+
+const faultsMs = [20, 700, 3_000, 8_000];
+
+/** The embedded engine under `simulate`, whose own faults must be off: those never end. */
+export function embeddedStage(sim: Sim): Stage {
+  const { cluster, run, crash } = sim;
+  const prng = new Prng(sim.seed).fork('faults');
+  const lasting = (fault: Disposable) =>
+    sleep(prng.pick(faultsMs)).then(() => fault[Symbol.dispose]());
+  async function hurt(name: string): Promise<void> {
+    const node = cluster.status().leaderId ?? prng.pick(cluster.nodes);
+    await prng.pick([
+      () => lasting(sim.cutOff(name)),
+      () => lasting(sim.pause(name)),
+      () => lasting(sim.cutOff(name)).then(() => sim.compact()),
+      () => lasting(cluster.isolate(node)),
+      () => lasting(cluster.link({ lossRate: 0.3 })),
+      () => lasting(cluster.link({ between: { from: node, to: name }, lossRate: 0.7 })),
+      () => cluster.crash(node),
+      () => sim.endLeases(name),
+    ])();
+  }
+  return { store: cluster, run, hurt, crash, nodes: cluster.nodes };
+}

@@ -1,0 +1,335 @@
+/** Draws the calls of a store, with their options. Few keys and names make them meet. */
+import type { Call, Dice, Row, Table } from '../dice.js';
+
+/** What the program knows when a client draws a call. */
+export interface Context {
+  readonly isEtcd: boolean;
+  readonly nodes: readonly string[];
+  /** Entries that the keys have had lately. */
+  readonly recent: readonly { key: string; value: unknown; revision: number }[];
+  /** Every client has heard of this revision. */
+  readonly restRevision: number;
+  /** Of this client, by the method that has opened them. Some have ended. */
+  readonly handles: Record<'lock' | 'withLock' | 'lease' | 'watch', readonly string[]>;
+  /** Of all clients. */
+  readonly leaseIds: readonly string[];
+  readonly tokens: readonly number[];
+  /** The latest calls with `once`. */
+  readonly repeatable: readonly Call[];
+}
+
+export const prefix = 'g/';
+export const lockNames = ['l', 'm'];
+const folders = ['a/', 'b/', 'c/'].map((folder) => prefix + folder);
+const keys = folders.flatMap((folder) => ['1', '2', '3'].map((name) => folder + name));
+
+/** Some seeds have one hot key. */
+const keyOf = (dice: Dice) =>
+  dice.pick(dice.chance(dice.taste('hot', [0, 0.3, 0.9])) ? ['g/a/1'] : keys);
+const keysOf = (dice: Dice) => dice.times([0, 1, 2, 2, 4], () => keyOf(dice));
+const ttlOf = (dice: Dice) => dice.pick([1, 30, 500, 3_000, 600_000, 600_000]);
+
+/** No two are equal. Most are numbers, to which an increment can add. */
+function newValue(dice: Dice): unknown {
+  const number = 1_000 * dice.serial();
+  if (!dice.chance(dice.taste('texts', [0, 0.1, 0.7]))) return number;
+  return dice.pick([{ number }, ...[0, 300, 20_000].map((length) => `${number}`.padEnd(length))]);
+}
+
+function rangeOf(dice: Dice): object {
+  const [low, high] = dice.shuffle(keys).slice(0, 2).sort();
+  const lower = { [dice.pick(['gt', 'gte'])]: low };
+  const upper = { [dice.pick(['lt', 'lte'])]: high };
+  const folder = { prefix: dice.pick(folders) };
+  return dice.pick([{ prefix }, folder, folder, { ...lower, ...upper }, { prefix, ...lower }]);
+}
+
+const targetOf = (dice: Dice) => (dice.chance(0.3) ? rangeOf(dice) : keyOf(dice));
+
+/** Often the present one. */
+function knownOf(dice: Dice, { recent }: Context, key: string) {
+  const known = recent.filter((entry) => entry.key === key);
+  return dice.pick([known.at(-1), known.at(-1), dice.any(known), undefined]);
+}
+
+const revisionOf = (dice: Dice, context: Context, key: string) =>
+  knownOf(dice, context, key)?.revision ?? 0;
+
+const pastOf = (dice: Dice, { recent, restRevision }: Context) =>
+  Math.min(restRevision, dice.any(recent)?.revision ?? restRevision);
+
+function callOptions(dice: Dice, { nodes }: Context) {
+  return { ...dice.bounds(), ...dice.some({ node: () => dice.any(nodes) }) };
+}
+
+function presentOptions(dice: Dice, context: Context) {
+  const consistency = () => dice.pick(['linearizable', 'lease', 'stale']);
+  return { ...callOptions(dice, context), ...dice.some({ consistency }) };
+}
+
+function readOptions(dice: Dice, context: Context) {
+  const revision = () => pastOf(dice, context);
+  return { ...presentOptions(dice, context), ...dice.some({ revision }) };
+}
+
+const pageOptions = (dice: Dice) =>
+  dice.some({ limit: () => dice.int(1, 4), reverse: () => dice.chance(0.8) });
+
+const reserveOptions = (dice: Dice) => dice.some({ reserveBytes: () => dice.pick([0, 2 ** 20]) });
+
+/** A new key, or that of another write. `repeat` draws the same write again. */
+function onceOf(dice: Dice, { repeatable }: Context, hasSessions: boolean) {
+  if (hasSessions && dice.chance(0.25)) return { session: 's', serial: dice.serial() };
+  const used = dice.chance(0.2) ? dice.any(repeatable)?.options.once : undefined;
+  const key = (typeof used === 'string' ? used : used?.key) ?? `once-${dice.serial()}`;
+  if (dice.chance(0.4)) return key;
+  const more = dice.some({
+    ttlMs: () => dice.pick([50, 3_600_000]),
+    fingerprint: () => dice.int(1, 2),
+    onRepeat: () => true,
+  });
+  return { key, ...more };
+}
+
+function writeOptions(dice: Dice, context: Context, hasSessions = !context.isEtcd) {
+  const locks = context.handles.lock;
+  const lock = () => (locks.length > 1 && dice.chance(0.2) ? locks.slice(-2) : dice.any(locks));
+  const once = () => onceOf(dice, context, hasSessions);
+  return { ...callOptions(dice, context), ...dice.some({ once, lock }) };
+}
+
+function expiryOptions(dice: Dice, { leaseIds }: Context) {
+  const leaseId = () => dice.any(leaseIds);
+  return dice.one({ ttlMs: () => ttlOf(dice), leaseId, keepTtl: () => dice.chance(0.9) });
+}
+
+function leaseOptions(dice: Dice, context: Context) {
+  const ttlMs = () => dice.pick([2_000, 5_000]);
+  return { ...callOptions(dice, context), ...reserveOptions(dice), ...dice.some({ ttlMs }) };
+}
+
+/** A write may go through the store of `withLock`. `own` draws all but the options of every write. */
+function write(method: string, types: string[], weight: number, own: Row<Context>['draw']) {
+  const draw = (dice: Dice, context: Context) => {
+    const call = own(dice, context);
+    const hasSessions = !context.isEtcd && method !== 'transaction';
+    const options = { ...writeOptions(dice, context, hasSessions), ...call.options };
+    // A move refuses an idempotency key.
+    if (call.steps?.some((step) => step.method === 'move') && !options.once?.session) {
+      delete options.once;
+    }
+    const { handle } = dice.some({ handle: () => dice.any(context.handles.withLock) });
+    return { ...call, options, ...(handle && { handle }) };
+  };
+  return { member: `BalsaStore.${method}`, types, weight, draw };
+}
+
+function read(method: string, argument: (dice: Dice) => unknown, isRange = false): Row<Context> {
+  const draw = (dice: Dice, context: Context) => ({
+    args: [argument(dice)],
+    options: { ...readOptions(dice, context), ...(isRange && pageOptions(dice)) },
+  });
+  const types = [isRange ? 'RangeOptions' : 'ReadOptions'];
+  return { member: `BalsaStore.${method}`, types, weight: 0.4, draw };
+}
+
+function writeSteps(type: string): Table<Context> {
+  return {
+    set: {
+      member: `${type}.set`,
+      types: ['ExpiryOptions'],
+      weight: 3,
+      draw: (dice, context) => ({
+        args: [keyOf(dice), newValue(dice)],
+        options: expiryOptions(dice, context),
+      }),
+    },
+    delete: { member: `${type}.delete`, draw: (dice) => ({ args: [keyOf(dice)] }) },
+    increment: {
+      member: `${type}.increment`,
+      draw: (dice) => ({
+        args: [keyOf(dice), dice.pick([undefined, 2])],
+        options: dice.some({ ttlMs: () => ttlOf(dice) }),
+      }),
+    },
+  };
+}
+
+export const atomicSteps: Table<Context> = {
+  ...writeSteps('BalsaAtomic'),
+  check: {
+    member: 'BalsaAtomic.check',
+    draw(dice, context) {
+      const key = keyOf(dice);
+      return { args: [{ key, revision: knownOf(dice, context, key)?.revision }] };
+    },
+  },
+  move: {
+    member: 'BalsaAtomic.move',
+    weight: 2,
+    draw(dice) {
+      const [from, to] = dice.shuffle(folders);
+      return { args: [{ prefix: from, limit: dice.pick([1, 2, 1_024]) }, to] };
+    },
+  },
+};
+
+const rangeStep = (method: string): Row<Context> => ({
+  member: `BalsaTransaction.${method}`,
+  weight: 0.5,
+  draw: (dice) => ({ args: [rangeOf(dice)], options: pageOptions(dice) }),
+});
+
+export const transactionSteps: Table<Context> = {
+  ...writeSteps('BalsaTransaction'),
+  get: { member: 'BalsaTransaction.get', weight: 2, draw: (dice) => ({ args: [keyOf(dice)] }) },
+  getMany: { member: 'BalsaTransaction.getMany', draw: (dice) => ({ args: [keysOf(dice)] }) },
+  ...{ entries: rangeStep('entries'), keys: rangeStep('keys'), count: rangeStep('count') },
+  throw: { weight: 0.2, draw: () => ({ args: [] }) },
+};
+
+/** An atomic write may write a key once, and none that its one move could write. */
+function withoutClashes(steps: Call[]): Call[] {
+  const move = steps.find(({ method }) => method === 'move');
+  const taken = move ? [move.args[0].prefix, move.args[1]] : [];
+  return steps.filter((step) => {
+    if (step.method === 'check' || step.method === 'move')
+      return step.method === 'check' || step === move;
+    return !taken.some((start) => step.args[0].startsWith(start)) && taken.push(step.args[0]);
+  });
+}
+
+function opening(method: string, weight: number, args: (dice: Dice) => unknown[]): Row<Context> {
+  const draw = (dice: Dice, context: Context) => ({
+    args: args(dice),
+    options: leaseOptions(dice, context),
+    handle: `${method}-${dice.serial()}`,
+  });
+  return { member: `BalsaStore.${method}`, types: ['LeaseOptions'], weight, draw };
+}
+
+function closing(member: string | undefined, weight: number, kinds: string[]): Row<Context> {
+  const draw = (dice: Dice, { handles }: Context) => {
+    const handle = dice.any(kinds.flatMap((kind) => handles[kind]));
+    return handle && { args: [], handle };
+  };
+  return { member, weight, draw };
+}
+
+const lockName = (dice: Dice) => [dice.pick(['l', ...lockNames])];
+
+export const storeCalls: Table<Context> = {
+  ...{ get: read('get', keyOf), has: read('has', keyOf), entry: read('entry', keyOf) },
+  ...{ getMany: read('getMany', keysOf), entries: read('entries', rangeOf, true) },
+  ...{ keys: read('keys', rangeOf, true), count: read('count', rangeOf, true) },
+  peek: { member: 'BalsaStore.peek', weight: 0.2, draw: (dice) => ({ args: [keyOf(dice)] }) },
+  ttl: {
+    member: 'BalsaStore.ttl',
+    weight: 0.6,
+    draw: (dice, context) => ({ args: [keyOf(dice)], options: presentOptions(dice, context) }),
+  },
+
+  set: write('set', ['SetOptions'], 4, (dice, context) => {
+    const key = keyOf(dice);
+    const ifRevision = () => revisionOf(dice, context, key);
+    const condition = dice.one({ ifAbsent: () => true, ifPresent: () => true, ifRevision });
+    return {
+      args: [key, newValue(dice)],
+      options: { ...expiryOptions(dice, context), ...condition },
+    };
+  }),
+  setMany: write('setMany', ['WriteOptions', 'ExpiryOptions'], 1, (dice, context) => ({
+    args: [keysOf(dice).map((key) => [key, newValue(dice)])],
+    options: expiryOptions(dice, context),
+  })),
+  cas: write('cas', ['WriteOptions', 'ExpiryOptions'], 1, (dice, context) => {
+    const key = keyOf(dice);
+    const value = dice.chance(0.8) ? newValue(dice) : undefined;
+    const args = [key, knownOf(dice, context, key)?.value, value];
+    return { args, options: expiryOptions(dice, context) };
+  }),
+  delete: write('delete', ['DeleteOptions'], 1, (dice, context) => {
+    const key = targetOf(dice);
+    const ifRevision = () => (typeof key === 'string' ? revisionOf(dice, context, key) : undefined);
+    return { args: [key], options: dice.some({ ifRevision }) };
+  }),
+  deleteMany: write('deleteMany', ['WriteOptions'], 0.4, (dice) => ({ args: [keysOf(dice)] })),
+  increment: write('increment', ['IncrementOptions'], 2, (dice) => ({
+    args: [keyOf(dice), dice.pick([undefined, undefined, -3, 0.5])],
+    options: dice.some({ ttlMs: () => ttlOf(dice) }),
+  })),
+  expire: write('expire', ['WriteOptions'], 1, (dice) => ({ args: [keyOf(dice), ttlOf(dice)] })),
+  persist: write('persist', ['WriteOptions'], 0.5, (dice) => ({ args: [keyOf(dice)] })),
+  atomic: write('atomic', ['CommitOptions', 'ReserveOptions'], 3, (dice, context) => ({
+    args: [],
+    steps: withoutClashes(dice.times([0, 1, 2, 3, 4, 6], () => dice.call(atomicSteps, context))),
+    options: reserveOptions(dice),
+  })),
+  transaction: write('transaction', ['TransactionOptions'], 3, (dice, context) => ({
+    args: [],
+    steps: dice.times([1, 2, 3, 4, 6], () => dice.call(transactionSteps, context)),
+    options: reserveOptions(dice),
+  })),
+  repeat: {
+    weight: 1.5,
+    draw(dice, { repeatable }) {
+      // Locks belong to the client that has made the first call.
+      const { handle, ...call } = dice.any(repeatable) ?? {};
+      const { lock, signal, timeoutMs, ...options } = call.options ?? {};
+      const isAnother = options.once?.session && (lock || handle);
+      return call.method && !isAnother ? { ...call, options } : undefined;
+    },
+  },
+
+  lease: opening('lease', 0.6, () => []),
+  lock: opening('lock', 1.2, lockName),
+  withLock: opening('withLock', 0.5, lockName),
+  release: closing('Lock.release', 3, ['lock', 'withLock']),
+  closeLease: closing('Lease.close', 0.5, ['lease']),
+  locks: {
+    member: 'BalsaStore.locks',
+    types: ['CallOptions'],
+    weight: 0.2,
+    draw: (dice, context) => ({ args: [], options: callOptions(dice, context) }),
+  },
+  breakLock: {
+    member: 'BalsaStore.breakLock',
+    types: ['BreakLockOptions'],
+    weight: 0.4,
+    draw: (dice, context) => ({
+      args: lockName(dice),
+      options: {
+        ...callOptions(dice, context),
+        ...dice.some({ token: () => dice.any(context.tokens) }),
+      },
+    }),
+  },
+
+  watch: {
+    member: 'BalsaStore.watch',
+    types: ['WatchOptions'],
+    weight: 0.6,
+    draw: (dice, context) => ({
+      args: [dice.chance(0.6) ? rangeOf(dice) : keyOf(dice)],
+      options: dice.some({
+        since: () => pastOf(dice, context),
+        node: () => dice.any(context.nodes),
+        signal: () => dice.pick([0, 5, 50, 'never']),
+      }),
+      handle: `watch-${dice.serial()}`,
+    }),
+  },
+  ref: { member: 'BalsaStore.ref', weight: 0.05, draw: () => ({ args: [] }) },
+  unref: { member: 'BalsaStore.unref', weight: 0.05, draw: () => ({ args: [] }) },
+  close: { member: 'BalsaStore.close', weight: 0.1, draw: () => ({ args: [] }) },
+  closeWatch: closing(undefined, 0.3, ['watch']),
+  compact: {
+    member: 'BalsaStore.compact',
+    types: ['CallOptions'],
+    weight: 0.1,
+    draw: (dice, context) => ({
+      args: [pastOf(dice, context)],
+      options: callOptions(dice, context),
+    }),
+  },
+};

@@ -1,0 +1,62 @@
+/** The part of the model that is about locks and leases. Each is known by its handle. */
+import type { Made } from '../history.js';
+
+export interface Holding {
+  /** Locks and leases that the store no longer has. Sorted. */
+  readonly ended: readonly string[];
+  /** The last holder of each lock that has heard of it. */
+  readonly holders: Record<string, { handle: string; token: number }>;
+}
+
+interface Situation {
+  readonly untilMs: number;
+  readonly endsMs: ReadonlyMap<string, number>;
+}
+
+/** It may end by itself in the round in which its holder learns of that, and no sooner. */
+export function mayEnd(handle: string | undefined, { endsMs, untilMs }: Situation): boolean {
+  return endsMs.get(handle) <= untilMs;
+}
+
+function without<State extends Holding>(state: State, handle: string | undefined): State {
+  if (handle === undefined || state.ended.includes(handle)) return state;
+  return { ...state, ended: [...state.ended, handle].sort() };
+}
+
+function acquire(state, { call, outcome }: Made, situation: Situation) {
+  const [[name], { handle }, token] = [call.args, call, outcome.result];
+  const last = state.holders[name];
+  if (last && (last.token >= token || !mayEnd(last.handle, situation))) return [];
+  const holders = { ...state.holders, [name]: { handle, token } };
+  return [{ ...without(state, last?.handle), holders }];
+}
+
+/** It may also meet a holder that never hears of its lock. */
+function breakLock(state, { call, outcome }: Made, situation: Situation) {
+  const last = state.holders[call.args[0]];
+  const { token = last?.token } = call.options ?? {};
+  if (!last || last.token !== token || state.ended.includes(last.handle)) return [state];
+  if (outcome.result === false && !mayEnd(last.handle, situation)) return [];
+  return [without(state, last.handle)];
+}
+
+function locks(state, { outcome }: Made, situation: Situation) {
+  const fits = Object.entries(state.holders).every(([name, { handle, token }]) => {
+    const isListed = outcome.result.some((one) => one.name === name && one.token === token);
+    return isListed ? !state.ended.includes(handle) : mayEnd(handle, situation);
+  });
+  return fits ? [state] : [];
+}
+
+/** When it resolves, the keys of the lease are gone. */
+function closeLease(state, { call }: Made, { revisions, leases }) {
+  const keys = [...revisions[state.at].keys.values()];
+  const hasKeys = keys.some(({ leaseId }) => leases.get(leaseId) === call.handle);
+  return hasKeys ? [] : [without(state, call.handle)];
+}
+
+/** For calls that have succeeded. */
+export const holdingSteps = {
+  ...{ lock: acquire, withLock: acquire, breakLock, locks, closeLease },
+  release: (state, { call }: Made) => [without(state, call.handle)],
+};

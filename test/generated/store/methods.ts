@@ -1,0 +1,101 @@
+/** How an agent makes the calls of `calls.ts`. */
+import { type Client, type Methods, ownError } from '../agent.js';
+import type { Call } from '../dice.js';
+
+/** A write with the handle of `withLock` goes through its store. */
+const storeOf = ({ store, handles }: Client, { handle }: Call) =>
+  handle ? handles.get(handle).locked : store;
+
+async function plain(target, { method, args, options }: Call) {
+  const result = target[method](...args, ...(options ? [options] : []));
+  if (!result?.[Symbol.asyncIterator]) return result;
+  const all = [];
+  for await (const one of result) all.push(one);
+  return all;
+}
+
+function atomic(client: Client, call: Call) {
+  const write = storeOf(client, call).atomic();
+  for (const { method, args, options } of call.steps) write[method](...args, options);
+  return write.commit(call.options);
+}
+
+/** Resolves to what its steps have read. */
+function transaction(client: Client, call: Call) {
+  return storeOf(client, call).transaction(async (tx) => {
+    const reads = [];
+    for (const step of call.steps) {
+      if (step.method === 'throw') throw ownError('thrown');
+      const read = await plain(tx, step);
+      reads.push(step.method === 'entries' ? read.map(({ key, value }) => [key, value]) : read);
+    }
+    return reads;
+  }, call.options);
+}
+
+/** Keeps a lock or a lease, and tells when it has ended. */
+function hold({ handles, emit }: Client, handle: string, signal: AbortSignal, held: object): void {
+  handles.set(handle, held);
+  if (signal.aborted) emit('ended', handle);
+  else signal.addEventListener('abort', () => emit('ended', handle));
+}
+
+async function lock(client: Client, { args, options, handle }: Call) {
+  const lock = await client.store.lock(...args, options);
+  hold(client, handle, lock.signal, { lock, release: () => lock.release() });
+  return lock.token;
+}
+
+/** Resolves when its code has begun, which then waits for `release`. */
+function withLock(client: Client, { args, options, handle }: Call) {
+  return new Promise((resolve, reject) => {
+    const code = (locked, signal) =>
+      new Promise((end) => {
+        // An abort of the call only tells the code, which keeps the lock until it returns.
+        signal.addEventListener('abort', end);
+        hold(client, handle, signal, { locked, release: () => Promise.all([end(), ended]) });
+        if (signal.aborted) end();
+        resolve(locked.token);
+      });
+    const ended = client.store.withLock(...args, code, options);
+    ended.catch(reject);
+  });
+}
+
+async function lease(client: Client, { options, handle }: Call) {
+  const lease = await client.store.lease(options);
+  hold(client, handle, lease.signal, { release: () => lease.close() });
+  return lease.id;
+}
+
+function watch({ store, handles, emit }: Client, { args, options, handle }: Call): void {
+  const watch = store.watch(...args, options);
+  handles.set(handle, { release: () => watch.return() });
+  const read = async () => {
+    for await (const { revision, changes } of watch) emit('changes', handle, { revision, changes });
+  };
+  read().then(
+    () => emit('ended', handle),
+    ({ code, message }) => emit('ended', handle, { code, message }),
+  );
+}
+
+const release = async ({ handles }: Client, { handle }: Call) =>
+  void (await handles.get(handle).release());
+
+const plainMethods = [
+  ...['get', 'peek', 'has', 'ttl', 'entry', 'getMany', 'entries', 'keys', 'count', 'locks'],
+  ...['set', 'setMany', 'delete', 'deleteMany', 'increment', 'cas', 'expire', 'persist'],
+  ...['breakLock', 'compact'],
+];
+
+export const storeMethods: Methods = {
+  ...Object.fromEntries(
+    plainMethods.map((method) => [method, (client, call) => plain(storeOf(client, call), call)]),
+  ),
+  ...{ atomic, transaction, lock, withLock, lease, watch },
+  ref: ({ store }) => void store.ref(),
+  unref: ({ store }) => void store.unref(),
+  close: ({ store }) => store.close(),
+  ...{ release, closeLease: release, closeWatch: release },
+};

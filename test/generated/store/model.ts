@@ -1,0 +1,241 @@
+/**
+ * What a store may do. The observer's watch has given its revisions, so the model asks for the
+ * cause of each: one call, or an expiry. Every result must fit the revision at which its call takes
+ * effect. A rejected write can explain nothing, and an acknowledged one needs its revision.
+ */
+import { isDeepStrictEqual as isSame } from 'node:util';
+import type { Made } from '../history.js';
+import type { Model, Moment } from '../search.js';
+import { choicesOf, Draft, type End, isRead, isWrite, type Keys, outcomeOn } from './keys.js';
+import { type Holding, holdingSteps, mayEnd } from './locks.js';
+
+export interface Revision {
+  readonly revision: number;
+  readonly changes: readonly { type: string; key: string }[];
+  /** After the changes. */
+  readonly keys: Keys;
+  /** When the observer heard of it. */
+  readonly atMs: number;
+}
+
+/** All that the program has seen, beside the calls. */
+export interface Facts {
+  readonly isEtcd: boolean;
+  readonly revisions: readonly Revision[];
+  /** For each lock and lease: the beginning of the round in which it has ended. */
+  readonly endsMs: ReadonlyMap<string, number>;
+  /** The handle of each lease, by its id. */
+  readonly leases: ReadonlyMap<string, string>;
+}
+
+export interface State extends Holding {
+  /** The index of the present revision. */
+  readonly at: number;
+  /** For a key with a TTL: the earliest and the latest time of its expiry. */
+  readonly deadlines: Record<string, readonly [number, number]>;
+  /** The first call under each `once`. */
+  readonly firsts: Record<string, First>;
+}
+
+interface First {
+  readonly method: string;
+  readonly args: string;
+  readonly fingerprint: unknown;
+  readonly outcome: { result?: unknown; code?: string };
+  readonly keptUntilMs: number;
+}
+
+const dayMs = 86_400_000;
+/** The times of the log are whole milliseconds. */
+const roundingMs = 2;
+
+export function storeModel(facts: Facts): Model<State> {
+  const initial = { at: 0, deadlines: {}, firsts: {}, ended: [], holders: {} };
+  return {
+    initial,
+    step(state, { made }, moment) {
+      const { method } = made.call;
+      if (isRead(method)) return fitsRead(facts, state, made) ? [state] : [];
+      if (method === 'ttl') return fitsTtl(facts, state, made) ? [state] : [];
+      if (isWrite(method)) return afterWrite(facts, state, made, moment);
+      return holdingSteps[method](state, made, { ...facts, ...moment });
+    },
+    meanwhile: (state, moment) => afterExpiry(facts, state, moment),
+  };
+}
+
+/** An embedded store shows no key after its time, except to `peek`. */
+function isOverdue(facts: Facts, state: State, { call, outcome }: Made, key: string): boolean {
+  const latestMs = state.deadlines[key]?.[1] + (call.method === 'peek' ? 500 : 0);
+  return !facts.isEtcd && outcome.beginMs > latestMs;
+}
+
+function fitsRead(facts: Facts, state: State, made: Made): boolean {
+  const { call, outcome } = made;
+  const { revision, consistency } = call.options ?? {};
+  const past = facts.revisions.slice(0, state.at + 1);
+  const fits = ({ keys }) => isSame(outcomeOn(new Draft(keys), call).result, outcome.result);
+  if (revision) return fits(facts.revisions.findLast((one) => one.revision <= revision));
+  if (consistency === 'stale') return past.some(fits);
+  const keys = [...past.at(-1).keys].filter(([key]) => !isOverdue(facts, state, made, key));
+  return fits(past.at(-1)) && fits({ keys: new Map(keys) });
+}
+
+function fitsTtl(facts: Facts, state: State, { call, outcome }: Made): boolean {
+  if (call.options?.consistency === 'stale') return true;
+  const { result: leftMs, beginMs, endMs } = outcome;
+  const entry = facts.revisions[state.at].keys.get(call.args[0]);
+  if (entry?.leaseId === undefined) return leftMs === (entry && Infinity);
+  const [earliestMs, latestMs] = state.deadlines[entry.key] ?? [-Infinity, Infinity];
+  // etcd rounds down to seconds, and may give a lease more time.
+  if (facts.isEtcd) return leftMs < Infinity && leftMs + 1_000 >= earliestMs - endMs;
+  return leftMs < Infinity && leftMs >= earliestMs - endMs && leftMs <= latestMs - beginMs;
+}
+
+/** The next revision only deletes keys whose time is over, or whose lease has ended. */
+function afterExpiry(facts: Facts, state: State, { untilMs }: Moment): State[] {
+  const [now, next] = facts.revisions.slice(state.at);
+  if (!next?.changes.every(({ type }) => type === 'delete')) return [];
+  const atMs = Math.min(next.atMs, untilMs);
+  const leases = [];
+  const deadlines = { ...state.deadlines };
+  for (const { key } of next.changes) {
+    const lease = facts.leases.get(now.keys.get(key)?.leaseId);
+    if (lease ? !mayEnd(lease, { ...facts, untilMs: atMs }) : !(deadlines[key]?.[0] <= atMs)) {
+      return [];
+    }
+    if (lease) leases.push(lease);
+    delete deadlines[key];
+  }
+  const ended = [...new Set([...state.ended, ...leases])].sort();
+  return [{ ...state, at: state.at + 1, deadlines, ended }];
+}
+
+function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): State[] {
+  const { call, outcome } = made;
+  const { lock = [], once } = call.options ?? {};
+  const locks = [lock, call.handle ?? []].flat();
+  const isLost = (handle: string) => state.ended.includes(handle);
+  if (outcome?.code === 'RAFT_LEASE_ENDED' && outcome.kind === 'rejected') {
+    const leases = [call, ...(call.steps ?? [])].map((one) =>
+      facts.leases.get(one.options?.leaseId),
+    );
+    return [...locks, ...leases].some((one) => mayEnd(one, { ...facts, ...moment })) ? [state] : [];
+  }
+  const first = state.firsts[onceName(once)];
+  const repeats = first ? afterRepeat(state, made, first) : [];
+  if (first?.keptUntilMs > moment.untilMs) return repeats;
+  if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected')) return repeats;
+  const firsts = choicesOf(call).flatMap((choices) => {
+    const draft = new Draft(facts.revisions[state.at].keys, choices);
+    return afterFirstCall(facts, state, made, draft);
+  });
+  return [...repeats, ...firsts, ...(outcome?.done === false ? [state] : [])];
+}
+
+export function onceName(once): string | undefined {
+  return once?.session ? `${once.session} ${once.serial}` : (once?.key ?? once);
+}
+
+/** What must be the same in a repeat. TTLs and leases need not. */
+function argumentsOf({ method, args, options: { ifAbsent, ifPresent, ifRevision } }): string {
+  if (method === 'atomic' || method === 'transaction') return '';
+  const own = {
+    expire: () => args[0],
+    increment: () => [args[0], args[1] ?? 1],
+    setMany: () => [...new Map(args[0])],
+    deleteMany: () => [...new Set(args[0])],
+  };
+  return JSON.stringify([own[method]?.() ?? args, ifAbsent ? 0 : ifRevision, ifPresent]);
+}
+
+function afterRepeat(state: State, { call, outcome }: Made, first: First): State[] {
+  const { fingerprint, onRepeat } = call.options.once;
+  const isEqual =
+    first.method === call.method &&
+    (fingerprint && first.fingerprint
+      ? fingerprint === first.fingerprint
+      : argumentsOf(call) === first.args);
+  const expected = isEqual ? first.outcome : { code: 'RAFT_INVALID_OPTION' };
+  if (outcome?.kind === 'unknown') return outcome.done === undefined ? [] : [state];
+  if (outcome?.kind === 'ok' && onRepeat && !outcome.isRepeat) return [];
+  const { revision } = Object(outcome?.result);
+  const isRevisionKept = revision === (expected.revision ?? revision);
+  return outcome && isRevisionKept && fitsResult(expected, outcome) ? [state] : [];
+}
+
+function fitsResult(expected, { result, code }): boolean {
+  if (code !== undefined || expected.code !== undefined) return code === expected.code;
+  const { revision, index, ...rest } = Object(result);
+  return isSame(expected.result, revision === undefined ? result : rest);
+}
+
+function afterFirstCall(facts: Facts, state: State, made: Made, draft: Draft): State[] {
+  const { call, outcome = { kind: 'unknown' } } = made;
+  const expected = outcomeOn(draft, call);
+  const isChange = expected.code === undefined && draft.writes.size > 0;
+  const after = isChange ? afterChange(facts, state, made, draft) : state;
+  if (!after) return [];
+  const [now, next] = facts.revisions.slice(after.at);
+  if (expected.result?.moved) {
+    expected.result.moved = expected.result.moved.map((key) => now.keys.get(key));
+  }
+  if (outcome.kind === 'unknown') {
+    const hasFailed = expected.code !== undefined || expected.result?.succeeded === false;
+    if (outcome.done ? hasFailed : outcome.done === false && isChange) return [];
+  } else {
+    const { revision = now.revision } = Object(outcome.result);
+    // Locks and the records of `once` take revisions that no watch shows.
+    const isOfNow = revision >= now.revision && !(revision >= next?.revision);
+    if (!(isChange ? revision === now.revision : isOfNow)) return [];
+    if (!fitsResult(expected, outcome)) return [];
+  }
+  const remembered = withFirst(after, made, expected);
+  return remembered === state && outcome.kind === 'unknown' && outcome.done === undefined
+    ? []
+    : [remembered];
+}
+
+/** After an error or a failed check of `atomic`, a key is still unused. A serial number is not. */
+function withFirst(state: State, { call, outcome, sentMs, isRepeated }: Made, expected): State {
+  const { once } = call.options ?? {};
+  const hasFailed = expected.code || (call.method === 'atomic' && !expected.result.succeeded);
+  if (!isRepeated || (hasFailed && !once.session)) return state;
+  const first = {
+    method: call.method,
+    args: argumentsOf(call),
+    fingerprint: once.fingerprint,
+    outcome: { ...expected, revision: outcome?.result?.revision },
+    keptUntilMs: sentMs + (once.ttlMs ?? dayMs) - roundingMs,
+  };
+  return { ...state, firsts: { ...state.firsts, [onceName(once)]: first } };
+}
+
+/** The state in the next revision, if that has just the writes of the draft. */
+function afterChange(facts: Facts, state: State, made: Made, draft: Draft): State | undefined {
+  const [now, next] = facts.revisions.slice(state.at);
+  if (next?.changes.length !== draft.writes.size || next.atMs < made.sentMs) return undefined;
+  const deadlines = { ...state.deadlines };
+  for (const { key } of next.changes) {
+    const [write, old, entry] = [draft.writes, now.keys, next.keys].map((keys) => keys.get(key));
+    if (!draft.writes.has(key) || !isSame(write?.value, entry?.value)) return undefined;
+    delete deadlines[key];
+    if (!entry) continue;
+    const life = old ? [old.version + 1, old.createRevision] : [1, next.revision];
+    if (!isSame([entry.version, entry.createRevision, entry.revision], [...life, next.revision])) {
+      return undefined;
+    }
+    if (!fitsEnd(facts, state, write.end, { entry, old: now.keys.get(write.from) }))
+      return undefined;
+    const kept = write.end === 'kept' && state.deadlines[write.from];
+    const times = [(made.outcome?.beginMs ?? made.sentMs) - roundingMs, next.atMs + roundingMs];
+    if (kept || write.end?.ttlMs) deadlines[key] = kept || times.map((ms) => ms + write.end.ttlMs);
+  }
+  return { ...state, at: state.at + 1, deadlines };
+}
+
+function fitsEnd({ leases }: Facts, { ended }: State, end: End, { entry, old }): boolean {
+  if (end === 'kept') return entry.leaseId === old?.leaseId;
+  if (end?.ttlMs) return entry.leaseId !== undefined && !leases.has(entry.leaseId);
+  return entry.leaseId === end?.leaseId && !ended.includes(leases.get(entry.leaseId));
+}
