@@ -15,8 +15,10 @@
  *
  * A version never changes. So `copy` takes the one that a key had at that revision, whatever has
  * been written since. Then it checks that the memory was not used again: the history still reaches
- * back to the revision, no key was moved in this part of the table, and the node has not started
- * again. Until then nothing that was read counts, not even a length.
+ * back to the revision, no key was moved in this part of the table, and the node has not replaced
+ * its state. Until then nothing that was read counts, not even a length.
+ *
+ * test/store/get-model has a model of these steps, in this order.
  *
  * Only a majority can delete a key at its deadline. From then until the delete, the reader gives no
  * answer for that key (`queries/expired-keys.ts` says why).
@@ -203,8 +205,7 @@ export class StoreReader {
     if (leader === undefined) return isUnreadable;
     const hash = hashOf(source, start, end);
     for (let tries = 0; tries < triesMax; tries += 1) {
-      const root = tableOf(leader);
-      const part = partOf(root, hash);
+      const part = partOf(tableOf(leader), hash);
       if (part >= leader.words.length) leader.refresh();
       const sequence = Atomics.load(leader.words, part);
       // The revision, and the slots that belong to this sequence, are in memory that is usable now.
@@ -214,8 +215,9 @@ export class StoreReader {
       const length = version > 0 ? this.#take(leader, version) : isAbsent;
       // Its fence also puts the next two checks after the copy.
       const isWhole = isSequenceKept(leader.words, part, sequence) && (sequence & 1) === 0;
-      const isKept = termWordOf(leader) === this.#term && tableOf(leader) === root;
-      if (!isKept || oldestRevision(leader, this.present) > revision) return isOutdated;
+      if (oldestRevision(leader, this.present) > revision) return isOutdated;
+      // The term comes last: a node that replaces its state sets the other words back.
+      if (termWordOf(leader) !== this.#term) return isOutdated;
       if (!isWhole || version === isBeyondView) continue;
       return version === isTooDeep || this.#hasEnded(leader, length) ? isUnreadable : length;
     }

@@ -83,8 +83,6 @@ export class StateMachine {
     const sessions = new SessionTable(settings);
     this.#initial = settings;
     this.#memory = new Pages(memory ?? reserveStoreMemory());
-    // Readers may still look at what an earlier incarnation of the node has left.
-    publishTerm(this.#memory, undefined);
     const contents = this.#newContents();
     contents.records.history.limits = historyLimitsOf(history);
     contents.records.publishAll();
@@ -345,6 +343,8 @@ export class StateMachine {
   }
 
   #newContents(): Contents {
+    // Readers may still look at the state before it: of an earlier incarnation, or a deposed leader.
+    publishTerm(this.#memory, undefined);
     const contents = new Contents(this.#memory, this.#initial.keysMax);
     contents.leases.onUpdate = (ticket, state) => this.onLockUpdate?.(ticket, state);
     return contents;

@@ -15,6 +15,7 @@ import {
 import { isAbsent, isOutdated, isUnreadable, StoreReader } from '../../../src/store/reader.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
 import { apply, type Command, del, payloadOf, set } from '../../protocol/batches.js';
+import { restore, snapshotOf } from '../../protocol/snapshots.js';
 import { trials } from '../../seeds.js';
 import { soak } from '../../soak.js';
 import { type ReadsData, stableKeys, valueFor } from '../fixtures/reads.js';
@@ -90,6 +91,70 @@ test('a copy does not count if its revision is forgotten, or its node has starte
   t.true(reader.begin());
   apply(new StateMachine({}, { memory }), 1, { commands: [set('k', 'again')] });
   t.is(copy(reader, 'k'), 'outdated');
+});
+
+/** Runs `act`, and lets another thread's step come after each of its atomic loads, by number. */
+function interleaved<T>(act: () => T, step: (loads: number) => void): T {
+  const { load } = Atomics;
+  let loads = 0;
+  const interrupted = (words: Int32Array, at: number): number => {
+    const word = load(words, at);
+    Atomics.load = load;
+    loads += 1;
+    step(loads);
+    Atomics.load = interrupted as typeof load;
+    return word;
+  };
+  Atomics.load = interrupted as typeof load;
+  try {
+    return act();
+  } finally {
+    Atomics.load = load;
+  }
+}
+
+test('a forgotten revision stays forgotten for a copy during which its node starts again', (t) => {
+  const copies = [];
+
+  for (let at = 1, hasRestarted = true; hasRestarted; at += 1) {
+    const nodes = threeNodes();
+    const [{ machine, memory }] = nodes;
+    const reader = new StoreReader(memoriesOf(nodes));
+    apply(machine, 1, { commands: [set('k', 1)] });
+    t.true(reader.begin());
+    apply(machine, 2, { commands: [set('k', 2), { kind: 'compact', key: '', args: [3] }] });
+    apply(machine, 3, { commands: [set('other', 3)] });
+    hasRestarted = false;
+    const restart = (loads: number): void => {
+      if (loads !== at) return;
+      hasRestarted = true;
+      void new StateMachine({}, { memory });
+    };
+    copies.push(interleaved(() => copy(reader, 'k'), restart));
+  }
+
+  t.true(copies.length > 3);
+  t.deepEqual(new Set(copies), new Set(['outdated']));
+});
+
+test('a copy at any step of the installation of a snapshot is right, or does not count', (t) => {
+  const nodes = threeNodes();
+  const [{ machine }, { machine: successor }] = nodes;
+  const reader = new StoreReader(memoriesOf(nodes));
+  apply(machine, 1, { commands: [set('k', 1)] });
+  t.true(reader.begin());
+  apply(machine, 2, { commands: [del('k')] });
+  const compact = { kind: 'compact', key: '', args: [3] } as const;
+  apply(successor, 1, { commands: [set('k', 1), del('k'), compact] });
+  const snapshot = snapshotOf(successor);
+  const copies = [copy(reader, 'k')];
+
+  interleaved(
+    () => restore(machine, snapshot),
+    () => copies.push(copy(reader, 'k')),
+  );
+
+  t.deepEqual(new Set(copies), new Set([1, 'outdated']));
 });
 
 test('the past is read from the oldest revision that a node would answer up to the present', (t) => {
