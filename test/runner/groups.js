@@ -35,6 +35,8 @@ const alone = [
   /^etcd\/.*\.soak\./,
   // They would share the stores of adapters/stores.ts.
   /^adapters\/.*\.both\./,
+  // It keeps a core busy for long, in other processes.
+  /^store\/get-model\//,
   // They await before they declare their tests.
   /^releases\/surface\./,
   // It would make its group the last one to end.
