@@ -3,6 +3,7 @@ import type { Metadata } from '@grpc/grpc-js';
 import { type Clock, limitClock, systemClock } from '../time/clock.js';
 import { Dialer } from './connection/dialer.js';
 import { loadGrpc } from './connection/grpc.js';
+import { type EtcdLimits, etcdLimits } from './limits.js';
 import type { Newest } from './newest.js';
 import type { ChannelSource } from './transport/channel.js';
 import type { Target } from './transport/protocol.js';
@@ -11,6 +12,7 @@ export interface EtcdEnvironment {
   readonly clock: Clock;
   /** Stands still while the process is frozen. */
   readonly limitClock: Clock;
+  readonly limits: EtcdLimits;
   /** What the stores of the thread have seen of each etcd. */
   readonly seen: Map<string, Newest>;
   /** Throws `RAFT_INVALID_OPTION` for credentials that cannot be used. */
@@ -26,6 +28,7 @@ export async function loadEnvironment(): Promise<EtcdEnvironment> {
   return {
     clock: systemClock,
     limitClock,
+    limits: etcdLimits,
     seen,
     dialerOf: (address, options) => new Dialer(grpc, address, options),
     newMetadata: () => new grpc.Metadata(),

@@ -9,6 +9,7 @@
  * A check is a read of that version. It also keeps the newest revision fresh for the next watch.
  */
 import type { Clock, Timer } from '../time/clock.js';
+import type { EtcdEnvironment } from './environment.js';
 import { answerIn } from './failure.js';
 import type { EtcdTimeline, Newest } from './newest.js';
 import type { Given, Received } from './protobuf/messages.js';
@@ -16,8 +17,6 @@ import type { Given, Received } from './protobuf/messages.js';
 /** Between two checks, while a watch is open and while none is. */
 const watchedMs = 1_000;
 const idleMs = 30_000;
-/** A longer value is not read again. */
-const valueBytesMax = 1_024;
 
 /** A version of a key. */
 export interface SeenVersion {
@@ -41,6 +40,7 @@ interface Witness extends SeenVersion {
 
 export class RestoreCheck implements Disposable {
   readonly #clock: Clock;
+  readonly #valueBytesMax: number;
   readonly #newest: Newest;
   readonly #key: Uint8Array;
   readonly #read: Read;
@@ -53,8 +53,9 @@ export class RestoreCheck implements Disposable {
   #isClosed = false;
 
   /** `key`: one that the user may read. */
-  constructor(clock: Clock, newest: Newest, key: Uint8Array, read: Read) {
+  constructor({ clock, limits }: EtcdEnvironment, newest: Newest, key: Uint8Array, read: Read) {
     this.#clock = clock;
+    this.#valueBytesMax = limits.witnessBytesMax;
     this.#newest = newest;
     this.#key = key;
     this.#read = read;
@@ -81,7 +82,7 @@ export class RestoreCheck implements Disposable {
   remember(timeline: EtcdTimeline, { key, modRevision, value }: SeenVersion): void {
     if (timeline !== this.timeline) return;
     if (this.#latest?.timeline === timeline && modRevision <= this.#latest.modRevision) return;
-    const isShort = value !== undefined && value.length <= valueBytesMax;
+    const isShort = value !== undefined && value.length <= this.#valueBytesMax;
     this.#latest = { timeline, key, modRevision, value: isShort ? value : undefined };
   }
 

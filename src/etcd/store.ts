@@ -53,8 +53,6 @@ import { Writer, type Written } from './writes/writer.js';
 /** etcd accepts so many checks, and so many writes, in one transaction. */
 const operationsMax = 128;
 const keyBytesMax = 1_024;
-/** A longer expected value is compared here. Beside the new one, it may not fit in a request. */
-const comparedBytesMax = 2 ** 14;
 /** How long a store that is closed waits for its leases to end. Later they end by themselves. */
 const closingTimeoutMs = 1_000;
 
@@ -169,7 +167,9 @@ export class EtcdStore extends StoreMethods {
       if (this.#watches >= this.#watchesMax) throw tooManyWatches(this.#watchesMax);
       const watch = new Watch(this.#connection, span, call, {
         changeOf: (event) => changeOf(event, reading),
-        filter: this.#space.hidesLocksIn(span) ? new WatchFilter() : undefined,
+        filter: this.#space.hidesLocksIn(span)
+          ? new WatchFilter(this.#connection.limits)
+          : undefined,
         closing: this.closing.signal,
         count: (change) => {
           this.#watches += change;
@@ -250,6 +250,7 @@ export class EtcdStore extends StoreMethods {
   }
 
   protected override hasOperation(operation: StoreOperation): boolean {
+    const { comparedBytesMax } = this.#connection.limits;
     return operation.kind !== 'value' || (operation.expected?.length ?? 0) <= comparedBytesMax;
   }
 

@@ -3,6 +3,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import type { Connection } from '../../src/etcd/connection/connection.js';
 import type { EtcdSpan } from '../../src/etcd/key-space.js';
+import { etcdLimits } from '../../src/etcd/limits.js';
 import { ReverseReader } from '../../src/etcd/reads/reverse-reader.js';
 import { systemClock } from '../../src/time/clock.js';
 
@@ -32,7 +33,12 @@ async function readBackwards(given: readonly string[], limit: number) {
     const kvs = page.map((key) => ({ key: Buffer.from(key, 'latin1') }));
     return { header: { revision: 5 }, kvs, count: all.length, more: all.length > page.length };
   };
-  const connection = { clock: systemClock, remainderOf: () => () => call, call: range };
+  const connection = {
+    clock: systemClock,
+    limits: etcdLimits,
+    remainderOf: () => () => call,
+    call: range,
+  };
   const reader = new ReverseReader(connection as unknown as Connection);
   const read: string[] = [];
   for (let rangeEnd: Uint8Array | undefined = Buffer.alloc(20, 0xff); rangeEnd; ) {

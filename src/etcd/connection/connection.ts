@@ -17,6 +17,7 @@ import { type Clock, sleep } from '../../time/clock.js';
 import type { EtcdEnvironment } from '../environment.js';
 import { KeySpace } from '../key-space.js';
 import { Renewals } from '../leases/renewals.js';
+import type { EtcdLimits } from '../limits.js';
 import { Newest } from '../newest.js';
 import type { ResolvedEtcdOptions } from '../options.js';
 import {
@@ -46,6 +47,7 @@ export const cleanUpCall: CheckedCall = { ...checkCall };
 
 export class Connection {
   readonly clock: Clock;
+  readonly limits: EtcdLimits;
   readonly restores: RestoreCheck;
   readonly renewals: Renewals;
   /** The option `retry`. */
@@ -62,18 +64,19 @@ export class Connection {
     addresses: readonly string[],
     options: ResolvedEtcdOptions,
   ) {
-    const { clock } = environment;
+    const { clock, limits } = environment;
     this.clock = clock;
+    this.limits = limits;
     this.retry = options.retry;
     this.#requestTimeoutMs = Math.max(options.requestTimeoutMs, attemptTimeoutMs);
     const all = addresses.map((address) => new EtcdMember(environment, address, options));
     const { key } = new KeySpace(options).nothing;
     this.#newest = Newest.of(addresses, environment.seen);
     this.#members = new Members(clock, all, key);
-    this.restores = new RestoreCheck(clock, this.#newest, key, (request) => {
+    this.restores = new RestoreCheck(environment, this.#newest, key, (request) => {
       return this.call('range', request, checkCall);
     });
-    this.renewals = new Renewals(clock, (request, call) => {
+    this.renewals = new Renewals(environment, (request, call) => {
       return this.call('leaseKeepAlive', request, call);
     });
   }

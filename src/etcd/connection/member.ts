@@ -53,7 +53,7 @@ export class EtcdMember {
     this.#dialer = environment.dialerOf(address, options);
     this.#client = this.#dialer.dial();
     this.#dialedAtMs = clock.nowMs();
-    this.watches = new WatchPool(clock, this.#dialer);
+    this.watches = new WatchPool(environment, this.#dialer);
     this.login = new Login(environment.newMetadata(), options, (user, metadata) => {
       return this.#send('authenticate', user, { timeoutMs: loginTimeoutMs }, metadata);
     });

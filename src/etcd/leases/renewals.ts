@@ -10,6 +10,7 @@ import type { CheckedCall } from '../../api/call-options.js';
 import type { LeaseId } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
 import type { Clock, Timer } from '../../time/clock.js';
+import type { EtcdEnvironment } from '../environment.js';
 import type { Given, Received } from '../protobuf/messages.js';
 
 /** A lease is renewed when this part of its time has passed, or earlier. */
@@ -17,11 +18,6 @@ const renewalShare = 1 / 3;
 const doubtedMs = 1_000;
 /** The least time for a renewal. The event loop may have been busy until the lease had ended. */
 const renewalTimeoutMs = 1_000;
-/**
- * grpc-js sends one message of a stream in each turn of the event loop, and turns may be long. So a
- * group has one lease for each second of their time, up to this many.
- */
-const groupMax = 16;
 
 export interface Renewable {
   readonly id: LeaseId;
@@ -47,21 +43,23 @@ interface Group {
 
 export class Renewals {
   readonly #clock: Clock;
+  readonly #groupMax: number;
   readonly #send: Renew;
   /** The group that new leases join, by their time. */
   readonly #open = new Map<number, Group>();
   readonly #groups = new Set<Group>();
   readonly #leases = new Map<LeaseId, Renewable>();
 
-  constructor(clock: Clock, send: Renew) {
+  constructor({ clock, limits }: EtcdEnvironment, send: Renew) {
     this.#clock = clock;
+    this.#groupMax = limits.renewalsMax;
     this.#send = send;
   }
 
   /** Renews a lease until the result is disposed of. */
   add(lease: Renewable): Disposable {
     const open = this.#open.get(lease.ttlMs);
-    const sizeMax = Math.min(groupMax, lease.ttlMs / 1_000);
+    const sizeMax = Math.min(this.#groupMax, lease.ttlMs / 1_000);
     const group = open && open.leases.size < sizeMax ? open : this.#newGroup(lease.ttlMs);
     group.leases.add(lease);
     this.#leases.set(lease.id, lease);

@@ -15,37 +15,29 @@
  * The proof does not cover a program that has noted the id, and names it in a write after the
  * last key has left. The manual warns of that.
  */
+
 import type { CheckedCall } from '../../api/call-options.js';
 import type { LeaseId } from '../../api/store.js';
 import { sleep } from '../../time/clock.js';
 import { type Connection, cleanUpCall } from '../connection/connection.js';
+import type { EtcdLimits } from '../limits.js';
 import type { RangeReader } from '../locks/lock-keys.js';
 import { backgroundCall, type Grant, renewLease, revokeLease } from './lease.js';
 import { countAllKeys, leasesInUse } from './lease-scan.js';
 
-/** A lease with less time left is not worth a request. */
-export const shortMs = 60_000;
-/** A scan waits for one spare lease for so many keys of etcd, which bounds its cost for each. */
-const keysPerSpare = 16;
-const scanSpares = { min: 16, max: 8_192 } as const;
-/** A store that closes reads up to so many keys, however few spare leases it has. */
-const closingKeysMax = 4_096;
-/** If scans fail, older spare leases are forgotten, and end by themselves. */
-const sparesMax = 16_384;
-const revokesAtOnce = 16;
 /** A write waits so long for a renewal. `etcd grpc-proxy` holds each one for up to 500 ms. */
 const renewalWaitMs = 200;
-const skipsMax = 255;
 
 export class SpareLeases {
   readonly #connection: Connection;
+  readonly #limits: EtcdLimits;
   readonly #read: RangeReader;
   /** The oldest first. */
   readonly #all = new Set<Grant>();
   /** Those that may get new keys, by their `ttlMs`. */
   readonly #reusable = new Map<number, Set<Grant>>();
   /** With so many spare leases, a scan may be worth its cost. */
-  #scanAt: number = scanSpares.min;
+  #scanAt: number;
   #sweeping: Promise<void> | undefined;
   /** After a slow renewal, so many leases are opened without trying one. */
   #skips = 0;
@@ -53,6 +45,8 @@ export class SpareLeases {
 
   constructor(connection: Connection) {
     this.#connection = connection;
+    this.#limits = connection.limits;
+    this.#scanAt = connection.limits.scanSparesMin;
     this.#read = (request) => connection.call('range', request, cleanUpCall);
   }
 
@@ -62,7 +56,7 @@ export class SpareLeases {
     if (isReusable) {
       this.#reusable.set(spare.ttlMs, (this.#reusable.get(spare.ttlMs) ?? new Set()).add(spare));
     }
-    this.#keepNewest(sparesMax);
+    this.#keepNewest(this.#limits.sparesMax);
     if (this.#all.size < this.#scanAt) return;
     this.#sweeping ??= this.#sweepWhileMany().finally(() => {
       this.#sweeping = undefined;
@@ -81,7 +75,7 @@ export class SpareLeases {
       if (renewed.endMs > spare.endMs) return renewed;
     } else if (!signal?.aborted) {
       this.#skipsLeft = this.#skips;
-      this.#skips = Math.min(skipsMax, 2 * this.#skips + 1);
+      this.#skips = Math.min(this.#limits.skipsMax, 2 * this.#skips + 1);
     }
     void until.then((late) => this.#isShort(late) || this.add(late, { isReusable: true }));
     return undefined;
@@ -92,7 +86,7 @@ export class SpareLeases {
     await this.#sweeping;
     if (this.#all.size === 0) return;
     const keys = await countAllKeys(this.#read).catch(() => Infinity);
-    if (keys <= closingKeysMax) await this.#sweep().catch(() => undefined);
+    if (keys <= this.#limits.closingKeysMax) await this.#sweep().catch(() => undefined);
   }
 
   /** With lease checkpoints, etcd may report the full time, and give only that of a checkpoint. */
@@ -123,23 +117,24 @@ export class SpareLeases {
   }
 
   #isShort({ endMs }: Grant): boolean {
-    return endMs < this.#connection.clock.nowMs() + shortMs;
+    return endMs < this.#connection.clock.nowMs() + this.#limits.shortLeaseMs;
   }
 
   /** Never rejects. After a failure, the next attempt waits for more spare leases. */
   async #sweepWhileMany(): Promise<void> {
+    const { keysPerSpare, scanSparesMin, scanSparesMax } = this.#limits;
     try {
       while (this.#all.size >= this.#scanAt) {
         const wanted = Math.ceil((await countAllKeys(this.#read)) / keysPerSpare);
         for (const spare of this.#all) if (this.#isShort(spare)) this.#remove(spare);
-        const worth = Math.min(scanSpares.max, Math.max(scanSpares.min, wanted));
+        const worth = Math.min(scanSparesMax, Math.max(scanSparesMin, wanted));
         if (this.#all.size >= worth) await this.#sweep();
         // The keys may become fewer, so they are counted again each time the spare leases double.
-        this.#scanAt = Math.min(worth, Math.max(scanSpares.min, 2 * this.#all.size));
+        this.#scanAt = Math.min(worth, Math.max(scanSparesMin, 2 * this.#all.size));
       }
     } catch {
-      this.#keepNewest(sparesMax / 2);
-      this.#scanAt = Math.max(scanSpares.min, 2 * this.#all.size);
+      this.#keepNewest(this.#limits.sparesMax / 2);
+      this.#scanAt = Math.max(scanSparesMin, 2 * this.#all.size);
     }
   }
 
@@ -158,7 +153,7 @@ export class SpareLeases {
     this.#keepNewest(0);
     let used: ReadonlySet<LeaseId>;
     try {
-      used = await leasesInUse(this.#read);
+      used = await leasesInUse(this.#read, this.#limits);
     } catch (error) {
       for (const one of spares) this.add(one.spare, one);
       throw error;
@@ -166,7 +161,7 @@ export class SpareLeases {
     const empty = spares.map(({ spare }) => spare).filter(({ id }) => !used.has(id));
     try {
       while (empty.length > 0) {
-        const some = empty.slice(-revokesAtOnce);
+        const some = empty.slice(-this.#limits.revokesAtOnce);
         await Promise.all(some.map(({ id }) => revokeLease(this.#connection, id)));
         empty.length -= some.length;
       }

@@ -19,9 +19,6 @@ import { backgroundCall, grantLease, renewLease } from './lease.js';
 import { SpareLeases } from './spare-leases.js';
 import { marginMs, TtlLease, TtlPool } from './ttl-pool.js';
 
-/** Keys of one request that moves them. Each is a transaction within it. */
-const movesMax = 100;
-
 export class TtlLeases {
   readonly #connection: Connection;
   readonly #pool: TtlPool;
@@ -150,7 +147,7 @@ export class TtlLeases {
     });
     let isMoved = false;
     while (moves.length > 0) {
-      const success = moves.splice(0, movesMax);
+      const success = moves.splice(0, this.#connection.limits.movesMax);
       const { responses } = await this.#connection.call('txn', { success }, backgroundCall);
       isMoved ||= responses.some(({ txn }) => txn?.succeeded);
     }

@@ -9,14 +9,16 @@
  * list of its lease during each put, and a member that is behind does not know all keys. So the
  * pool also compares the keys that it knows, which is linearizable.
  */
+
 import type { LeaseId } from '../../api/store.js';
 import type { Timer } from '../../time/clock.js';
 import { wallOffsetMs } from '../../time/thread-time.js';
 import { type Connection, cleanUpCall } from '../connection/connection.js';
 import { leaseIsNot } from '../connection/request.js';
 import { nameOf } from '../key-space.js';
+import type { EtcdLimits } from '../limits.js';
 import { revokeLease } from './lease.js';
-import { type SpareLeases, shortMs } from './spare-leases.js';
+import type { SpareLeases } from './spare-leases.js';
 
 /** A shared lease has this much more time than a key needs, for the way of its write. */
 export const marginMs = 200;
@@ -24,21 +26,9 @@ export const marginMs = 200;
 /** A lease is shared for this part of its time. A renewal or a new leader adds its age to it. */
 const sharedPart = 1 / 20;
 const sharedMs = { min: 1_000, max: 600_000 } as const;
-/**
- * A lease with so many keys gets no more. etcd does nothing else while it deletes them, and with
- * authentication it checks all of them for each put.
- */
-const keysMax = 256;
-/** The age of a lease at the first check, and the factor from each check to the next. */
-const firstCheckMs = 2_000;
+/** From the age of a lease at one check to that at the next. */
 const checkFactor = 8;
-/** etcd accepts so many in one transaction. */
-const comparisonsMax = 128;
-/** Of the names of keys in memory. Beyond it, the pool forgets those of its oldest leases. */
-const namesBytesMax = 8 * 2 ** 20;
 const nameOverheadBytes = 48;
-/** Older leases are forgotten, and end by themselves. */
-const leasesMax = 16_384;
 
 export class TtlLease {
   /** Empty until etcd has answered. */
@@ -77,6 +67,7 @@ export class TtlLease {
 
 export class TtlPool {
   readonly #connection: Connection;
+  readonly #limits: EtcdLimits;
   readonly #spares: SpareLeases;
   /** The oldest first. */
   readonly #all = new Set<TtlLease>();
@@ -89,6 +80,7 @@ export class TtlPool {
 
   constructor(connection: Connection, spares: SpareLeases) {
     this.#connection = connection;
+    this.#limits = connection.limits;
     this.#spares = spares;
   }
 
@@ -99,10 +91,12 @@ export class TtlPool {
     if (offsetMs > this.#wallOffsetMs + marginMs / 2) this.#slots.clear();
     this.#wallOffsetMs = offsetMs;
     const nowMs = this.#connection.clock.nowMs();
+    const { leaseKeysMax } = this.#limits;
     // An absurd time has slots that are no exact integers.
     for (let back = 0; back <= slotOf(toMs) - slotOf(fromMs); back += 1) {
       const lease = this.#slots.get(slotOf(toMs) - back);
-      if (lease === undefined || nowMs > lease.sharedUntilMs || lease.keys >= keysMax) continue;
+      if (lease === undefined || nowMs > lease.sharedUntilMs || lease.keys >= leaseKeysMax)
+        continue;
       if (lease.endMs >= fromMs && lease.endMs <= toMs) return lease;
     }
     return undefined;
@@ -112,8 +106,8 @@ export class TtlPool {
     this.#all.add(lease);
     this.#named.add(lease);
     this.#slots.set(lease.slot, lease);
-    this.#plan(lease, firstCheckMs);
-    const [oldest] = this.#all.size > leasesMax ? this.#all : [];
+    this.#plan(lease, this.#limits.firstCheckMs);
+    const [oldest] = this.#all.size > this.#limits.leasesMax ? this.#all : [];
     if (oldest) this.forget(oldest);
   }
 
@@ -125,6 +119,7 @@ export class TtlPool {
       lease.keys += 1;
       if (lease.names?.add(name)) this.#namesBytes += name.length + nameOverheadBytes;
     }
+    const { namesBytesMax } = this.#limits;
     if (this.#namesBytes <= namesBytesMax) return;
     // A quarter at once, because a `Set` is slow to find its first member after many deletes.
     for (const oldest of this.#named) {
@@ -145,7 +140,7 @@ export class TtlPool {
    * key has ever shown its id, so no other client can use it. Never rejects.
    */
   async close(): Promise<void> {
-    const youngMs = this.#connection.clock.nowMs() - firstCheckMs;
+    const youngMs = this.#connection.clock.nowMs() - this.#limits.firstCheckMs;
     const steps: Promise<void>[] = [];
     this.#slots.clear();
     for (const lease of this.#all) {
@@ -168,7 +163,8 @@ export class TtlPool {
     const atAge = (): void => {
       const nowMs = clock.nowMs();
       this.#plan(lease, checkFactor * Math.max(ageMs, nowMs - lease.beganMs));
-      if (nowMs > lease.sharedUntilMs && lease.endMs < nowMs + shortMs) this.forget(lease);
+      if (nowMs > lease.sharedUntilMs && lease.endMs < nowMs + this.#limits.shortLeaseMs)
+        this.forget(lease);
       // If it fails, there is another check, or the lease ends by itself.
       else if (this.#isIdle(lease)) this.#check(lease).catch(() => undefined);
     };
@@ -178,7 +174,7 @@ export class TtlPool {
 
   /** Whether no write with it is under way, and it is worth a request. */
   #isIdle(lease: TtlLease): boolean {
-    const isShort = lease.endMs < this.#connection.clock.nowMs() + shortMs;
+    const isShort = lease.endMs < this.#connection.clock.nowMs() + this.#limits.shortLeaseMs;
     return !isShort && lease.id !== '' && lease.ended === lease.taken;
   }
 
@@ -198,6 +194,7 @@ export class TtlPool {
   }
 
   async #isOnAny(id: LeaseId, names: readonly string[]): Promise<boolean> {
+    const { comparisonsMax } = this.#limits;
     for (let at = 0; at < names.length; at += comparisonsMax) {
       const keys = names.slice(at, at + comparisonsMax).map((name) => Buffer.from(name, 'latin1'));
       const compare = keys.map((key) => leaseIsNot(key, id));

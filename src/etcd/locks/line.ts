@@ -33,10 +33,6 @@ import {
 export type LockKey = Pick<KeyValue, 'key' | 'createRevision'>;
 export type WaitingCall = CheckedCall & { readonly signal: AbortSignal };
 
-/** The line is read only if it has at most so many keys for each waiter of this store. */
-const keysForWaiter = 16;
-/** If more keys than these were seen before a waiter, etcd is asked which one is left. */
-const checksMax = 4;
 const newestFirst = { sortOrder: 2, sortTarget: 2 } as const;
 
 export class LockLine {
@@ -130,8 +126,9 @@ export class LockLine {
 
   /** The newest key that is older than the token, and may still be there. */
   async #before(token: number, read: RangeReader): Promise<LockKey | undefined> {
+    const { keysForWaiter, lineChecksMax } = this.#connection.limits;
     if (token > this.#knownTo) await this.#readIfShort(read);
-    if (token <= this.#knownTo && this.#countBefore(token) <= checksMax) {
+    if (token <= this.#knownTo && this.#countBefore(token) <= lineChecksMax) {
       return this.#known[this.#countBefore(token) - 1];
     }
     const older = { ...this.#span, maxCreateRevision: token - 1, keysOnly: true };
@@ -151,6 +148,7 @@ export class LockLine {
   }
 
   async #readIfShort(read: RangeReader): Promise<void> {
+    const { keysForWaiter } = this.#connection.limits;
     const first = { ...this.#span, limit: keysForWaiter, keysOnly: true };
     const { header, kvs, more, count } = await read(first);
     if (more) {
@@ -166,7 +164,7 @@ export class LockLine {
   }
 
   async #readAll(read: RangeReader): Promise<void> {
-    const { locks, revision } = await lockKeysIn(read, this.#span, 0);
+    const { locks, revision } = await lockKeysIn(read, this.#span, 0, this.#connection.limits);
     this.#learn(locks, revision);
   }
 

@@ -8,9 +8,11 @@
  * has no leases either, so it only gives suspects. Their range is read again, sorted by value, up to
  * the first value that is not empty.
  */
+
 import { bufferOf } from '../../protocol/bytes.js';
 import { answerIn } from '../failure.js';
 import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
+import type { EtcdLimits } from '../limits.js';
 import type { Given, Received } from '../protobuf/messages.js';
 
 export type KeyValue = Received<'KeyValue'>;
@@ -18,9 +20,6 @@ export type RangeReader = (request: Given<'RangeRequest'>) => Promise<Received<'
 
 const anyLeaseId = /^[1-9a-f][\da-f]{0,15}$/;
 const emptyFirst = { sortOrder: 1, sortTarget: 4 } as const;
-const pageKeysMin = 1_000;
-/** etcd walks through the rest of a range for each page. So a long range gets longer pages. */
-const pagesMax = 16;
 /** How often a scan begins again because a compaction has overtaken it. */
 const restartsMax = 8;
 
@@ -78,9 +77,10 @@ export async function* keyPages(
   read: RangeReader,
   span: EtcdSpan,
   atRevision: number,
+  limits: EtcdLimits,
 ): AsyncGenerator<KeyPage> {
   let revision = atRevision;
-  let limit = pageKeysMin;
+  let limit = limits.pageKeys;
   for (let { key } = span; ; ) {
     const request = { ...span, key, revision, limit, keysOnly: true };
     const { header, kvs, more, count } = await read(request);
@@ -89,7 +89,7 @@ export async function* keyPages(
     const last = kvs.at(-1);
     if (!more || last === undefined) return;
     key = spanFrom(last.key, last.key).rangeEnd;
-    limit = Math.max(limit, Math.ceil(count / pagesMax));
+    limit = Math.max(limit, Math.ceil(count / limits.scanPagesMax));
   }
 }
 
@@ -98,10 +98,11 @@ export async function lockKeysIn(
   read: RangeReader,
   span: EtcdSpan,
   atRevision: number,
+  limits: EtcdLimits,
 ): Promise<{ readonly revision: number; readonly locks: KeyValue[] }> {
   const locks: KeyValue[] = [];
   let revision = atRevision;
-  for await (const page of keyPages(read, span, atRevision)) {
+  for await (const page of keyPages(read, span, atRevision, limits)) {
     revision = page.revision;
     for (const kv of page.locks) locks.push(kv);
   }

@@ -38,14 +38,12 @@ export interface LockParts {
 
 const lockName = text('the name of a lock');
 const longestEnd = `/${'f'.repeat(16)}`;
-/** Callers that get their lease and their key at the same time. More would delay the renewals. */
-const enteringMax = 8;
 /** Most locks are released before this time, and need no watch of their own key. */
 const unwatchedMs = 50;
 
 export class EtcdLocks {
   readonly #parts: LockParts;
-  readonly #entering = new Semaphore(enteringMax);
+  readonly #entering: Semaphore;
   /** By name, while somebody of this store is in them. */
   readonly #lines = new Map<string, LockLine>();
   /** The leases of the holders in this store, by token. */
@@ -53,6 +51,7 @@ export class EtcdLocks {
 
   constructor(parts: LockParts) {
     this.#parts = parts;
+    this.#entering = new Semaphore(parts.connection.limits.enteringMax);
   }
 
   /** `limitMs`: how long to wait; `undefined` for no limit. */
@@ -93,7 +92,9 @@ export class EtcdLocks {
   async list(call: CheckedCall): Promise<LockInfo[]> {
     const { connection, space } = this.#parts;
     const read: RangeReader = (request) => connection.call('range', request, call);
-    const { locks } = await despiteCompaction(() => lockKeysIn(read, space.lockSpan, 0));
+    const { locks } = await despiteCompaction(() =>
+      lockKeysIn(read, space.lockSpan, 0, connection.limits),
+    );
     const start = space.lockStem(new Uint8Array(0)).length;
     const lines = new Map<string, { token: number; waiters: number }>();
     for (const { key, createRevision: token } of locks) {

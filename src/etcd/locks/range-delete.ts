@@ -11,6 +11,7 @@
  * has no new key at all. If they fail, each piece goes unless it may have a new lock key, and what
  * stays is read again.
  */
+
 import type { CheckedCall } from '../../api/call-options.js';
 import type { StoreOperation } from '../../api/operation.js';
 import type { Connection } from '../connection/connection.js';
@@ -22,6 +23,7 @@ import {
 } from '../connection/request.js';
 import { answerIn } from '../failure.js';
 import { type EtcdSpan, spanFrom } from '../key-space.js';
+import type { EtcdLimits } from '../limits.js';
 import type { Given, Received } from '../protobuf/messages.js';
 import { WriteAttempts, withAttempts } from '../writes/attempts.js';
 import type { WriteAnswer } from '../writes/idempotency-keys.js';
@@ -32,13 +34,6 @@ export interface Deleted {
   readonly revision: number;
   readonly deleted: number;
 }
-
-/** Attempts that require a range without new keys. They also get only a quarter of the time. */
-const strictAttemptsMax = 8;
-/** The lists of a transaction and of those inside it have at most 128 operations together. */
-const groupMax = 60;
-/** Of the keys in one request. Each piece is named four times. */
-const keyBytesMax = 2 ** 17;
 
 export class RangeDelete {
   readonly #connection: Connection;
@@ -98,12 +93,17 @@ export class RangeDelete {
       failure: [{ range: { ...span, countOnly: true } }],
     });
     if (succeeded || responses?.[0]?.range?.count === 0) return;
-    for (let attempts = 0; attempts < strictAttemptsMax; attempts += 1) {
+    const { limits } = this.#connection;
+    for (let attempts = 0; attempts < limits.strictAttemptsMax; attempts += 1) {
       const { revision, pieces } = await this.#piecesOf(span);
       if (pieces.length === 0) return;
+      // These attempts get only a quarter of the time.
       const hasTime = this.#remaining().timeoutMs >= 0.75 * this.#call.timeoutMs;
-      if (!hasTime || fittingOf(pieces) < pieces.length) break;
-      const success = grouped(pieces.map((deleteRange) => ({ deleteRange })));
+      if (!hasTime || fittingOf(pieces, limits) < pieces.length) break;
+      const success = grouped(
+        pieces.map((deleteRange) => ({ deleteRange })),
+        limits,
+      );
       const compare = [createdUpTo(span, revision)];
       if ((await this.#send(span, { compare, success, failure: [] })).succeeded) return;
     }
@@ -113,10 +113,14 @@ export class RangeDelete {
   /** Resolves to what has to be read again, if anything. */
   async #piecewise(span: EtcdSpan): Promise<EtcdSpan | undefined> {
     const { revision, pieces } = await this.#piecesOf(span);
+    const { limits } = this.#connection;
     const left: EtcdSpan[] = [];
     while (pieces.length > 0) {
-      const some = pieces.splice(0, fittingOf(pieces));
-      const success = grouped(some.map((piece) => unlessLocked(piece, revision)));
+      const some = pieces.splice(0, fittingOf(pieces, limits));
+      const success = grouped(
+        some.map((piece) => unlessLocked(piece, revision)),
+        limits,
+      );
       const { responses } = await this.#send(span, { compare: [], success, failure: [] });
       const answers = responses?.flatMap(({ txn }) => txn?.responses ?? []) ?? [];
       left.push(...some.filter((_, at) => deletesIn(answers.slice(at, at + 1)).length === 0));
@@ -156,7 +160,7 @@ export class RangeDelete {
       let revision = 0;
       let first: Uint8Array | undefined = span.key;
       let last: Uint8Array | undefined;
-      for await (const page of keyPages(this.#read, span, 0)) {
+      for await (const page of keyPages(this.#read, span, 0, this.#connection.limits)) {
         revision = page.revision;
         for (const kv of page.kvs) {
           const isLock = page.locks.has(kv);
@@ -181,18 +185,24 @@ function unlessLocked(piece: EtcdSpan, revision: number): Operation {
   return { txn: { compare: [createdUpTo(piece, revision)], success, failure: [otherwise] } };
 }
 
-function grouped(operations: readonly Operation[]): Operation[] {
+function grouped(
+  operations: readonly Operation[],
+  { groupPiecesMax: groupMax }: EtcdLimits,
+): Operation[] {
   return Array.from({ length: Math.ceil(operations.length / groupMax) }, (_, at) => {
     return { txn: { success: operations.slice(at * groupMax, (at + 1) * groupMax) } };
   });
 }
 
 /** How many of the first pieces fit in one request; at least one. */
-function fittingOf(pieces: readonly EtcdSpan[]): number {
+function fittingOf(
+  pieces: readonly EtcdSpan[],
+  { groupPiecesMax, pieceBytesMax }: EtcdLimits,
+): number {
   let bytes = 0;
   const beyond = pieces.findIndex(({ key, rangeEnd }, at) => {
     bytes += key.length + rangeEnd.length;
-    return at === groupMax ** 2 || (at > 0 && bytes > keyBytesMax);
+    return at === groupPiecesMax ** 2 || (at > 0 && bytes > pieceBytesMax);
   });
   return beyond < 0 ? pieces.length : beyond;
 }

@@ -1,5 +1,7 @@
 /** Reads and counts the keys of a range that are no lock keys. */
+
 import { type EtcdSpan, spanFrom } from '../key-space.js';
+import type { EtcdLimits } from '../limits.js';
 import type { Given, Received } from '../protobuf/messages.js';
 import {
   despiteCompaction,
@@ -52,10 +54,11 @@ export async function pageWithoutLocks(source: PageSource, first: PageRequest): 
 export function countWithoutLocks(
   read: RangeReader,
   { key, rangeEnd, revision, limit }: PageRequest,
+  limits: EtcdLimits,
 ): Promise<{ readonly revision: number; readonly count: number }> {
   const scan = async () => {
     const counted = { revision, count: 0 };
-    for await (const page of keyPages(read, { key, rangeEnd }, revision)) {
+    for await (const page of keyPages(read, { key, rangeEnd }, revision, limits)) {
       counted.revision = page.revision;
       counted.count += page.kvs.length - page.locks.size;
       if (counted.count >= limit) break;

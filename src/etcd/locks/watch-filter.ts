@@ -5,9 +5,11 @@
  * the lock keys that it has seen, and reads what other keys with such a name were before their
  * delete. etcd could send the old value with each event, but that would double the traffic.
  */
+
 import { Semaphore } from '../connection/semaphore.js';
 import { answerIn } from '../failure.js';
 import { nameOf, spanFrom } from '../key-space.js';
+import type { EtcdLimits } from '../limits.js';
 import type { Received } from '../protobuf/messages.js';
 import { isLockKey, lockKeysIn, partsOf, type RangeReader } from './lock-keys.js';
 
@@ -15,14 +17,15 @@ type Event = Received<'Event'>;
 
 /** The ids that etcd gives to leases have a time in ms, and 8 bits after it. */
 const likeLeaseId = /^[1-9a-f][\da-f]{10,15}$/;
-/** More deletes in one revision come from a range or a lease, and are read as one range. */
-const singleReadsMax = 128;
-/** Reads that one watch makes at the same time. */
-const readsMax = 32;
 
 export class WatchFilter {
   /** The lock keys whose put has come, and whose delete has not. */
   readonly #live = new Set<string>();
+  readonly #limits: EtcdLimits;
+
+  constructor(limits: EtcdLimits) {
+    this.#limits = limits;
+  }
 
   /** Takes the events of a watch, in order and once. Resolves to those of lock keys. */
   async locksIn(events: readonly Event[], read: RangeReader): Promise<ReadonlySet<Event>> {
@@ -43,10 +46,10 @@ export class WatchFilter {
         doubtful.set(kv.modRevision, deletes.set(nameOf(kv.key), event));
       }
     }
-    const semaphore = new Semaphore(readsMax);
+    const semaphore = new Semaphore(this.#limits.filterReadsMax);
     const looks = Array.from(doubtful, async ([revision, deletes]) => {
       const gated: RangeReader = (request) => semaphore.run(() => read(request));
-      for (const name of await locksBefore(gated, revision, [...deletes.keys()])) {
+      for (const name of await locksBefore(gated, revision, [...deletes.keys()], this.#limits)) {
         const event = deletes.get(name);
         if (event) locks.add(event);
       }
@@ -60,14 +63,17 @@ async function locksBefore(
   read: RangeReader,
   revision: number,
   names: string[],
+  limits: EtcdLimits,
 ): Promise<string[]> {
   const keys = names.sort().map((name) => Buffer.from(name, 'latin1'));
   const spans =
-    keys.length > singleReadsMax
+    keys.length > limits.singleReadsMax
       ? [spanFrom(keys[0] as Buffer, keys.at(-1) as Buffer)]
       : keys.map((key) => spanFrom(key, key));
   try {
-    const found = await Promise.all(spans.map((span) => lockKeysIn(read, span, revision - 1)));
+    const found = await Promise.all(
+      spans.map((span) => lockKeysIn(read, span, revision - 1, limits)),
+    );
     return found.flatMap(({ locks }) => locks.map(({ key }) => nameOf(key)));
   } catch (error) {
     // Nobody can tell any more. A delete too many does less harm than one that is missing.

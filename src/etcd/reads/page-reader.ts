@@ -10,10 +10,6 @@ import { countWithoutLocks, type PageRequest, pageWithoutLocks } from '../locks/
 import type { Received } from '../protobuf/messages.js';
 import { ReverseReader } from './reverse-reader.js';
 
-/** Bytes of a page of entries, as far as the last page tells how long entries are. */
-const pageBytesMax = 4 * 2 ** 20;
-const pageKeysMax = 1_000;
-
 export class PageReader {
   readonly #connection: Connection;
   readonly #reading: Reading;
@@ -29,7 +25,9 @@ export class PageReader {
   async read(query: PageQuery, call: ReadCall & Partial<CheckedRange>): Promise<Page> {
     const { revision, what } = query;
     const { space } = this.#reading;
-    const fitting = what === 'entries' ? Math.ceil(pageBytesMax / this.#entryBytes) : pageKeysMax;
+    const { limits } = this.#connection;
+    const fitting =
+      what === 'entries' ? Math.ceil(limits.pageBytesMax / this.#entryBytes) : limits.pageKeys;
     const request = {
       ...space.span(query),
       limit: Math.min(query.limit, fitting),
@@ -41,7 +39,7 @@ export class PageReader {
     const hidesLocks = space.hidesLocksIn(request);
     if (hidesLocks && what === 'count') {
       const limit = call.limit ?? Number.MAX_SAFE_INTEGER;
-      const counted = await countWithoutLocks(this.#readFor(call), { ...request, limit });
+      const counted = await countWithoutLocks(this.#readFor(call), { ...request, limit }, limits);
       return { ...counted, entries: [], hasMore: false };
     }
     const { header, kvs, more, count } = await (hidesLocks
@@ -66,7 +64,7 @@ export class PageReader {
       page: (next: PageRequest) => this.#page(next, query, call, fitting),
       read: this.#readFor(call),
       isReverse: query.isReverse,
-      limitMax: Math.min(fitting, pageKeysMax),
+      limitMax: Math.min(fitting, this.#connection.limits.pageKeys),
     };
     if (query.revision > 0) return pageWithoutLocks(source, request);
     return despiteCompaction(() => {

@@ -14,11 +14,6 @@ import type { EtcdSpan } from '../key-space.js';
 import type { Given, Received } from '../protobuf/messages.js';
 
 const downwards = 2;
-/** etcd loads at most so many pages for one, and a page counts as at most so many entries. */
-const pagesLoadedMax = 4;
-const pageEntriesMax = 1_000;
-/** Cuts of each of the two kinds in `cutsOf`. */
-const cutsMax = 16;
 
 type Request = Given<'RangeRequest'> & EtcdSpan;
 type Response = Received<'RangeResponse'>;
@@ -48,7 +43,8 @@ export class ReverseReader {
    */
   async read(request: Request, call: CheckedCall, fitting: number): Promise<Response> {
     const remaining = this.#connection.remainderOf(call);
-    const countMax = pagesLoadedMax * Math.min(fitting, pageEntriesMax);
+    const { pagesLoadedMax, pageKeys, cutsMax } = this.#connection.limits;
+    const countMax = pagesLoadedMax * Math.min(fitting, pageKeys);
     const { serializable, rangeEnd } = request;
     const look = (span: EtcdSpan, revision = this.#revision): Promise<Response> => {
       const first = { ...span, revision, serializable, limit: 1, keysOnly: true };
@@ -62,7 +58,7 @@ export class ReverseReader {
     }
     this.#endAt(rangeEnd);
     for (let last = this.#pieces.at(-1); last && last.count > countMax; ) {
-      const spans = spansOf(last);
+      const spans = spansOf(last, cutsMax);
       const parts = await Promise.all(
         spans.map(async (span) => pieceOf(await look(span), span.rangeEnd)),
       );
@@ -102,8 +98,8 @@ function pieceOf({ kvs: [lowest], count }: Response, end: Uint8Array): Piece[] {
   return lowest ? [{ first: lowest.key, end, count }] : [];
 }
 
-function spansOf(piece: Piece): EtcdSpan[] {
-  const starts = [piece.first, ...cutsOf(piece)];
+function spansOf(piece: Piece, cutsMax: number): EtcdSpan[] {
+  const starts = [piece.first, ...cutsOf(piece, cutsMax)];
   return starts.map((key, at) => ({ key, rangeEnd: starts[at + 1] ?? piece.end }));
 }
 
@@ -112,7 +108,7 @@ function spansOf(piece: Piece): EtcdSpan[] {
  * cuts are spread over the first byte in which keys can differ from it, and others are made after
  * each of its next bytes, in case that all keys have these in common.
  */
-function cutsOf({ first, end }: Piece): Uint8Array[] {
+function cutsOf({ first, end }: Piece, cutsMax: number): Uint8Array[] {
   const withByte = (at: number, byte: number): Buffer => {
     return Buffer.concat([first.subarray(0, at), Buffer.of(byte)]);
   };

@@ -4,26 +4,24 @@
  * Watches do not share the connection of the calls: proxies allow about 100 streams on each, and
  * calls would wait behind them. Time is counted in ticks, so a busy event loop blames no member.
  */
+
 import type { Metadata } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../time/clock.js';
+import type { EtcdEnvironment } from '../environment.js';
+import type { EtcdLimits } from '../limits.js';
 import { type Given, methods } from '../protobuf/messages.js';
 import type { ChannelSource, GrpcChannel } from '../transport/channel.js';
 import { WatchStream } from './watch-stream.js';
 
-/** Streams on one connection. HTTP/2 recommends that servers allow no fewer (RFC 9113 §6.5.2). */
-const streamsMax = 100;
 const tickMs = 400;
-/** Pings of one connection in each tick. They go to the streams that were silent longest. */
-const pingsMax = 2;
 /** Ticks that a request may stay without an answer, unless the watch has stalled before. */
 const patienceTicks = 3;
 /** Each stall in a row adds to that, up to this many. */
 const stallsMax = 8;
-/** Many watches that begin at once keep etcd busy. It gets one more tick for so many of them. */
-const openingsPerTick = 50;
 
 export class WatchPool {
   readonly #clock: Clock;
+  readonly #limits: EtcdLimits;
   readonly #dialer: ChannelSource;
   readonly #connections = new Map<GrpcChannel, Set<WatchStream>>();
   /** They take no new stream. */
@@ -32,8 +30,9 @@ export class WatchPool {
   /** Ticks that the present burst of new watches has been given. */
   #burstTicks = 0;
 
-  constructor(clock: Clock, dialer: ChannelSource) {
+  constructor({ clock, limits }: EtcdEnvironment, dialer: ChannelSource) {
     this.#clock = clock;
+    this.#limits = limits;
     this.#dialer = dialer;
   }
 
@@ -41,7 +40,7 @@ export class WatchPool {
   open(create: Given<'WatchCreateRequest'>, metadata: Metadata, stalls: number): WatchStream {
     const [client, streams] = this.#withCapacity();
     const duplex = client.stream({ path: methods.watch[0], metadata });
-    const stream = new WatchStream(duplex, create, stalls);
+    const stream = new WatchStream(duplex, create, stalls, this.#limits);
     streams.add(stream);
     duplex.on('status', () => streams.delete(stream));
     this.#timer ??= this.#nextTick();
@@ -65,7 +64,8 @@ export class WatchPool {
 
   #withCapacity(): readonly [GrpcChannel, Set<WatchStream>] {
     for (const [client, streams] of this.#connections) {
-      if (streams.size < streamsMax && !this.#retired.has(client)) return [client, streams];
+      if (streams.size < this.#limits.streamsMax && !this.#retired.has(client))
+        return [client, streams];
     }
     const made = [this.#dialer.dial(), new Set<WatchStream>()] as const;
     this.#connections.set(...made);
@@ -78,6 +78,7 @@ export class WatchPool {
 
   #tick(): void {
     const all = [...this.#connections.values()].flatMap((streams) => [...streams]);
+    const { openingsPerTick } = this.#limits;
     const owedTicks = Math.floor(all.filter(({ isOpening }) => isOpening).length / openingsPerTick);
     this.#burstTicks = owedTicks > 0 ? this.#burstTicks + 1 : 0;
     const isBurst = owedTicks > 0 && this.#burstTicks <= owedTicks;
@@ -101,7 +102,7 @@ export class WatchPool {
     }
     const silent = streams.filter(({ isAsking }) => !isAsking);
     silent.sort((a, b) => b.silentTicks - a.silentTicks);
-    for (const stream of silent.slice(0, pingsMax)) stream.ping();
+    for (const stream of silent.slice(0, this.#limits.pingsMax)) stream.ping();
   }
 
   #drop(client: GrpcChannel): void {

@@ -4,12 +4,11 @@
  * A stream that is silent may have no news, or lead to a member that hangs. A ping tells them
  * apart. It goes through the stream itself, because a proxy may send other requests elsewhere.
  */
+import type { EtcdLimits } from '../limits.js';
 import type { Given, Received } from '../protobuf/messages.js';
 import { decode, encode } from '../protobuf/wire.js';
 import type { GrpcStream } from '../transport/channel.js';
 
-/** If more waits for the program, the stream ends. The watch opens another when it has read all. */
-const readAheadBytesMax = 4 * 2 ** 20;
 /** About the memory that a response takes beside its bytes. */
 const responseBytes = 512;
 
@@ -24,6 +23,7 @@ export class WatchStream implements Disposable {
   isProven = false;
   readonly #stream: GrpcStream;
   readonly #ping: Buffer;
+  readonly #readAheadBytesMax: number;
   #queue: Response[] = [];
   #queuedBytes = 0;
   #isCreated = false;
@@ -32,7 +32,13 @@ export class WatchStream implements Disposable {
   #end: { readonly failure: unknown } | undefined;
   #wake: (() => void) | undefined;
 
-  constructor(stream: GrpcStream, create: Given<'WatchCreateRequest'>, stalls: number) {
+  constructor(
+    stream: GrpcStream,
+    create: Given<'WatchCreateRequest'>,
+    stalls: number,
+    limits: EtcdLimits,
+  ) {
+    this.#readAheadBytesMax = limits.readAheadBytesMax;
     this.#stream = stream;
     this.stalls = stalls;
     this.#ping = pingBeside(create);
@@ -120,7 +126,7 @@ export class WatchStream implements Disposable {
     this.#isCreated ||= response.created;
     this.#queue.push(response);
     this.#queuedBytes += bytes.length + responseBytes;
-    if (this.#queuedBytes > readAheadBytesMax) this.end();
+    if (this.#queuedBytes > this.#readAheadBytesMax) this.end();
     this.#wake?.();
   }
 }

@@ -5,9 +5,11 @@
  * The keys are read just before the commit, and the comparisons require that this reading still
  * holds. So lock keys that have come since the run do no harm, and no history is needed.
  */
+
 import { invalidOption } from '../../options/options.js';
 import type { OperationOf } from '../connection/request.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
+import type { EtcdLimits } from '../limits.js';
 import {
   despiteCompaction,
   type KeyValue,
@@ -27,13 +29,14 @@ export function stateOf(
   guard: OperationOf<'range'>,
   space: KeySpace,
   read: RangeReader,
+  limits: EtcdLimits,
 ): Promise<RangeState | undefined> {
   const span = space.span(guard.span);
   const hidesLocks = space.hidesLocksIn(span);
   return despiteCompaction(async () => {
     const keys: KeyValue[] = [];
     let revision = 0;
-    for await (const page of keyPages(read, span, 0)) {
+    for await (const page of keyPages(read, span, 0, limits)) {
       revision = page.revision;
       for (const kv of page.kvs) {
         if (hidesLocks && page.locks.has(kv)) continue;

@@ -240,7 +240,9 @@ export class Writer {
   ): Promise<RangeState[]> {
     const { connection, space } = this.#parts;
     const read: RangeReader = (request) => connection.call('range', request, remaining());
-    const states = await Promise.all(guards.map((guard) => stateOf(guard, space, read)));
+    const states = await Promise.all(
+      guards.map((guard) => stateOf(guard, space, read, connection.limits)),
+    );
     return states.filter((state) => state !== undefined);
   }
 

@@ -1,6 +1,7 @@
 /** One thread that uses the simulated etcd: its stores, their connections, and the network. */
 import { EventEmitter } from 'node:events';
 import type { EtcdEnvironment } from '../../../src/etcd/environment.js';
+import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
 import { type EtcdOptions, resolveEtcdOptions } from '../../../src/etcd/options.js';
 import { type MethodName, methods } from '../../../src/etcd/protobuf/messages.js';
 import { decode, encode } from '../../../src/etcd/protobuf/wire.js';
@@ -17,6 +18,7 @@ export interface ClientSetup {
   /** That of its thread. It may stand still while that of etcd runs. */
   readonly clock: Clock;
   readonly prng: Prng;
+  readonly limits?: EtcdLimits;
   /** Default: all three. */
   readonly members?: readonly Member[];
   /** The most time that a message takes without a fault. Default 0. */
@@ -40,7 +42,7 @@ export class SimulatedClient {
   readonly #members: Map<string, Member>;
 
   constructor(etcd: SimulatedEtcd, setup: ClientSetup) {
-    const { clock, members = etcd.members } = setup;
+    const { clock, members = etcd.members, limits = etcdLimits } = setup;
     this.etcd = etcd;
     this.clock = clock;
     this.#setup = setup;
@@ -48,6 +50,7 @@ export class SimulatedClient {
     this.environment = {
       clock,
       limitClock: clock,
+      limits,
       seen: new Map(),
       dialerOf: (address) => ({
         dial: () => new SimulatedChannel(this, this.#members.get(address)),

@@ -1,4 +1,6 @@
 /** The simulated etcd within a seed of `simulate({ faults: 'none', size: 1 })`. */
+
+import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
 import type { EtcdOptions } from '../../../src/etcd/options.js';
 import type { EtcdStore } from '../../../src/etcd/store.js';
 import { simulatedKey } from '../../../src/lab/sim/client.js';
@@ -6,13 +8,16 @@ import { current } from '../../../src/lab/test/ambient/context.js';
 import type { Sim } from '../../../src/lab/test/sim.js';
 import { Prng } from '../../../src/prng.js';
 import { type Clock, sleep } from '../../../src/time/clock.js';
+import { drawLimits } from '../../small-limits.js';
 import { SimulatedClient } from './client.js';
 import { SimulatedEtcd, type Weaknesses } from './etcd.js';
 import { drawWeaknesses, type FaultName, faults } from './faults.js';
+import { smallEtcdLimits } from './small-limits.js';
 
 /** What the seed would draw otherwise. */
 export interface EtcdPlan {
   readonly weak?: Partial<Weaknesses>;
+  readonly limits?: Partial<EtcdLimits>;
   /** Those that `hurt` chooses from. */
   readonly faults?: readonly FaultName[];
 }
@@ -46,9 +51,10 @@ export function etcdStage(sim: Sim, options: EtcdOptions = {}, plan: EtcdPlan = 
   const names = plan.faults ?? (some.length > 0 ? some : (['cut off'] as const));
   const own = new SimulatedClient(etcd, { clock, prng, members: [etcd.spared], latencyMsMax: 1 });
   const threads = new Map<string, { client: SimulatedClient; store: EtcdStore }>();
+  const limits = { ...drawLimits(prng, etcdLimits, smallEtcdLimits), ...plan.limits };
   const hurts: string[] = [];
   const storeOf = (name: string): EtcdStore => {
-    const setup = { clock: clockOfThread(), prng: prng.fork(name), latencyMsMax };
+    const setup = { clock: clockOfThread(), prng: prng.fork(name), latencyMsMax, limits };
     const { client = new SimulatedClient(etcd, setup), store } = threads.get(name) ?? {};
     if (!store || store.isClosed) threads.set(name, { client, store: client.store(options) });
     return threads.get(name).store;
