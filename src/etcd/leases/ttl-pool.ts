@@ -168,7 +168,9 @@ export class TtlPool {
       // If it fails, there is another check, or the lease ends by itself.
       else if (this.#isIdle(lease)) this.#check(lease).catch(() => undefined);
     };
-    const delayMs = Math.max(0, Math.min(lease.beganMs + ageMs, lease.endMs) - clock.nowMs());
+    // A lease that has ended early is not forgotten before `sharedUntilMs`.
+    const lastMs = Math.max(lease.endMs, lease.sharedUntilMs + 1);
+    const delayMs = Math.max(0, Math.min(lease.beganMs + ageMs, lastMs) - clock.nowMs());
     lease.timer = clock.setTimer(delayMs, atAge, { keepsAlive: false });
   }
 

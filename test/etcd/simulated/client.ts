@@ -12,7 +12,7 @@ import type { Clock, Timer } from '../../../src/time/clock.js';
 import type { Exchange, Member, SimulatedEtcd } from './etcd.js';
 
 /** What a fault does to a message: it returns the ms that it is late, or `Infinity` to lose it. */
-export type Hazard = (direction: 'request' | 'reply') => number;
+export type Hazard = (direction: 'request' | 'reply', method?: MethodName) => number;
 
 export interface ClientSetup {
   /** That of its thread. It may stand still while that of etcd runs. */
@@ -76,10 +76,10 @@ export class SimulatedClient {
   }
 
   /** The time that the next message takes. Most are quick. */
-  delayMs(direction: 'request' | 'reply'): number {
+  delayMs(direction: 'request' | 'reply', method?: MethodName): number {
     const { prng, latencyMsMax = 0 } = this.#setup;
     let delayMs = latencyMsMax * (0.05 + 0.95 * prng.next() ** 4);
-    for (const hazard of this.hazards) delayMs += hazard(direction);
+    for (const hazard of this.hazards) delayMs += hazard(direction, method);
     return delayMs;
   }
 }
@@ -119,11 +119,11 @@ class SimulatedStream extends EventEmitter {
   constructor(client: SimulatedClient, member: Member, { path, timeoutMs }: GrpcRequest) {
     super();
     const method = methodsByPath.get(path) as MethodName;
-    const replies = new Pipe(client.clock, () => client.delayMs('reply'));
+    const replies = new Pipe(client.clock, () => client.delayMs('reply', method));
     const name = method === 'leaseKeepAlive' ? 'LeaseResponse' : methods[method][2];
     this.#client = client;
     this.#member = member;
-    this.#requests = new Pipe(client.etcd.clock, () => client.delayMs('request'));
+    this.#requests = new Pipe(client.etcd.clock, () => client.delayMs('request', method));
     this.#exchange = {
       method,
       watches: [],

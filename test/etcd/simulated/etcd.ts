@@ -3,10 +3,11 @@
  * that is out of the cluster sees that state as it was. docs/internals/simulated-etcd.md says more.
  */
 import { nameOf } from '../../../src/etcd/key-space.js';
-import type { MethodName, Received } from '../../../src/etcd/protobuf/messages.js';
+import type { Given, MethodName, Received } from '../../../src/etcd/protobuf/messages.js';
+import { decode, encode } from '../../../src/etcd/protobuf/wire.js';
 import type { Prng } from '../../../src/prng.js';
 import type { Clock } from '../../../src/time/clock.js';
-import { type Applied, Keys, rangesOnly, refusal, validate } from './keys.js';
+import { type Applied, Keys, leaseNotFound, rangesOnly, refusal, validate } from './keys.js';
 import { electionMs, Leases } from './leases.js';
 import { ServedWatch } from './watch.js';
 
@@ -115,6 +116,10 @@ export class SimulatedEtcd {
           throw refusal(15, 'corrupt cluster');
         }
         if (txn === undefined) return this.#apply(method, request);
+        // A single put looks for its lease before its key.
+        if (method === 'put' && request.lease !== '0' && !this.leases.all.has(request.lease)) {
+          throw leaseNotFound();
+        }
         const answer = this.keys.txn(txn, member.view);
         return method === 'txn' ? answer : answer.responses[0][method];
       };
@@ -194,8 +199,8 @@ export class SimulatedEtcd {
   }
 
   /** Another program writes. */
-  write(txn: Received<'TxnRequest'>): void {
-    this.keys.txn(txn);
+  write(...success: Given<'RequestOp'>[]): void {
+    this.keys.txn(decode('TxnRequest', encode('TxnRequest', { success })));
     this.#changed();
   }
 
@@ -319,6 +324,10 @@ function watchesOf({ exchanges }: Member): ServedWatch[] {
 /** A read or a write of keys, as a transaction. */
 function transactionOf(method: MethodName, request): Received<'TxnRequest'> | undefined {
   if (method === 'txn') return request;
+  // Only an end that was sent is a `Buffer`. To a read, one of no bytes means that there is none.
+  if (method === 'range' && Buffer.isBuffer(request.rangeEnd) && request.rangeEnd.length === 0) {
+    return transactionOf(method, { ...request, rangeEnd: Buffer.of(0) });
+  }
   if (method !== 'range' && method !== 'put' && method !== 'deleteRange') return undefined;
   return { compare: [], success: [{ [method]: request }], failure: [] };
 }

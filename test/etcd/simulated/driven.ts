@@ -1,0 +1,46 @@
+/** The simulated etcd outside of `simulate`, for tests that move the time themselves. */
+import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
+import { untilSettled, VirtualTime } from '../../../src/lab/sim/virtual-time.js';
+import { Prng } from '../../../src/prng.js';
+import { nextTurn, sleep } from '../../../src/time/clock.js';
+import { type ClientSetup, SimulatedClient } from './client.js';
+import { SimulatedEtcd, type Weaknesses } from './etcd.js';
+
+/** A promise that is pending after so many timers has hung. */
+const stepsMax = 300_000;
+
+export class DrivenEtcd extends SimulatedEtcd {
+  declare readonly clock: VirtualTime;
+  readonly #prng: Prng;
+
+  constructor(weak: Partial<Weaknesses> = {}, seed = 1) {
+    const prng = new Prng(seed);
+    super(new VirtualTime(), prng.fork('server'), weak);
+    this.#prng = prng;
+  }
+
+  /** Another thread. Its messages take no time, unless `setup` says so. */
+  client(setup: Partial<ClientSetup> = {}, limits: Partial<EtcdLimits> = {}): SimulatedClient {
+    const usual = { clock: this.clock, prng: this.#prng, limits: { ...etcdLimits, ...limits } };
+    return new SimulatedClient(this, { ...usual, ...setup });
+  }
+
+  /** Lets time pass until the work has settled, and settles as it does. */
+  async until<T>(work: Promise<T>): Promise<T> {
+    let isOver = false;
+    const end = (): void => {
+      isOver = true;
+    };
+    work.then(end, end);
+    for (let steps = 0; ; steps += 1) {
+      // Now and then, the test runner gets a turn.
+      await (steps % 1_024 === 1_023 ? nextTurn() : untilSettled());
+      if (isOver) return await work;
+      if (steps === stepsMax || !this.clock.runNext()) throw new Error('the work never ends');
+    }
+  }
+
+  async pass(ms: number): Promise<void> {
+    await this.until(sleep(this.clock, ms));
+  }
+}

@@ -1,0 +1,224 @@
+/** What the manual promises where etcd promises less than one expects, and reports of other clients. */
+import type { Lock } from '../../src/api/store.js';
+import { soak, test } from '../soak.js';
+import { codeOf, inShort } from '../store/suite/stage.js';
+import { DrivenEtcd } from './simulated/driven.js';
+import type { Weaknesses } from './simulated/etcd.js';
+
+/** Two clients, each with a store. */
+async function twoStores(weak: Partial<Weaknesses> = {}, seed = 1) {
+  const etcd = new DrivenEtcd(weak, seed);
+  const [client, second] = [1, 2].map(() => etcd.client({ latencyMsMax: 2 }));
+  const [store, other] = await etcd.until(Promise.all([client.open(), second.open()]));
+  return { etcd, client, store, other };
+}
+
+/** The leader hangs for 20 s, from just before a renewal of the lock. It has woken at the end. */
+async function holdThroughHang(ttlMs: number, seed: number) {
+  const { etcd, store } = await twoStores({ revokesOnWake: true }, seed);
+  const lock: Lock = await etcd.until(store.lock('l', { ttlMs }));
+  await etcd.pass(ttlMs / 3 - 100);
+  const wake = etcd.takeOut(etcd.leader, 'hung');
+  await etcd.pass(20_000);
+  const hasOutlived = !lock.signal.aborted;
+  wake();
+  await etcd.pass(200);
+  const fenced = await etcd.until(codeOf(() => store.set('a', 1, { lock })));
+  return { hasOutlived, fenced, isAborted: lock.signal.aborted };
+}
+
+soak('a lock that a hung leader revokes aborts its signal, and fences its writes', async (t) => {
+  for (let seed = 1; seed <= 5; seed += 1) {
+    const lost = { hasOutlived: true, fenced: 'RAFT_LEASE_ENDED', isAborted: true };
+    t.deepEqual(await holdThroughHang(10_000, seed), lost);
+    t.deepEqual(await holdThroughHang(27_000, seed), lost);
+    t.like(await holdThroughHang(31_000, seed), { fenced: 'done', isAborted: false });
+  }
+});
+
+soak('the holder of a lease hears within a second that a hung leader has revoked it', async (t) => {
+  const { etcd, store } = await twoStores({ revokesOnWake: true });
+  const lease = await etcd.until(store.lease({ ttlMs: 30_000 }));
+  const wake = etcd.takeOut(etcd.leader, 'hung');
+  await etcd.pass(32_000);
+  t.false(lease.signal.aborted);
+
+  wake();
+  await etcd.pass(1_200);
+
+  t.true(lease.signal.aborted);
+});
+
+soak('a hung leader can end a key early only if its lease was renewed meanwhile', async (t) => {
+  const { etcd, store, other } = await twoStores({ revokesOnWake: true });
+  const ttlMs = 100_000;
+  await etcd.until(store.set('spare', 1, { ttlMs }));
+  await etcd.until(store.delete('spare'));
+  await etcd.pass(20_000);
+  const wake = etcd.takeOut(etcd.leader, 'hung');
+  await etcd.pass(10_000);
+  await etcd.until(store.has('renewed'));
+  await etcd.until(other.has('new'));
+  await etcd.until(store.set('renewed', 1, { ttlMs }));
+  await etcd.until(other.set('new', 1, { ttlMs }));
+  await etcd.pass(75_000);
+
+  wake();
+  await etcd.pass(200);
+
+  t.deepEqual(await etcd.until(store.getMany(['renewed', 'new'])), [undefined, 1]);
+});
+
+soak('a stale read of a member that wakes ends the watches, as a restore does', async (t) => {
+  const { etcd, store } = await twoStores({ readsStaleOnWake: true });
+  await etcd.until(store.set('a', 'old'));
+  const wake = etcd.takeOut(etcd.leader, 'hung');
+  await etcd.pass(3_000);
+  await etcd.until(store.get('a'));
+  await etcd.until(store.set('a', 'new'));
+  const next = store.watch('a').next();
+  const reading = store.get('a', { node: 'a1:2379' });
+  await etcd.pass(10);
+
+  wake();
+
+  t.is(await etcd.until(reading), 'old');
+  t.like(await t.throwsAsync(etcd.until(next)), {
+    code: 'RAFT_COMPACTED',
+    details: { isRestored: true },
+  });
+});
+
+soak(
+  'a corrupt etcd serves reads, refuses writes, and ends no lease until it is mended',
+  async (t) => {
+    const { etcd, store } = await twoStores();
+    const patient = etcd.client().store({ retry: true });
+    await etcd.until(store.set('a', 1, { ttlMs: 2_000 }));
+    const mend = etcd.corrupt();
+    await etcd.pass(10_000);
+
+    const calls = [() => patient.set('b', 1), () => store.lock('l'), () => store.delete('a')];
+    for (const call of calls) t.is(await etcd.until(codeOf(call)), 'RAFT_STORAGE_CORRUPT');
+    t.is(await etcd.until(store.get('a')), 1);
+    mend();
+    await etcd.pass(1_000);
+
+    t.is(await etcd.until(patient.get('a')), undefined);
+  },
+);
+
+soak('2,000 keys that are due together expire at once, though etcd ends few leases', async (t) => {
+  const { etcd, store } = await twoStores();
+  const set = (_, at: number) => store.set(`k${at}`, 1, { ttlMs: 2_000 });
+  await etcd.until(Promise.all(Array.from({ length: 2_000 }, set)));
+
+  await etcd.pass(2_000 + 1_400 + 500);
+
+  t.is(await etcd.until(store.count()), 0);
+});
+
+test.serial('the TTL of a key runs from its write, however late that comes', async (t) => {
+  for (const lateMs of [500, 2_500, 2_900, 3_020, 4_000]) {
+    const { etcd, client, store } = await twoStores();
+    let writes = 0;
+    client.hazards.add((way, method) => {
+      if (way !== 'request' || method !== 'put') return 0;
+      writes += 1;
+      return writes === 1 ? lateMs : 0;
+    });
+
+    await etcd.until(store.set('a', 1, { ttlMs: 2_000 }));
+    await etcd.pass(1_950);
+
+    t.truthy(etcd.keys.get('a'), `${lateMs} ms`);
+  }
+});
+
+soak('a waiter whose lease has ended does not get the lock (etcd-io/etcd #11456)', async (t) => {
+  const { etcd, client, store, other } = await twoStores();
+  const held = await etcd.until(other.lock('l'));
+  const waiting = codeOf(() => store.lock('l', { ttlMs: 60_000 }));
+  await etcd.pass(1_000);
+  // The waiter learns of the release before it learns of its own end.
+  client.hazards.add((_, method) => (method === 'leaseKeepAlive' ? Infinity : 0));
+  etcd.revoke([...etcd.leases.all.keys()].at(-1));
+
+  await etcd.until(held.release());
+
+  t.is(await etcd.until(waiting), 'RAFT_LEASE_ENDED');
+});
+
+soak('a lock that times out leaves no lease that is renewed (projecteru2/core #399)', async (t) => {
+  const { etcd, client, store } = await twoStores();
+  const hazard = (way: string, method: string) =>
+    method === 'leaseRevoke' || (way === 'reply' && method === 'txn') ? Infinity : 0;
+  client.hazards.add(hazard);
+
+  const code = await etcd.until(codeOf(() => store.lock('l', { ttlMs: 5_000, timeoutMs: 2_000 })));
+  t.deepEqual([code, etcd.leases.all.size], ['RAFT_TIMEOUT', 1]);
+  await etcd.pass(6_000);
+
+  t.is(etcd.leases.all.size, 0);
+});
+
+soak(
+  'a lease outlives the member through which it was renewed (etcd-io/etcd #13156)',
+  async (t) => {
+    for (const outage of ['hung', 'isolated', 'down'] as const) {
+      const { etcd, store } = await twoStores();
+      const lease = await etcd.until(store.lease({ ttlMs: 10_000 }));
+
+      etcd.takeOut(etcd.leader, outage);
+      await etcd.pass(30_000);
+
+      t.deepEqual([lease.signal.aborted, etcd.leases.all.size], [false, 1], outage);
+    }
+  },
+);
+
+soak('a watch leaves a member that is isolated (etcd-io/etcd #13822)', async (t) => {
+  const { etcd, store, other } = await twoStores();
+  const watch = store.watch('a');
+  await etcd.pass(500);
+  etcd.takeOut(etcd.leader, 'isolated');
+  await etcd.pass(3_000);
+  await etcd.until(other.get('a'));
+
+  await etcd.until(other.set('a', 1));
+
+  t.is(inShort((await etcd.until(watch.next())).value), 'a=1');
+});
+
+soak('a watch does not skip a delete at a compaction (etcd-io/etcd #19179)', async (t) => {
+  const { etcd, client, store, other } = await twoStores();
+  const { revision } = await etcd.until(store.set('a', 1));
+  const watch = store.watch('a', { since: revision });
+  await etcd.pass(500);
+  client.breakConnections();
+
+  etcd.compact((await etcd.until(other.delete('a'))).revision);
+  await etcd.until(other.set('a', 2));
+
+  t.is(await etcd.until(codeOf(() => watch.next())), 'RAFT_COMPACTED');
+});
+
+soak('an idle watch goes on if 20 minutes of history are kept (etcd-io/etcd #8668)', async (t) => {
+  const { etcd, client, store, other } = await twoStores();
+  const watch = store.watch('a');
+  const next = watch.next();
+  await etcd.until(other.set('a', 0));
+  await etcd.until(next);
+  const pending = watch.next();
+  await etcd.pass(1_000);
+  for (const value of [1, 2, 3]) await etcd.until(other.set('b', value));
+  const { revision } = etcd.keys;
+  await etcd.pass(1_200_000);
+  etcd.compact(revision);
+
+  client.breakConnections();
+  await etcd.pass(1_000);
+  await etcd.until(other.set('a', 1));
+
+  t.is(inShort((await etcd.until(pending)).value), 'a=1');
+});
