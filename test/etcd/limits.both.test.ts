@@ -1,14 +1,14 @@
 /** What etcd refuses for good: a write beyond its stated limits, and all writes during an alarm. */
 import { openEtcdStore } from '../../src/etcd/store.js';
-import { codeOf } from '../store/suite/stage.js';
+import { all, codeOf } from '../store/suite/stage.js';
 import { ask, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile(quickEtcd);
 const long = { ttlMs: 600_000 };
 
 async function open(t, options = {}) {
-  const all = { requestTimeoutMs: 60_000, prefix: `${t.title}/`, ...options };
-  const store = await openEtcdStore(urlOf(await etcd()), all);
+  const given = { requestTimeoutMs: 60_000, prefix: `${t.title}/`, ...options };
+  const store = await openEtcdStore(urlOf(await etcd()), given);
   t.teardown(() => store.close());
   return store;
 }
@@ -116,4 +116,18 @@ withEtcd('the alarm of a corrupt etcd is an error, also with retry', async (t) =
     t.regex(message, /etcdctl alarm disarm/);
   }
   t.like(await store.set('a', 1, { ...long, once: 'key' }), { succeeded: true });
+});
+
+withEtcd('a range that can have no key has none of a later prefix', async (t) => {
+  const store = await open(t);
+  const neighbour = await open(t, { prefix: `${t.title}0` });
+  await neighbour.set('secret', 1);
+  const empty = { gte: 'c', lt: 'c' };
+
+  const found = [
+    await all(store.entries(empty)),
+    await all(store.keys({ ...empty, reverse: true })),
+  ];
+
+  t.deepEqual([...found, await store.count(empty)], [[], [], 0]);
 });

@@ -107,7 +107,8 @@ function write(output: Output, message: MessageName, fields: Fields): void {
       }
       continue;
     }
-    if (value === form.standard) continue;
+    // In a read, etcd takes an end of no bytes that is sent for a range without an end.
+    if (value === form.standard || (form.isLong && (value as Uint8Array).length === 0)) continue;
     const end = output.length;
     form.write(output, value);
     if (form.isLong) output.number(output.length - end);
