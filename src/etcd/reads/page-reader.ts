@@ -26,8 +26,9 @@ export class PageReader {
     const { revision, what } = query;
     const { space } = this.#reading;
     const { limits } = this.#connection;
-    const fitting =
-      what === 'entries' ? Math.ceil(limits.pageBytesMax / this.#entryBytes) : limits.pageKeys;
+    // Only a page of several entries tells their length, so a page of one would last for ever.
+    const fittingEntries = Math.max(2, Math.ceil(limits.pageBytesMax / this.#entryBytes));
+    const fitting = what === 'entries' ? fittingEntries : limits.pageKeys;
     const request = {
       ...space.span(query),
       limit: Math.min(query.limit, fitting),
