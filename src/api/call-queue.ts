@@ -8,6 +8,7 @@ import { CallDeadline } from '../time/call-deadline.js';
 import type { Clock } from '../time/clock.js';
 import { type CheckedCall, remainderOf } from './call-options.js';
 import { type OutstandingBytes, overloaded } from './client-limits.js';
+import { type EngineBounds, engineBounds } from './engine-bounds.js';
 import type { KeySpan } from './operation.js';
 import { failureOf } from './write-outcome.js';
 
@@ -16,6 +17,8 @@ export interface CallQueueParts {
   readonly outstanding: OutstandingBytes;
   /** The option `retry`. With it, or under a budget, a burst waits here. Default false. */
   readonly retry?: boolean;
+  /** Default: `engineBounds`. */
+  readonly bounds?: EngineBounds;
 }
 
 export interface QueuedCall<Call> {
@@ -48,8 +51,6 @@ interface Turn {
   readonly places: number;
 }
 
-/** In a larger burst each task would take so long that it is repeated, and leases would end. */
-const runningMax = 512;
 /** A task that runs copies its bytes several times. Under a budget, so many take one more place. */
 const placeBytes = 2 ** 13;
 const waitingMax = 2 ** 18;
@@ -70,6 +71,7 @@ export class CallQueue {
   #waiting = 0;
 
   constructor(parts: CallQueueParts) {
+    const { runningMax } = parts.bounds ?? engineBounds;
     this.#parts = parts;
     this.#free = parts.retry || parts.outstanding.hasBudget ? runningMax : Number.POSITIVE_INFINITY;
   }

@@ -14,6 +14,7 @@
  */
 import { type Clock, sleep } from '../time/clock.js';
 import type { CheckedCall } from './call-options.js';
+import { type EngineBounds, engineBounds } from './engine-bounds.js';
 
 /** A collision or two are chance, and the next try comes at once. */
 const lossesMax = 3;
@@ -39,7 +40,6 @@ const changesOfCrowd = 3;
 const patience = { trips: 512, msMax: 500 } as const;
 /** Timers, and the scheduling of processes, are no more exact. */
 const tripMsMin = 1;
-const keysMax = 1_024;
 
 /** How a client has fared with one key. */
 interface Standing {
@@ -63,8 +63,10 @@ export class Contention {
   readonly clock: Clock;
   readonly standings: Map<string, Standing> = new Map();
   tripMs: number = Number.POSITIVE_INFINITY;
+  readonly #keysMax: number;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, bounds: EngineBounds = engineBounds) {
+    this.#keysMax = bounds.contendedKeysMax;
     this.clock = clock;
   }
 
@@ -73,7 +75,7 @@ export class Contention {
     const { standings } = this;
     let standing = standings.get(key);
     if (standing === undefined) {
-      if (standings.size >= keysMax) this.#forget();
+      if (standings.size >= this.#keysMax) this.#forget();
       const fresh = { commits: 0, spentMs: 0, losses: 0, hasWon: false };
       standing = { company: 'unsure', lastMs: sentMs, pausedMs: -Infinity, ...fresh };
       standings.set(key, standing);
@@ -100,7 +102,7 @@ export class Contention {
     for (const [key, { commits, losses }] of standings) {
       if (commits < 2 && losses === 0) standings.delete(key);
     }
-    if (standings.size > keysMax / 2) standings.clear();
+    if (standings.size > this.#keysMax / 2) standings.clear();
   }
 }
 

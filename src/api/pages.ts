@@ -1,5 +1,6 @@
 /** Reads a range at one revision, page by page. */
 import type { CheckedRange, ReadCall } from './call-options.js';
+import type { EngineBounds } from './engine-bounds.js';
 import { anyKey, keyBytes, spanOfKey } from './key-range.js';
 import type { KeySpan, Page, PageQuery } from './operation.js';
 
@@ -27,12 +28,9 @@ export function oneEntry({ start, end }: KeySpan, revision: number): PageQuery {
   return { start, end, limit: 1, isReverse: false, revision, what: 'entries' };
 }
 
-/** Entries of one page. An engine may return fewer. */
-const pageMax = 1_000;
-
 /** The pages of a span. Each is read when it is asked for, and the history waits for the last. */
 export async function* pagesOf(
-  readPage: ReadPage,
+  { readPage, bounds }: { readonly readPage: ReadPage; readonly bounds: EngineBounds },
   span: KeySpan,
   call: CheckedRange,
   what: PageQuery['what'],
@@ -43,7 +41,7 @@ export async function* pagesOf(
   let rest = span;
   using hold = holder?.hold(revision);
   for (;;) {
-    const limit = Math.min(left, pageMax);
+    const limit = Math.min(left, bounds.pageEntriesMax);
     const query = { start: rest.start, end: rest.end, limit, isReverse, revision, what };
     const page = await readPage(query, call);
     left -= page.entries.length;

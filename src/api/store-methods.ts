@@ -33,6 +33,7 @@ import {
 } from './call-options.js';
 import { CallQueue } from './call-queue.js';
 import { Contention } from './contention.js';
+import { type EngineBounds, engineBounds } from './engine-bounds.js';
 import { KeyLocks, type Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import { Nesting } from './nesting.js';
@@ -72,10 +73,13 @@ export interface EngineOptions extends MethodSettings, WriteLimits {
   readonly keysMax?: number;
   /** The option `retry`. Default false. */
   readonly retry?: boolean;
+  /** Default: `engineBounds`. */
+  readonly bounds?: EngineBounds;
 }
 
 /** What all handles of one client share. */
 interface Common extends EngineOptions {
+  readonly bounds: EngineBounds;
   /** Checks the options of each method. */
   readonly options: MethodOptions;
   readonly keyLocks: KeyLocks;
@@ -85,8 +89,6 @@ interface Common extends EngineOptions {
   readonly order: CallQueue;
 }
 
-/** Keys that `getMany` asks for at the same time. */
-const readsMax = 256;
 /** The end of a scope cannot know whether it holds back an error. So even `retry` has a limit. */
 const disposalMsMax = 5_000;
 
@@ -110,9 +112,10 @@ export abstract class StoreMethods implements BalsaStore {
         ? origin.common
         : {
             ...origin,
+            bounds: origin.bounds ?? engineBounds,
             options: methodOptions(origin),
             keyLocks: new KeyLocks(origin.clock),
-            contention: new Contention(origin.clock),
+            contention: new Contention(origin.clock, origin.bounds),
             nesting: new Nesting(),
             order: new CallQueue({ ...origin, clock: origin.limitClock ?? origin.clock }),
           };
@@ -127,7 +130,7 @@ export abstract class StoreMethods implements BalsaStore {
       ...engine,
       commit: (operations, call) => this.commit(operations, call),
       has: (operation) => this.hasOperation(operation),
-      heads: new HeadReader(),
+      heads: new HeadReader(this.common.bounds),
       decider: () => this.decider,
     });
     this.#engine = {
@@ -394,7 +397,7 @@ export abstract class StoreMethods implements BalsaStore {
     let { revision } = call;
     while (values.length < spans.length) {
       // The first answer says which revision the others have to read.
-      const count = revision === 0 ? 1 : readsMax;
+      const count = revision === 0 ? 1 : this.common.bounds.parallelReadsMax;
       const pages = await Promise.all(
         spans
           .slice(values.length, values.length + count)
@@ -412,7 +415,7 @@ export abstract class StoreMethods implements BalsaStore {
     what: 'entries' | 'keys',
   ): AsyncGenerator<Page> {
     const { span, call } = this.#rangeRead(range, options);
-    return pagesOf(this.#engine.readPage, span, call, what, this.#engine);
+    return pagesOf(this.#engine, span, call, what, this.#engine);
   }
 
   #rangeRead(range: api.ReadRange = {}, options?: api.RangeOptions) {

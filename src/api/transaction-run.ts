@@ -17,6 +17,7 @@ import { step } from './atomic.js';
 import type { BalsaTransaction, TransactionRange, TransactionRangeOptions } from './balsa-store.js';
 import type { CheckedCall, MethodOptions, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
+import type { EngineBounds } from './engine-bounds.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
 import { isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Page, PageQuery, RawEntry } from './operation.js';
@@ -30,6 +31,7 @@ import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
 
 /** What a run needs of its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
+  readonly bounds: EngineBounds;
   readonly readBudget?: ReadBudget;
   readonly keyBytesMax: number;
   readonly options: MethodOptions;
@@ -263,7 +265,12 @@ export class TransactionRun implements BalsaTransaction {
     for (let agrees = false; !agrees; ) {
       this.#checkOpen();
       const call = { ...this.#call, ...order, revision: this.#revision };
-      for await (const page of pagesOf(readPage, span, call, what)) {
+      for await (const page of pagesOf(
+        { readPage, bounds: this.#engine.bounds },
+        span,
+        call,
+        what,
+      )) {
         // Only the first page can disagree: another read has chosen the revision meanwhile.
         agrees = this.#agrees({ since: page.revision, seenAt: page.revision });
         if (!agrees) break;

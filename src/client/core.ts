@@ -68,7 +68,8 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const readBudget = setup.whenTickEnds
     ? ReadBudget.simulated(requests.clock)
     : ReadBudget.ofThread;
-  const engine = { ...engineOptionsOf(requests), requestTimeoutMs: callTimeoutMs, readBudget };
+  const own = { requestTimeoutMs: callTimeoutMs, readBudget, bounds: requests.bounds };
+  const engine = { ...engineOptionsOf(requests), ...own };
   return {
     engine,
     requests,

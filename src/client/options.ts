@@ -41,13 +41,15 @@ export interface ClientOptions {
 
 export type ResolvedClientOptions = Required<ClientOptions>;
 
+export const batchMaxDefault = 512;
+
 const timeLimit = { min: 1, max: 86_400_000 };
 
 const table: OptionTable<ResolvedClientOptions> = {
   requestTimeoutMs: whole({ ...timeLimit, default: 5_000 }),
   outstandingMax: whole({ min: 1, max: 2 ** 24, default: 65_536 }),
   ...clientLimits,
-  batchMax: whole({ min: 1, max: 65_536, default: 512 }),
+  batchMax: whole({ min: 1, max: 65_536, default: batchMaxDefault }),
   batchBytesMax: whole({ min: 4_096, max: 2 ** 24, default: 2 ** 20 }),
   keyBytesMax: whole({ min: 1, max: 0xffff, default: 1_024 }),
   valueBytesMax: ({ batchBytesMax }) => {

@@ -5,6 +5,7 @@ import type { MemberTable } from '../memory/member-table.js';
 import type { Refable } from '../runtime/keep-alive.js';
 import type { Memories, StoreReader } from '../store/reader.js';
 import type { Clock } from '../time/clock.js';
+import type { ClientBounds } from './bounds.js';
 import type { ClientActor } from './client-actor.js';
 import type { ClientOptions } from './options.js';
 import type { FailureBoard } from './routing/failure-board.js';
@@ -29,6 +30,8 @@ export interface ClientSetup {
   readonly id?: string | undefined;
   readonly members: MemberTable;
   readonly options?: ClientOptions;
+  /** Default: `clientBounds`. */
+  readonly bounds?: ClientBounds | undefined;
   /** What it shares with the other clients of the process. Default: it has only its own limits. */
   readonly budget?: CallBudget | undefined;
   /** Default: the clock of the machine. */

@@ -19,9 +19,6 @@ const flag = { hasPart: 1, isLast: 2, wantsAnswer: 4, wantsRepeat: 8 } as const;
 /** If so many frames come after a gap, the repeat is asked for again. */
 const framesAfterGapMax = 16;
 
-/** A longer part would keep other frames waiting. */
-const partBytesLimit = 2 ** 18;
-
 export interface ChannelOptions {
   /** Sends a frame; false if there is no room now. */
   readonly send: (frame: Buffer) => boolean;
@@ -69,7 +66,7 @@ export class OrderedChannel {
 
   /** Copies a message for the next `flush`. With `wantsAnswer`, the other end confirms at once. */
   post(message: Uint8Array, { wantsAnswer }: { readonly wantsAnswer: boolean }): void {
-    const partBytes = Math.min(partBytesLimit, this.#options.partBytesMax);
+    const partBytes = this.#options.partBytesMax;
     for (let offset = 0; offset < message.length; offset += partBytes) {
       const part = message.subarray(offset, offset + partBytes);
       const last = flag.isLast | (wantsAnswer ? flag.wantsAnswer : 0);

@@ -16,8 +16,6 @@ import type { Checkpoint } from './snapshots/checkpoint.js';
 import { costOf, type Pace } from './snapshots/pace.js';
 import { replaceState } from './snapshots/snapshot-reader.js';
 
-/** The keys of so many steps take 1 to 4 ms. */
-const stepsMax = 2_048;
 /** So many bytes of a snapshot are loaded in the time of a step. */
 const loadedPerStep = 128;
 /** A start copies so many bytes of values in the time in which it replays one of the log. */
@@ -120,12 +118,12 @@ export class Applier {
       if (this.#loading.next().done) this.#loading = undefined;
       return true;
     }
-    const { raft, machine, limits } = this.#parts;
+    const { raft, machine, limits, bounds } = this.#parts;
     const before = this.#lastApplied;
     const last = this.#givesWay ? before : raft.commitIndex;
     const isPaced = this.#pacedUntil > 0 && this.#isCatchingUp;
     const bytesMax = isPaced ? this.#pace.turnBytes / costOf.coldApply : limits.applyBytesMax;
-    machine.budget.left = limits.applyStepsMax ?? stepsMax;
+    machine.budget.left = bounds.applyStepsMax;
     // Reads and snapshots have waited for a long entry, so they come before the next one.
     if (machine.isBusy) this.#note(machine.resume());
     else if (!this.#checkpoint.isBehind && !this.#check.isBehind)
@@ -188,7 +186,7 @@ export class Applier {
    * a piece in each turn. So no node ever holds its keys twice.
    */
   install({ snapshotIndex: index, snapshotTerm: term, offset, bytes, isLast }: SnapshotPart): void {
-    const { raft, storage, machine, limits } = this.#parts;
+    const { raft, storage, machine, bounds } = this.#parts;
     if (offset === 0 && this.#loading === undefined) {
       this.#coming = {
         sink: storage.beginSnapshot({ index, term }),
@@ -209,7 +207,7 @@ export class Applier {
     }
     this.#coming = undefined;
     this.#checkpoint.forget();
-    const stepBytes = loadedPerStep * (limits.applyStepsMax ?? stepsMax);
+    const stepBytes = loadedPerStep * bounds.applyStepsMax;
     if (coming.reader !== undefined) coming.reader.finish();
     else this.#loading = replaceState(storage, machine, stepBytes);
     this.#lastApplied = index;

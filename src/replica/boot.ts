@@ -12,6 +12,7 @@ import type { Storage } from '../storage/storage.js';
 import { type HistoryLimits, historyLimitsOf } from '../store/keys/history.js';
 import type { StoreLimits } from '../store/settings.js';
 import { StateMachine, type StoreParts } from '../store/state-machine.js';
+import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
 import { checkReplay, ownSettings, trimEarlierVersions } from './own-settings.js';
 import type { ReplicaLimits, ReplicaOptions } from './parts.js';
@@ -38,6 +39,8 @@ export interface ReplicaRecord {
   /** See `Identity.replayFormat`. */
   readonly replayFormat?: number | undefined;
   readonly limits: ReplicaLimits;
+  /** The same for all nodes of a cluster, and for a playback. Default: `nodeBounds`. */
+  readonly bounds?: NodeBounds | undefined;
   readonly shortages?: UsageOptions['shortages'];
   /** The unit of the core's timers, in ms. */
   readonly tickMs: number;
@@ -86,14 +89,15 @@ export interface BootedReplica {
 
 /** Restores the state machine and the core from storage, and joins them. */
 export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedReplica {
-  const { self, limits, gateway, initialLimits, replayFormat } = record;
+  const { self, limits, gateway, initialLimits, replayFormat, bounds = nodeBounds } = record;
   const { members, storage, exchange, onLeadership, onDurable } = own;
   const { machines = new Map(), memory } = own;
   // A new machine writes over the keys that the last one has left.
   completeSnapshot(storage, memory);
   const history = historyLimitsOf(record.store);
-  const machine = new StateMachine(initialLimits, { memory, machines, history, replayFormat });
-  if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine);
+  const parts = { memory, machines, history, replayFormat, bounds };
+  const machine = new StateMachine(initialLimits, parts);
+  if (storage.log.snapshotIndex > 0) restoreSnapshot(storage, machine, bounds.restoreBytes);
   for (const slot of checkReplay(storage.log, machine)) own.onUnversioned?.(slot);
   if (own.incarnation === 1) trimEarlierVersions(storage, machines);
   machine.promisedTerm = storage.log.hardState.currentTerm;
@@ -107,6 +111,7 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
     machine,
     exchange,
     limits,
+    bounds,
     settings: ownSettings(record.store, machines, limits.entryBytesMax),
     gateway: gateway?.actor,
     clock: { ...record, startedAtMs },

@@ -8,9 +8,8 @@
  */
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
+import { nodeBounds } from './bounds.js';
 
-/** How far a request may be behind the newest of its sender, in ids. A power of two. */
-const windowIds = 4_096;
 /** Ids go from 1 to here, and begin again. */
 const idsEnd = 2 ** 31;
 
@@ -23,10 +22,16 @@ interface Window {
 
 export class DuplicateFilter {
   readonly #windows = new Map<ActorId, Window>();
+  readonly #windowIds: number;
+
+  constructor(windowIds: number = nodeBounds.windowIds) {
+    this.#windowIds = windowIds;
+  }
 
   /** Whether no copy of this request was here before. Id 0 names none: it is always new. */
   isFirst({ source, sourceIncarnation, correlationId: id }: Frame): boolean {
     if (id === 0) return true;
+    const windowIds = this.#windowIds;
     let window = this.#windows.get(source);
     if (window?.incarnation !== sourceIncarnation) {
       window = { incarnation: sourceIncarnation, newest: id, bits: new Int32Array(windowIds / 32) };
@@ -56,6 +61,7 @@ function distance(newest: number, id: number): number {
 
 /** Moves the window on to `id`. The ids in between have not arrived yet. */
 function advance(window: Window, ahead: number, id: number): void {
+  const windowIds = window.bits.length << 5;
   if (ahead >= windowIds) window.bits.fill(0);
   else {
     for (let next = window.newest + 1; next <= window.newest + ahead; next += 1) {

@@ -8,7 +8,7 @@ import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ActorId } from '../actor/space.js';
 import { clientFrame, partHeaderBytes } from '../protocol/frames.js';
 import type { Exchange } from './channel.js';
-import { laneOf, type Origin, type Replies } from './replies.js';
+import type { Origin, Replies } from './replies.js';
 
 interface Forward extends Origin {
   readonly leader: ActorId;
@@ -60,7 +60,8 @@ export class Forwards {
     if (kind !== clientFrame.partOfReply || isLastPart(bytes, start, end)) {
       this.#pending.delete(correlationId);
     }
-    this.#options.replies.send(forward, laneOf(end - start), kind, bytes.subarray(start, end));
+    const { replies } = this.#options;
+    replies.send(forward, replies.laneOf(end - start), kind, bytes.subarray(start, end));
   }
 
   /** Gives up what went to somebody else than the leader of now. */

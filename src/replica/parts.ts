@@ -6,6 +6,7 @@ import type { Raft, RaftMembership, Ready } from '../raft/index.js';
 import type { Storage } from '../storage/storage.js';
 import type { StoreSettings } from '../store/settings.js';
 import type { StateMachine } from '../store/state-machine.js';
+import type { NodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
 import type { DigestReport } from './corruption/digest-tally.js';
 import type { LeaseExpiryOptions } from './leases/lease-expiry.js';
@@ -17,8 +18,6 @@ export interface ReplicaLimits {
   readonly entryBytesMax: number;
   /** Bytes of entries that one flush applies before it lets others have their turn. */
   readonly applyBytesMax: number;
-  /** Keys that one flush may change, even within an entry (`store/work.ts`). Default 2,048. */
-  readonly applyStepsMax?: number;
   /** Log bytes after which the state is saved and the log may be trimmed. */
   readonly checkpointBytes: number;
   /** Whether a small state is saved sooner, and a new leader replays first. Default: false. */
@@ -49,6 +48,7 @@ export interface ReplicaParts {
   readonly storage: Storage;
   readonly machine: StateMachine;
   readonly limits: ReplicaLimits;
+  readonly bounds: NodeBounds;
 }
 
 export interface ReplicaOptions extends ReplicaParts {
@@ -60,7 +60,8 @@ export interface ReplicaOptions extends ReplicaParts {
   /** The actor through which other processes come. Default: there is none. */
   readonly gateway?: ActorId | undefined;
   readonly usage?: UsageOptions;
-  readonly clock: Omit<LeaseExpiryOptions, 'machine' | 'peers' | 'clock'> & NodeClockOptions;
+  readonly clock: Omit<LeaseExpiryOptions, 'machine' | 'bounds' | 'peers' | 'clock'> &
+    NodeClockOptions;
   /** Called when role, leader or term changed. */
   readonly onLeadership: (leadership: NonNullable<Ready['leadership']>) => void;
   /** Called when this leader has made a change of members, or taken it a step further. */

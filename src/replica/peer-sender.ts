@@ -5,9 +5,6 @@ import { costOf, type Pace } from './snapshots/pace.js';
 import type { Wakes } from './wakes.js';
 import { encodeMessage, type MessageSource, type Outbound } from './wire.js';
 
-/** A shorter part would not be worth its answer. */
-const partBytesMin = 2 ** 14;
-
 export class PeerSender {
   /** Messages that found no room, or whose bytes were gone. The core takes them for lost. */
   refused = 0;
@@ -24,7 +21,7 @@ export class PeerSender {
   #partBytes = 0;
 
   constructor(options: ReplicaOptions, wakes: Wakes, pace: Pace) {
-    const { storage, limits } = options;
+    const { storage, limits, bounds } = options;
     this.#options = options;
     this.#wakes = wakes;
     this.#pace = pace;
@@ -33,7 +30,8 @@ export class PeerSender {
       termAt: (index) => storage.log.termAt(index),
       snapshotPart: ({ snapshotIndex: index, snapshotTerm: term, offset }) => {
         // One part is under way at a time. The budget grows meanwhile, so a slow link gets long ones.
-        const bytesMax = Math.min(Math.max(partBytesMin, pace.leftBytes), limits.entryBytesMax);
+        const wanted = Math.max(bounds.snapshotPartBytesMin, pace.leftBytes);
+        const bytesMax = Math.min(wanted, limits.entryBytesMax);
         const part = storage.snapshots.part({ index, term }, offset, bytesMax);
         this.#partBytes = part?.bytes.length ?? 0;
         return part;

@@ -8,6 +8,7 @@
 import { kindOfBatch } from '../protocol/batch-check.js';
 import { type ByteRange, bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
 import { batchField } from '../protocol/command.js';
+import { nodeBounds } from './bounds.js';
 import type { Origin } from './replies.js';
 
 /** A proposed entry. Its origins stand in the order of their batches in the payload. */
@@ -16,16 +17,12 @@ interface Proposed {
   readonly origins: readonly Origin[];
 }
 
-/**
- * An entry of this size gets no further batch. It is applied in one go, and the records that it
- * changes have to fit into a cache.
- */
-const entryBytesWanted = 2 ** 18;
 /** A follower, and a leader with little to do, need no more memory. */
 const firstBytes = 2 ** 12;
 
 export class Proposals {
   readonly #entryBytesMax: number;
+  readonly #entryBytesWanted: number;
   #payload: Buffer;
   #view: DataView;
   #start = 0;
@@ -37,7 +34,8 @@ export class Proposals {
   /** The origins in `#proposed`. */
   #expected = 0;
 
-  constructor(entryBytesMax: number) {
+  constructor(entryBytesMax: number, entryBytesWanted: number = nodeBounds.entryBytesWanted) {
+    this.#entryBytesWanted = entryBytesWanted;
     this.#entryBytesMax = entryBytesMax;
     this.#payload = Buffer.alloc(Math.min(firstBytes, entryBytesMax));
     this.#view = viewOf(this.#payload);
@@ -54,7 +52,7 @@ export class Proposals {
 
   /** Whether what was gathered should become an entry now. */
   get isFull(): boolean {
-    return this.#used - this.#start >= entryBytesWanted || this.#copyingEnd > this.#start;
+    return this.#used - this.#start >= this.#entryBytesWanted || this.#copyingEnd > this.#start;
   }
 
   /** Bytes that are not in the log yet. */

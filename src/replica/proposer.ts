@@ -23,9 +23,6 @@ export interface ProposerParts extends ReplicaParts {
   readonly pump: () => void;
 }
 
-/** Batches for silent clients that one turn gathers. */
-const silentBatchesMax = 32;
-
 export class Proposer {
   /** Entries since this incarnation of the node began. */
   proposed = 0;
@@ -36,12 +33,13 @@ export class Proposer {
   /** The cluster closes. Clients of other processes repeat their writes at the next host. */
   isSealed = false;
   readonly #parts: ProposerParts;
-  readonly #order = new WriteOrder();
+  readonly #order: WriteOrder;
   /** Whether the time in the next batch will be understood (`LeaseExpiry.clockBatch`). */
   #hasClock = false;
 
   constructor(parts: ProposerParts) {
     this.#parts = parts;
+    this.#order = new WriteOrder(parts.bounds.orderedClientsMax);
   }
 
   /** Another term has begun. */
@@ -85,10 +83,10 @@ export class Proposer {
 
   /** Gathers what the leader has to do for leases and deadlines. */
   expireLeases(): void {
-    const { expiry, raft } = this.#parts;
+    const { expiry, raft, bounds } = this.#parts;
     const batch = expiry.batch(raft.ticks);
     if (batch !== undefined) this.#add(batch, nobody);
-    for (let count = 0; count < silentBatchesMax; count += 1) {
+    for (let count = 0; count < bounds.silentBatchesMax; count += 1) {
       const releases = expiry.silentBatch();
       if (releases === undefined) return;
       this.#add(releases, nobody);

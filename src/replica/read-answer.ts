@@ -7,10 +7,8 @@ import type { ByteRange } from '../protocol/bytes.js';
 import type { RefusalReason } from '../protocol/frames.js';
 import type { ReadTime } from '../store/queries/query.js';
 import type { StateMachine } from '../store/state-machine.js';
+import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Origin, Replies } from './replies.js';
-
-/** An answer of this length takes a few ms. */
-const answerBytesWanted = 2 ** 21;
 
 /** A get batch and who asked for it. */
 export interface ReadRequest extends Origin {
@@ -24,16 +22,18 @@ export interface ReadAnswerOptions {
   readonly entryBytesMax: number;
   /** See `StateMachine.query`. */
   readonly clock?: ReadTime | undefined;
+  /** Default: `nodeBounds`. */
+  readonly bounds?: NodeBounds;
 }
 
 /** Reads from the state and sends the values, or refuses the request. Returns the bytes sent. */
 export function answerRead(
   machine: StateMachine,
   request: ReadRequest,
-  { index, entryBytesMax, clock }: ReadAnswerOptions,
+  { index, entryBytesMax, clock, bounds = nodeBounds }: ReadAnswerOptions,
   replies: Replies,
 ): number {
-  const bytesWanted = Math.min(answerBytesWanted, 2 * entryBytesMax);
+  const bytesWanted = Math.min(bounds.readBytesWanted, 2 * entryBytesMax);
   const answer = query(() => machine.query(request.batch, index, bytesWanted, clock));
   if (typeof answer === 'string') {
     replies.refuse(request, answer);

@@ -9,7 +9,7 @@
  */
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
-import { looksMax, pageLooks } from '../store/queries/range-read.js';
+import { pageLooks } from '../store/queries/range-read.js';
 import type { NodeClock } from './node-clock.js';
 import type { ReplicaOptions } from './parts.js';
 import { answerRead, type ReadRequest } from './read-answer.js';
@@ -24,9 +24,6 @@ interface Read extends ReadRequest {
   /** When it came, if the node knows the exact time. */
   readonly askedMs: number;
 }
-
-/** Bytes of answers after which further reads wait for the next turn. */
-const answerBytesMax = 2 ** 22;
 
 export class Reads {
   readonly #parts: ReplicaOptions;
@@ -113,13 +110,13 @@ export class Reads {
    */
   serve(lastApplied: number, gate: Pick<ReadGate, 'isUnsure' | 'canExpire'>): boolean {
     if (this.#confirmed.length === 0) return false;
-    const { machine, limits, clock } = this.#parts;
+    const { machine, limits, bounds, clock } = this.#parts;
     const { entryBytesMax, patienceTicks } = limits;
     const { nowMs } = this.#clock;
     // The clock of another run says nothing about the time of the store.
     const hasClock = machine.time.run === clock.run;
-    const lastLook = pageLooks() + looksMax;
-    let bytesLeft = answerBytesMax;
+    const lastLook = pageLooks() + bounds.pageLooksMax;
+    let bytesLeft = bounds.turnReadBytesMax;
     let hasMore = false;
     for (const one of this.#confirmed.splice(0)) {
       const { read } = one;
@@ -135,7 +132,7 @@ export class Reads {
         else this.#replies.refuse(read, 'read-aborted');
       } else {
         const time = hasClock ? { nowMs, askedMs } : undefined;
-        const options = { index: lastApplied, entryBytesMax, clock: time };
+        const options = { index: lastApplied, entryBytesMax, clock: time, bounds };
         bytesLeft -= answerRead(machine, read, options, this.#replies);
         this.served += 1;
       }

@@ -69,7 +69,7 @@ export class Replica {
 
   readonly #proposals: Proposals;
   readonly #forwards: Forwards;
-  readonly #requests = new DuplicateFilter();
+  readonly #requests: DuplicateFilter;
   readonly #replies: Replies;
   readonly #reads: Reads;
   readonly clock: NodeClock;
@@ -102,17 +102,15 @@ export class Replica {
   readonly #counts = { campaigns: 0, electionsWon: 0 };
 
   constructor(options: ReplicaOptions) {
-    const { members, raft, storage, exchange, limits, machine, gateway } = options;
+    const { members, raft, storage, exchange, limits, bounds, machine, gateway } = options;
     this.#options = options;
     this.#raft = raft;
     this.#storage = storage;
     this.#members = members;
-    this.#proposals = new Proposals(limits.entryBytesMax);
-    this.#replies = new Replies(
-      exchange,
-      (actor) => members.withActor(actor) === undefined,
-      () => this.#leaderActor,
-    );
+    this.#proposals = new Proposals(limits.entryBytesMax, bounds.entryBytesWanted);
+    this.#requests = new DuplicateFilter(bounds.windowIds);
+    const isClient = (actor: ActorId): boolean => members.withActor(actor) === undefined;
+    this.#replies = new Replies(exchange, isClient, () => this.#leaderActor, bounds);
     const { forwardsMax } = limits;
     this.#forwards = new Forwards({ exchange, replies: this.#replies, forwardsMax });
     const clock = new NodeClock(options.clock, raft);
@@ -120,7 +118,7 @@ export class Replica {
     this.#reads = new Reads(options, this.#replies, clock);
     this.watches = new Watches(options, this.#replies);
     this.#wakes = new Wakes(options);
-    const [space, pace] = [new LogSpace(options), new Pace(options.clock.tickMs)];
+    const [space, pace] = [new LogSpace(options), new Pace(options.clock.tickMs, bounds)];
     const checkpoint = new Checkpoint({ ...options, space, pace });
     this.#space = space;
     this.pace = pace;
@@ -130,13 +128,14 @@ export class Replica {
     this.#upkeep = new Upkeep(options, this.usage);
     const parts = { ...options, proposals: this.#proposals, replies: this.#replies };
     this.#applier = new Applier({ ...parts, checkpoint, pace });
-    this.#peers = gateway === undefined ? undefined : new PeerOwners(this.#replies, gateway);
-    this.#leases = new LeaseExpiry({ ...options.clock, clock, machine, peers: this.#peers });
+    const peers = gateway === undefined ? gateway : new PeerOwners(this.#replies, gateway, bounds);
+    this.#peers = peers;
+    this.#leases = new LeaseExpiry({ ...options.clock, clock, machine, peers, bounds });
     const [expiry, admission] = [this.#leases, new Admission(options, this.usage, space)];
     this.#proposer = new Proposer({ ...parts, space, expiry, admission, pump: () => this.#pump() });
     const onReadable = (): void => this.changes.publish();
     this.#gate = new ReadGate({ ...options, expiry, proposer: this.#proposer, onReadable });
-    this.#lockNotifier = new LockNotifier(this.#replies, options.clock.run, gateway);
+    this.#lockNotifier = new LockNotifier(this.#replies, options.clock.run, gateway, bounds);
     machine.onLockUpdate = (ticket, state) => {
       if (this.#isLeader) this.#lockNotifier.add(ticket, state);
     };

@@ -14,6 +14,7 @@ import {
   refusalBytes,
   refusalCode,
 } from '../protocol/frames.js';
+import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
 
 /** Who is to be answered, and under which id. */
@@ -42,17 +43,6 @@ export function originOf({ source, sourceIncarnation, correlationId }: Frame): O
   return { actor: source, incarnation: sourceIncarnation, requestId: correlationId };
 }
 
-/** Well below the largest frame of a control ring, which is half of 64 KiB. */
-const controlAnswerBytesMax = 2 ** 14;
-
-/** The lane for the answer to a write. The results of a custom state machine may make it long. */
-export function laneOf(byteLength: number): Lane {
-  return byteLength <= controlAnswerBytesMax ? 'control' : 'bulk';
-}
-
-/** A longer part would keep other answers waiting. */
-const partBytesLimit = 2 ** 18;
-
 const refusalBody = Buffer.alloc(refusalBytes);
 
 export class Replies {
@@ -60,6 +50,7 @@ export class Replies {
   /** Whether a source may be left unread: a client may, a node must always be heard. */
   readonly #mayHold: (actor: ActorId) => boolean;
   readonly #leader: () => ActorId | undefined;
+  readonly #bounds: NodeBounds;
   readonly #waiting = new Map<ActorId, Waiting[]>();
 
   /** `leader` is named in every refusal. */
@@ -67,7 +58,9 @@ export class Replies {
     exchange: Exchange,
     mayHold: (actor: ActorId) => boolean,
     leader: () => ActorId | undefined = () => undefined,
+    bounds: NodeBounds = nodeBounds,
   ) {
+    this.#bounds = bounds;
     this.#exchange = exchange;
     this.#mayHold = mayHold;
     this.#leader = leader;
@@ -79,6 +72,11 @@ export class Replies {
     let size = 0;
     for (const queue of this.#waiting.values()) size += queue.length;
     return size;
+  }
+
+  /** The lane for the answer to a write. The results of a custom state machine may make it long. */
+  laneOf(byteLength: number): Lane {
+    return byteLength <= this.#bounds.controlAnswerBytesMax ? 'control' : 'bulk';
   }
 
   send(origin: Origin, lane: Lane, kind: number, body: Uint8Array): void {
@@ -113,7 +111,7 @@ export class Replies {
       next += 1;
       if (origin === undefined || origin === nobody) return;
       if (answer.length <= entryBytesMax) {
-        this.send(origin, laneOf(answer.length), clientFrame.writeReply, answer);
+        this.send(origin, this.laneOf(answer.length), clientFrame.writeReply, answer);
         return;
       }
       // Many conditions have failed, and the answer has what is there instead.
@@ -125,7 +123,7 @@ export class Replies {
   /** Sends an answer in as many frames as it needs. It has room for a header before it. */
   sendParts(origin: Origin, { bytes, start, end }: ByteRange, entryBytesMax: number): void {
     const total = end - start;
-    const partBytesMax = Math.min(partBytesLimit, entryBytesMax);
+    const partBytesMax = Math.min(this.#bounds.answerPartBytesMax, entryBytesMax);
     for (let offset = 0; offset < total; offset += partBytesMax) {
       // The header goes before its part: over bytes that have been sent already.
       const at = start + offset - partHeaderBytes;

@@ -9,12 +9,16 @@
  */
 import type { ByteRange } from '../protocol/bytes.js';
 import { batchField, batchHeaderBytes } from '../protocol/command.js';
-
-const clientsMax = 4_096;
+import { nodeBounds } from './bounds.js';
 
 export class WriteOrder {
   /** By client: the serial number of the last batch that was taken in its order. */
   readonly #taken = new Map<number, number>();
+  readonly #clientsMax: number;
+
+  constructor(clientsMax: number = nodeBounds.orderedClientsMax) {
+    this.#clientsMax = clientsMax;
+  }
 
   /** Whether the batch may be the next one in the log. If so, it counts as taken. */
   take({ bytes, start, end }: ByteRange): boolean {
@@ -24,7 +28,7 @@ export class WriteOrder {
     const clientId = bytes.readDoubleLE(start + batchField.clientId);
     const taken = this.#taken.get(clientId) ?? 0;
     if (follows > taken) return false;
-    if (taken === 0 && this.#taken.size >= clientsMax) this.forget();
+    if (taken === 0 && this.#taken.size >= this.#clientsMax) this.forget();
     this.#taken.set(clientId, Math.max(taken, bytes.readDoubleLE(start + batchField.firstSerial)));
     return true;
   }

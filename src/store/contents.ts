@@ -5,7 +5,7 @@
 import type { BatchReader } from '../protocol/command.js';
 import { firstDeadlineId } from '../protocol/entry.js';
 import { costOfKeys, noQuota, type Quota } from './capacity.js';
-import { Records } from './keys/records.js';
+import { type KeyBounds, Records } from './keys/records.js';
 import { LeaseTable } from './leases/lease-table.js';
 import type { Address, Pages } from './memory/memory.js';
 
@@ -27,7 +27,7 @@ export interface StagedImport {
 
 export class Contents {
   readonly records: Records;
-  readonly leases: LeaseTable = new LeaseTable();
+  readonly leases: LeaseTable;
   /** The state after an older revision may not be read. */
   compacted = 0;
   /** The limit that the leader has logged; see `commands/quota.ts`. */
@@ -40,9 +40,14 @@ export class Contents {
   /** That of the settings. */
   keysMax: number;
 
-  constructor(memory: Pages, keysMax: number) {
+  constructor(
+    memory: Pages,
+    keysMax: number,
+    bounds: KeyBounds & { readonly staleEndsMax: number },
+  ) {
     this.keysMax = keysMax;
-    this.records = new Records(memory, (leaseId) => {
+    this.leases = new LeaseTable(bounds.staleEndsMax);
+    this.records = new Records(memory, bounds, (leaseId) => {
       const isOfWrite = leaseId < firstDeadlineId && this.leases.get(leaseId)?.isOfWrite;
       if (isOfWrite && this.records.leased.firstOf(leaseId) === 0) this.leases.end(leaseId);
     });

@@ -6,13 +6,6 @@ import { publishCompacted, publishDeadline } from './memory/published.js';
 import type { State } from './state.js';
 import type { Work } from './work.js';
 
-/** Changes that are published in the time of one step of work. */
-const publishedPerStep = 16;
-/** Changes that each batch may forget besides as many as it has made. */
-const forgottenMin = 64;
-/** Changes whose forgetting may wait for the end of the turn. */
-const unforgottenMax = 2_048;
-
 export class Publisher {
   readonly #state: State;
   /** Changes that the next `tidy` may forget, to keep pace with the writes. */
@@ -27,6 +20,7 @@ export class Publisher {
     const { records, compacted } = this.#state.contents;
     const { unpublished } = records;
     const { left } = this.#state.budget;
+    const { publishedPerStep, forgottenMin, unforgottenMax } = this.#state.bounds;
     if (unpublished > publishedPerStep * Math.max(left, forgottenMin)) return this.#publishSlowly();
     this.#show();
     this.#unforgotten += Math.min(unpublished, Math.max(left, 0)) + forgottenMin;
@@ -49,6 +43,7 @@ export class Publisher {
 
   *#publishSlowly(): Work {
     const { records, compacted } = this.#state.contents;
+    const { publishedPerStep, forgottenMin } = this.#state.bounds;
     while (records.unpublished > 0) {
       records.prepublish(Math.min(records.unpublished, publishedPerStep));
       if (this.#state.budget.spend()) yield;

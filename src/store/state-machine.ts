@@ -16,6 +16,7 @@ import type { SnapshotReader, StateSnapshot } from '../protocol/snapshot-format.
 import { readUtf8 } from '../protocol/text.js';
 import { decodeValue, type Value } from '../protocol/value.js';
 import type { RaftMembership } from '../raft/index.js';
+import { type StoreBounds, storeBounds } from './bounds.js';
 import { leaseBytes } from './commands/quota.js';
 import { Contents } from './contents.js';
 import { backgroundDigest, digestState } from './digest/state-digest.js';
@@ -40,7 +41,7 @@ import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
 import { SessionTable } from './sessions/session-table.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
-import { entriesInPiecesOf } from './snapshot/contents-snapshot.js';
+import { entriesInPiecesOf, type PieceBounds } from './snapshot/contents-snapshot.js';
 import { type PartialSnapshot, partialSnapshotOf } from './snapshot/partial-snapshot.js';
 import { snapshotOf, snapshotReaderOf } from './snapshot/state-snapshot.js';
 import type { State } from './state.js';
@@ -57,6 +58,8 @@ export interface StoreParts {
   readonly history?: Partial<HistoryLimits>;
   /** See `Identity.replayFormat`. Default: no earlier release has applied this log. */
   readonly replayFormat?: number | undefined;
+  /** The same for all that apply this log. Default: `storeBounds`. */
+  readonly bounds?: StoreBounds;
 }
 
 export class StateMachine {
@@ -64,6 +67,7 @@ export class StateMachine {
   onLockUpdate: LeaseTable['onUpdate'];
   /** Work pauses when this is used up. Without a limit, `apply` does all of it at once. */
   readonly budget: Budget = new Budget();
+  readonly bounds: StoreBounds;
   readonly #initial: StoreSettings;
   readonly #memory: Pages;
   readonly #state: State;
@@ -78,16 +82,24 @@ export class StateMachine {
    * written before settings were logged (`settings.ts`).
    */
   constructor(initial?: Partial<StoreLimits>, parts: StoreParts = {}) {
-    const { memory, machines = new Map(), history = {}, replayFormat } = parts;
+    const {
+      memory,
+      machines = new Map(),
+      history = {},
+      replayFormat,
+      bounds = storeBounds,
+    } = parts;
     const settings = storeLimitsOf(initial);
-    const sessions = new SessionTable(settings);
+    const sessions = new SessionTable(settings, bounds);
+    this.bounds = bounds;
     this.#initial = settings;
     this.#memory = new Pages(memory ?? reserveStoreMemory());
     const contents = this.#newContents();
     contents.records.history.limits = historyLimitsOf(history);
     contents.records.publishAll();
     const time = new StoreTime();
-    this.#state = { settings, sessions, time, term: 0, contents, machines, budget: this.budget };
+    const { budget } = this;
+    this.#state = { settings, sessions, time, term: 0, contents, machines, budget, bounds };
     this.#publisher = new Publisher(this.#state);
     this.#applier = new EntryApplier(this.#state, this.#publisher, replayFormat);
     this.#queries = new Queries(this.#state);
@@ -154,11 +166,8 @@ export class StateMachine {
    *
    * `bytesMax` is the room for the snapshot. Where there is little, it has fewer old changes.
    */
-  snapshot(
-    bytesMax: number = Number.POSITIVE_INFINITY,
-    pieces?: { readonly pieceBytes: number },
-  ): StateSnapshot {
-    return snapshotOf(this.#state, bytesMax, pieces && entriesInPiecesOf(pieces.pieceBytes));
+  snapshot(bytesMax: number = Number.POSITIVE_INFINITY, pieces?: PieceBounds): StateSnapshot {
+    return snapshotOf(this.#state, bytesMax, pieces && entriesInPiecesOf(pieces));
   }
 
   /** As `snapshot`, but the keys stay in the memory of the store. */
@@ -179,7 +188,7 @@ export class StateMachine {
     const contents = this.#newContents();
     this.#coming = contents;
     const settings = this.#initial;
-    return snapshotReaderOf({ settings, contents, machines: state.machines }, (restored) => {
+    return snapshotReaderOf({ ...state, settings, contents }, (restored) => {
       const old = state.contents;
       this.#coming = undefined;
       Object.assign(state, restored);
@@ -334,7 +343,7 @@ export class StateMachine {
     while (this.records.isCleared) yield;
     const contents = this.#state.contents;
     const pieces: Float64Array[] = [];
-    for (const piece of timesLeft(contents, this.time)) {
+    for (const piece of timesLeft(contents, this.time, this.bounds.leaseRowsWanted)) {
       pieces.push(piece);
       yield;
       if (contents.records.isCleared) return yield* this.timesLeft();
@@ -345,7 +354,7 @@ export class StateMachine {
   #newContents(): Contents {
     // Readers may still look at the state before it: of an earlier incarnation, or a deposed leader.
     publishTerm(this.#memory, undefined);
-    const contents = new Contents(this.#memory, this.#initial.keysMax);
+    const contents = new Contents(this.#memory, this.#initial.keysMax, this.bounds);
     contents.leases.onUpdate = (ticket, state) => this.onLockUpdate?.(ticket, state);
     return contents;
   }

@@ -1,6 +1,7 @@
 /** What the parts of the state machine work on. A snapshot replaces all that is not readonly. */
 
 import type { RaftMembership } from '../raft/index.js';
+import type { StoreBounds } from './bounds.js';
 import type { Contents } from './contents.js';
 import type { Machines } from './machine-host.js';
 import type { SessionTable } from './sessions/session-table.js';
@@ -25,6 +26,7 @@ export interface State {
   /** The newest configuration that was applied. Undefined: the members have never changed. */
   membership?: RaftMembership | undefined;
   readonly machines: Machines;
+  readonly bounds: StoreBounds;
   /** What is left of this turn. It is not replicated. */
   readonly budget: Budget;
   /** The run before that of `time`, if this node has applied its end. It is not replicated. */

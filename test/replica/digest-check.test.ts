@@ -1,11 +1,13 @@
 /** At which entries a node computes the digest of its state. */
 import test from 'ava';
+import { nodeBounds } from '../../src/replica/bounds.js';
 import { DigestCheck } from '../../src/replica/corruption/digest-check.js';
 import { Pace } from '../../src/replica/snapshots/pace.js';
 
 /** The log of a start with two elections: index 3 and 4 are the no-ops of their leaders. */
 const terms = [0, 1, 1, 2, 3];
 const surroundings = {
+  bounds: nodeBounds,
   clock: { run: 'this run' },
   storage: { log: { termAt: (index) => terms[index] } },
   limits: { corruptionCheck: { intervalMs: 1_000, sinceMs: 0 } },

@@ -1,6 +1,7 @@
 /** Which nodes replay their log at once after a start. */
 import test from 'ava';
 import { Applier } from '../../src/replica/applier.js';
+import { nodeBounds } from '../../src/replica/bounds.js';
 import { Pace } from '../../src/replica/snapshots/pace.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
 import { StateMachine } from '../../src/store/state-machine.js';
@@ -20,6 +21,7 @@ function appliedBy(entries: number, state: object): number {
     checkpoint: { note() {} },
     proposals: { takeCommitted: () => ({}) },
     pace: new Pace(10),
+    bounds: nodeBounds,
   } as never);
   applier.apply();
   return applier.lastApplied;

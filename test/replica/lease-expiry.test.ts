@@ -1,6 +1,7 @@
 import test from 'ava';
 import { BatchReader, op } from '../../src/protocol/command.js';
 import { ownerName } from '../../src/protocol/frames.js';
+import { nodeBounds } from '../../src/replica/bounds.js';
 import { LeaseExpiry } from '../../src/replica/leases/lease-expiry.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, clock } from '../protocol/batches.js';
@@ -16,6 +17,7 @@ function open(): { readonly expiry: LeaseExpiry; readonly revoked: (ticks: numbe
   apply(machine, 1, { commands: [clock('run'), lease] });
   const expiry = new LeaseExpiry({
     machine,
+    bounds: nodeBounds,
     run: 'run',
     clock: { nowMs: 0, tickedMs: 0 },
     tickMs: 10,

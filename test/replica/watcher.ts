@@ -12,6 +12,7 @@ import {
   readReportHead,
   type WatchRequest,
 } from '../../src/protocol/watch-message.js';
+import { nodeBounds } from '../../src/replica/bounds.js';
 import { Watches } from '../../src/replica/watches/watches.js';
 import type { StateMachine } from '../../src/store/state-machine.js';
 
@@ -33,7 +34,7 @@ export class Watcher {
 
   constructor(machine: StateMachine) {
     this.watches = new Watches(
-      { machine, limits: { entryBytesMax } },
+      { machine, limits: { entryBytesMax }, bounds: nodeBounds },
       { send: (_origin, _lane, _kind, body) => void this.#inbox.push(Buffer.from(body)) },
     );
     const send = (bytes: Buffer): boolean => {

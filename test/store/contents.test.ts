@@ -3,6 +3,7 @@ import test from 'ava';
 import { BatchReader } from '../../src/protocol/command.js';
 import { outcomeName } from '../../src/protocol/outcome.js';
 import { EncodedValue } from '../../src/protocol/value.js';
+import { storeBounds } from '../../src/store/bounds.js';
 import { changeKey, problemWith } from '../../src/store/commands/key-commands.js';
 import { Contents } from '../../src/store/contents.js';
 import { Pages, reserveStoreMemory } from '../../src/store/memory/memory.js';
@@ -21,7 +22,7 @@ function attemptOn(contents: Contents): (command: Command) => string {
 }
 
 test('a store with 1.75 GiB accepts only what makes it no larger', (t) => {
-  const contents = new Contents(new Pages(reserveStoreMemory()), 10);
+  const contents = new Contents(new Pages(reserveStoreMemory()), 10, storeBounds);
   const attempt = attemptOn(contents);
   t.is(attempt(set('a', 'text')), 'ok');
 
@@ -37,7 +38,7 @@ test('a store with 1.75 GiB accepts only what makes it no larger', (t) => {
 });
 
 test('cas matches the bytes of an earlier release, unless its command compares bytes only', (t) => {
-  const contents = new Contents(new Pages(reserveStoreMemory()), 10);
+  const contents = new Contents(new Pages(reserveStoreMemory()), 10, storeBounds);
   const attempt = attemptOn(contents);
   const encoded = (hex: string): EncodedValue => new EncodedValue(Buffer.from(hex, 'hex'));
   const cas = (expected: unknown): Command => ({ kind: 'cas', key: 'a', expected, value: 1 });

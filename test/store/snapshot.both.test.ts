@@ -264,7 +264,10 @@ test('a snapshot in small pieces has the same bytes', (t) => {
     apply(machine, index, { commands: [set(`k${index % 700}`, 'v'.repeat(100))] });
   }
 
-  const snapshot = machine.snapshot(Number.POSITIVE_INFINITY, { pieceBytes: 1_024 });
+  const snapshot = machine.snapshot(Number.POSITIVE_INFINITY, {
+    pieceBytes: 1_024,
+    pieceLooksMax: 4_096,
+  });
   const pieces = [];
   for (let piece = snapshot.next(); piece; piece = snapshot.next()) pieces.push(Buffer.from(piece));
 

@@ -1,5 +1,6 @@
 /** `Records` with texts as keys and values, for tests. Each call is a revision. */
 import { viewOf } from '../../src/protocol/bytes.js';
+import { storeBounds } from '../../src/store/bounds.js';
 import type { ByteSource } from '../../src/store/keys/key-table.js';
 import { Records } from '../../src/store/keys/records.js';
 import { valueBytesOf, valueStartOf } from '../../src/store/keys/version.js';
@@ -7,7 +8,7 @@ import { type Address, Pages, reserveStoreMemory } from '../../src/store/memory/
 
 export class TextRecords {
   readonly memory: Pages = new Pages(reserveStoreMemory());
-  readonly records: Records = new Records(this.memory, () => {});
+  readonly records: Records = new Records(this.memory, storeBounds, () => {});
 
   /** The bytes stand at any offset of their memory, with others around them. */
   set(key: string, value: string, before = 0): void {

@@ -4,14 +4,11 @@
  * etcd counts all keys of a range for each read, whatever its limit is. So this remembers a key some
  * way behind the head, and reads only up to there while that gives enough keys.
  */
+
+import { type EngineBounds, engineBounds } from '../engine-bounds.js';
 import { anyKey, keyBytes, keyText, spanOf } from '../key-range.js';
 import type { Page, PageQuery } from '../operation.js';
 import { oneEntry } from '../pages.js';
-
-const windowKeys = 1_000;
-/** Many keys may have come into a window, so it is not used for ever. */
-const windowReads = 1_000;
-const windowsMax = 256;
 
 interface Window {
   readonly end: Uint8Array;
@@ -20,12 +17,18 @@ interface Window {
 
 export class HeadReader {
   readonly #windows = new Map<string, Window>();
+  readonly #bounds: EngineBounds;
+
+  constructor(bounds: EngineBounds = engineBounds) {
+    this.#bounds = bounds;
+  }
 
   async read(
     prefix: Uint8Array,
     wanted: Partial<Pick<PageQuery, 'limit' | 'what' | 'isRaw'>>,
     readPage: (query: PageQuery) => Promise<Page>,
   ): Promise<Page> {
+    const { windowKeys, windowReads, windowsMax } = this.#bounds;
     const windows = this.#windows;
     const name = keyText(prefix);
     const query = { ...oneEntry(spanOf({ prefix }, anyKey), 0), ...wanted };

@@ -5,27 +5,29 @@
  * refers to them weakly instead. They are used again if they are still there, and are freed by the
  * same collection that would have freed them anyway.
  */
+
+import { type ClientBounds, clientBounds } from '../bounds.js';
 import type { Batch } from './batch.js';
 
-/** Bytes of the memory that batches are encoded in; a longer one gets memory of its own. */
-export const pooledBytes: number = 2 ** 16;
-/** Free buffers of that length that outlast a collection: 4 MiB. */
-const freeMax = 64;
 /** Node.js cuts shorter buffers from a slab. */
 const leastBytes = 2 ** 12;
 /** A batch that fills no more than this share of its memory is moved to memory of its size. */
 const movedShare = 3 / 4;
-/** Batches are moved only while more buffers than this are in use. */
-const unmovedMax = 4;
 
 /** Buffers to encode in, used again and again. */
 export class BatchPool {
   readonly #free: Buffer[] = [];
   /** All other free buffers, by their length. */
   readonly #spare = new Map<number, WeakRef<Buffer>[]>();
+  readonly #bounds: ClientBounds;
   #lent = 0;
 
+  constructor(bounds: ClientBounds = clientBounds) {
+    this.#bounds = bounds;
+  }
+
   take(byteLength = 0): Buffer {
+    const { pooledBytes } = this.#bounds;
     return this.#take(byteLength > pooledBytes ? lengthFor(byteLength) : pooledBytes);
   }
 
@@ -33,7 +35,7 @@ export class BatchPool {
     const { length } = memory;
     if (length < leastBytes) return;
     this.#lent = Math.max(0, this.#lent - 1);
-    if (length === pooledBytes && this.#free.length < freeMax) {
+    if (length === this.#bounds.pooledBytes && this.#free.length < this.#bounds.freeBuffersMax) {
       this.#free.push(memory);
       return;
     }
@@ -50,7 +52,8 @@ export class BatchPool {
   /** Replaces a buffer that is too large for its content, because thousands of batches may wait. */
   fit(batch: Batch): void {
     const { memory, byteLength } = batch;
-    if (this.#lent <= unmovedMax || byteLength > movedShare * memory.length) return;
+    const { unmovedBuffersMax } = this.#bounds;
+    if (this.#lent <= unmovedBuffersMax || byteLength > movedShare * memory.length) return;
     batch.memory =
       byteLength < leastBytes ? Buffer.allocUnsafe(byteLength) : this.#take(lengthFor(byteLength));
     memory.copy(batch.memory, 0, 0, byteLength);
@@ -59,7 +62,7 @@ export class BatchPool {
 
   #take(length: number): Buffer {
     this.#lent += 1;
-    let memory = length === pooledBytes ? this.#free.pop() : undefined;
+    let memory = length === this.#bounds.pooledBytes ? this.#free.pop() : undefined;
     const spare = memory ? undefined : this.#spare.get(length);
     while (memory === undefined && spare?.length) memory = spare.pop()?.deref();
     return memory ?? Buffer.allocUnsafeSlow(length);

@@ -30,17 +30,10 @@ import {
   type Resolve,
   unstamped,
 } from './batch.js';
-import { pooledBytes } from './batch-pool.js';
 import type { Requests } from './requests.js';
 
 /** With `retry`. It is the largest `outstandingMax`. */
 const waitingMax = 2 ** 20;
-
-/**
- * What the stored values that one batch copies, or gets in its answer, may take. The nodes leave
- * further values out of an answer, and free no memory within a batch.
- */
-const storedBytesMax = 2 ** 24;
 
 /** A call that changes keys. */
 export interface CommitToSend {
@@ -109,7 +102,7 @@ export class Batcher {
     this.#whenTickEnds = whenTickEnds;
     this.#batchMax = batchMax;
     this.#commandsMax = Math.min(batchMax, commandsMaxOf(batchBytesMax));
-    this.#valuesMax = storedBytesMax / requests.limits.valueBytesMax;
+    this.#valuesMax = requests.bounds.storedBytesMax / requests.limits.valueBytesMax;
     this.#moveBytesMax = Math.max(moveBytesMax, requests.limits.valueBytesMax);
     this.#start = options.isRead ? readHeaderBytes : 0;
     this.#bodyBytesMax = this.#start + batchBytesMax;
@@ -172,7 +165,7 @@ export class Batcher {
     const hasRoom =
       this.#writer.count + sent.commands <= this.#batchMax &&
       (values === 0 || (this.#batch?.values ?? 0) + values <= this.#valuesMax);
-    if (isAlone || !hasRoom || byteLength > pooledBytes) this.seal();
+    if (isAlone || !hasRoom || byteLength > this.#requests.bounds.pooledBytes) this.seal();
     this.#open(options, Math.min(byteLength, this.#bodyBytesMax));
     this.#isEncoding = true;
     try {
@@ -228,7 +221,7 @@ export class Batcher {
     batch.byteLength = this.#writer.finish(unstamped);
     if (batch.options.isRead) writeReadHeader(batch);
     // The writer would keep the memory of a long batch alive.
-    if (batch.memory.length > pooledBytes) this.#writer.reset(idle);
+    if (batch.memory.length > this.#requests.bounds.pooledBytes) this.#writer.reset(idle);
     pool.fit(batch);
     this.#requests.submit(batch);
   };

@@ -31,9 +31,6 @@ interface NumberedBatch<Batch> {
   };
 }
 
-/** The nodes keep answers until a later batch confirms them. So many are not left to wait for one. */
-const unconfirmedBytesMax = 2 ** 16;
-
 const none: readonly never[] = [];
 
 export class ClientSession<Batch extends NumberedBatch<Batch>> {
@@ -119,7 +116,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   }
 
   /** The stamp of an empty batch that confirms all answers, if one is due. It is given out once. */
-  takeConfirmation(): BatchStamp | undefined {
+  takeConfirmation(unconfirmedBytesMax: number): BatchStamp | undefined {
     if (this.#unconfirmedBytes < unconfirmedBytesMax || this.name !== '') return undefined;
     this.#unconfirmedBytes = 0;
     return { clientId: this.clientId, firstSerial: this.#next, lowestSerial: this.lowestSerial };

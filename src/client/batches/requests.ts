@@ -32,6 +32,7 @@ import { deferringRules } from '../../store/sessions/answer-limits.js';
 import { presentRules } from '../../store/settings.js';
 import { onAbort } from '../../time/call-deadline.js';
 import { type Clock, systemClock, type Timer } from '../../time/clock.js';
+import { type ClientBounds, clientBounds } from '../bounds.js';
 import type { ClientCounters } from '../client.js';
 import type { ClientActor } from '../client-actor.js';
 import {
@@ -64,8 +65,9 @@ const dozeMsMax = 1_000;
 
 export class Requests {
   readonly limits: ResolvedClientOptions;
+  readonly bounds: ClientBounds;
   readonly clock: Clock;
-  readonly pool: BatchPool = new BatchPool();
+  readonly pool: BatchPool;
   readonly routing: Routing;
   /** The route of calls without `node` and `once`. */
   readonly usualRoute: ClientRoute;
@@ -101,6 +103,9 @@ export class Requests {
 
   constructor(setup: ClientSetup) {
     const { actor, members, options, clock = systemClock, failures, peer, budget } = setup;
+    const { bounds = clientBounds } = setup;
+    this.bounds = bounds;
+    this.pool = new BatchPool(bounds);
     this.#hasHost = peer?.hasHost ?? (() => true);
     this.hostFormat = peer?.hostFormat ?? (() => presentRules);
     this.#isShared = peer !== undefined;
@@ -118,7 +123,7 @@ export class Requests {
     this.#failures = failures;
     const prng = new Prng(this.limits.seed).fork(actor.id);
     const hostDefers = (): boolean => this.hostFormat() >= deferringRules;
-    this.#sender = new Sender({ actor, routing: this.routing, clock, prng, hostDefers });
+    this.#sender = new Sender({ actor, routing: this.routing, clock, prng, hostDefers, bounds });
     this.usualRoute = this.addRoute(undefined);
     this.#claims = {
       routeOf: ({ options: { route } }) => {

@@ -16,6 +16,7 @@ import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/co
 import { clientFrame, type RefusalReason, readHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Clock } from '../../time/clock.js';
+import type { ClientBounds } from '../bounds.js';
 import type { ClientActor, ClientLink } from '../client-actor.js';
 import { nodeDown } from '../failure.js';
 import type { Routing } from '../routing/routing.js';
@@ -35,6 +36,7 @@ export interface SenderParts {
   readonly actor: ClientActor;
   readonly routing: Routing;
   readonly clock: Clock;
+  readonly bounds: ClientBounds;
   /** For the jitter of back-offs. */
   readonly prng: Prng;
   /** Whether the release of the nodes can defer a batch. */
@@ -54,14 +56,6 @@ const noReports: readonly SenderReport[] = [];
 const requestIdMax = 0x7fffffff;
 /** The shortest time in which a node that is not too busy can answer. */
 const lastAttemptMs = 25;
-/** Earlier attempts of a batch whose answers still count. */
-const earlierMax = 128;
-/** Batches of one outbox. More would only wait in the nodes, and delay their heartbeats. */
-const underWayMax = 1_024;
-/** Registrations under way. A longer burst would evict its own sessions before they are used. */
-const registrationsMax = 256;
-/** The answers to the moves under way that the nodes cannot defer. They keep four times as much. */
-const movedBytesMax = 2 ** 24;
 
 export class Sender {
   /** Of the batches that were sent, and are not settled. */
@@ -124,7 +118,7 @@ export class Sender {
       if (route.session.name !== '' && this.#hasNoWork(route)) this.#routes.delete(route);
     }
     for (const route of this.#unregistered) {
-      if (this.#registrations >= registrationsMax) break;
+      if (this.#registrations >= this.#parts.bounds.registrationsMax) break;
       this.#unregistered.delete(route);
       this.#routes.add(route);
       this.#pump(route, route.writes);
@@ -316,6 +310,7 @@ export class Sender {
 
   #pumpFresh(route: ClientRoute, outbox: WaitingBatches, nowMs: number): void {
     const { fresh, repeats } = outbox;
+    const { underWayMax } = this.#parts.bounds;
     for (let batch = fresh.peek(); batch; batch = fresh.peek()) {
       if (batch.delivery.attempts === 0 && outbox.underWay >= underWayMax) return;
       if (wantsSerials(batch) && !this.#takeSerials(route, batch, nowMs)) return;
@@ -338,7 +333,7 @@ export class Sender {
     const delivery = deliveryOf(batch);
     if (batch.movedBytesMax > delivery.movedBytesMax && !this.#mayDefer(session)) {
       const wanted = this.#movedBytes + batch.movedBytesMax;
-      if (this.#movedBytes > 0 && wanted > movedBytesMax) return false;
+      if (this.#movedBytes > 0 && wanted > this.#parts.bounds.movedBytesMax) return false;
       this.#movedBytes = wanted;
       delivery.movedBytesMax = batch.movedBytesMax;
     }
@@ -355,8 +350,8 @@ export class Sender {
 
   /** Lets the nodes forget long answers. If the frame is lost, they only keep them for longer. */
   #confirm({ session, pin }: ClientRoute): void {
-    const { actor, routing } = this.#parts;
-    const stamp = session.takeConfirmation();
+    const { actor, routing, bounds } = this.#parts;
+    const stamp = session.takeConfirmation(bounds.unconfirmedBytesMax);
     const nodeId = stamp && this.#mayDefer(session) && (pin ?? routing.leaderId);
     if (!stamp || !nodeId || !routing.has(nodeId)) return;
     const link = actor.link(routing.actorOf(nodeId));
@@ -368,7 +363,7 @@ export class Sender {
    */
   #register(route: ClientRoute, waiting: Batch, nowMs: number): void {
     const { name } = route.session;
-    if (name !== '' && this.#registrations >= registrationsMax) {
+    if (name !== '' && this.#registrations >= this.#parts.bounds.registrationsMax) {
       this.#unregistered.add(route);
       return;
     }
@@ -396,7 +391,7 @@ export class Sender {
       delivery.earlierIds ??= [];
       delivery.earlierIds.push(delivery.requestId);
       // With `retry`, the attempts have no end.
-      if (delivery.earlierIds.length > earlierMax)
+      if (delivery.earlierIds.length > this.#parts.bounds.earlierAttemptsMax)
         this.#awaited.delete(delivery.earlierIds.shift() ?? 0);
     }
     delivery.requestId = requestId;

@@ -28,9 +28,6 @@ const againMs = 1_000;
 /** News may be lost. So a thread asks after this time while it waits, and while it only holds. */
 const askMs = { waiting: 1_000, holding: 5_000 } as const;
 
-/** Tickets in one question. It fits into the smallest entry. */
-const askedMax = 128;
-
 /** A position in the line of a lock. */
 interface Position {
   /** 0 until a node has confirmed it. */
@@ -179,7 +176,7 @@ export class Tickets {
       const tickets: number[] = [];
       let differs = true;
       for (const ticket of this.#positions.keys()) {
-        if (tickets.push(ticket) < askedMax) continue;
+        if (tickets.push(ticket) < this.#core.requests.bounds.askedTicketsMax) continue;
         differs = await this.#askAbout(tickets.splice(0));
         if (!differs) break;
       }

@@ -10,24 +10,20 @@ import { leaseName, overdueMs } from '../../protocol/entry.js';
 import { writeUtf8 } from '../../protocol/text.js';
 import { isAbsent, isOutdated, isUnreadable, type StoreReader } from '../../store/reader.js';
 import { decode } from '../batches/answers.js';
+import type { ClientBounds } from '../bounds.js';
 import { encodableKey } from '../command-encoder.js';
 
 /** What a read returns if the memory of the leader cannot be read now. */
 export const unreadable: unique symbol = Symbol('unreadable');
-/** A longer list must fit into a request, because it may have to be asked for. */
-const shortListMax = 5_000;
 /** In a request, each key has at least so many bytes before it. */
 const keyHeadBytes = 8;
-/** Beyond so many waiting reads, only the results wait. That takes a third of the memory. */
-const deferredMax = 16_384;
-/** So often a list is begun again if the history has moved past its revision. */
-const triesMax = 3;
 
 interface MemoryOptions extends KeyOptions {
   readonly codec: Codec;
   readonly keyBytesMax: number;
   readonly writeBytesMax: number;
   readonly readBudget: ReadBudget;
+  readonly bounds: ClientBounds;
 }
 
 /** Reads after the revision `past`, or at present if that is 0. */
@@ -69,7 +65,7 @@ export class MemoryReads {
   read<T>(call: CheckedRead, look: Look<T>, ask: () => Promise<T>): Promise<T> {
     const { revision, signal } = call;
     const mustWait = this.mustWait();
-    if (!mustWait || this.#budget.waiting >= deferredMax) {
+    if (!mustWait || this.#budget.waiting >= this.#options.bounds.waitingReadsMax) {
       const found = look(revision);
       if (found === unreadable) return ask();
       // A list that is not complete waits already.
@@ -157,8 +153,9 @@ export class MemoryReads {
   values(list: ListRead): Promise<unknown[]> {
     const reader = this.#reader;
     if (reader === undefined || this.#isTooLong(list.keys)) return list.ask();
+    const { listTriesMax } = this.#options.bounds;
     const look: Look<unknown[]> = (past) => {
-      for (let tries = 0; tries < triesMax && reader.begin(past); tries += 1) {
+      for (let tries = 0; tries < listTriesMax && reader.begin(past); tries += 1) {
         const values = this.#fill(reader, list, []);
         if (values !== undefined) return values;
       }
@@ -173,7 +170,7 @@ export class MemoryReads {
   }
 
   #isTooLong(keys: readonly Key[]): boolean {
-    if (keys.length <= shortListMax) return false;
+    if (keys.length <= this.#options.bounds.shortListMax) return false;
     const bytes = keys.reduce((sum, key) => sum + keyHeadBytes + key.length, 0);
     return bytes > this.#options.writeBytesMax;
   }

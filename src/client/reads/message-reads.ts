@@ -15,9 +15,6 @@ import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';
 import { refuseRevision, valueAt } from '../results.js';
 
-/** Keys that one part of a long `getMany` asks for. */
-const partKeysMax = 4_096;
-
 /** When a call began that needs several requests. Its time limit is for all of them. */
 export type Begun = Pick<BatchOptions, 'sinceMs'>;
 
@@ -122,6 +119,7 @@ export class MessageReads {
     call: CheckedRead & Begun,
   ): Promise<unknown[] | undefined> {
     using _hold = this.#core.watches.holds.take(call.revision);
+    const { partKeysMax } = this.#core.requests.bounds;
     const values: unknown[] = [];
     for (let { revision } = call; values.length < list.length; ) {
       const keys = list.slice(values.length, values.length + partKeysMax);

@@ -3,12 +3,6 @@ import { unknownNode } from '../../options/options.js';
 import type { ClientRoute } from '../batches/batch.js';
 import type { Requests } from '../batches/requests.js';
 
-/**
- * Routes of named sessions that are kept. A program may name a session for each order. A name that
- * comes again after so many others only has to register again.
- */
-const namedMax = 1_024;
-
 export class Routes {
   /** The route of calls without `node` and `once`. */
   readonly usual: ClientRoute;
@@ -33,7 +27,7 @@ export class Routes {
     const route = routes.get(name) ?? this.#requests.addRoute(node, session);
     routes.delete(name);
     routes.set(name, route);
-    if (this.#named.size > namedMax) {
+    if (this.#named.size > this.#requests.bounds.namedRoutesMax) {
       // Its batches keep it as long as they need it.
       const [oldest = ''] = this.#named.keys();
       this.#named.delete(oldest);

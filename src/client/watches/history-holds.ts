@@ -24,6 +24,8 @@ export interface HoldParts {
   readonly watched: () => number;
   /** Absent where the garbage collector must not influence a run. */
   readonly collector: FinalizationRegistry<Disposable> | undefined;
+  /** See `ClientBounds.heldRevisionsMax`. */
+  readonly revisionsMax: number;
 }
 
 class Reader implements Disposable {
@@ -49,8 +51,6 @@ type Keep = (hold: Hold, reader: Reader, revision: number, signals: readonly Abo
 const releaseMs = 20;
 /** A frame that may have been lost is sent again after this time. */
 const repeatMs = 250;
-/** Revisions that a frame names. A lower bound stands for all later ones. */
-export const revisionsMax = 24;
 
 const none = Number.POSITIVE_INFINITY;
 
@@ -138,6 +138,7 @@ export class Holds {
       if (isExact) exact.add(revision);
       else lowerBound = Math.min(lowerBound, revision);
     }
+    const { revisionsMax } = this.#parts;
     const revisions = [...exact].sort((a, b) => a - b);
     // Only the lower bound is sure to stay: a node drops a revision that its history has passed.
     this.#keptFrom = Math.min(lowerBound, revisions[revisionsMax] ?? none);

@@ -19,6 +19,8 @@ export interface LinkParts {
   readonly clock: Clock;
   /** Every ring has room for a part of this length. */
   readonly partBytesMax: number;
+  /** See `ClientBounds.watchRequestBytesMax`. */
+  readonly requestBytesMax: number;
 }
 
 /** What a link asks its table. */
@@ -29,8 +31,6 @@ export interface LinkOwner {
   seenBy(watch: ClientWatch): number;
 }
 
-/** A node takes a few ms for a request of this length. Two may be unconfirmed. */
-const requestBytesMax = 2 ** 14;
 /** A node that has not answered is asked again after this time, and is silent after twice that. */
 export const repeatMs = 250;
 /** A node that serves is asked after so much silence, because a report may have been lost. */
@@ -139,13 +139,14 @@ export class WatchLink {
   }
 
   get #hasRequest(): boolean {
-    if (this.#channel.unconfirmedBytes >= 2 * requestBytesMax) return false;
+    if (this.#channel.unconfirmedBytes >= 2 * this.#parts.requestBytesMax) return false;
     const mustBegin = this.isServing && this.lastStandbyId === Number.POSITIVE_INFINITY;
     const edits = this.#opened.size + this.#closed.length;
     return edits > 0 || mustBegin || this.#isFloorDue || this.#wantsReport;
   }
 
   #post(): void {
+    const { requestBytesMax } = this.#parts;
     const closed = this.#closed.splice(-requestBytesMax / 32);
     if (this.#closed.length === 0) this.#closed = [];
     const opened: WatchRow[] = [];

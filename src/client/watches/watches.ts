@@ -43,8 +43,6 @@ export interface WatchesParts extends CheckParts {
   readonly readOptions: BatchOptions;
 }
 
-/** What may arrive in one turn, before even the quickest program can read it. */
-const arrivalBytesMax = 2 ** 21;
 /** The time between two questions to a node that is behind. */
 const askAgainMs = 20;
 
@@ -69,7 +67,7 @@ export class ClientWatches implements Background {
   constructor(parts: WatchesParts) {
     const { setup, requests } = parts;
     const { actor, whenTickEnds = nextTick } = setup;
-    const { routing, clock, limits } = requests;
+    const { routing, clock, limits, bounds } = requests;
     this.#parts = parts;
     // A caller with its own ticks wants a run that can be repeated.
     if (setup.whenTickEnds === undefined) this.#collector = new FinalizationRegistry(dispose);
@@ -80,6 +78,7 @@ export class ClientWatches implements Background {
       newestRevision: () => this.#newestRevision,
       watched: () => Math.min(...Array.from(this.#tables.values(), ({ floor }) => floor)),
       collector: this.#collector,
+      revisionsMax: bounds.heldRevisionsMax,
     });
     this.#tableParts = {
       actor,
@@ -87,6 +86,7 @@ export class ClientWatches implements Background {
       clock,
       whenTickEnds,
       partBytesMax: limits.batchBytesMax,
+      requestBytesMax: bounds.watchRequestBytesMax,
       holds: this.holds,
       nextLinkId: () => ++this.#lastLinkId,
       onWaiting: (table) => this.#wait(table),
@@ -237,6 +237,7 @@ export class ClientWatches implements Background {
     const { requests } = this.#parts;
     requests.newestRevision = Math.max(requests.newestRevision, head.covered);
     if (hasChanges) traceReport();
+    const { arrivalBytesMax } = requests.bounds;
     // The node may have forgotten a huge revision that a backlog still has.
     const isLong = this.#memory.byteLength > arrivalBytesMax;
     this.#lagBytesMax = Math.max(head.lagBytesMax, isLong ? this.#lagBytesMax : 0);
@@ -245,6 +246,7 @@ export class ClientWatches implements Background {
 
   /** Ends the watches that lag most. It makes some room, so that it is not needed again at once. */
   #shed({ oldest }: ReportHead): void {
+    const { arrivalBytesMax } = this.#parts.requests.bounds;
     const lagging = [...this.#watches].filter(({ backlog }) => backlog.hasRevision);
     lagging.sort((a, b) => b.backlog.byteLength - a.backlog.byteLength);
     for (const watch of lagging) {

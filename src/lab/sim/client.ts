@@ -7,6 +7,7 @@ import type { MemberTable } from '../../memory/member-table.js';
 import type { Prng } from '../../prng.js';
 import type { MemorySource } from '../../store/reader.js';
 import type { Clock, Timer, TimerOptions } from '../../time/clock.js';
+import { boundsOf } from './bounds.js';
 import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';
 import type { SimNode } from './node.js';
@@ -125,6 +126,7 @@ export class SimClient {
       readsMemory = this.actor % 2 === 0,
       limits,
     } = this.#options;
+    const bounds = boundsOf(setup.options);
     const client = new EmbeddedClient({
       actor: {
         id: this.actor,
@@ -138,7 +140,9 @@ export class SimClient {
       ...(newestRevision && { newestRevision }),
       machines: [...(setup.machines?.keys() ?? [])],
       run: world.host.run,
+      bounds,
       options: {
+        batchMax: bounds.batchMax,
         requestTimeoutMs: setup.options.requestTimeoutMs,
         ...(setup.options.retry && { retry: true }),
         batchBytesMax: setup.options.entryBytesMax,

@@ -10,6 +10,7 @@ import type { OperationName } from '../check/event.js';
 import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';
 import type { Request } from '../faults/request.js';
+import { boundsOf, type SimBounds } from './bounds.js';
 import type { PlannedOrder } from './coordinator/order.js';
 import type { DiskSizes } from './disk/disk.js';
 import type { End } from './wire.js';
@@ -71,6 +72,8 @@ export interface ScenarioOptions {
   readonly storeBytesMax?: number;
   /** Keys that one turn may change. Default: as in a real cluster. */
   readonly applyStepsMax?: number;
+  /** Internal bounds that differ from those of a real cluster. Default: none. */
+  readonly bounds?: Partial<SimBounds>;
   readonly sessionsMax: number;
   readonly serialWindowMax: number;
   /** A node that restarts or joins picks one of these in place of its options. Default: none. */
@@ -167,7 +170,7 @@ export function recordOf(
   self: End,
   { options, seed }: Pick<Scenario, 'options' | 'seed'>,
 ): ReplicaRecord {
-  const { partialBytesMin, corruptionCheckMs: intervalMs } = options;
+  const { partialBytesMin, applyStepsMax, corruptionCheckMs: intervalMs } = options;
   return {
     self,
     seed,
@@ -191,10 +194,10 @@ export function recordOf(
       sessionsMax: options.sessionsMax,
       serialWindowMax: options.serialWindowMax,
     },
+    bounds: { ...boundsOf(options), ...(applyStepsMax && { applyStepsMax }) },
     limits: {
       entryBytesMax: options.entryBytesMax,
       applyBytesMax: 4 * options.entryBytesMax,
-      ...(options.applyStepsMax && { applyStepsMax: options.applyStepsMax }),
       ...(options.storeBytesMax && { storeBytesMax: options.storeBytesMax }),
       checkpointBytes: options.checkpointBytes,
       boundsReplay: true,

@@ -18,8 +18,6 @@ import { costOf, type Pace } from '../snapshots/pace.js';
  * share of the time, and nodes whose sizes differ still meet at the entries of the larger one.
  */
 const smallStateBytes = 2 ** 21;
-/** A new leader reads the first piece before it answers a write, with code that is still cold. */
-const shortPieceBytes = 2 ** 13;
 /**
  * Until a check ends, the history keeps every version that is replaced. So the writes may add only
  * so many bytes to it, and a share of what the check has read.
@@ -63,7 +61,7 @@ export class DigestCheck {
 
   /** The state is that after this entry. */
   applied(index: number): void {
-    const { machine, limits, members } = this.#options;
+    const { machine, limits, bounds, members } = this.#options;
     if (limits.corruptionCheck === undefined) return;
     const before = this.#interval;
     this.#interval = this.#presentInterval();
@@ -73,7 +71,7 @@ export class DigestCheck {
     if ((this.isRunning && !isFirst) || index === 1 || members.all.length === 1) return;
     this.#running?.work.return(undefined);
     // A custom machine gives pieces of the usual length.
-    const length = machine.machines.size > 0 ? pieceBytes : shortPieceBytes;
+    const length = machine.machines.size > 0 ? pieceBytes : bounds.digestPieceBytes;
     const work = machine.digestingInBackground(length);
     // The writes that have waited for a new leader do not hurry it.
     const doneBytes = this.#pace.earnedBytes + pieceBytes;

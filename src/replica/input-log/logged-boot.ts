@@ -35,9 +35,10 @@ export function bootWithInputLog(
   const booted = bootReplica(record, { ...own, clients, exchange });
   const members = own.members.all.map(({ id, actor }) => ({ id, actor }));
   const time = { tickMs, calendarOffsetMs, startedAtMs: booted.startedAtMs, run: record.run };
-  const { initialLimits, replayFormat } = record;
+  const { initialLimits, replayFormat, bounds } = record;
   const logged = { self, members, seed, raft, store, initialLimits, replayFormat, limits, ...time };
-  inputLog.begin({ run, record: logged, incarnation, clients, sizes, image });
+  const whole = bounds ? { ...logged, bounds } : logged;
+  inputLog.begin({ run, record: whole, incarnation, clients, sizes, image });
   return { ...booted, inputLog };
 }
 

@@ -18,19 +18,19 @@ import { isPeerOwner, ownerOf, ownerState } from '../../protocol/frames.js';
 import { valueByteLength } from '../../protocol/value.js';
 import type { StoreSettings } from '../../store/settings.js';
 import type { StateMachine } from '../../store/state-machine.js';
+import type { NodeBounds } from '../bounds.js';
 import type { NodeClock } from '../node-clock.js';
 import type { PeerOwners } from './peer-owners.js';
 import { SilentLeases } from './silent-leases.js';
 
 /** A leader may hear of a client so much later than it gets the client's first command. */
 const noticeDelayMs = 1_000;
-/** Threads, or single leases, that one batch ends. It fits into the smallest entry. */
-const ownersMax = 16;
 /** More than a command without its key needs, and than the header of its batch. */
 const commandBytes = 96;
 
 export interface LeaseExpiryOptions {
   readonly machine: StateMachine;
+  readonly bounds: NodeBounds;
   /** Names this run of the cluster. Threads of other runs are gone. */
   readonly run: string;
   readonly clock: Pick<NodeClock, 'nowMs' | 'tickedMs'>;
@@ -67,7 +67,7 @@ export class LeaseExpiry {
 
   constructor(options: LeaseExpiryOptions) {
     this.#options = options;
-    this.silent = new SilentLeases(options.machine, options.run);
+    this.silent = new SilentLeases(options.machine, options.run, options.bounds.silentLeasesMax);
   }
 
   /** The time that the leader writes into the log. */
@@ -170,7 +170,7 @@ export class LeaseExpiry {
 
   /** A batch that ends leases of silent clients; `undefined` if none is due. */
   silentBatch(): ByteRange | undefined {
-    const leases = this.silent.take(ownersMax);
+    const leases = this.silent.take(this.#options.bounds.endedOwnersMax);
     if (leases === undefined) return undefined;
     const owners = leases.map(({ owner }) => owner);
     return this.#batchOf(op.release, owners, (_, at) => [leases[at]?.ticket ?? 0]);
@@ -212,12 +212,13 @@ export class LeaseExpiry {
     this.#nextLook = Number.POSITIVE_INFINITY;
     this.#mayBeOrphaned = false;
     this.#ownersAdded = leases.ownersAdded;
+    const { endedOwnersMax } = this.#options.bounds;
     const orphans: string[] = [];
     for (const owner of leases.owners) {
       if (!ended.has(owner)) {
         if (!this.#hasEnded(owner, ticks, unknown)) continue;
-        this.#mayBeOrphaned ||= orphans.length === ownersMax;
-        if (orphans.length === ownersMax) continue;
+        this.#mayBeOrphaned ||= orphans.length === endedOwnersMax;
+        if (orphans.length === endedOwnersMax) continue;
         orphans.push(owner);
       }
       this.#ended.add(owner);

@@ -6,18 +6,18 @@ import type { ActorId } from '../../actor/space.js';
 import { clientFrame, gatewayFrame, isPeerOwner, ownerOf } from '../../protocol/frames.js';
 import { type TicketState, type TicketUpdate, writeTicketUpdates } from '../../protocol/ticket.js';
 import type { TicketRow } from '../../store/leases/lease-row.js';
+import type { NodeBounds } from '../bounds.js';
 import type { Replies } from '../replies.js';
-
-/** Updates in one frame. They fit into the smallest entry, and so into every ring. */
-const updatesMax = 128;
 
 export class LockNotifier {
   readonly #replies: Replies;
   readonly #run: string;
   readonly #gateway: ActorId | undefined;
+  readonly #updatesMax: number;
   readonly #byOwner = new Map<string, TicketUpdate[]>();
 
-  constructor(replies: Replies, run: string, gateway?: ActorId) {
+  constructor(replies: Replies, run: string, gateway: ActorId | undefined, bounds: NodeBounds) {
+    this.#updatesMax = bounds.lockUpdatesMax;
     this.#gateway = gateway;
     this.#replies = replies;
     this.#run = run;
@@ -33,8 +33,8 @@ export class LockNotifier {
   send(): void {
     if (this.#byOwner.size === 0) return;
     for (const [owner, updates] of this.#byOwner) {
-      for (let at = 0; at < updates.length; at += updatesMax) {
-        this.#tell(owner, writeTicketUpdates(updates.slice(at, at + updatesMax)));
+      for (let at = 0; at < updates.length; at += this.#updatesMax) {
+        this.#tell(owner, writeTicketUpdates(updates.slice(at, at + this.#updatesMax)));
       }
     }
     this.#byOwner.clear();

@@ -5,17 +5,17 @@
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
 import { gatewayFrame, type OwnerState, ownerState } from '../../protocol/frames.js';
+import type { NodeBounds } from '../bounds.js';
 import type { Replies } from '../replies.js';
-
-/** From so many owners on, those that have ended are forgotten. The gateway can be asked again. */
-const knownMax = 4_096;
 
 export class PeerOwners {
   readonly #replies: Pick<Replies, 'send'>;
   readonly #gateway: ActorId;
+  readonly #knownMax: number;
   readonly #known = new Map<string, OwnerState>();
 
-  constructor(replies: Pick<Replies, 'send'>, gateway: ActorId) {
+  constructor(replies: Pick<Replies, 'send'>, gateway: ActorId, bounds: NodeBounds) {
+    this.#knownMax = bounds.knownOwnersMax;
     this.#replies = replies;
     this.#gateway = gateway;
   }
@@ -33,7 +33,7 @@ export class PeerOwners {
   /** Reads an `owner` frame of the gateway. */
   hear({ bytes, start, end, correlationId }: Frame): void {
     const owner = bytes.toString('latin1', start, end);
-    if (this.#known.size >= knownMax) {
+    if (this.#known.size >= this.#knownMax) {
       for (const [name, state] of this.#known)
         if (state > ownerState.alive) this.#known.delete(name);
     }

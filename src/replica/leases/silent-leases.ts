@@ -3,11 +3,10 @@ import type { ClientSilence } from '../../actor/silences.js';
 import { ownerName } from '../../protocol/frames.js';
 import type { LeaseRow } from '../../store/leases/lease-row.js';
 import type { LeaseTable } from '../../store/leases/lease-table.js';
+import { nodeBounds } from '../bounds.js';
 
 /** The leader waits so much longer than the holder, whose timer may be late. */
 const graceMs = 50;
-/** Leases that one search finds. The next search follows when they are proposed. */
-const foundMax = 4_096;
 
 /** What the last search among the leases of a client has left. */
 interface Search {
@@ -25,10 +24,16 @@ export class SilentLeases {
   clients: readonly ClientSilence[] | undefined;
   readonly #machine: { readonly leases: LeaseTable };
   readonly #run: string;
+  readonly #foundMax: number;
   #searches = new Map<string, Search>();
   #due: LeaseRow[] = [];
 
-  constructor(machine: { readonly leases: LeaseTable }, run: string) {
+  constructor(
+    machine: { readonly leases: LeaseTable },
+    run: string,
+    foundMax: number = nodeBounds.silentLeasesMax,
+  ) {
+    this.#foundMax = foundMax;
     this.#machine = machine;
     this.#run = run;
   }
@@ -84,7 +89,8 @@ export class SilentLeases {
       const { leaseId, ticket = 0, ttlMs } = lease;
       const endMs = ticket <= revokedTicket ? 0 : ttlMs + graceMs;
       if (last?.found.has(leaseId)) found.add(leaseId);
-      else if (endMs > silentMs || this.#due.length >= foundMax) nextMs = Math.min(nextMs, endMs);
+      else if (endMs > silentMs || this.#due.length >= this.#foundMax)
+        nextMs = Math.min(nextMs, endMs);
       else {
         found.add(leaseId);
         this.#due.push(lease);

@@ -21,7 +21,7 @@ import {
 } from './checkpoint-policy.js';
 import type { ExportStream } from './export-stream.js';
 import type { LogSpace } from './log-space.js';
-import { costOf, type Pace, turnBytesMax } from './pace.js';
+import { costOf, type Pace } from './pace.js';
 import { PartialCheckpoints } from './partial-checkpoints.js';
 import { type CheckpointTarget, SnapshotWriter } from './snapshot-writer.js';
 
@@ -32,7 +32,6 @@ export interface CheckpointParts extends ReplicaParts {
 
 /** What a snapshot takes on a disk beside its keys, if its sessions are few. */
 const snapshotHeadBytes = 2 ** 14;
-const pieces = { pieceBytes: 2 ** 15 };
 /** Between two ticks, the policy is asked after this share of `checkpointBytes`. */
 const askShare = 1 / 256;
 
@@ -91,7 +90,7 @@ export class Checkpoint {
 
   /** Whether the writes have outrun the snapshot. No entry is applied until it has caught up. */
   get isBehind(): boolean {
-    return this.#writer !== undefined && this.#owedBytes > turnBytesMax;
+    return this.#writer !== undefined && this.#owedBytes > this.#parts.pace.turnBytesMax;
   }
 
   /** Whether it is behind, and waits for the reader of an export. */
@@ -175,7 +174,8 @@ export class Checkpoint {
     // A snapshot waits for slow readers only while nothing waits for the snapshot.
     const mayPause =
       writer.isAhead && !this.#isExportDue(lastApplied) && !this.#isWanted(isCheckpointDue);
-    const wanted = Math.max(Math.min(this.#owedBytes, turnBytesMax), mayPause ? 0 : pace.turnBytes);
+    const owedBytes = Math.min(this.#owedBytes, pace.turnBytesMax);
+    const wanted = Math.max(owedBytes, mayPause ? 0 : pace.turnBytes);
     if (wanted <= 0) return false;
     this.#write(writer, wanted);
     return writer.isDone || this.#owedBytes > 0 || pace.turnBytes > 0;
@@ -192,7 +192,7 @@ export class Checkpoint {
     if (this.#writer === undefined && this.#isWorthSavingAtClose) {
       this.#begin(lastApplied, 'checkpoint');
     }
-    if (this.#writer !== undefined) this.#write(this.#writer, turnBytesMax);
+    if (this.#writer !== undefined) this.#write(this.#writer, this.#parts.pace.turnBytesMax);
     const { storage, space } = this.#parts;
     if (this.#writer === undefined && storage.disk?.isScarce) space.trimTo(lastApplied);
   }
@@ -260,13 +260,14 @@ export class Checkpoint {
     const { snapshotBytesMax } = storage.usage;
     const bytesMax = Math.min(snapshotBytesMax, limits.storeBytesMax ?? snapshotBytesMax);
     const partial = isPartial ? machine.partialSnapshot(bytesMax) : undefined;
+    const { bounds } = this.#parts;
     // A disk that is short of room gets no old changes.
-    const snapshot = partial ?? machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax, pieces);
+    const snapshot = partial ?? machine.snapshot(sink && this.isShortOfDisk ? 0 : bytesMax, bounds);
     const target = sink && { sink, ...this.#attempt(name, partial) };
     this.#writer = new SnapshotWriter({ name, snapshot, target, jobs });
     this.begun += 1;
     // The first piece does not wait for the budget. It may be the only one.
-    this.#doneBytes = pace.earnedBytes - pieces.pieceBytes;
+    this.#doneBytes = pace.earnedBytes - bounds.pieceBytes;
   }
 
   /** Notes that a checkpoint begins, and returns what is to happen at its end. */

@@ -10,6 +10,7 @@
  */
 import { pieceBytes } from '../../protocol/snapshot-format.js';
 import type { Work } from '../../store/work.js';
+import { type NodeBounds, nodeBounds } from '../bounds.js';
 
 export interface LogAmount {
   readonly entries: number;
@@ -26,10 +27,6 @@ export const costOf = {
 } as const;
 export type Cost = (typeof costOf)[keyof typeof costOf];
 
-/** The most that one turn does. It takes several ms. */
-export const turnBytesMax: number = 2 ** 20;
-/** The same while clients write. It takes less time than a sync. */
-const busyTurnBytes = 2 ** 16;
 /** About a fifth of what one core can save. */
 const bytesPerMs = 2 ** 15;
 /** Until a snapshot ends, the history keeps every version that is replaced. This bounds it. */
@@ -42,6 +39,9 @@ const busyFrom = { entries: 2, ms: 100 } as const;
 export class Pace {
   /** What all writes so far have added to the budget. */
   earnedBytes = 0;
+  /** The most that one turn does. */
+  readonly turnBytesMax: number;
+  readonly #busyTurnBytes: number;
   readonly #tickMs: number;
   /** Below 0 if the last piece was too long. */
   #leftBytes = 0;
@@ -52,19 +52,23 @@ export class Pace {
   #perEntry = 0;
   #workCount = 0;
 
-  constructor(tickMs: number) {
+  constructor(tickMs: number, bounds: NodeBounds = nodeBounds) {
+    this.turnBytesMax = bounds.turnBytesMax;
+    this.#busyTurnBytes = bounds.busyTurnBytes;
     this.#tickMs = tickMs;
   }
 
   /** All that may be done now. */
   get leftBytes(): number {
-    return this.#isBusy ? Math.min(this.#leftBytes, turnBytesMax) : turnBytesMax;
+    return this.#isBusy ? Math.min(this.#leftBytes, this.turnBytesMax) : this.turnBytesMax;
   }
 
   /** What of it may hold up this turn. If the turns are few, the budget piles up, and they get more. */
   get turnBytes(): number {
     const { leftBytes } = this;
-    return this.#isBusy ? Math.min(leftBytes, Math.max(busyTurnBytes, leftBytes / 4)) : leftBytes;
+    return this.#isBusy
+      ? Math.min(leftBytes, Math.max(this.#busyTurnBytes, leftBytes / 4))
+      : leftBytes;
   }
 
   /** For work that keeps to the budget even while nobody writes. */
@@ -78,7 +82,7 @@ export class Pace {
     const gained = (ticks - this.#ticks) * this.#tickMs * bytesPerMs;
     this.#ticks = ticks;
     const savesUp = waits || this.#workCount > 0;
-    this.#leftBytes = savesUp ? Math.min(this.#leftBytes + gained, turnBytesMax) : 0;
+    this.#leftBytes = savesUp ? Math.min(this.#leftBytes + gained, this.turnBytesMax) : 0;
     const countedMs = (ticks - this.#counted.ticks) * this.#tickMs;
     if (countedMs < busyFrom.ms) return;
     const entries = commitIndex - this.#counted.commitIndex;
@@ -101,7 +105,7 @@ export class Pace {
 
   spend(byteLength: number, cost: Cost): void {
     const spent = Math.ceil(byteLength * cost);
-    this.#leftBytes = Math.max(this.#leftBytes - spent, -turnBytesMax);
+    this.#leftBytes = Math.max(this.#leftBytes - spent, -this.turnBytesMax);
   }
 
   /**

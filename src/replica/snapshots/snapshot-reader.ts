@@ -5,9 +5,8 @@ import { wholeSnapshotOf } from '../../store/snapshot/partial-snapshot.js';
 import { membershipIn } from '../../store/snapshot/snapshot-header.js';
 import type { StateMachine } from '../../store/state-machine.js';
 import { finish, type Work } from '../../store/work.js';
+import { nodeBounds } from '../bounds.js';
 
-/** Bytes of a snapshot that a start reads at once. */
-const restoreBytes = 2 ** 20;
 const headerBytes = 2 ** 12;
 
 /**
@@ -25,8 +24,12 @@ export function completeSnapshot(storage: Storage, memory: SharedArrayBuffer | u
 }
 
 /** Reads piece by piece: a large snapshot never fills the memory beside the state made of it. */
-export function restoreSnapshot(storage: Storage, machine: StateMachine): void {
-  finish(load(storage, machine, restoreBytes));
+export function restoreSnapshot(
+  storage: Storage,
+  machine: StateMachine,
+  byteLength: number = nodeBounds.restoreBytes,
+): void {
+  finish(load(storage, machine, byteLength));
 }
 
 /**

@@ -26,6 +26,7 @@ import {
 import type { ChangeNumber, History } from '../../store/keys/history.js';
 import { firstRevision, type Records } from '../../store/keys/records.js';
 import { addEntry } from '../../store/queries/range-read.js';
+import type { NodeBounds } from '../bounds.js';
 import type { WatchIndex } from './watch-index.js';
 
 export interface FedWatch extends WatchRow {
@@ -33,13 +34,6 @@ export interface FedWatch extends WatchRow {
   /** It has had all earlier changes, or has missed them. */
   next: ChangeNumber;
 }
-
-/** Bytes of reports that may be unconfirmed. Every ring has room for them. */
-const windowBytes = 2 ** 20;
-/** With more unconfirmed bytes, a report asks for a confirmation. */
-const confirmBytes = 2 ** 15;
-/** After changes of so many bytes, the client hears how far its watches have come. */
-const milestoneBytes = 2 ** 18;
 
 const none = Number.POSITIVE_INFINITY;
 
@@ -50,6 +44,7 @@ export class WatchFeed {
   position: ChangeNumber = 0;
   isServing = false;
   readonly #index: WatchIndex<FedWatch>;
+  readonly #bounds: NodeBounds;
   /** Watches after `#admittedId` wait until the feed goes back to `#rewindTo`. */
   #rewindTo: ChangeNumber = none;
   #admittedId = 0;
@@ -66,13 +61,14 @@ export class WatchFeed {
   #isReportWanted = false;
   #milestone = { lastId: 0, covered: 0, offset: 0 };
 
-  constructor(channel: OrderedChannel, index: WatchIndex<FedWatch>) {
+  constructor(channel: OrderedChannel, index: WatchIndex<FedWatch>, bounds: NodeBounds) {
+    this.#bounds = bounds;
     this.channel = channel;
     this.#index = index;
   }
 
   get maySend(): boolean {
-    return this.isServing && this.channel.unconfirmedBytes < windowBytes;
+    return this.isServing && this.channel.unconfirmedBytes < this.#bounds.reportWindowBytes;
   }
 
   /** The history must keep this change and all later ones. */
@@ -135,7 +131,7 @@ export class WatchFeed {
     addIds(report, this.#hits);
     addEntry(report, records, records.history.keyOf(change), records.history.versionOf(change));
     this.#hits = [];
-    return report.at >= pieceBytes;
+    return report.at >= this.#bounds.reportBytesWanted;
   }
 
   /** Posts the report, if there is something to say. */
@@ -147,7 +143,7 @@ export class WatchFeed {
     const offset = history.bytesWritten - history.bytesFrom(position);
     const last = this.#milestone;
     const isMilestone =
-      offset - last.offset >= milestoneBytes ||
+      offset - last.offset >= this.#bounds.milestoneBytes ||
       (isAtEnd && (this.#admittedId > last.lastId || last.covered < history.available));
     if (this.#report === undefined && !isMilestone && !(isAtEnd && this.#isReportWanted)) return;
     // The client must hear when its last revision is whole.
@@ -212,7 +208,7 @@ export class WatchFeed {
       oldest,
       lagBytesMax,
     });
-    const wantsAnswer = this.channel.unconfirmedBytes + report.at > confirmBytes;
+    const wantsAnswer = this.channel.unconfirmedBytes + report.at > this.#bounds.confirmBytes;
     this.channel.post(report.take(), { wantsAnswer });
     this.#report = undefined;
     if (report.bytes.length <= 2 * pieceBytes) spare = report;

@@ -13,6 +13,7 @@ import { OrderedChannel, topicOf } from '../../protocol/ordered-channel.js';
 import { decodeRequest } from '../../protocol/watch-message.js';
 import type { ChangeNumber, History } from '../../store/keys/history.js';
 import type { Records } from '../../store/keys/records.js';
+import type { NodeBounds } from '../bounds.js';
 import { type Origin, originOf, type Replies } from '../replies.js';
 import { HistoryHolds } from './history-holds.js';
 import { type FedWatch, WatchFeed } from './watch-feed.js';
@@ -22,14 +23,10 @@ import { WatchIndex } from './watch-index.js';
 export interface NodeWatchParts {
   readonly machine: { readonly records: Records };
   readonly limits: { readonly entryBytesMax: number };
+  readonly bounds: NodeBounds;
   /** This actor has the topics of many clients. */
   readonly gateway?: ActorId | undefined;
 }
-
-/** Changes, ranges and watches that one turn looks at. */
-const looksMax = 40_000;
-/** Watches of ended feeds that one turn removes. */
-const removalsMax = 1_000;
 
 interface Connection {
   /** Its request id names the channel. A client replaces a channel by one with a higher id. */
@@ -160,7 +157,8 @@ export class Watches {
   #report(records: Records): boolean {
     const { history } = records;
     const groups = this.#groups(history);
-    for (const group of groups) this.#read(records, group, looksMax / groups.length);
+    const { watchLooksMax } = this.#parts.bounds;
+    for (const group of groups) this.#read(records, group, watchLooksMax / groups.length);
     let hasMore = false;
     for (const { feed, isReset } of this.#connections.values()) {
       if (isReset) continue;
@@ -246,8 +244,10 @@ export class Watches {
       this.#replies.send(origin, 'bulk', clientFrame.watch, body);
       return true;
     };
-    const partBytesMax = this.#parts.limits.entryBytesMax;
-    const feed = new WatchFeed(new OrderedChannel({ send, partBytesMax, topic }), this.#index);
+    const { limits, bounds } = this.#parts;
+    const partBytesMax = Math.min(bounds.answerPartBytesMax, limits.entryBytesMax);
+    const channel = new OrderedChannel({ send, partBytesMax, topic });
+    const feed = new WatchFeed(channel, this.#index, bounds);
     const connection = { origin, feed, isReset: false };
     this.#connections.set(key, connection);
     return connection;
@@ -263,7 +263,7 @@ export class Watches {
   #removeEnded(): void {
     const [feed] = this.#ended;
     if (feed === undefined) return;
-    let left = removalsMax;
+    let left = this.#parts.bounds.watchRemovalsMax;
     for (const id of feed.watches.keys()) {
       if (left === 0) return;
       feed.close(id);

@@ -4,8 +4,10 @@ import { packError } from '../../errors.js';
 import type { Connection } from '../../system/system.js';
 import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.js';
 import { addNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
+import type { GatewayBounds } from './bounds.js';
 
 export interface ConnectionOwner {
+  readonly bounds: GatewayBounds;
   /**
    * Handles the frame at which the reader stands. False if it has to wait. What it throws ends the
    * connection.
@@ -17,9 +19,6 @@ export interface ConnectionOwner {
   readonly onOutput: (connection: ClientConnection) => void;
   readonly onClose: (connection: ClientConnection) => void;
 }
-
-/** While so many bytes of answers wait for a client, its requests are not read. */
-const unsentBytesWanted = 2 ** 20;
 
 export class ClientConnection {
   /** No other connection of this gateway has had it. */
@@ -68,6 +67,7 @@ export class ClientConnection {
   /** Hands out the frames that have come, until one has to wait. */
   read(): void {
     const { reader } = this;
+    const { unsentBytesWanted } = this.#gateway.bounds;
     let mustWait = false;
     try {
       while (!this.isClosed && reader.peek()) {

@@ -39,6 +39,7 @@ import {
 } from '../socket/notices.js';
 import { PipeGuard } from '../socket/pipe-key.js';
 import { hostName, SocketFolder } from '../socket/socket-folder.js';
+import { type GatewayBounds, gatewayBounds } from './bounds.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
 import { GatewayHolds } from './holds.js';
 import { MemoryAnswers } from './memory-answers.js';
@@ -53,8 +54,6 @@ import { headOf, Relay } from './relay.js';
 const helloMsMax = 10_000;
 /** While clients wait for nodes, the gateway looks at its limits at this interval. */
 const passMs = 20;
-/** Bytes that wait in all connections. Beyond that, the one that holds most is closed. */
-const bufferedBytesMax = 2 ** 27;
 /** The sum is looked at after so many chunks and frames. */
 const sumEvery = 16;
 
@@ -86,6 +85,7 @@ export async function startGateway(
 }
 
 class Gateway implements Behavior, ConnectionOwner {
+  readonly bounds: GatewayBounds;
   readonly #context: ActorContext<GatewayRecord>;
   readonly #clock: Clock;
   readonly #members: MemberTable;
@@ -120,6 +120,8 @@ class Gateway implements Behavior, ConnectionOwner {
   constructor(context: ActorContext<GatewayRecord>, folder: SocketFolder, guard?: PipeGuard) {
     const { data, space, incarnation } = context;
     const clock = folder.system.clock.steady ?? folder.system.clock;
+    const { bounds = gatewayBounds } = data;
+    this.bounds = bounds;
     this.#context = context;
     this.#clock = clock;
     this.#guard = guard;
@@ -127,13 +129,13 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#failures = new FailureBoard(data.failures, this.#members);
     this.#routing = new Routing(this.#members, space, () => true);
     this.#links = new NodeLinks(context, this.#members);
-    this.#relay = new Relay(context, clock);
-    this.#holds = new GatewayHolds(this.#links, incarnation);
+    this.#relay = new Relay(context, clock, bounds);
+    this.#holds = new GatewayHolds(this.#links, incarnation, bounds.sharedRevisionsMax);
     this.#memories = new NodeMemories(data.nodes, space.clock);
-    this.#memory = new MemoryAnswers(this.#memories.reader);
-    this.#reception = new GatewayReception(context, this.#memories, clock);
+    this.#memory = new MemoryAnswers(this.#memories.reader, bounds);
+    this.#reception = new GatewayReception(context, this.#memories, clock, bounds);
     const onEnd = (owner: string): void => this.#holds.forget(owner);
-    this.#owners = new Owners({ folder, links: this.#links, onEnd });
+    this.#owners = new Owners({ folder, links: this.#links, onEnd, endsMax: bounds.ownerEndsMax });
     this.#state = this.#stateOfNodes();
     this.#links.tellAll('started', { lane: 'control', kind: gatewayFrame.started });
     const { signs } = folder;
@@ -316,6 +318,7 @@ class Gateway implements Behavior, ConnectionOwner {
     this.#sinceSum += 1;
     if (this.#sinceSum < sumEvery) return;
     this.#sinceSum = 0;
+    const { bufferedBytesMax } = this.bounds;
     let sum = 0;
     for (const { bufferedBytes } of this.#connections.values()) sum += bufferedBytes;
     if (sum <= bufferedBytesMax) return;

@@ -3,7 +3,8 @@
  * gateway sends the union of all (`replica/watches/history-holds.ts`).
  */
 import type { ActorId } from '../../actor/space.js';
-import { holdBody, revisionsMax } from '../../client/watches/history-holds.js';
+import { clientBounds } from '../../client/bounds.js';
+import { holdBody } from '../../client/watches/history-holds.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
 import type { NodeFrame, NodeLinks } from './node-links.js';
@@ -22,9 +23,11 @@ export class GatewayHolds {
   /** Owners that live, and have not said yet what they need. */
   readonly #awaited = new Set<string>();
   #body: Buffer = Buffer.alloc(0);
+  readonly #revisionsMax: number;
   #serial: number;
 
-  constructor(links: NodeLinks, incarnation: number) {
+  constructor(links: NodeLinks, incarnation: number, revisionsMax: number) {
+    this.#revisionsMax = revisionsMax;
     this.#links = links;
     // A node follows the highest serial, also across incarnations of the gateway.
     this.#serial = (incarnation % 2 ** 12) * 2 ** 40;
@@ -44,7 +47,7 @@ export class GatewayHolds {
   receive(owner: string, { bytes, start, end }: ByteRange): void {
     if (end - start < holdHeaderBytes) return;
     const revisions: number[] = [];
-    const last = Math.min(end, start + holdHeaderBytes + 8 * revisionsMax);
+    const last = Math.min(end, start + holdHeaderBytes + 8 * clientBounds.heldRevisionsMax);
     for (let at = start + holdHeaderBytes; at + 8 <= last; at += 8) {
       revisions.push(bytes.readDoubleLE(at));
     }
@@ -74,8 +77,8 @@ export class GatewayHolds {
       for (const revision of hold.revisions) if (revision >= 0) exact.add(revision);
     }
     const revisions = [...exact].sort((a, b) => a - b);
-    const keptFrom = Math.min(lowerBound, revisions[revisionsMax] ?? none);
-    const body = holdBody(keptFrom, revisions.slice(0, revisionsMax));
+    const keptFrom = Math.min(lowerBound, revisions[this.#revisionsMax] ?? none);
+    const body = holdBody(keptFrom, revisions.slice(0, this.#revisionsMax));
     if (body.equals(this.#body)) return;
     this.#body = body;
     this.#links.tellAll('hold', this.#frame());

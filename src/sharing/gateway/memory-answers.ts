@@ -11,19 +11,17 @@ import { partHeaderBytes, readHeaderBytes } from '../../protocol/frames.js';
 import { outcome } from '../../protocol/outcome.js';
 import { PieceBuffer } from '../../protocol/snapshot-format.js';
 import { isAbsent, type StoreReader } from '../../store/reader.js';
-
-/** After so many bytes of an answer, the client has to ask again for the other keys. */
-const answerBytesWanted = 2 ** 20;
-/** A longer list would keep other clients waiting. */
-const keysMax = 5_000;
+import type { GatewayBounds } from './bounds.js';
 
 export class MemoryAnswers {
   readonly #reader: StoreReader;
+  readonly #bounds: GatewayBounds;
   readonly #questions = new BatchReader();
   readonly #answer = new AnswerWriter();
   readonly #page = new PieceBuffer(2 ** 12);
 
-  constructor(reader: StoreReader) {
+  constructor(reader: StoreReader, bounds: GatewayBounds) {
+    this.#bounds = bounds;
     this.#reader = reader;
   }
 
@@ -40,7 +38,7 @@ export class MemoryAnswers {
     questions.reset(batch);
     questions.nextBatch();
     // An empty batch asks for the index of the log, which only a node knows.
-    if (questions.count === 0 || questions.count > keysMax) return undefined;
+    if (questions.count === 0 || questions.count > this.#bounds.memoryKeysMax) return undefined;
     if (!this.#readAll()) return undefined;
     const answer = this.#answer.finish(0, this.#reader.present);
     const at = answer.start - partHeaderBytes;
@@ -54,7 +52,7 @@ export class MemoryAnswers {
     const questions = this.#questions;
     let first: number | undefined;
     this.#answer.begin();
-    while (this.#answer.byteLength < answerBytesWanted && questions.nextCommand()) {
+    while (this.#answer.byteLength < this.#bounds.memoryBytesWanted && questions.nextCommand()) {
       const isPage = questions.op === op.page;
       if (isPage ? !this.#isOfOneKey() : questions.op !== op.get) return false;
       const past = questions.argument(isPage ? 1 : 0);

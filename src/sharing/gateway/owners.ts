@@ -16,10 +16,10 @@ export interface OwnersParts {
   readonly links: Pick<NodeLinks, 'tellAll'>;
   /** Called when an owner is found dead or lost. */
   readonly onEnd: (owner: string) => void;
+  /** See `GatewayBounds.ownerEndsMax`. */
+  readonly endsMax: number;
 }
 
-/** So many ends are remembered, for commands that reach the log after the end of their owner. */
-const endsMax = 4_096;
 /** After an error that proves nothing, such as too many open files, the sign is tried again. */
 const againMs = 100;
 
@@ -98,7 +98,7 @@ export class Owners {
   #end(owner: string, state: OwnerState): void {
     this.#probes.delete(owner);
     this.#ends.set(owner, state);
-    if (this.#ends.size > endsMax) {
+    if (this.#ends.size > this.#parts.endsMax) {
       const [oldest = ''] = this.#ends.keys();
       this.#ends.delete(oldest);
       this.#givenUp.delete(oldest);

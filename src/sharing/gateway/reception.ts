@@ -13,6 +13,7 @@ import {
   protocolFor,
 } from '../socket/notices.js';
 import { type ConnectedClient, mergeHosts, type ProcessRun, readRun } from '../socket/presence.js';
+import type { GatewayBounds } from './bounds.js';
 import type { ClientConnection } from './connection.js';
 import type { NodeMemories } from './node-memories.js';
 import { OperatorCalls } from './operator-calls.js';
@@ -21,8 +22,6 @@ import { RevisionFinder } from './revision-finder.js';
 
 /** Clients that are connected at once. */
 export const clientsMax = 1_024;
-/** Calls of one connection that have no result yet. Its further notices wait. */
-const callsMax = 256;
 
 export class GatewayReception {
   /** See `Presence.hosts`. */
@@ -31,9 +30,16 @@ export class GatewayReception {
   readonly #record: GatewayRecord;
   readonly #finder: RevisionFinder;
   readonly #operators: OperatorCalls;
+  readonly #callsMax: number;
   readonly #onResult: () => void;
 
-  constructor(context: ActorContext<GatewayRecord>, nodes: NodeMemories, clock: Clock) {
+  constructor(
+    context: ActorContext<GatewayRecord>,
+    nodes: NodeMemories,
+    clock: Clock,
+    bounds: GatewayBounds,
+  ) {
+    this.#callsMax = bounds.openCallsMax;
     this.#record = context.data;
     this.#finder = new RevisionFinder(nodes, clock, context.data.settings.tickMs);
     this.#operators = new OperatorCalls(context, nodes, () => ({
@@ -74,7 +80,7 @@ export class GatewayReception {
     { id, method, args }: ClientNotice & { kind: 'call' },
   ): boolean {
     const { calls } = connection;
-    if (calls.size >= callsMax) return false;
+    if (calls.size >= this.#callsMax) return false;
     if (!Array.isArray(args) || calls.has(id)) throw notUnderstood('a call that cannot be read');
     const ending = new AbortController();
     calls.set(id, ending);

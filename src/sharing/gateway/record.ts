@@ -4,6 +4,7 @@ import type { EndedRun } from '../../store/state.js';
 import type { Settings, Welcome } from '../socket/notices.js';
 import type { ProcessRun } from '../socket/presence.js';
 import type { SocketPlaces } from '../socket/socket-folder.js';
+import type { GatewayBounds } from './bounds.js';
 
 /**
  * Who may connect. Operators always may, and programs only if the store is `shared`. A `command`
@@ -26,6 +27,8 @@ export interface GatewayRecord {
   /** The memory of the `FailureBoard`. */
   readonly failures: SharedArrayBuffer;
   readonly nodes: GatewayNodes;
+  /** Default: `gatewayBounds`. */
+  readonly bounds?: GatewayBounds;
 }
 
 /** The gateway gets this again whenever a node is added or removed. */

@@ -20,6 +20,7 @@ import { setTopic, topicOf } from '../../protocol/ordered-channel.js';
 import type { Clock } from '../../time/clock.js';
 import type { FrameReader } from '../socket/frames.js';
 import { notUnderstood } from '../socket/notices.js';
+import type { GatewayBounds } from './bounds.js';
 import type { ClientConnection } from './connection.js';
 
 interface Pending {
@@ -30,10 +31,6 @@ interface Pending {
   sinceMs: number;
 }
 
-/** Reads of one connection at the nodes. Each may bring 2 MiB that its client is slow to take. */
-const readsMax = 32;
-/** Requests of all connections at the nodes. */
-const pendingMax = 2 ** 17;
 /** A client has repeated its request long before this. */
 const pendingMsMax = 5_000;
 /** After so long without room, requests are refused, so that those for other nodes get through. */
@@ -43,13 +40,15 @@ const requestIdMax = 0x7fffffff;
 export class Relay {
   readonly #context: Pick<ActorContext, 'link' | 'space'>;
   readonly #clock: Clock;
+  readonly #bounds: GatewayBounds;
   /** The oldest first. */
   readonly #pending = new Map<number, Pending>();
   /** The last `leader-hint` of each node. */
   readonly #hints = new Map<ActorId, { readonly incarnation: number; readonly body: Buffer }>();
   #lastId = 0;
 
-  constructor(context: Pick<ActorContext, 'link' | 'space'>, clock: Clock) {
+  constructor(context: Pick<ActorContext, 'link' | 'space'>, clock: Clock, bounds: GatewayBounds) {
+    this.#bounds = bounds;
     this.#context = context;
     this.#clock = clock;
   }
@@ -68,7 +67,9 @@ export class Relay {
     const topic = isRequest ? 0 : topicOf(frame);
     if (topic === undefined || topic >= topicsOfClient) throw notUnderstood('an unknown topic');
     const isRead = kind === clientFrame.read;
-    const isFull = this.#pending.size >= pendingMax || (isRead && connection.reads >= readsMax);
+    const { relayedMax, relayedReadsMax } = this.#bounds;
+    const isFull =
+      this.#pending.size >= relayedMax || (isRead && connection.reads >= relayedReadsMax);
     if (isRequest && isFull) return this.#block(connection, frame);
     const id = isRequest ? (this.#lastId % requestIdMax) + 1 : frame.correlationId;
     const body = bytesIn(frame);

@@ -18,8 +18,6 @@ import { hostName, type SocketFolder } from '../socket/socket-folder.js';
 
 /** The longest answer is a value of 8 MiB behind 1 MiB of others, or the result of a call. */
 const bodyBytesMax = 2 ** 25;
-/** While so many bytes wait for the gateway, no further frame is sent. */
-const unsentBytesMax = 2 ** 22;
 
 /** Each chunk is copied at once, so all connections of a thread can share this. */
 let chunk: Buffer | undefined;
@@ -57,8 +55,9 @@ export class HostConnection {
     return connection;
   }
 
-  get isFull(): boolean {
-    return this.#writer.unsentBytes >= unsentBytesMax;
+  /** What waits for the gateway. */
+  get unsentBytes(): number {
+    return this.#writer.unsentBytes;
   }
 
   /**

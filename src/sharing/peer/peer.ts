@@ -54,6 +54,7 @@ export interface PeerOptions<Store> extends Omit<SearchPlan, 'silenceMsMax'> {
   /** Its own limits. `codec` is the one by which it reads values. Default: that of the store. */
   readonly options: ClientOptions;
   readonly budget?: ClientSetup['budget'];
+  readonly bounds?: ClientSetup['bounds'];
   /** Adds the clocks, and makes the client. */
   readonly createStore: (setup: ClientSetup, peer: PeerView) => Store;
   readonly requestTimeoutMs: number;
@@ -126,7 +127,11 @@ export class Peer<Store extends EmbeddedClient> {
       settings: { ...plan.settings, nodes, codec },
     };
     this.codec = codec;
-    const actor = new RoamingActor(Number.parseInt(owner.slice(1, 5), 16), state.nodes);
+    const actor = new RoamingActor(
+      Number.parseInt(owner.slice(1, 5), 16),
+      state.nodes,
+      plan.bounds,
+    );
     actor.onNotice = (notice) => this.#hear(notice);
     this.#actor = actor;
     const { members } = actor;
@@ -140,7 +145,7 @@ export class Peer<Store extends EmbeddedClient> {
     const leave = (): Promise<void> => this.#leave();
     const setup = { actor, members, failures, options, machines, tickMs, peer, leave };
     this.store = plan.createStore(
-      { ...setup, budget: plan.budget, keepAlive: sign.keepAlive },
+      { ...setup, budget: plan.budget, bounds: plan.bounds, keepAlive: sign.keepAlive },
       this,
     );
     // The gateway, or the next one, ends its leases and removes the file.

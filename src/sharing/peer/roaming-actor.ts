@@ -11,6 +11,7 @@
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
+import { type ClientBounds, clientBounds } from '../../client/bounds.js';
 import type { ClientActor, ClientLink } from '../../client/client-actor.js';
 import {
   createMemberTable,
@@ -37,6 +38,7 @@ export class RoamingActor implements ClientActor {
   readonly members: MemberTable;
   /** Hears the notices that come while the mailbox is drained. */
   onNotice: (notice: GatewayNotice) => void = () => {};
+  readonly #unsentBytesMax: number;
   #connection: HostConnection | undefined;
   #local: ClientActor | undefined;
   /** The table of the cluster in this process, and the version that was copied. */
@@ -61,8 +63,9 @@ export class RoamingActor implements ClientActor {
   };
 
   /** `id` only makes its back-off differ from that of other clients. */
-  constructor(id: ActorId, nodes: readonly Member[]) {
+  constructor(id: ActorId, nodes: readonly Member[], bounds: ClientBounds = clientBounds) {
     this.id = id;
+    this.#unsentBytesMax = bounds.unsentBytesMax;
     this.members = createMemberTable(nodes, spareBytes);
   }
 
@@ -192,7 +195,8 @@ export class RoamingActor implements ClientActor {
         const incarnation = this.#incarnations[actor] ?? 0;
         link.destinationIncarnation = this.#epoch + incarnation;
         link.refusal = connection === undefined || incarnation === 0 ? 'dead' : 'full';
-        if (connection === undefined || incarnation === 0 || connection.isFull) return false;
+        if (connection === undefined || incarnation === 0) return false;
+        if (connection.unsentBytes >= this.#unsentBytesMax) return false;
         connection.send({ kind, actor, correlationId, incarnation }, body);
         return true;
       },

@@ -6,10 +6,6 @@
 import type { Address, MemoryView } from '../memory/memory.js';
 import { KeyBlock, type Ordering } from './key-block.js';
 
-const blockMax = 256;
-/** Neighbours with fewer keys together become one. */
-const blockMin = blockMax / 2;
-
 /** A position between two keys. It is good until a key is added or removed. */
 export interface KeyPosition {
   block: number;
@@ -18,6 +14,7 @@ export interface KeyPosition {
 
 export class KeyOrder {
   readonly #ordering: Ordering;
+  readonly #blockMax: number;
   /** None is empty. */
   readonly #blocks: KeyBlock[] = [];
   /** The first key of each block. */
@@ -25,7 +22,9 @@ export class KeyOrder {
   /** Whether a block was ever marked as deleted. */
   #hasMarks = false;
 
-  constructor(ordering: Ordering) {
+  /** A block has at most `blockMax` keys. Neighbours with fewer than half of that become one. */
+  constructor(ordering: Ordering, blockMax: number) {
+    this.#blockMax = blockMax;
     this.#ordering = ordering;
     this.#firsts = new KeyBlock(ordering, 8);
   }
@@ -117,11 +116,11 @@ export class KeyOrder {
     const blocks = this.#blocks;
     const last = blocks.length === 0 ? undefined : blocks[blocks.length - 1];
     if (last && this.#ordering.compare(last.keyAt(last.count - 1), key) >= 0) return false;
-    if (last && last.count < blockMax) {
+    if (last && last.count < this.#blockMax) {
       last.push(key);
       return true;
     }
-    const block = new KeyBlock(this.#ordering, blockMax);
+    const block = new KeyBlock(this.#ordering, this.#blockMax);
     block.push(key);
     this.#addBlock(blocks.length, block);
     return true;
@@ -134,7 +133,7 @@ export class KeyOrder {
     let block = this.#blocks[index] as KeyBlock;
     let at = block.rankOf(key);
     if (at === 0) this.#firsts.replace(index, key);
-    if (block.count === blockMax) {
+    if (block.count === this.#blockMax) {
       const upper = block.split();
       this.#addBlock(index + 1, upper);
       if (at > block.count) {
@@ -172,7 +171,7 @@ export class KeyOrder {
     const block = index < 0 ? undefined : this.#blocks[index];
     const next = this.#blocks[index + 1];
     if (block === undefined || next === undefined) return false;
-    if (block.count + next.count >= blockMin) return false;
+    if (block.count + next.count >= this.#blockMax >> 1) return false;
     for (let at = 0; at < next.count; at += 1) block.push(next.keyAt(at));
     this.#removeBlock(index + 1);
     return true;

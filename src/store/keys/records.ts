@@ -45,14 +45,14 @@ import {
 
 /** The revision of an empty store. The first write makes the next one. */
 export const firstRevision = 1;
-/** Keys that are looked for ahead. So many fit into a second-level cache, with their log entry. */
-const prefetchedMax = 2048;
 
 /** The keys between two positions. It gets shorter as they are taken. */
 export interface KeyCursor {
   readonly start: KeyPosition;
   readonly end: KeyPosition;
 }
+
+export type KeyBounds = { readonly blockKeysMax: number; readonly prefetchedMax: number };
 
 export class Records extends KeyView<Pages> {
   readonly history: History;
@@ -68,7 +68,7 @@ export class Records extends KeyView<Pages> {
   byteLength = 0;
   readonly once: OnceUsage = new OnceUsage();
   /** The keys of the entry that is applied, probably; none once a key was removed. */
-  readonly #prefetched = new Int32Array(prefetchedMax);
+  readonly #prefetched: Int32Array;
   #prefetchedCount = 0;
   /** The first change that readers do not see yet. */
   #published: ChangeNumber = 0;
@@ -78,13 +78,14 @@ export class Records extends KeyView<Pages> {
   /** Hears of each lease that a key has left. */
   readonly #onLeft: (leaseId: number) => void;
 
-  constructor(memory: Pages, onLeft: (leaseId: number) => void) {
+  constructor(memory: Pages, bounds: KeyBounds, onLeft: (leaseId: number) => void) {
     super(memory);
+    this.#prefetched = new Int32Array(bounds.prefetchedMax);
     this.history = new History(firstRevision);
     this.#slab = new Slab(memory);
     this.#table = new KeyTable(memory, this.#slab);
-    this.#order = new KeyOrder(new ByteOrdering(memory));
-    this.leased = new LeasedKeys(memory);
+    this.#order = new KeyOrder(new ByteOrdering(memory), bounds.blockKeysMax);
+    this.leased = new LeasedKeys(memory, bounds.blockKeysMax);
     this.defragmenter = new Defragmenter(this, this.#slab);
     this.#onLeft = onLeft;
   }
@@ -232,7 +233,7 @@ export class Records extends KeyView<Pages> {
     let count = 0;
     while (entry.nextBatch()) {
       while (entry.nextCommand()) {
-        if (count === prefetchedMax) continue;
+        if (count === keys.length) continue;
         keys[count] = hashOf(entry, entry.keyStart, entry.keyEnd);
         count += 1;
       }

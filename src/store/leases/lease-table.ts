@@ -15,8 +15,6 @@ import { isTicket, type LeaseRow, type TicketRow } from './lease-row.js';
 import { LockTable } from './lock-table.js';
 
 const leaseIdMax = firstDeadlineId - 1;
-/** Ends that may be out of date, besides two for each lease. */
-const staleMax = 1_000;
 
 type Opening<Row> = Omit<Row, 'leaseId' | 'endsAtMs'>;
 
@@ -43,6 +41,12 @@ export class LeaseTable {
   readonly #owners = new Map<string, Holdings>();
   /** The ends of leases, each with the id as its `sequence`. Some are out of date. */
   #ends = new DueHeap<Due>();
+  readonly #staleMax: number;
+
+  /** So many ends may be out of date, besides two for each lease. */
+  constructor(staleMax: number) {
+    this.#staleMax = staleMax;
+  }
 
   get size(): number {
     return this.#leases.size;
@@ -170,7 +174,7 @@ export class LeaseTable {
 
   #addEnd({ leaseId, endsAtMs }: LeaseRow): void {
     if (endsAtMs === Number.POSITIVE_INFINITY) return;
-    if (this.#ends.size > 2 * this.size + staleMax) this.#ends.split(this.#isTrue);
+    if (this.#ends.size > 2 * this.size + this.#staleMax) this.#ends.split(this.#isTrue);
     this.#ends.push({ dueMs: endsAtMs, sequence: leaseId });
   }
 

@@ -5,6 +5,7 @@
  * are due come first among those with a deadline. A key takes 8 to 32 bytes here.
  */
 import { deadlineOf, firstDeadlineId, isDueLease } from '../../protocol/entry.js';
+import type { Ordering } from '../keys/key-block.js';
 import { compareKeys, KeyOrder } from '../keys/key-order.js';
 import { leaseOf } from '../keys/version.js';
 import type { Address, MemoryView } from '../memory/memory.js';
@@ -16,14 +17,15 @@ export class LeasedKeys {
   /** `undefined` if it has to be looked up. */
   #nextDeadlineMs: number | undefined = Number.POSITIVE_INFINITY;
 
-  constructor(memory: MemoryView) {
+  constructor(memory: MemoryView, blockKeysMax: number) {
     this.#memory = memory;
-    this.#order = new KeyOrder({
+    const ordering: Ordering = {
       compare: (a, b) => this.#leaseOf(a) - this.#leaseOf(b) || compareKeys(memory.words, a, b),
       // The bytes of a key say nothing of its place here.
       sharedBytes: () => 0,
       headOf: () => 0,
-    });
+    };
+    this.#order = new KeyOrder(ordering, blockKeysMax);
   }
 
   /** When the next key is due; Infinity if none has a deadline. */

@@ -7,12 +7,9 @@ import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { isDueLease } from '../../protocol/entry.js';
 import { isOnceKey, onceStart } from '../../protocol/once-keys.js';
 import { isOfOneKey } from '../commands/key-commands.js';
-import type { Contents } from '../contents.js';
 import type { Records } from '../keys/records.js';
 import type { Address } from '../memory/memory.js';
-
-/** If more keys are due at once, a range waits without looking at the others. */
-const dueKeysMax = 1_024;
+import type { State } from '../state.js';
 
 /**
  * The time of the store at which a read began, if it must show no key that was due by then.
@@ -25,7 +22,11 @@ export function beginOf(question: BatchReader, askedMs: number): number {
 }
 
 /** Whether the key or the span of a read has a key that was due when the read began. */
-export function touchesDueKey(contents: Contents, question: BatchReader, askedMs: number): boolean {
+export function touchesDueKey(
+  { contents, bounds }: State,
+  question: BatchReader,
+  askedMs: number,
+): boolean {
   const { records } = contents;
   const beganMs = beginOf(question, askedMs);
   if (records.leased.nextDeadlineMs > beganMs) return false;
@@ -37,7 +38,7 @@ export function touchesDueKey(contents: Contents, question: BatchReader, askedMs
   let looks = 0;
   for (const key of records.leased.dueAt(beganMs)) {
     looks += 1;
-    if (looks > dueKeysMax || isInSpan(records, key, question)) return true;
+    if (looks > bounds.dueKeysMax || isInSpan(records, key, question)) return true;
   }
   return false;
 }

@@ -9,14 +9,12 @@ import { isTicket } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import type { StoreTime } from '../store-time.js';
 
-/** Locks in one page of their list, and leases in one piece of theirs. */
-const rowsWanted = 2_000;
-
 /** Answers `op.locks` with a `LockPage` as JSON. */
 export function readLocks(
   { locks }: LeaseTable,
   question: BatchReader,
   answer: AnswerWriter,
+  rowsWanted: number,
 ): void {
   answer.push(
     outcome.ok,
@@ -61,6 +59,7 @@ export function readTimeLeft(
 export function* timesLeft(
   { leases, records }: Contents,
   time: StoreTime,
+  rowsWanted: number,
 ): Generator<Float64Array> {
   const piece: number[] = [];
   const isFull = (id: number, leftMs: number): boolean => piece.push(id, leftMs) >= 2 * rowsWanted;

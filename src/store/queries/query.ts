@@ -46,7 +46,7 @@ export class Queries {
     const reader = this.#questions;
     reader.reset(request);
     reader.nextBatch();
-    while (reader.nextCommand()) if (touchesDueKey(contents, reader, askedMs)) return true;
+    while (reader.nextCommand()) if (touchesDueKey(this.#state, reader, askedMs)) return true;
     return false;
   }
 
@@ -72,11 +72,12 @@ export class Queries {
 }
 
 function read(
-  { contents, machines, time }: State,
+  state: State,
   question: BatchReader,
   answer: AnswerWriter,
   clock: ReadTime | undefined,
 ): void {
+  const { contents, machines, time, bounds } = state;
   const { leases } = contents;
   if (question.op === op.query) {
     const machine = machines.get(question.key());
@@ -89,27 +90,27 @@ function read(
     return;
   }
   if (question.op === op.locks || question.op === op.tickets) {
-    if (question.op === op.locks) readLocks(leases, question, answer);
+    if (question.op === op.locks) readLocks(leases, question, answer, bounds.leaseRowsWanted);
     else readTickets(leases, question, answer);
     return;
   }
   const problem = problemWithRevision(contents, question);
   const askedMs = (clock?.askedMs ?? -Infinity) + time.shiftMs;
   if (problem !== undefined) explain(contents, problem, question, answer);
-  else if (question.op === op.page) page(contents, question, answer, askedMs);
+  else if (question.op === op.page) page(state, question, answer, askedMs);
   else if (question.op === op.get) get(contents, question, answer);
   else answer.push(outcome.refused);
 }
 
 /** The revision of a transaction is of no use if it has a key that was due when that began. */
 function page(
-  contents: Contents,
+  { contents, bounds }: State,
   question: BatchReader,
   answer: AnswerWriter,
   askedMs: number,
 ): void {
   const beganMs = question.argument(1) === 0 ? -Infinity : beginOf(question, askedMs);
-  if (readPage(question, contents.records, answer, beganMs)) return;
+  if (readPage(question, contents.records, answer, beganMs, bounds)) return;
   explain(contents, outcome.compacted, question, answer);
 }
 

@@ -7,6 +7,7 @@ import { type BatchReader, commandFlag } from '../../protocol/command.js';
 import { entryBytes, isDueLease, isLeftOut, wasDeleted, writeEntry } from '../../protocol/entry.js';
 import { outcome } from '../../protocol/outcome.js';
 import { PieceBuffer, pieceBytes } from '../../protocol/snapshot-format.js';
+import type { StoreBounds } from '../bounds.js';
 import { copyEntry } from '../keys/entry-copy.js';
 import type { KeyView } from '../keys/key-view.js';
 import type { KeyCursor, Records } from '../keys/records.js';
@@ -19,11 +20,6 @@ import {
   versionOf,
 } from '../keys/version.js';
 import type { Address } from '../memory/memory.js';
-
-/** Keys that one batch of reads looks at. Its pages share them. */
-export const looksMax = 20_000;
-/** Bytes of entries in all pages of one batch, and a value more for each page. */
-const batchBytesMax = 4 * pieceBytes;
 
 let looksSoFar = 0;
 
@@ -79,6 +75,7 @@ export function readPage(
   records: Records,
   answer: AnswerWriter,
   beganMs: number,
+  { pageLooksMax, pageBytesMax }: StoreBounds,
 ): boolean {
   const limit = question.argument(0);
   const revision = question.argument(1) || records.revision;
@@ -91,8 +88,8 @@ export function readPage(
   const page = emptyPiece();
   let found = 0;
   let last = 0;
-  const lastLook = looksSoFar + looksMax / question.count;
-  const bytesMax = Math.min(pieceBytes, batchBytesMax / question.count);
+  const lastLook = looksSoFar + pageLooksMax / question.count;
+  const bytesMax = Math.min(pageBytesMax, (4 * pageBytesMax) / question.count);
   for (; looksSoFar < lastLook && found < limit && page.at < bytesMax; looksSoFar += 1) {
     let key = isReverse ? records.previous(range) : records.next(range);
     if (key === 0 && rest) key = isReverse ? records.previous(rest) : records.next(rest);

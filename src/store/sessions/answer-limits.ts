@@ -18,48 +18,71 @@ import type { Session } from './session.js';
 /** The first rules that defer batches. */
 export const deferringRules = 6;
 
-export const answerLimits = {
+export interface AnswerLimits {
   /** Of one session. The batch that passes it is still applied. */
-  sessionBytes: (4 << 20) as number,
+  readonly sessionBytes: number;
   /** Of all sessions with a name, and of all without one. Above it, they are _crowded_. */
-  allBytes: (64 << 20) as number,
+  readonly allBytes: number;
   /** Of those that may lose answers, while all are crowded. The others free theirs by themselves. */
-  keptBytes: (48 << 20) as number,
+  readonly keptBytes: number;
   /** Up to this, crowded sessions may fill their `sessionBytes`. So a few dead ones stop nobody. */
-  reserveEndBytes: (128 << 20) as number,
+  readonly reserveEndBytes: number;
   /** Of one session above that, with what its next answer may take. One move fits. */
-  leastBytes: (2 * moveBytesMax) as number,
+  readonly leastBytes: number;
   /** A session with no more than this never loses an answer. `sessionsMax` bounds all of those. */
-  uncountedBytes: 1_024,
+  readonly uncountedBytes: number;
   /** A client that has been silent for longer is probably gone. */
+  readonly silenceMs: number;
+}
+
+export const answerLimits: AnswerLimits = {
+  sessionBytes: 4 << 20,
+  allBytes: 64 << 20,
+  keptBytes: 48 << 20,
+  reserveEndBytes: 128 << 20,
+  leastBytes: 2 * moveBytesMax,
+  uncountedBytes: 1_024,
   silenceMs: 60_000,
-} as const;
+};
+
+/** Only a client of an earlier release, which cannot be deferred, can have more. */
+const deferredBytesMax = 64 << 20;
 
 /** What a session adds to the bytes of all. */
-export function countedBytesOf({ byteLength }: Session): number {
-  return byteLength > answerLimits.uncountedBytes ? byteLength : 0;
+export function countedBytesOf({ byteLength }: Session, limits: AnswerLimits): number {
+  return byteLength > limits.uncountedBytes ? byteLength : 0;
 }
 
 /**
  * While the sessions are crowded. A session with a name confirms no answer, and a client of an
  * earlier release cannot be deferred. Only these can grow without a bound.
  */
-export function mayLoseAnswers({ name, byteLength }: Session, silentMs: number): boolean {
-  return name !== '' || byteLength > answerLimits.allBytes || silentMs > answerLimits.silenceMs;
+export function mayLoseAnswers(
+  { name, byteLength }: Session,
+  silentMs: number,
+  limits: AnswerLimits,
+): boolean {
+  return name !== '' || byteLength > deferredBytesMax || silentMs > limits.silenceMs;
+}
+
+interface DeferringState {
+  readonly contents: Contents;
+  readonly sessions: { readonly allBytes: number };
+  readonly bounds: AnswerLimits;
 }
 
 /** Whether a new batch has to wait. The reader stands before its first command, and stays there. */
 export function mustDefer(
   session: Session,
   batch: BatchReader,
-  { contents, sessions }: { readonly contents: Contents; readonly sessions: { allBytes: number } },
+  { contents, sessions, bounds }: DeferringState,
 ): boolean {
-  const isOver = session.isDeferred || session.byteLength > answerLimits.sessionBytes;
-  if (!isOver && sessions.allBytes <= answerLimits.allBytes) return false;
+  const isOver = session.isDeferred || session.byteLength > bounds.sessionBytes;
+  if (!isOver && sessions.allBytes <= bounds.allBytes) return false;
   const mayDefer = batch.nextCommand() && batch.has(commandFlag.mayDefer);
   batch.rewind();
   if (!mayDefer) return false;
-  const { sessionBytes, reserveEndBytes, leastBytes } = answerLimits;
+  const { sessionBytes, reserveEndBytes, leastBytes } = bounds;
   const bytesMax = sessions.allBytes > reserveEndBytes ? leastBytes : sessionBytes;
   return isOver || session.byteLength + valueBytesFor(batch, contents) > bytesMax;
 }

@@ -11,16 +11,13 @@
  * number behind until its time is over (`evicted-names.ts`). So its repeats are refused, and not
  * done again. `answer-limits.ts` bounds the bytes of the answers.
  */
+
+import { type StoreBounds, storeBounds } from '../bounds.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from '../settings.js';
 import type { Budget, Work } from '../work.js';
-import { answerLimits, countedBytesOf, deferringRules, mayLoseAnswers } from './answer-limits.js';
+import { countedBytesOf, deferringRules, mayLoseAnswers } from './answer-limits.js';
 import { EvictedNames } from './evicted-names.js';
 import { type BatchSerials, Session, type SessionCopy, type SessionRow } from './session.js';
-
-/** Answers in one row of a snapshot. */
-const rowAnswersMax = 512;
-/** Sessions that a lower limit evicts between two looks at the budget. */
-const evictedAtOnce = 1_024;
 
 /** The sessions of one moment. Their rows are made while they are read. */
 export interface SessionsSnapshot extends Iterable<SessionRow> {
@@ -40,10 +37,12 @@ class Group {
   /** No session was last used before. */
   #oldestMs = 0;
   #newest: Session | undefined;
+  readonly #bounds: StoreBounds;
   readonly #onEvicted: ((session: Session) => void) | undefined;
 
   /** `onEvicted` hears of each session that is forgotten before its time is over. */
-  constructor(onEvicted?: (session: Session) => void) {
+  constructor(bounds: StoreBounds, onEvicted?: (session: Session) => void) {
+    this.#bounds = bounds;
     this.#onEvicted = onEvicted;
   }
 
@@ -89,10 +88,11 @@ class Group {
 
   /** Drops the oldest answers of the sessions that may lose some, until these have `keptBytes`. */
   dropAnswers(mayLose: (session: Session) => boolean): void {
-    const losers = [...this.sessions.values()].filter((one) => countedBytesOf(one) && mayLose(one));
-    const bytesOf = (): number => losers.reduce((sum, one) => sum + countedBytesOf(one), 0);
+    const counted = (one: Session): number => countedBytesOf(one, this.#bounds);
+    const losers = [...this.sessions.values()].filter((one) => counted(one) && mayLose(one));
+    const bytesOf = (): number => losers.reduce((sum, one) => sum + counted(one), 0);
     // The steps grow, so that few of them reach any index.
-    for (let step = 0; bytesOf() > answerLimits.keptBytes; step = 2 * step + 1) {
+    for (let step = 0; bytesOf() > this.#bounds.keptBytes; step = 2 * step + 1) {
       const oldest = losers.reduce((min, { oldestIndex }) => Math.min(min, oldestIndex), Infinity);
       if (oldest === Infinity) return;
       for (const session of losers) {
@@ -105,7 +105,7 @@ class Group {
 
   #count(session: Session, sign: 1 | -1): void {
     this.#byteLength += sign * session.byteLength;
-    this.#countedBytes += sign * countedBytesOf(session);
+    this.#countedBytes += sign * countedBytesOf(session, this.#bounds);
   }
 
   /**
@@ -138,13 +138,17 @@ export class SessionTable {
   readonly evicted: EvictedNames = new EvictedNames();
   /** Ids are given in order, from 1, and never twice. */
   lastClientId = 0;
-  readonly #unnamed = new Group();
+  readonly #bounds: StoreBounds;
+  readonly #unnamed: Group;
   /** A program relies on a name for days. So clients without one never push it out. */
-  readonly #named = new Group(({ name, lastSerial: serial, usedAtMs }) => {
-    if (serial > 0) this.evicted.add(name, { serial, usedAtMs });
-  });
+  readonly #named: Group;
 
-  constructor(settings?: Partial<StoreSettings>) {
+  constructor(settings?: Partial<StoreSettings>, bounds: StoreBounds = storeBounds) {
+    this.#bounds = bounds;
+    this.#unnamed = new Group(bounds);
+    this.#named = new Group(bounds, ({ name, lastSerial: serial, usedAtMs }) => {
+      if (serial > 0) this.evicted.add(name, { serial, usedAtMs });
+    });
     this.#limits = storeLimitsOf(settings);
     this.#follow(settings?.rules);
   }
@@ -152,7 +156,7 @@ export class SessionTable {
   #follow(rules = 0): void {
     this.#defers = rules >= deferringRules;
     for (const group of [this.#unnamed, this.#named]) {
-      group.bytesMax = this.#defers ? Infinity : answerLimits.allBytes;
+      group.bytesMax = this.#defers ? Infinity : this.#bounds.allBytes;
     }
   }
 
@@ -170,6 +174,7 @@ export class SessionTable {
   *limitTo(limits: StoreSettings, nowMs: number, budget: Budget): Work {
     this.#limits = limits;
     this.#follow(limits.rules);
+    const { evictedAtOnce } = this.#bounds;
     const sinceMs = nowMs - limits.sessionTtlMs;
     for (const group of [this.#unnamed, this.#named]) {
       while (!group.forget(sinceMs, limits.sessionsMax, evictedAtOnce)) {
@@ -228,8 +233,9 @@ export class SessionTable {
       const session = group.sessions.get(clientId);
       if (session === undefined) continue;
       group.open(session, batch, this.#limits.serialWindowMax);
-      if (this.#defers && group.countedBytes > answerLimits.allBytes) {
-        group.dropAnswers((one) => mayLoseAnswers(one, one === session ? 0 : nowMs - one.usedAtMs));
+      if (this.#defers && group.countedBytes > this.#bounds.allBytes) {
+        const silentMs = (one: Session): number => (one === session ? 0 : nowMs - one.usedAtMs);
+        group.dropAnswers((one) => mayLoseAnswers(one, silentMs(one), this.#bounds));
       }
       return group.use(session, nowMs);
     }
@@ -245,10 +251,11 @@ export class SessionTable {
   get snapshot(): SessionsSnapshot {
     const all = [...this.#unnamed.sessions.values(), ...this.#named.sessions.values()];
     const copies = all.map(({ copy }) => copy);
+    const { rowAnswersMax } = this.#bounds;
     return {
-      rowCount: copies.reduce((sum, copy) => sum + rowCountOf(copy), 0),
+      rowCount: copies.reduce((sum, copy) => sum + rowCountOf(copy, rowAnswersMax), 0),
       *[Symbol.iterator]() {
-        for (const copy of copies) yield* rowsOf(copy);
+        for (const copy of copies) yield* rowsOf(copy, rowAnswersMax);
       },
     };
   }
@@ -268,13 +275,13 @@ export class SessionTable {
   }
 }
 
-function rowCountOf({ answers }: SessionCopy): number {
+function rowCountOf({ answers }: SessionCopy, rowAnswersMax: number): number {
   return Math.max(1, Math.ceil(answers.length / rowAnswersMax));
 }
 
-function* rowsOf(copy: SessionCopy): Generator<SessionRow> {
+function* rowsOf(copy: SessionCopy, rowAnswersMax: number): Generator<SessionRow> {
   const { serials, answers, ...head } = copy;
-  for (let row = 0; row < rowCountOf(copy); row += 1) {
+  for (let row = 0; row < rowCountOf(copy, rowAnswersMax); row += 1) {
     const from = row * rowAnswersMax;
     const part = answers.slice(from, from + rowAnswersMax);
     yield { ...head, answers: part.map((answer, at) => [serials[from + at] ?? 0, answer]) };

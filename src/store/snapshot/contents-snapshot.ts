@@ -36,19 +36,24 @@ const changesBytesMin = 2 ** 20;
 /** The part of the room that changes may fill. Else a small state with a history may not fit. */
 const changesShare = 1 / 4;
 
-/** Keys that one piece looks at. Many of them may have been deleted. */
-const looksMax = 4_096;
+/** When a piece of the entries ends. */
+export interface PieceBounds {
+  readonly pieceBytes: number;
+  /** Keys that one piece looks at. Many of them may have been deleted. */
+  readonly pieceLooksMax: number;
+}
+
+export const pieceBounds: PieceBounds = { pieceBytes, pieceLooksMax: 4_096 };
+
 /** Keys that are fetched from memory together. */
 const takenKeys = 64;
 
 /** How far a snapshot has come with the keys. */
-interface KeyWalk {
+interface KeyWalk extends PieceBounds {
   readonly keys: Uint32Array;
   /** The least key that was not looked at. */
   next: Buffer;
   entries: number;
-  /** A piece ends when it has so many bytes. */
-  readonly bytesMax: number;
 }
 
 /** The first value of the contents. */
@@ -82,8 +87,8 @@ export type EntriesWriter = (
 ) => Generator<Uint8Array, undefined>;
 
 /** Writes the same bytes as usual, in pieces of another length. */
-export function entriesInPiecesOf(byteLength: number): EntriesWriter {
-  return (records, from, to) => entriesOf(records, from, to, byteLength);
+export function entriesInPiecesOf(bounds: PieceBounds): EntriesWriter {
+  return (records, from, to) => entriesOf(records, from, to, bounds);
 }
 
 export function contentsSnapshotOf(
@@ -142,7 +147,7 @@ function* entriesOf(
   records: Records,
   from: number,
   to: number,
-  bytesMax: number = pieceBytes,
+  { pieceBytes: bytesMax, pieceLooksMax }: PieceBounds = pieceBounds,
 ): Generator<Uint8Array, undefined> {
   // A piece ends with the entry that fills it, so it is a little longer.
   const piece = new PieceBuffer(2 ** 12 + Math.min(bytesMax, 2 * records.byteLength));
@@ -151,7 +156,8 @@ function* entriesOf(
     keys: new Uint32Array(takenKeys),
     next: Buffer.alloc(0),
     entries: 0,
-    bytesMax,
+    pieceBytes: bytesMax,
+    pieceLooksMax,
   };
   while (addKeys(piece, records, from, walk)) yield piece.take();
   let count = walk.entries;
@@ -181,7 +187,7 @@ function addKeys(piece: PieceBuffer, records: Records, revision: number, walk: K
         walk.entries += 1;
       }
       looks += 1;
-      if (piece.at < walk.bytesMax && looks < looksMax) continue;
+      if (piece.at < walk.pieceBytes && looks < walk.pieceLooksMax) continue;
       walk.next = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
       return true;
     }

@@ -65,8 +65,8 @@ export function snapshotOf(state: State, bytesMax: number, entries?: EntriesWrit
  * count only if the snapshot has none.
  */
 export function snapshotReaderOf(
-  empty: Pick<State, 'settings' | 'contents' | 'machines'>,
-  done: (restored: Omit<State, 'machines' | 'budget'>) => void,
+  empty: Pick<State, 'settings' | 'contents' | 'machines' | 'bounds'>,
+  done: (restored: Omit<State, 'machines' | 'budget' | 'bounds'>) => void,
 ): SnapshotReader {
   let { settings } = empty;
   let sessions: SessionTable;
@@ -81,7 +81,7 @@ export function snapshotReaderOf(
       if (header === undefined) return;
       settings = header.settings ?? settings;
       empty.contents.keysMax = settings.keysMax;
-      sessions = new SessionTable(settings);
+      sessions = new SessionTable(settings, empty.bounds);
       sessions.lastClientId = header.lastClientId;
       sessionsLeft = header.sessions;
       shardsLeft = header.shards ?? 0;

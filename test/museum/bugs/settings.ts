@@ -28,7 +28,7 @@ export const settings: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/snapshot/state-snapshot.js',
-        find: 'new SessionTable(settings)',
+        find: 'new SessionTable(settings, empty.bounds)',
         replace: 'new SessionTable()',
       },
     ],

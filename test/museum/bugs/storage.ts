@@ -51,7 +51,7 @@ export const storage: readonly Exhibit[] = [
     edits: [
       {
         file: 'replica/boot.js',
-        find: 'if (storage.log.snapshotIndex > 0)\n        restoreSnapshot(storage, machine);',
+        find: 'if (storage.log.snapshotIndex > 0)\n        restoreSnapshot(storage, machine, bounds.restoreBytes);',
         replace: '',
       },
     ],

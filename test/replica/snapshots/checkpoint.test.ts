@@ -1,6 +1,7 @@
 /** Saving the state piece by piece, when something else comes in between. */
 import test from 'ava';
 import type { Raft } from '../../../src/raft/index.js';
+import { nodeBounds } from '../../../src/replica/bounds.js';
 import type { ReplicaLimits, ReplicaParts } from '../../../src/replica/parts.js';
 import { Checkpoint } from '../../../src/replica/snapshots/checkpoint.js';
 import { type ExportPart, ExportStream } from '../../../src/replica/snapshots/export-stream.js';
@@ -32,7 +33,7 @@ const limits: ReplicaLimits = {
 };
 
 function checkpointOf(parts: ReplicaParts, pace = new Pace(10)): Checkpoint {
-  return new Checkpoint({ ...parts, space: new LogSpace(parts), pace });
+  return new Checkpoint({ ...parts, bounds: nodeBounds, space: new LogSpace(parts), pace });
 }
 
 /** An export that is fetched in one part. */

@@ -129,7 +129,7 @@ soak('a key that is set for a day, again and again, needs the memory of one leas
     gc();
     return process.memoryUsage().heapUsed;
   };
-  const leases = new LeaseTable();
+  const leases = new LeaseTable(1_000);
   const before = used();
 
   for (let timeMs = 1; timeMs <= 200_000; timeMs += 1) {

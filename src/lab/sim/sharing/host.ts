@@ -19,6 +19,7 @@ import { hostName, type SocketFolder } from '../../../sharing/socket/socket-fold
 import { type ClusterEvent, eventKinds } from '../../../status/event.js';
 import { slotsMax } from '../../../store/memory/published.js';
 import { sleep, type Timer } from '../../../time/clock.js';
+import { boundsOf } from '../bounds.js';
 import { Inbox } from '../inbox.js';
 import type { SimNode } from '../node.js';
 import type { SimulatedKernel } from '../system/kernel.js';
@@ -71,6 +72,7 @@ export class SimulatedHost implements Hosted {
     this.#record = {
       ...{ places: folder.places, access, clusterId, settings, pid: process.pid },
       ...{ machineVersions: undefined, members: world.members.memory, failures, nodes },
+      bounds: boundsOf(world.setup.options),
     };
     const timelines = all.map(({ timeline }) => new RevisionTimeline(timeline));
     world.host.begin();

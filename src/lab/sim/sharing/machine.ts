@@ -10,6 +10,7 @@ import {
 } from '../../../sharing/socket/socket-folder.js';
 import { lockDirectory, whyLocked } from '../../../storage/owner/lock.js';
 import { sleep } from '../../../time/clock.js';
+import { boundsOf } from '../bounds.js';
 import { SimulatedKernel } from '../system/kernel.js';
 import type { SimulatedProcess } from '../system/process.js';
 import type { World } from '../world.js';
@@ -94,6 +95,7 @@ export class SharingMachine {
     const { process, role } = member;
     const { world } = this;
     const { requestTimeoutMs } = world.setup.options;
+    const bounds = boundsOf(world.setup.options);
     this.#processes.add(process);
     const folder = new SocketFolder(this.places, process);
     const isOperator = role === 'command' || role === 'reader';
@@ -107,7 +109,8 @@ export class SharingMachine {
       host: role === 'reader' ? undefined : () => this.#host(member, folder),
       isOperator,
       settings: isOperator ? {} : this.#settingsOf(role),
-      options: { requestTimeoutMs, seed: process.pid },
+      options: { requestTimeoutMs, seed: process.pid, batchMax: bounds.batchMax },
+      bounds,
       createStore: (setup) =>
         new EmbeddedClient({
           ...setup,
