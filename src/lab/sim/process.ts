@@ -66,6 +66,7 @@ export class HistoryWriter {
     if (event.type !== 'invoke') this.ended[event.type] += 1;
     world.note(JSON.stringify(event));
     const { error = precondition } = event;
+    if (error === 'RAFT_SESSION_EXPIRED') world.reach('client forgotten');
     if (error === expectedError) return;
     if (ownErrors.includes(error) || /^RAFT_(?!BROKEN|INVALID)/.test(error)) return;
     world.report('client and nodes understand each other', error);

@@ -22,6 +22,7 @@ import { keysEnd } from '../faults/workload.js';
 import { faultEvent } from '../recording/events.js';
 import { disagreement } from './checks/agreement.js';
 import { leftovers } from './checks/leftovers.js';
+import { lostCalls } from './checks/lost-calls.js';
 import { KeyObserver } from './checks/observer.js';
 import type { OpenCall } from './checks/unsettled-calls.js';
 import { type HistoryVerdict, verdictOf } from './checks/verdict.js';
@@ -375,6 +376,9 @@ class Simulation {
     const { verdict, text = '' } = verdictOf(this.#writer.history);
     this.#verdict = verdict;
     if (verdict === 'illegal') this.#world.report('linearizability', text);
+    const forgotten = this.#world.reached.get('client forgotten') ?? 0;
+    const lost = lostCalls(this.#scenario, { unknown: this.#writer.ended.info, forgotten });
+    if (lost) this.#world.report(...lost);
   }
 
   #createProcesses(operations: readonly PlannedOperation[]): Process[] {

@@ -98,6 +98,7 @@ export class Program {
     } catch (error) {
       if (!isRaftError(error) || /^RAFT_(?:BROKEN|INVALID)/.test(error.code)) throw error;
       ended[isRejected(error) ? 'fail' : 'info'] += 1;
+      if (error.code === 'RAFT_SESSION_EXPIRED') this.world.reach('client forgotten');
       this.world.note(`${this.plan.kind}: ${what}: ${error.code}`);
       return error;
     }

@@ -12,6 +12,7 @@ import { verdictOf } from '../checks/verdict.js';
 import { HistoryWriter } from '../process.js';
 import type { ScenarioOptions } from '../scenario.js';
 import type { SeedReport, SeedsTask, TraceOptions } from '../simulation.js';
+import { drawBounds } from '../swarm/bound-swarm.js';
 import { drawOptions } from '../swarm/plain-swarm.js';
 import { World } from '../world.js';
 import { Application, counterKey, registerKey } from './application.js';
@@ -22,6 +23,9 @@ import { type Role, SharingMachine } from './machine.js';
 /** How long the store may take to serve again, in virtual time. */
 const livenessMs = 60_000;
 const lookEveryMs = 50;
+
+/** Seeds with these remainders have tiny bounds. No seed that had found a bug before has one. */
+const small = { every: 13, remainders: [6, 8, 11, 12] };
 
 /** Runs the seeds up to the first violation. */
 export async function runSeeds({ firstSeed, count }: SeedsTask): Promise<SeedReport[]> {
@@ -70,7 +74,9 @@ class SharingSimulation implements FaultStage {
   constructor(seed: number, trace: TraceOptions['trace']) {
     const prng = new Prng(seed).fork('sharing');
     const nodes = prng.pick([['n1'], ['n1', 'n2', 'n3']]);
-    const options = drawSharingOptions(prng);
+    const isSmall = small.remainders.includes(seed % small.every);
+    const bounds = isSmall ? drawBounds(prng.fork('bounds')) : {};
+    const options = { ...drawSharingOptions(prng), bounds };
     const clients = { clients: 0, clientsMax: hostActors.length };
     this.#world = new World({ seed, nodes, options, trace, ...clients });
     this.#programs = prng.int(2, 4);

@@ -10,6 +10,7 @@ import { Prng } from '../../../prng.js';
 import { minorityOf } from '../../../raft/quorum.js';
 import type { PlannedFault } from '../../faults/fault.js';
 import type { PlannedOperation, Scenario } from '../scenario.js';
+import { withSmallBounds } from './bound-swarm.js';
 import { drawChanges, drawChangingScenario } from './change-swarm.js';
 import { drawAbsences, drawDiskFaults, drawStorage, hasSmallLog } from './disk-swarm.js';
 import { drawRestartOptions } from './option-swarm.js';
@@ -34,6 +35,9 @@ const safe = { every: 11, remainders: [0, 9] };
 /** Of the seeds with programs, those with this remainder also move keys. */
 const moving = { every: 7, remainder: 6 };
 
+/** Seeds with these remainders have tiny bounds. No seed that had found a bug before has one. */
+const small = { every: 37, remainders: [0, 20, 25, 28, 32, 34] };
+
 /** Which swarm a seed belongs to. */
 export interface SwarmKind {
   /** That of `balsa sim --changes`. Default: the ordinary one. */
@@ -44,7 +48,10 @@ export interface SwarmKind {
 
 /** The scenario of a seed, a safe integer. */
 export function drawScenario(seed: number, kind: SwarmKind = {}): Scenario {
-  return drawRestartOptions(new Prng(seed).fork('restarts'), drawSteadyScenario(seed, kind));
+  const prng = new Prng(seed);
+  const scenario = drawRestartOptions(prng.fork('restarts'), drawSteadyScenario(seed, kind));
+  const isSmall = !kind.coordinator && small.remainders.includes(seed % small.every);
+  return isSmall ? withSmallBounds(prng.fork('bounds'), scenario) : scenario;
 }
 
 /** The same with options that never change. */

@@ -1,0 +1,136 @@
+/** The seeds in which internal bounds are tiny, so that a few calls reach them. */
+import type { Prng } from '../../../prng.js';
+import { type SimBounds, simBounds } from '../bounds.js';
+import type { Scenario } from '../scenario.js';
+import { drawLimits, type SmallValues } from './draw-limits.js';
+
+export const smallBounds: SmallValues<SimBounds> = {
+  // The answers that sessions keep.
+  sessionBytes: [1, 100, 2_000],
+  allBytes: [100, 500, 4_000],
+  keptBytes: [0, 300],
+  reserveEndBytes: [200, 1_000],
+  leastBytes: [1, 200],
+  uncountedBytes: [0, 64],
+  silenceMs: [300, 1_000],
+  // The state machine.
+  rowAnswersMax: [1, 3],
+  evictedAtOnce: [1, 2],
+  pageLooksMax: [1, 3, 20],
+  pageBytesMax: [1, 200, 2_000],
+  dueKeysMax: [0, 2],
+  leaseRowsWanted: [1, 3],
+  publishedPerStep: [1, 2],
+  forgottenMin: [1, 4],
+  unforgottenMax: [0, 8],
+  blockKeysMax: [2, 4, 8],
+  prefetchedMax: [1, 3],
+  staleEndsMax: [0, 2],
+  // The node.
+  applyStepsMax: [1, 3],
+  entryBytesWanted: [1, 300],
+  windowIds: [32],
+  orderedClientsMax: [1, 2],
+  readBytesWanted: [64, 500],
+  turnReadBytesMax: [1, 500],
+  answerPartBytesMax: [16, 100, 1_000],
+  controlAnswerBytesMax: [0, 40],
+  watchLooksMax: [1, 10],
+  watchRemovalsMax: [1, 2],
+  reportBytesWanted: [1, 500],
+  reportWindowBytes: [200, 4_000],
+  confirmBytes: [0, 300],
+  milestoneBytes: [1, 500],
+  lockUpdatesMax: [1, 2],
+  endedOwnersMax: [1, 2],
+  silentBatchesMax: [1, 2],
+  silentLeasesMax: [1, 2],
+  knownOwnersMax: [1, 3],
+  pieceBytes: [1, 300],
+  pieceLooksMax: [1, 5],
+  snapshotPartBytesMin: [100, 1_000],
+  restoreBytes: [7, 300],
+  digestPieceBytes: [64, 500],
+  turnBytesMax: [500, 20_000],
+  busyTurnBytes: [100, 2_000],
+  // The methods of the store.
+  pageEntriesMax: [1, 2, 5],
+  parallelReadsMax: [1, 2],
+  runningMax: [1, 3],
+  contendedKeysMax: [1, 4],
+  windowKeys: [1, 3],
+  windowReads: [1, 3],
+  windowsMax: [1],
+  // The client.
+  batchMax: [1, 2, 5],
+  storedBytesMax: [1, 5_000],
+  unconfirmedBytesMax: [1, 200],
+  movedBytesMax: [1],
+  underWayMax: [1, 3],
+  earlierAttemptsMax: [1, 2],
+  registrationsMax: [1, 2],
+  namedRoutesMax: [1, 2],
+  pooledBytes: [4_096],
+  freeBuffersMax: [0, 1],
+  unmovedBuffersMax: [0, 1],
+  partKeysMax: [1, 3],
+  shortListMax: [0, 2],
+  listTriesMax: [1],
+  waitingReadsMax: [0, 2],
+  askedTicketsMax: [1, 2],
+  heldRevisionsMax: [0, 1],
+  watchRequestBytesMax: [32, 128],
+  arrivalBytesMax: [100, 5_000],
+  unsentBytesMax: [1, 300],
+  // The gateway.
+  relayedMax: [1, 4],
+  relayedReadsMax: [1, 2],
+  openCallsMax: [1],
+  unsentBytesWanted: [0, 200],
+  bufferedBytesMax: [500, 4_000],
+  memoryBytesWanted: [40, 200],
+  memoryKeysMax: [0, 1],
+  ownerEndsMax: [1, 2],
+  sharedRevisionsMax: [0, 1],
+};
+
+/** The bounds that a seed makes tiny. It forks `prng`, and draws nothing from it. */
+export function drawBounds(prng: Prng): Partial<SimBounds> {
+  const bounds = fitted(drawLimits(prng, simBounds, smallBounds));
+  const names = Object.keys(bounds) as (keyof SimBounds)[];
+  const changed = names.filter((name) => bounds[name] !== simBounds[name]);
+  return Object.fromEntries(changed.map((name) => [name, bounds[name]]));
+}
+
+/** Keeps the relations between the defaults that the code relies on. */
+function fitted(bounds: SimBounds): SimBounds {
+  const { allBytes, sessionBytes, leastBytes } = bounds;
+  // A move does not fit then, and waits until the answers of silent clients are dropped.
+  const waitsForRoom =
+    allBytes < simBounds.allBytes && Math.min(sessionBytes, leastBytes) < simBounds.leastBytes;
+  return {
+    ...bounds,
+    keptBytes: Math.min(bounds.keptBytes, (3 * allBytes) / 4),
+    silenceMs: waitsForRoom ? Math.min(bounds.silenceMs, 1_000) : bounds.silenceMs,
+    confirmBytes: Math.min(bounds.confirmBytes, bounds.reportWindowBytes / 4),
+  };
+}
+
+/**
+ * Other seeds lose sessions because their tables are small, and calls because their time is short.
+ * Most of these have room and time, so that `checks/lost-calls.ts` can blame the bounds.
+ */
+export function withSmallBounds(prng: Prng, scenario: Scenario): Scenario {
+  const { applyStepsMax, ...bounds } = drawBounds(prng);
+  const options = { ...scenario.options, bounds, ...(applyStepsMax && { applyStepsMax }) };
+  if (prng.chance(0.2)) return { ...scenario, options };
+  const restarts = (options.restarts ?? []).map(({ sessionsMax: _, store: __, ...rest }) => rest);
+  const hasChanges = scenario.faults.some(({ fault }) => fault.kind === 'change');
+  const requestTimeoutMs = Math.max(options.requestTimeoutMs, 3_000);
+  return {
+    ...scenario,
+    options: { ...options, restarts, sessionsMax: 1_000, requestTimeoutMs },
+    faults: prng.chance(0.25) && !hasChanges ? [] : scenario.faults,
+    livenessMs: Math.max(scenario.livenessMs, 20_000 + 4 * requestTimeoutMs),
+  };
+}
