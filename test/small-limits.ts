@@ -1,12 +1,19 @@
 /** Tiny internal bounds, drawn from a seed. */
 import type { BalsaStore } from '../src/api/balsa-store.js';
+import type { SimBounds } from '../src/lab/sim/bounds.js';
+import { drawBounds } from '../src/lab/sim/swarm/bound-swarm.js';
 import { drawLimits, type SmallValues } from '../src/lab/sim/swarm/draw-limits.js';
-import type { Prng } from '../src/prng.js';
+import { Prng } from '../src/prng.js';
 import { type QueueLimits, queueLimits } from '../src/queue/limits.js';
 import { queueOf } from '../src/queue/open.js';
 import type { Queue, QueueOptions } from '../src/queue/types.js';
 
 export { drawLimits, type SmallValues };
+
+/** The bounds of nodes and clients that `simulateEach` changes for a seed, with `hasSmallLimits`. */
+export function smallBoundsOf(seed: number): Partial<SimBounds> {
+  return drawBounds(new Prng(seed).fork('bounds'));
+}
 
 export const smallQueueLimits: SmallValues<QueueLimits> = {
   commitBytesMax: [1, 1_000, 4_000],

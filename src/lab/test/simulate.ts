@@ -49,7 +49,16 @@ export interface SimulationReport {
 export function simulate(options: SimulateOptions, test: SimulatedTest): Promise<SimulationReport>;
 /** The same with the default options. */
 export function simulate(test: SimulatedTest): Promise<SimulationReport>;
-export async function simulate(
+export function simulate(
+  first: SimulateOptions | SimulatedTest,
+  second?: SimulatedTest,
+): Promise<SimulationReport> {
+  return simulateWith(undefined, first, second);
+}
+
+/** `simulate` on nodes and clients whose internal bounds differ from seed to seed. */
+export async function simulateWith(
+  boundsOf: SimulationSetup['boundsOf'],
   first: SimulateOptions | SimulatedTest,
   second?: SimulatedTest,
 ): Promise<SimulationReport> {
@@ -63,7 +72,7 @@ export async function simulate(
   const { signal } = settings;
   const loading = machineMakersOf(settings);
   const machineMakers = await (signal ? untilAborted(loading, signal) : loading);
-  const setup = { ...settings, machineMakers };
+  const setup = { ...settings, machineMakers, boundsOf };
   const ambient = installAmbient();
   try {
     assertTimersAreVirtual();

@@ -26,6 +26,8 @@ import { SimThread, type StoreSettings, type ThreadHost } from './thread.js';
 /** What all seeds of one `simulate` share. */
 export interface SimulationSetup extends SimulateSettings {
   readonly machineMakers: ReadonlyMap<string, () => Machine>;
+  /** The internal bounds of a seed. Default: those of a real cluster. */
+  readonly boundsOf?: ((seed: number) => Required<ScenarioOptions>['bounds']) | undefined;
 }
 
 /** What is kept of a run: its calls, or all that the page shows. */
@@ -140,7 +142,12 @@ export class TestBed implements ThreadHost {
       clients: 0,
       clientsMax: namesMax + ownNames.length,
       machines: machineMakers,
-      options: { ...nodeOptions, requestTimeoutMs, latencyMs },
+      options: {
+        ...nodeOptions,
+        requestTimeoutMs,
+        latencyMs,
+        bounds: setup.boundsOf?.(seed) ?? {},
+      },
       probe: keeps === 'recording' ? new Probe() : undefined,
     });
     this.polls = new Polls(this.world.time, this.world.wiring.network);

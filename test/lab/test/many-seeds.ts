@@ -1,19 +1,30 @@
 /** `simulate` counts its seeds from 1. The tests choose theirs (test/seeds.ts). */
-import {
-  type SimulatedTest,
-  type SimulateOptions,
-  type SimulationReport,
-  simulate,
+import type {
+  SimulatedTest,
+  SimulateOptions,
+  SimulationReport,
 } from '../../../src/lab/test/index.js';
+import { simulateWith } from '../../../src/lab/test/simulate.js';
+import { smallBoundsOf } from '../../small-limits.js';
+
+interface EachOptions extends Omit<SimulateOptions, 'seeds'> {
+  readonly seeds: readonly number[];
+  /** Whether each seed makes some bounds of the nodes and clients tiny. Default false. */
+  readonly hasSmallLimits?: boolean;
+}
 
 /** Like `simulate`, with a list of seeds. */
 export async function simulateEach(
-  { seeds, ...options }: Omit<SimulateOptions, 'seeds'> & { readonly seeds: readonly number[] },
+  { seeds, hasSmallLimits, ...options }: EachOptions,
   test: SimulatedTest,
 ): Promise<SimulationReport> {
   const sum = { seeds: 0, faults: {} as Record<string, number> };
   for (const seed of seeds) {
-    const report = await simulate({ ...options, seed }, test);
+    const report = await simulateWith(
+      hasSmallLimits ? smallBoundsOf : undefined,
+      { ...options, seed },
+      test,
+    );
     sum.seeds += report.seeds;
     for (const [name, count] of Object.entries(report.faults)) {
       sum.faults[name] = (sum.faults[name] ?? 0) + count;
