@@ -31,7 +31,7 @@ export interface RecordedResult {
   readonly deleted?: number;
   /** The number after an increment. */
   readonly total?: number;
-  /** Only if the record was changed after the write. */
+  /** Only if the record was written after the revision that has decided the write. */
   readonly revision?: number;
 }
 

@@ -99,8 +99,11 @@ export async function readKey(
   key: Uint8Array,
   call: WriteCall,
 ): Promise<RawEntry | undefined> {
-  const { entries } = await readPage(engine, { ...oneEntry(spanOfKey(key), 0), isRaw: true }, call);
-  return entries[0] as RawEntry | undefined;
+  return (await pageOfKey(engine, key, call)).entries[0] as RawEntry | undefined;
+}
+
+function pageOfKey(engine: PlanEngine, key: Uint8Array, call: WriteCall): Promise<Page> {
+  return readPage(engine, { ...oneEntry(spanOfKey(key), 0), isRaw: true }, call);
 }
 
 /** No commit is under way meanwhile, whatever the reason of an abort claims. */
@@ -137,7 +140,9 @@ class Commits {
   async run(): Promise<Outcome> {
     const { reads, decide } = this.#plan;
     for (;;) {
-      const found = reads.length > 0 ? await Promise.all(reads.map((key) => this.#read(key))) : [];
+      const reading = reads.map((key) => pageOfKey(this.#engine, key, this.#left()));
+      const pages = reads.length > 0 ? await Promise.all(reading) : [];
+      const found = pages.map(({ entries }) => entries[0] as RawEntry | undefined);
       const busy = reads.findIndex((key) => this.#contender.mustWait(keyText(key)));
       if (busy >= 0 && (await this.#waitFor(busy, found[busy]))) continue;
       let step: Step;
@@ -148,6 +153,10 @@ class Commits {
         const end = await this.#try({ operations: [], effect: { succeeded: false } }, found, error);
         if (end) return end;
         continue;
+      }
+      if (!step.effect.succeeded && !this.#engine.keepsOrder) {
+        const revision = Math.min(...pages.map((page) => page.revision));
+        step = { ...step, effect: { ...step.effect, revision } };
       }
       if (this.#write.use && this.#range) step = await this.#withCount(step, this.#range);
       const end = await this.#try(step, found);
@@ -175,8 +184,10 @@ class Commits {
     const record = use && refusal === undefined ? [this.#recordOf(use, effect)] : [];
     this.#contender.sent();
     const result = await this.#commit([...guards, ...operations, ...record], effect);
-    const { succeeded, revision, entries = [], deleted } = result;
-    const index = once ? revision : result.index;
+    const { succeeded, entries = [], deleted } = result;
+    // A watch since the revision of a failure must get each later change of its entries.
+    const { revision = result.revision } = effect;
+    const index = once || effect.revision ? revision : result.index;
     if (succeeded && operations.length > 0) this.#contender.won(reads.map(keyText));
     if (succeeded && refusal !== undefined) throw refusal;
     if (succeeded && (deleted === undefined || !effect.succeeded))
@@ -195,7 +206,7 @@ class Commits {
     }
     const failed = { succeeded: false, entries: entries.slice(guards.length) };
     if (once === undefined || !recordsFailure(method)) return { ...failed, revision, index };
-    return await this.#try({ operations: [], effect: failed }, []);
+    return await this.#try({ operations: [], effect: { ...failed, revision } }, []);
   }
 
   /** Leaves a key of `reads`, which is as in `entry`, to other clients. True if they have changed it. */

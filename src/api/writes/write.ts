@@ -28,6 +28,8 @@ export interface Effect {
   readonly succeeded: boolean;
   /** What is there, if a condition did not hold. */
   readonly entries?: readonly (StoreEntry | undefined)[];
+  /** Only of a failure that was found before the commit: the revision at which it was. */
+  readonly revision?: number;
   /** Only of `delete` and `deleteMany`. */
   readonly deleted?: number;
   /** Only of `increment`: the new number. */

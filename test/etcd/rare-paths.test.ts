@@ -1,0 +1,45 @@
+/** What a store does only at an internal bound, or in a rare order of messages. */
+import test from 'ava';
+import { all } from '../store/suite/stage.js';
+import { DrivenEtcd } from './simulated/driven.js';
+
+test.serial('pages grow again after a range whose values have each filled one', async (t) => {
+  const etcd = new DrivenEtcd();
+  const store = etcd.client({}, { pageBytesMax: 100_000 }).store();
+  const entriesOf = (prefix: string, count: number, value: string): [string, string][] =>
+    Array.from({ length: count }, (_, at) => [`${prefix}${at}`, value]);
+  await etcd.until(store.setMany(entriesOf('large/', 2, 'x'.repeat(100_000))));
+  await etcd.until(store.setMany(entriesOf('small/', 100, 'x')));
+  await etcd.until(all(store.entries({ prefix: 'large/' })));
+  let requests = 0;
+  etcd.before = () => {
+    requests += 1;
+  };
+
+  const entries = await etcd.until(all(store.entries({ prefix: 'small/' })));
+
+  t.deepEqual([entries.length, requests], [100, 2]);
+});
+
+for (const [name, write] of Object.entries({
+  'set with once': (store) => store.set('a', 1, { ifAbsent: true, once: 'k' }),
+  'cas with a long value': (store) => store.cas('a', 'x'.repeat(20_000), 1),
+})) {
+  test.serial(`a watch since a failed ${name} misses no change of its entry`, async (t) => {
+    const etcd = new DrivenEtcd();
+    const store = await etcd.until(etcd.client().open());
+    await etcd.until(store.set('a', 0));
+    const versions = new Map([[etcd.keys.revision, 1]]);
+    // Another program writes the key before each request.
+    etcd.before = () => {
+      etcd.write({ put: { key: Buffer.from('a'), ignoreValue: true } });
+      versions.set(etcd.keys.revision, versions.size + 1);
+    };
+
+    const result = await etcd.until(write(store));
+
+    const [, version] = [...versions].findLast(([revision]) => revision <= result.revision);
+    t.like(result, { succeeded: false, entry: { version } });
+    if (name.endsWith('once')) t.deepEqual(await etcd.until(write(store)), result);
+  });
+}
