@@ -2,7 +2,7 @@
 import { inspect } from 'node:util';
 import { type Event, nowMs, type Outcome } from './agent.js';
 import type { Call } from './dice.js';
-import type { DeadEnd, Moment } from './search.js';
+import type { DeadEnd, Moment, Operation } from './search.js';
 
 /** A call that was made. */
 export interface Made {
@@ -10,6 +10,8 @@ export interface Made {
   readonly call: Call;
   readonly sentMs: number;
   outcome?: Outcome;
+  /** No request of it is under way after this time. Default: nobody knows. */
+  lastMs?: number;
 }
 
 export interface Round {
@@ -94,9 +96,10 @@ export class History {
 }
 
 /** When a call may take effect. After an unknown outcome, only `settle()` gives that an end. */
-export function timesOf({ sentMs, outcome }: Made): { beginMs: number; endMs: number } {
+export function timesOf({ sentMs, outcome, lastMs }: Made): Operation {
   const isOpen = !outcome || (outcome.kind === 'unknown' && outcome.done === undefined);
-  return { beginMs: outcome?.beginMs ?? sentMs, endMs: isOpen ? Infinity : outcome.endMs };
+  const beginMs = outcome?.beginMs ?? sentMs;
+  return isOpen ? { beginMs, endMs: Infinity, lastMs } : { beginMs, endMs: outcome.endMs };
 }
 
 export function shown(value: unknown): string {

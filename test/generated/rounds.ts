@@ -81,6 +81,9 @@ export async function runProgram(
     await awaitProgress(run, program);
     checkFailures(run, program);
     isGoingOn = program.rest();
+    if (!clients.isEtcd || clients.isRealTime) continue;
+    // Most stores on etcd cannot settle a write, and each open one would double the search.
+    for (const made of history.round.calls) if (made.outcome) made.lastMs = nowMs() + progressMsMax;
   }
   await program.verify();
   return history;

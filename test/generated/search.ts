@@ -4,6 +4,8 @@ export interface Operation {
   readonly beginMs: number;
   /** `Infinity`: it may take effect at any later time, or never. */
   readonly endMs: number;
+  /** For one without an end: if it has not taken effect by then, it never does. */
+  readonly lastMs?: number;
   /** It changes no state. So it can be taken as soon as the model allows it. */
   readonly isRead?: boolean;
   /** Operations that come before it, although their times overlap. */
@@ -22,6 +24,8 @@ export interface Model<State> {
   step(state: State, operation: Operation, moment: Moment): State[];
   /** What may happen without a call, such as an expiry. */
   meanwhile(state: State, moment: Moment): State[];
+  /** Whether the operation can follow neither this state nor a later one. It only saves time. */
+  isTooLate?(state: State, operation: Operation): boolean;
 }
 
 /** How far the search has come. None of the `next` operations leads on from there. */
@@ -46,7 +50,7 @@ export function deadEndOf<State>(
   let [deadEnd, fewest] = [undefined, Infinity];
 
   function visit(state: State, sinceMs: number): boolean {
-    const left = sorted.filter((one) => !taken.has(one));
+    const left = sorted.filter((one) => !taken.has(one) && !(one.lastMs < sinceMs));
     const due = left.filter(({ endMs }) => endMs < Infinity);
     if (due.length === 0) return true;
     const untilMs = Math.min(...due.map(({ endMs }) => endMs));
@@ -60,6 +64,7 @@ export function deadEndOf<State>(
     if (due.length <= fewest) {
       [deadEnd, fewest] = [{ state, next, last: [...taken].slice(-6) }, due.length];
     }
+    if (begun.some((one) => model.isTooLate?.(state, one))) return false;
     const statesAfter = (one: Operation) =>
       model.step(state, one, { sinceMs: Math.max(sinceMs, one.beginMs), untilMs });
     const take = (one: Operation, after: State): boolean => {

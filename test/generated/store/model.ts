@@ -60,7 +60,14 @@ export function storeModel(facts: Facts): Model<State> {
       if (isWrite(method)) return afterWrite(facts, state, made, moment);
       return holdingSteps[method](state, made, { ...facts, ...moment });
     },
-    meanwhile: (state, moment) => afterExpiry(facts, state, moment),
+    isTooLate: (state, { made: { call, outcome } }) =>
+      isWrite(call.method) &&
+      outcome?.result?.revision < facts.revisions[state.at].revision &&
+      !state.firsts[onceName(call.options?.once)],
+    meanwhile: (state, moment) => [
+      ...afterExpiry(facts, state, moment),
+      ...afterLateWrite(facts, state),
+    ],
   };
 }
 
@@ -109,6 +116,17 @@ function afterExpiry(facts: Facts, state: State, { untilMs }: Moment): State[] {
   }
   const ended = [...new Set([...state.ended, ...leases])].sort();
   return [{ ...state, at: state.at + 1, deadlines, ended }];
+}
+
+/** If a lease of etcd was over before its write, the store sets the keys again, with another. */
+function afterLateWrite(facts: Facts, state: State): State[] {
+  const [now, next] = facts.revisions.slice(state.at);
+  const isSetAgain = ({ key }) => {
+    const [old, entry] = [now.keys.get(key), next.keys.get(key)];
+    const hasNewLease = entry?.leaseId && entry.leaseId !== old?.leaseId;
+    return state.deadlines[key] && hasNewLease && isSame(old.value, entry.value);
+  };
+  return facts.isEtcd && next?.changes.every(isSetAgain) ? [{ ...state, at: state.at + 1 }] : [];
 }
 
 function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): State[] {
