@@ -1,6 +1,6 @@
 /** What a store does only at an internal bound, or in a rare order of messages. */
 import test from 'ava';
-import { all } from '../store/suite/stage.js';
+import { all, codeOf } from '../store/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
 
 test.serial('pages grow again after a range whose values have each filled one', async (t) => {
@@ -43,3 +43,17 @@ for (const [name, write] of Object.entries({
     if (name.endsWith('once')) t.deepEqual(await etcd.until(write(store)), result);
   });
 }
+
+test.serial('a release that has failed can be repeated, and then frees the lock', async (t) => {
+  const etcd = new DrivenEtcd();
+  const client = etcd.client();
+  const store = client.store();
+  const lock = await etcd.until(store.lock('l', { ttlMs: 600_000 }));
+  client.hazards.add(() => Infinity);
+  t.is(await etcd.until(codeOf(() => lock.release())), 'RAFT_TIMEOUT');
+  client.hazards.clear();
+
+  await etcd.until(lock.release());
+
+  t.deepEqual(await etcd.until(store.locks()), []);
+});

@@ -83,7 +83,11 @@ export class EtcdLease implements Lease {
 
   close(): Promise<void> {
     this.#end();
-    this.#closing ??= revokeLease(this.#connection, this.id);
+    this.#closing ??= revokeLease(this.#connection, this.id).catch((error) => {
+      // The next call tries again.
+      this.#closing = undefined;
+      throw error;
+    });
     return this.#closing;
   }
 
