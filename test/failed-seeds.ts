@@ -23,6 +23,8 @@ export const failedSeeds = {
   queue: [],
   'generated store': [],
   'generated queue': [],
+  'generated processes': [],
+  'generated on a real etcd': [],
   'queue wake-ups': [],
   'wake-ups of locks and watches': [],
   'small limits': [],

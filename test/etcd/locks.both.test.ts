@@ -4,11 +4,8 @@ import type { ExecutionContext } from 'ava';
 import type { Lease } from '../../src/api/store.js';
 import type { EtcdOptions } from '../../src/etcd/options.js';
 import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
-import { Prng } from '../../src/prng.js';
-import { waitersOf } from '../client/waiters.js';
 import { times } from '../soak.js';
 import { all, codeOf } from '../store/suite/stage.js';
-import { until } from '../until.js';
 import {
   ask,
   etcdOfFile,
@@ -196,20 +193,4 @@ withEtcd('a store that closes waits for a release that its caller has left', asy
   await holder.close();
 
   t.deepEqual(await other.locks(), []);
-});
-
-soakWithEtcd('after random calls, the lock has a holder and each watch is current', async (t) => {
-  const [store, a, b, c] = await Promise.all([open(t), open(t), open(t), open(t)]);
-  const run = async (name, work) => work({ a, b, c }[name]);
-  const prng = new Prng(1);
-  const pick = (list) => (list.length > 0 ? prng.pick(list) : undefined);
-  const { names, steps, stalled } = waitersOf(store, run, pick);
-  const { revision: first } = await store.atomic().commit();
-
-  for (let round = 0; round < 25; round += 1) {
-    for (let left = pick([2, 4, 8]); left > 0; left -= 1) pick(steps)(pick(names));
-    await until(async () => !(await stalled()));
-  }
-
-  t.true((await store.atomic().commit()).revision > first + 25);
 });

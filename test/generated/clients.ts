@@ -15,12 +15,14 @@ export interface Listeners {
 }
 
 export interface Clients extends Pick<Stage, 'hurt' | 'crash' | 'nodes' | 'isEtcd' | 'isRealTime'> {
+  /** Then a move may take no key (docs/upgrading.md). */
+  readonly hasOldHost?: boolean;
   /** Never settles if the client crashes first. */
   perform(name: string, call: Call): Promise<Outcome>;
   /** False if the release of this client has no such call. Default: all are known. */
   knows?(name: string, call: Call): boolean;
-  /** Whether the documents allow this failure even without a fault. Default: none. */
-  mayRefuse?(name: string, call: Call, outcome: Outcome): boolean;
+  /** Whether this client may refuse any call in this way, even without a fault. Default: no. */
+  mayRefuse?(name: string, error: Pick<Outcome, 'code' | 'message'>): boolean;
 }
 
 export function clientsOn(stage: Stage, { onEvent, onCrash }: Listeners): Clients {

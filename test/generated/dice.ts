@@ -23,13 +23,15 @@ export interface Row<Context> {
   readonly types?: readonly string[];
   /** How often it is drawn. Default 1. */
   readonly weight?: number;
+  /** No seed leaves it out, because the other calls need it. */
+  readonly isVital?: boolean;
   /** Returns nothing if the call makes no sense now. */
   readonly draw: (dice: Dice, context: Context) => Omit<Call, 'method'> | undefined;
 }
 
 export type Table<Context> = Readonly<Record<string, Row<Context>>>;
 
-const optionRates = [0, 0.05, 0.15, 0.3, 0.6];
+const optionRates = [0, 0.05, 0.15, 0.3, 0.7];
 const methodFactors = [0, 1, 1, 1, 1, 4];
 
 export class Dice extends Prng {
@@ -80,9 +82,10 @@ export class Dice extends Prng {
 
   call<Context>(table: Table<Context>, context: Context): Call {
     const rows = Object.entries(table);
-    const weights = rows.map(
-      ([method, { weight = 1 }]) => weight * (this.taste(`${method}()`, methodFactors) + 0.02),
-    );
+    const weights = rows.map(([method, { weight = 1, isVital }]) => {
+      const factor = this.taste(`${method}()`, methodFactors);
+      return weight * Math.max(factor, isVital ? 1 : 0.02);
+    });
     for (;;) {
       let left = this.next() * weights.reduce((sum, weight) => sum + weight);
       let at = 0;

@@ -17,6 +17,9 @@ export interface Made {
 export interface Round {
   readonly beginMs: number;
   endMs: number;
+  /** A fault has begun in it. */
+  wasHurt?: boolean;
+  /** The effects of a fault may show in it. */
   hasFaults: boolean;
   readonly calls: Made[];
 }
@@ -65,8 +68,12 @@ export class History {
     return this.#ended.splice(0);
   }
 
+  noteFault(): void {
+    Object.assign(this.round, { wasHurt: true, hasFaults: true });
+  }
+
   crash(name: string): void {
-    this.round.hasFaults = true;
+    this.noteFault();
     this.events.push({ name, type: 'crash', handle: name, atMs: nowMs() });
     for (const made of this.pending.filter((one) => one.name === name)) {
       made.outcome = { beginMs: made.sentMs, endMs: nowMs(), kind: 'unknown', code: 'crashed' };

@@ -48,10 +48,11 @@ export const names = ['a', 'b', 'c'];
 
 /** Most calls meet the one before them. */
 const gapsMs = [0, 0, 0, 0, 1, 2, 5, 10, 30, 300];
+const restsMs = [100, 100, 100, 100, 100, 100, 1_500, 4_000];
 /** After a fault, a lease may run out, and a call may time out and be repeated after a backoff. */
 const recoveryMs = { embedded: 15_000, etcd: 30_000 };
 /** Shorter than the default backoff of a job, and than the interval of any poll. */
-const progressMsMax = 800;
+const progressMsMax = 700;
 /** In real time, this is a hang. */
 const hangMs = 60_000;
 
@@ -104,9 +105,11 @@ function runOf(dice: Dice, clients: Clients, history: History): Run {
     if (call.method !== 'close') return void make(name, call);
     // For the other calls of the client, this is a fault. A new client takes its place.
     if (!clients.crash) return;
-    history.round.hasFaults = true;
-    const { outcome } = await make(name, call);
-    if (outcome.code !== 'crashed') clients.crash(name);
+    history.noteFault();
+    const made = history.begin(name, call);
+    const outcome = await clients.perform(name, call);
+    await clients.crash(name);
+    history.end(made, outcome);
   }
   return { dice, clients, history, look, send };
 }
@@ -114,13 +117,15 @@ function runOf(dice: Dice, clients: Clients, history: History): Run {
 /** The round in the middle always has a fault. */
 async function playRound(run: Run, program: Program, isMiddle: boolean): Promise<void> {
   const { dice, clients, history } = run;
-  const hasFaults = isMiddle || dice.chance(dice.taste('faults', [0, 0.15, 0.3]));
-  const round = history.nextRound();
+  const hasFaults = isMiddle || dice.chance(dice.taste('faults', [0, 0.05, 0.15]));
+  // In real time, nobody knows when the effects of a fault have ended.
+  const wasHurt = clients.isRealTime && history.round?.wasHurt;
+  const round = Object.assign(history.nextRound(), wasHurt && { hasFaults: true });
   const faults = [];
-  for (let left = dice.pick([1, 2, 4, 8, 12]); left > 0; left -= 1) {
-    if (clients.hurt && hasFaults && (dice.chance(0.3) || (left === 1 && !round.hasFaults))) {
-      round.hasFaults = true;
-      const fault = clients.crash && dice.chance(0.15) ? clients.crash : clients.hurt;
+  for (let left = dice.pick([1, 1, 1, 1, 2, 2, 4, 8, 12]); left > 0; left -= 1) {
+    if (clients.hurt && hasFaults && (dice.chance(0.3) || (left === 1 && faults.length === 0))) {
+      history.noteFault();
+      const fault = clients.crash && !isMiddle && dice.chance(0.15) ? clients.crash : clients.hurt;
       faults.push(fault(dice.pick(names)));
     }
     const name = dice.pick(names);
@@ -133,7 +138,7 @@ async function playRound(run: Run, program: Program, isMiddle: boolean): Promise
   await Promise.all(faults);
   if (clients.isRealTime) return;
   const recovery = recoveryMs[clients.isEtcd ? 'etcd' : 'embedded'];
-  await sleep(round.hasFaults ? recovery : dice.pick([200, 200, 200, 200, 1_500, 4_000]));
+  await sleep(round.hasFaults ? recovery : dice.pick(restsMs));
 }
 
 async function awaitProgress({ clients, history }: Run, program: Program): Promise<void> {
@@ -174,7 +179,7 @@ function checkFailures({ clients, history }: Run, program: Program): void {
     const { name, call, outcome } = made;
     const isAllowed =
       isExcused(call.options, outcome, history.round) ||
-      clients.mayRefuse?.(name, call, outcome) ||
+      (outcome.kind === 'rejected' && clients.mayRefuse?.(name, outcome)) ||
       program.isOfModel(made);
     if (!isAllowed) history.fail(`a call has failed without a reason: ${lineOf(made)}`);
   }

@@ -19,6 +19,8 @@ export interface Stage {
   readonly isEtcd?: boolean;
   /** Then no wait says anything about progress, unless it hangs. Default: time is virtual. */
   readonly isRealTime?: boolean;
+  /** As in `Clients`. */
+  mayRefuse?(name: string, error: { code?: string }): boolean;
   /** Default: that of `balsa/queue`. */
   readonly openQueue?: (store: BalsaStore, name: string, options: object) => unknown;
 }

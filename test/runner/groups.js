@@ -32,7 +32,7 @@ const alone = [
   /^cluster\/limits\/(?:resident|writable-memory)\./,
   // They work, or keep an etcd, until their process ends.
   /^store\/virtual-store\./,
-  /^etcd\/.*\.soak\./,
+  /^(?:etcd\/.*|generated\/etcd)\.soak\./,
   // They would share the stores of adapters/stores.ts.
   /^adapters\/.*\.both\./,
   // It keeps a core busy for long, in other processes.

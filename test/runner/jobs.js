@@ -7,8 +7,14 @@ import { groupsOf } from './groups.js';
 
 export const everyRun = ['quick', 'checks', 'programs', 'failed-seeds'];
 
-/** They take minutes under an emulator. */
-export const releaseOnly = ['platforms:wine', 'platforms:arm64'];
+/** The releases whose processes can share a store with ours: 0.2.0, 0.3.0 and 0.4.0. */
+const sharingReleases = ['059256b', '30e91bd', '93bf763'];
+
+/** They take minutes under an emulator, or build an earlier release from the history of git. */
+export const releaseOnly = [
+  ...['platforms:wine', 'platforms:arm64'],
+  ...sharingReleases.map((commit) => `mixed:${commit}`),
+];
 
 /** Stored bytes must not depend on the version of V8, and virtual time uses private fields of timers. */
 export const newestFolders = [

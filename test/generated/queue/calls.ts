@@ -25,6 +25,10 @@ export interface Ending {
 export interface Context {
   /** The latest ids, each with its key. */
   readonly ids: readonly (readonly [id: string, key: string])[];
+  /** The jobs that waited at the last rest. */
+  readonly backlog: number;
+  /** The open workers of all clients. */
+  readonly workerCount: number;
   /** Of this client. */
   readonly workers: readonly string[];
   readonly running: readonly string[];
@@ -98,12 +102,18 @@ function withWorker(member: string, weight: number, draw: Row<Context>['draw']):
   };
 }
 
+/** Most seeds have about as many jobs as slots. Then workers are now busy and now idle. */
+const isEnough = (dice: Dice, backlog: number) =>
+  backlog > dice.taste('backlog', [0, 1, 3, 30]) && dice.chance(0.9);
+
 export const queueCalls: Table<Context> = {
   'queue.add': {
     member: 'Queue.add',
     types: ['AddOptions', 'AddCallOptions', 'JobOptions'],
     weight: 5,
-    draw(dice, { ids }) {
+    isVital: true,
+    draw(dice, { ids, backlog }) {
+      if (isEnough(dice, backlog)) return undefined;
       const options = { ...jobOptions(dice), ...delayOption(dice) };
       const { id: [id, key] = [] } = dice.some({
         id: () => dice.pick([['x', 'x'], ['x', 'x'], ['y/z', 'y/z'], dice.any(ids)]),
@@ -116,7 +126,8 @@ export const queueCalls: Table<Context> = {
     member: 'Queue.addMany',
     types: ['AddManyOptions'],
     weight: 1.5,
-    draw(dice) {
+    draw(dice, { backlog }) {
+      if (isEnough(dice, backlog)) return undefined;
       const options = { ...jobOptions(dice), ...delayOption(dice) };
       const list = dice.times([0, 1, 2, 2, 3, 6], () => dataOf(dice, options));
       return { args: [list], options: { ...options, ...addCallOptions(dice) } };
@@ -125,15 +136,15 @@ export const queueCalls: Table<Context> = {
   'queue.work': {
     member: 'Queue.work',
     types: ['WorkOptions'],
-    weight: 1.5,
-    draw(dice, { workers }) {
+    weight: 4,
+    isVital: true,
+    draw(dice, { workerCount }) {
+      if (workerCount >= dice.taste('workers', [1, 2, 2, 3, 5])) return undefined;
       const options = dice.some({
         concurrency: () => dice.pick([1, 2, 2, 8]),
         leaseTtlMs: () => dice.pick([2_000, 5_000]),
       });
-      return workers.length < 2
-        ? { args: [], options, handle: `worker-${dice.serial()}` }
-        : undefined;
+      return { args: [], options, handle: `worker-${dice.serial()}` };
     },
   },
   'worker.close': {
@@ -141,7 +152,8 @@ export const queueCalls: Table<Context> = {
     types: ['CloseOptions'],
   },
   'job.end': {
-    weight: 10,
+    weight: 15,
+    isVital: true,
     draw(dice, { running }) {
       const handle = dice.any(running);
       return handle && { args: [endingOf(dice)], handle };

@@ -33,6 +33,8 @@ export interface Facts {
   mayTrim(moment: Moment): boolean;
 }
 
+/** The run of a job whose worker is lost. It stays active until another worker takes it over. */
+const orphan = 'lost';
 const defaults = { priority: 0, attemptsMax: 3, backoffMs: 1_000 };
 /** The times of a job are whole milliseconds of `Date`. */
 const roundingMs = 3;
@@ -105,11 +107,11 @@ const steps = {
       ? [{ ...state, job: { ...job, state: 'waiting', attempts, dueMs } }]
       : [];
   },
-  remove(state: State, remove, mayLose: boolean) {
+  remove(state: State, remove) {
     const { job, marks } = state;
     const fits = job !== undefined && (remove.state ?? job.state) === job.state;
     if (remove.result === false) return !fits || job.state === 'active' ? [state] : [];
-    return fits && (job.state !== 'active' || mayLose) ? [{ marks }] : [];
+    return fits && (job.state !== 'active' || job.run === orphan) ? [{ marks }] : [];
   },
   clear: ({ job, marks }: State, { endMs }) => (job || endMs < Infinity ? [{ marks }] : []),
   read(state: State, { info }) {
@@ -132,17 +134,17 @@ function upkeep({ job }: State, moment: Moment, facts: Facts): (Job | undefined)
   if (job.state === 'failed') return facts.mayTrim(moment) ? [undefined] : [];
   // A job whose handler has not begun may be given back. `start` claims it again.
   const returned = job.run === undefined ? [{ ...job, state: 'waiting' }] : [];
-  if (!facts.mayLose(moment)) return returned;
+  if (job.run !== orphan)
+    return [...returned, ...(facts.mayLose(moment) ? [{ ...job, run: orphan }] : [])];
   const dueMs = dueIn([job.dueMs[0], moment.untilMs], 0, suspectMsMax);
   const lost = (state) => afterFailure(job, 'RAFT_LEASE_ENDED', state, dueMs);
-  return [...returned, lost('waiting'), lost('delayed')];
+  return [lost('waiting'), lost('delayed')];
 }
 
 export function jobModel(facts: Facts): Model<State> {
   return {
     initial: { marks: [] },
-    step: (state, operation, moment) =>
-      steps[operation.type](state, operation, facts.mayLose(moment)),
+    step: (state, operation) => steps[operation.type](state, operation),
     meanwhile: (state, moment) =>
       state.job ? upkeep(state, moment, facts).map((job) => ({ ...state, job })) : [],
   };

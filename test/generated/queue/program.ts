@@ -208,6 +208,8 @@ class QueueProgram implements Program {
       (!stop || (stop.how.startsWith('RAFT_') && stop.atMs > nowMs() - 500));
     const pages = calls.filter(({ outcome }) => outcome?.result?.next).slice(-2);
     return {
+      backlog: this.#sight?.waiting.length ?? 0,
+      workerCount: [...this.#workers.values()].filter(({ slots }) => slots > 0).length,
       ids: [...this.#keys].slice(-8),
       workers: workers.filter(({ slots }) => slots > 0).map(({ handle }) => handle),
       running: [...this.#runs.values()].filter(isOpen).map(({ start }) => start.handle),

@@ -284,7 +284,7 @@ export const storeCalls: Table<Context> = {
   lease: opening('lease', 0.6, () => []),
   lock: opening('lock', 1.2, lockName),
   withLock: opening('withLock', 0.5, lockName),
-  release: closing('Lock.release', 3, ['lock', 'withLock']),
+  release: { ...closing('Lock.release', 3, ['lock', 'withLock']), isVital: true },
   closeLease: closing('Lease.close', 0.5, ['lease']),
   locks: {
     member: 'BalsaStore.locks',
@@ -321,7 +321,7 @@ export const storeCalls: Table<Context> = {
   },
   ref: { member: 'BalsaStore.ref', weight: 0.05, draw: () => ({ args: [] }) },
   unref: { member: 'BalsaStore.unref', weight: 0.05, draw: () => ({ args: [] }) },
-  close: { member: 'BalsaStore.close', weight: 0.1, draw: () => ({ args: [] }) },
+  close: { member: 'BalsaStore.close', weight: 0.03, draw: () => ({ args: [] }) },
   closeWatch: closing(undefined, 0.3, ['watch']),
   compact: {
     member: 'BalsaStore.compact',

@@ -22,9 +22,9 @@ export interface Choices {
   readonly addsLate?: boolean;
 }
 
-export function choicesOf({ method, steps = [] }: Call): Choices[] {
+export function choicesOf({ method, steps = [] }: Call, { hasOldHost }): Choices[] {
   const has = (name: string) => steps.some((step) => step.method === name);
-  if (has('move')) return [3, 2, 1].map((movedMax) => ({ movedMax }));
+  if (has('move')) return [3, 2, 1, ...(hasOldHost ? [0] : [])].map((movedMax) => ({ movedMax }));
   return method === 'transaction' && has('increment') ? [{}, { addsLate: true }] : [{}];
 }
 

@@ -20,7 +20,8 @@ export interface Revision {
 
 /** All that the program has seen, beside the calls. */
 export interface Facts {
-  readonly isEtcd: boolean;
+  readonly isEtcd?: boolean;
+  readonly hasOldHost?: boolean;
   readonly revisions: readonly Revision[];
   /** For each lock and lease: the beginning of the round in which it has ended. */
   readonly endsMs: ReadonlyMap<string, number>;
@@ -144,7 +145,7 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
   const repeats = first ? afterRepeat(state, made, first) : [];
   if (first?.keptUntilMs > moment.untilMs) return repeats;
   if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected')) return repeats;
-  const firsts = choicesOf(call).flatMap((choices) => {
+  const firsts = choicesOf(call, facts).flatMap((choices) => {
     const draft = new Draft(facts.revisions[state.at].keys, choices);
     return afterFirstCall(facts, state, made, draft);
   });

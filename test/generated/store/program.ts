@@ -67,6 +67,7 @@ class StoreProgram implements Program {
     const { code } = outcome;
     if (code === 'RAFT_COMPACTED')
       return this.#mayBeCompacted && (options.revision || method === 'compact');
+    if (code === 'RAFT_SESSION_EXPIRED') return this.#wasGivenUp(options.once);
     if (locks.test(method))
       return code === 'RAFT_TIMEOUT' ? options.timeoutMs : this.#wasBroken(call);
     return (
@@ -107,10 +108,13 @@ class StoreProgram implements Program {
 
   async verify(): Promise<void> {
     const { history, clients } = this.#run;
+    const { isEtcd, hasOldHost } = clients;
     const untilMs = this.#ends.get(observer)?.roundMs ?? Infinity;
-    const calls = history.calls.filter(({ sentMs }) => sentMs < untilMs);
+    const isRefused = ({ name, outcome }: Made) =>
+      outcome?.kind === 'rejected' && clients.mayRefuse?.(name, outcome);
+    const calls = history.calls.filter((made) => made.sentMs < untilMs && !isRefused(made));
     const endsMs = new Map([...this.#ends].map(([handle, { roundMs }]) => [handle, roundMs]));
-    const facts = { isEtcd: clients.isEtcd, revisions: this.#revisions, leases: this.#leases };
+    const facts = { isEtcd, hasOldHost, revisions: this.#revisions, leases: this.#leases };
     const deadEnd = deadEndOf(storeModel({ ...facts, endsMs }), operationsOf(calls, untilMs));
     if (deadEnd) {
       const [{ keys }, next] = this.#revisions.slice(deadEnd.state.at);
@@ -143,12 +147,19 @@ class StoreProgram implements Program {
     return this.#hasCompacted || this.#run.history.rounds.some(({ hasFaults }) => hasFaults);
   }
 
+  /** `settle()` has taken the serial number of a write that was not done. */
+  #wasGivenUp(once): boolean {
+    const isFirst = ({ call, outcome }: Made) =>
+      call.options?.once?.serial === once.serial && outcome?.kind !== 'ok' && !outcome?.done;
+    return once?.serial !== undefined && this.#run.history.calls.filter(isFirst).length > 1;
+  }
+
   #wasBroken({ args: [name] }: Call): boolean {
     const { calls } = this.#run.history.round;
     return calls.some(({ call }) => call.method === 'breakLock' && call.args[0] === name);
   }
 
-  #hasReason({ call }: Made, end): boolean {
+  #hasReason({ name, call }: Made, end): boolean {
     const { hasFaults, calls } = this.#run.history.round;
     const isClosing = (other: Call) =>
       other.handle === call.handle && /^(?:release|close)/.test(other.method);
@@ -157,8 +168,9 @@ class StoreProgram implements Program {
     if (call.method !== 'watch') {
       return hasFaults || this.#wasBroken(call) || (call.method === 'withLock' && isAborted);
     }
+    if (this.#run.clients.mayRefuse?.(name, end)) return true;
     if (end.code === 'RAFT_COMPACTED') return hasFaults || this.#mayBeCompacted;
-    return end.code === 'aborted' ? isAborted : end.code === 'RAFT_NODE_DOWN' && hasFaults;
+    return end.code === 'aborted' ? isAborted : /NODE_DOWN|STOPPED/.test(end.code) && hasFaults;
   }
 
   #contextOf(name: string): Context {

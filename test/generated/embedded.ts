@@ -1,0 +1,23 @@
+/** One seed of a generated program on the embedded engine. The museum runs it, too. */
+import { Prng } from '../../src/prng.js';
+import { simulateEach } from '../lab/test/many-seeds.js';
+import { openSmallQueue } from '../small-limits.js';
+import type { History } from './history.js';
+import { type Plan, runProgram } from './rounds.js';
+import { embeddedStage } from './stage.js';
+
+/** Every second seed makes some internal bounds tiny, and every third has `retry`. */
+export async function runEmbedded(plan: Plan): Promise<History> {
+  const { seed } = plan;
+  const hasSmallLimits = seed % 2 === 0;
+  const small = {
+    openQueue: (store, name, options) => openSmallQueue(new Prng(seed), store, name, options),
+    mayRefuse: (_name, { code }) => code === 'RAFT_OVERLOADED',
+  };
+  const options = { seeds: [seed], hasSmallLimits, retry: seed % 3 === 0 };
+  let history: History;
+  await simulateEach({ ...options, faults: 'none', shrink: false }, async (sim) => {
+    history = await runProgram({ ...embeddedStage(sim), ...(hasSmallLimits && small) }, plan);
+  });
+  return history;
+}

@@ -1,0 +1,32 @@
+/** The generated programs on a real etcd. They keep the models, and the simulated etcd, honest. */
+import { openEtcdStore } from '../../src/etcd/store.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
+import { seedsOf } from '../seeds.js';
+import { programs } from './programs.js';
+import { names, runProgram } from './rounds.js';
+
+const etcd = etcdOfFile(quickEtcd);
+const seeds = seedsOf('generated on a real etcd', { quick: 1, full: 20 });
+
+for (const [feature, program] of Object.entries(programs)) {
+  soakWithEtcd(`a real etcd: random calls of a ${feature} fit the model`, async (t) => {
+    for (const seed of seeds) {
+      t.log(`seed ${seed}`);
+      const options = {
+        prefix: `${feature}-${seed}/`,
+        requestTimeoutMs: 50_000,
+        retry: seed % 3 === 0,
+      };
+      const open = async () => await openEtcdStore(urlOf(await etcd()), options);
+      const [store, ...others] = await Promise.all([open(), ...names.map(open)]);
+      const run = async (name, work) => await work(others[names.indexOf(name)]);
+      const stage = { store, run, isEtcd: true, isRealTime: true };
+
+      const history = await runProgram(stage, { seed, rounds: 40, program }).finally(() =>
+        Promise.all([store, ...others].map((one) => one.close())),
+      );
+
+      t.is(history.rounds.length, 40);
+    }
+  });
+}

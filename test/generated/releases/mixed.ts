@@ -1,0 +1,40 @@
+/** One seed of a generated program, on processes of two releases. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { type Plan, runProgram } from '../rounds.js';
+import { Processes } from './processes.js';
+
+export const thisCheckout = fileURLToPath(new URL('../../../..', import.meta.url));
+
+export interface Mix extends Plan {
+  /** Two built checkouts. */
+  readonly older: string;
+  readonly newer: string;
+  readonly firstHost: 'older' | 'newer';
+}
+
+/** Resolves to the number of calls, and to the checkouts that have hosted, in their order. */
+export async function runMixed(mix: Mix): Promise<{ calls: number; hosts: readonly string[] }> {
+  const { seed, older, newer, firstHost } = mix;
+  const folder = mkdtempSync(join(tmpdir(), 'balsa-mixed-'));
+  const guest = firstHost === 'older' ? newer : older;
+  // An old process cannot host what a new one has upgraded. So the observer, which stays, is new.
+  const checkouts = {
+    a: mix[firstHost],
+    b: guest,
+    c: seed % 3 ? guest : mix[firstHost],
+    observer: newer,
+  };
+  try {
+    await using processes = new Processes({ seed, dataDir: join(folder, 'data'), checkouts });
+    const history = await Promise.race([
+      runProgram(processes.with, mix),
+      processes.failure.promise,
+    ]);
+    return { calls: history.calls.length, hosts: processes.hosts };
+  } finally {
+    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  }
+}

@@ -1,0 +1,191 @@
+/** The clients of a program as processes of one shared store, each with a release of its own. */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { deserialize } from 'node:v8';
+import { Prng } from '../../../src/prng.js';
+import type { Event, Outcome } from '../agent.js';
+import { type Clients, type Listeners, observer } from '../clients.js';
+import type { Call } from '../dice.js';
+import { offersOf } from './surface.js';
+
+export interface Fleet {
+  readonly seed: number;
+  readonly dataDir: string;
+  /** The checkout of each client, and of the observer. `a` hosts first. */
+  readonly checkouts: Readonly<Record<string, string>>;
+}
+
+class Process {
+  readonly #child;
+  readonly #answers = new Map<number, (outcome: Outcome) => void>();
+  /** Resolves to the exit code when all its output is read. */
+  readonly closed: Promise<number | null>;
+  errors = '';
+
+  constructor(checkout: string, options: object, onEvent: (event: Event) => void) {
+    const args = [checkout, JSON.stringify(options)];
+    const child = fork(new URL('child.js', import.meta.url), args, {
+      ...{ serialization: 'advanced', silent: true, execArgv: [] },
+    });
+    this.#child = child;
+    this.closed = once(child, 'close').then(([code]) => code);
+    child.stderr.on('data', (text) => {
+      this.errors += text;
+    });
+    createInterface(child.stdout).on('line', (line) => {
+      const { event, id, outcome } = messageIn(line);
+      if (event) onEvent(event);
+      else this.#answers.get(id)?.(outcome);
+    });
+  }
+
+  perform(call: Call): Promise<Outcome> {
+    return new Promise((resolve) => {
+      const id = this.#answers.size;
+      this.#answers.set(id, resolve);
+      this.#child.send({ id, call }, () => {});
+    });
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    this.#child.kill(signal);
+  }
+}
+
+/** A kill may cut the last line off. */
+function messageIn(line: string): object {
+  try {
+    return deserialize(Buffer.from(line, 'base64'));
+  } catch {
+    return {};
+  }
+}
+
+export class Processes implements Clients, AsyncDisposable {
+  readonly isRealTime = true;
+  readonly hasOldHost: boolean;
+  /** The checkouts that have hosted, in their order. */
+  readonly hosts: string[] = [];
+  /** Rejects if a process ends by itself. */
+  readonly failure = withResolvers();
+  readonly #fleet: Fleet;
+  readonly #prng: Prng;
+  readonly #running = new Map<string, Process>();
+  readonly #offers = new Map<string, (call: Call) => boolean>();
+  #listeners: Listeners;
+  #faults: Promise<unknown> = Promise.resolve();
+  #host: Process | undefined;
+  #isFirstFault = true;
+
+  constructor(fleet: Fleet) {
+    this.#fleet = fleet;
+    this.hasOldHost = fleet.checkouts.a !== fleet.checkouts[observer];
+    this.#prng = new Prng(fleet.seed).fork('processes');
+    for (const [name, checkout] of Object.entries(fleet.checkouts)) {
+      this.#offers.set(name, offersOf(checkout));
+    }
+  }
+
+  /** For `runProgram`. */
+  readonly with = (listeners: Listeners): this => {
+    this.#listeners = listeners;
+    return this;
+  };
+
+  readonly knows = (name: string, call: Call): boolean => this.#offers.get(name)(call);
+
+  /** An old host refuses some calls (docs/upgrading.md), and an old client some arguments. */
+  readonly mayRefuse = (name: string, { code, message }: Outcome): boolean => {
+    const { checkouts } = this.#fleet;
+    if (code === 'RAFT_INVALID_OPTION')
+      return (
+        checkouts[name] !== checkouts[observer] ||
+        (this.hasOldHost && message.includes('once names a session'))
+      );
+    return this.hasOldHost && /^RAFT_WRONG_(?:SERVER|MACHINE)$/.test(code);
+  };
+
+  readonly perform = (name: string, call: Call): Promise<Outcome> =>
+    (this.#running.get(name) ?? this.#start(name)).perform(call);
+
+  readonly crash = async (name: string): Promise<void> => {
+    const process = this.#running.get(name);
+    process?.signal('SIGKILL');
+    await process?.closed;
+  };
+
+  /** One at a time. The first is a takeover by the newer release. */
+  readonly hurt = (name: string): Promise<void> => {
+    const later = this.#prng.pick([() => this.#endHost(), () => this.#freeze(name)]);
+    const fault = this.#isFirstFault ? () => this.#upgrade() : later;
+    this.#isFirstFault = false;
+    this.#faults = this.#faults.then(fault);
+    return this.#faults;
+  };
+
+  /** Resolves when some process hosts. */
+  async host(): Promise<string> {
+    for (; ; await sleep(10)) {
+      for (const [name, process] of this.#running) {
+        const asked = process.perform({ method: 'isHost', args: [] });
+        if (!(await Promise.race([asked, process.closed]))?.result) continue;
+        if (process !== this.#host) this.hosts.push(this.#fleet.checkouts[name]);
+        this.#host = process;
+        return name;
+      }
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#listeners = undefined;
+    await Promise.all([...this.#running.keys()].map(this.crash));
+  }
+
+  #start(name: string): Process {
+    const { dataDir, checkouts, seed } = this.#fleet;
+    const options = { dataDir, shared: true, size: seed % 2 ? 1 : 3, requestTimeoutMs: 50_000 };
+    const process = new Process(checkouts[name], options, (event) =>
+      this.#listeners?.onEvent(name, event),
+    );
+    this.#running.set(name, process);
+    void process.closed.then((code) => {
+      this.#running.delete(name);
+      if (code !== null) this.failure.reject(new Error(`${name} has exited: ${process.errors}`));
+      this.#listeners?.onCrash(name);
+    });
+    return process;
+  }
+
+  async #upgrade(): Promise<void> {
+    do await this.#endHost();
+    while (this.hosts.at(-1) !== this.#fleet.checkouts[observer]);
+  }
+
+  async #endHost(): Promise<void> {
+    const name = await this.host();
+    if (name === observer) return;
+    const process = this.#running.get(name);
+    if (this.#prng.chance(0.3)) {
+      await Promise.race([process.perform({ method: 'close', args: [] }), process.closed]);
+    }
+    await this.crash(name);
+    await this.host();
+  }
+
+  async #freeze(name: string): Promise<void> {
+    const process = this.#running.get(name);
+    process?.signal('SIGSTOP');
+    await sleep(this.#prng.pick([20, 200, 1_500]));
+    process?.signal('SIGCONT');
+  }
+}
+
+function withResolvers() {
+  let reject: (error: Error) => void;
+  const promise = new Promise<never>((_, own) => {
+    reject = own;
+  });
+  return { promise, reject };
+}

@@ -1,0 +1,38 @@
+/**
+ * Runs the generated programs on processes of this checkout and of an earlier release, which it
+ * builds from git: node dist/test/generated/releases/run.js COMMIT [SEEDS] [FIRST_SEED]
+ */
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { programs } from '../programs.js';
+import { thisCheckout as newer, runMixed } from './mixed.js';
+import { offersOf } from './surface.js';
+
+const [commit, count = '10', first = '1'] = process.argv.slice(2);
+const older = mkdtempSync(join(tmpdir(), 'balsa-release-'));
+process.on('exit', () => rmSync(older, { recursive: true, force: true, maxRetries: 5 }));
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
+
+const input = execFileSync('git', ['archive', commit], { cwd: newer, maxBuffer: 2 ** 30 });
+execFileSync('tar', ['-x', '-C', older], { input });
+execFileSync('npm', ['ci', '--no-audit', '--no-fund'], { cwd: older, stdio: 'inherit' });
+
+for (const [name, program] of Object.entries(programs)) {
+  if (name === 'queue' && !offersOf(older)({ method: 'openQueue', args: [] })) continue;
+  for (const firstHost of ['older', 'newer'] as const) {
+    for (let seed = Number(first); seed < Number(first) + Number(count); seed += 1) {
+      process.stdout.write(`${name}, seed ${seed}, the ${firstHost} release hosts first: `);
+      const { calls, hosts } = await runMixed({
+        seed,
+        rounds: 40,
+        program,
+        older,
+        newer,
+        firstHost,
+      });
+      console.log(`${calls} calls, ${hosts.length - 1} takeovers`);
+    }
+  }
+}

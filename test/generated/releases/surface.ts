@@ -1,0 +1,30 @@
+/** Which of the drawn calls a release offers, by the list of its public names. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Call, pathsOf, type Table } from '../dice.js';
+import { openCalls, queueCalls } from '../queue/calls.js';
+import { atomicSteps, storeCalls, transactionSteps } from '../store/calls.js';
+
+const calls = { ...storeCalls, ...queueCalls, ...openCalls };
+
+export function offersOf(checkout: string): (call: Call) => boolean {
+  const lines = readFileSync(join(checkout, 'test/releases/surface.txt'), 'utf8').split('\n');
+  const names = new Set(lines.map((line) => line.split(' ')[2]));
+  // Before `BalsaStore`, a method was one of `Store`.
+  const has = (name: string) => names.has(name) || names.has(name.replace(/^Balsa/, ''));
+
+  function offers(table: Table<unknown>, call: Call): boolean {
+    const { method, options = {}, steps = [], args = [] } = call;
+    const { member, types = [] } = table[method];
+    const paths = [...pathsOf(options), ...(typeof options.once === 'string' ? ['once.key'] : [])];
+    const isInline = (path: string) => [1, 2, 3].some((at) => has(`${member}(${at}).${path}`));
+    const finishes = [args].flat(2).map((data) => (data?.ending ?? data)?.finish?.options ?? {});
+    return (
+      (member === undefined || has(member)) &&
+      paths.every((path) => isInline(path) || types.some((type) => has(`${type}.${path}`))) &&
+      steps.every((step) => offers(method === 'atomic' ? atomicSteps : transactionSteps, step)) &&
+      (has('Job.finish(1)') || finishes.every((own) => pathsOf(own).length === 0))
+    );
+  }
+  return (call) => offers(calls, call);
+}
