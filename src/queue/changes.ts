@@ -5,6 +5,7 @@ import type { Value } from '../api/store.js';
 import { nowMs, random } from './ambient.js';
 import { timePart } from './keys.js';
 import type { CountedState, Ledger, StoredJob } from './ledger.js';
+import { observedCommit } from './observed.js';
 import { brief, headBytes, type JobRecord } from './records.js';
 import type { JobError } from './types.js';
 
@@ -174,7 +175,8 @@ export function batchOf(
 export async function commitAll(ledger: Ledger, changes: readonly Change[]): Promise<boolean> {
   for (let rest = changes; rest.length > 0; ) {
     const { write, count } = batchOf(ledger, rest);
-    if (!(await write.commit(reserve)).succeeded) return false;
+    const commit = observedCommit(ledger, { changes: rest, count }, write.commit(reserve));
+    if (!(await commit).succeeded) return false;
     rest = rest.slice(count);
   }
   return true;

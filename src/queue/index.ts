@@ -3,11 +3,13 @@
  * works embedded, shared, on etcd and in `simulate`.
  */
 import type { BalsaStore } from '../api/balsa-store.js';
+import type { Call } from '../api/bounds/bounded-call.js';
 import { CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
 import { Ledger } from './ledger.js';
 import { queueLimits } from './limits.js';
 import { metricsOf, namesIn, prometheusOf } from './metrics.js';
+import { observedCall } from './observed.js';
 import { checkStore, queueOf } from './open.js';
 import { boundsOf } from './options.js';
 import type { Queue, QueueCallOptions, QueueOptions } from './types.js';
@@ -37,7 +39,9 @@ export function listQueues(store: BalsaStore, options?: QueueCallOptions): Promi
 export function listQueues(store: BalsaStore): Promise<string[]>;
 export async function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]> {
   checkStore(store);
-  return await new CallLimit(undefined).run((call) => namesIn(call.bind(store)), boundsOf(options));
+  return await observedCall('listQueues', () =>
+    new CallLimit(undefined).run((call) => namesIn(call.bind(store)), boundsOf(options)),
+  );
 }
 
 /** The metrics of all queues as text for Prometheus. Append it to that of the store. */
@@ -49,12 +53,15 @@ export async function queuePrometheus(
   options?: QueueCallOptions,
 ): Promise<string> {
   const traits = checkStore(store);
-  return await new CallLimit(undefined).run(async (call) => {
+  const collect = async (call: Call): Promise<string> => {
     const bound = call.bind(store);
     const queues = [];
     for (const name of await namesIn(bound)) {
       queues.push({ name, ...(await metricsOf(new Ledger(bound, name, traits))) });
     }
     return prometheusOf(queues);
-  }, boundsOf(options));
+  };
+  return await observedCall('queuePrometheus', () =>
+    new CallLimit(undefined).run(collect, boundsOf(options)),
+  );
 }

@@ -4,9 +4,15 @@ import { type StoreTraits, traitsOf } from '../api/write-limits.js';
 import { checkOption, checkOptions, invalidValue } from '../options/options.js';
 import { Ledger } from './ledger.js';
 import type { QueueLimits } from './limits.js';
+import { observer } from './observed.js';
 import { nameOption, queueOptions } from './options.js';
 import { StoreQueue } from './queue.js';
 import type { Queue, QueueOptions } from './types.js';
+
+/** All methods but `work`, which returns at once. */
+const callNames = Object.getOwnPropertyNames(StoreQueue.prototype).filter(
+  (name) => name !== 'constructor' && name !== 'work',
+);
 
 export function queueOf<T>(
   store: BalsaStore,
@@ -16,7 +22,9 @@ export function queueOf<T>(
 ): Queue<T> {
   const traits = checkStore(store);
   const ledger = new Ledger(store, checkOption(nameOption, 'name', name), traits, { limits });
-  return new StoreQueue<T>(ledger, checkOptions(queueOptions, options));
+  const queue = new StoreQueue<T>(ledger, checkOptions(queueOptions, options));
+  observer()?.methods(queue, ledger.name, callNames);
+  return queue;
 }
 
 export function checkStore(store: BalsaStore): StoreTraits {

@@ -27,6 +27,8 @@ export interface Simulations {
   leave<T>(run: () => T): T;
   /** The store that simulated code gets for these options. `undefined` for any other code. */
   open?(options: unknown, target: unknown): unknown;
+  /** To whom simulated code tells what this feature does. `undefined` for any other code. */
+  observe?(feature: unknown): unknown;
 }
 
 export function simulations(): Simulations | undefined {

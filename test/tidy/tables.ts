@@ -135,6 +135,7 @@ export const importTable: ImportTable = {
     'api/write-limits',
     'api/write-outcome',
     'protocol/encoding/json-writer',
+    'runtime/simulated',
     'status/prometheus-text',
     'errors',
     'options',

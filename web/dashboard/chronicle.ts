@@ -81,7 +81,7 @@ export class Chronicle {
         break;
       }
       case 'call':
-        this.#count(event.outcome, Math.floor(at / callsBinMs));
+        if (!event.isEvent) this.#count(event.outcome, Math.floor(at / callsBinMs));
         if (event.isListed || event.client.startsWith('watch ')) {
           this.happenings.push({ at, text: `${event.client}: ${event.text}`, kind: 'change' });
         }

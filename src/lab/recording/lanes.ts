@@ -6,7 +6,7 @@ export interface LaneRow {
   /** The position of its lane. The last lane is that of the nodes. */
   readonly lane: number;
   /** A call has a second row, its `answer`, if something else has happened before its end. */
-  readonly kind: 'call' | 'answer' | 'fault' | 'healed' | 'election';
+  readonly kind: 'call' | 'answer' | 'event' | 'fault' | 'healed' | 'election';
   readonly text: string;
   /** What the call came to. Absent if a later row says that. */
   readonly result?: string;
@@ -72,6 +72,7 @@ function marksOf(events: readonly RecordedEvent[]): Mark[] {
     }
     if (event.kind !== 'call') return [];
     const { client, begunAt } = event;
+    if (event.isEvent) return [{ at, client, isEnd: false, event }];
     return [
       { at: begunAt, client, isEnd: false, event },
       { at, client, isEnd: true, event },
@@ -106,6 +107,7 @@ function wordsOf(
       : { kind: 'healed', text: `Over: ${event.text}` };
   }
   const { text, asked = text, line, outcome, begunAt, isRepeat } = event;
+  if (event.isEvent) return { kind: 'event', text, outcome };
   if (isEnd && before?.event === event) return undefined;
   const kind = isEnd ? 'answer' : 'call';
   if (!isEnd && after?.event !== event) return { kind, text: asked, note: line ?? '' };

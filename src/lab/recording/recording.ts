@@ -147,6 +147,8 @@ export interface CallEvent {
   readonly line?: string;
   /** Whether it changed nothing, because its idempotency key was used. Default: it is not known. */
   readonly isRepeat?: boolean;
+  /** Whether it is no call, but something like the start of a job. Default: it is a call. */
+  readonly isEvent?: boolean;
 }
 
 /** What all clients together did since the last event of this kind. */

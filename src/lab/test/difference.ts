@@ -1,7 +1,7 @@
 /** Compares two runs of one seed, and says what has probably made them differ. */
+import type { EndedCall } from './calls/call.js';
 import type { SeedResult } from './seed.js';
 import { messageOf } from './simulation-error.js';
-import type { EndedCall } from './test-bed.js';
 
 export interface Difference {
   /** Whether only keys and values differ. The same calls have ended at the same times. */

@@ -6,7 +6,7 @@ import { webPage } from '../check/page/web-page.js';
 import { loadEvents } from '../recording/events.js';
 import type { PageData } from '../recording/live.js';
 import type { Recording } from '../recording/recording.js';
-import { callText } from './calls/call.js';
+import { callText, endedCall } from './calls/call.js';
 import type { TestBed } from './test-bed.js';
 
 /** A longer run gets no chart of its load: most of it would be empty. */
@@ -23,28 +23,18 @@ export function recordingOf(bed: TestBed, failure: string): Recording | undefine
   const at = bed.test.nowMs();
   const { minMs, maxMs } = options.latencyMs;
   probe.add({ at: 0, kind: 'pace', hopMs: (minMs + maxMs) / 2 });
-  const open = threads.flatMap(({ id: client, calls }) =>
-    Array.from(calls, (call) => {
-      const { begunAt, site } = call;
-      const asked = callText(call);
-      const line = site.line === undefined ? {} : { line: site.line };
-      return {
-        at,
-        client,
-        text: `${asked}: no answer`,
-        asked,
-        begunAt,
-        outcome: 'info',
-        ...line,
-      } as const;
-    }),
-  );
-  const calls = [...bed.calls, ...open].map((call) => {
-    return { ...call, kind: 'call', isListed: true } as const;
-  });
+  const open = threads
+    .flatMap(({ calls, featureCalls }) => [...calls, ...featureCalls])
+    .map((call) =>
+      endedCall(call, { at, asked: callText(call), told: ': no answer', outcome: 'info' }),
+    );
+  const calls = [...bed.calls, ...open]
+    .filter(({ isHidden }) => !isHidden)
+    .map((call) => ({ ...call, kind: 'call', isListed: true }) as const);
   for (const call of calls.slice(-callsMax)) probe.add(call);
-  if (at < chartMsMax) for (const load of loadEvents(calls)) probe.add(load);
-  probe.add({ at, kind: 'failure', text: failure });
+  const timed = calls.filter(({ isEvent }) => !isEvent);
+  if (at < chartMsMax) for (const load of loadEvents(timed)) probe.add(load);
+  probe.add({ at, kind: 'failure', text: [failure, ...bed.features.warnings].join('\n') });
   const recording = probe.finish(`seed ${seed} fails`);
   if (calls.length <= callsMax) return recording;
   const early = `The first ${(calls.length - callsMax).toLocaleString('en')} calls are left out.`;

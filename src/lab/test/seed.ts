@@ -4,7 +4,7 @@ import { RaftError } from '../../errors.js';
 import { nextTurn, systemClock } from '../../time/clock.js';
 import type { Recording } from '../recording/recording.js';
 import { inside } from './ambient/ambient.js';
-import type { BegunCall } from './calls/call.js';
+import type { BegunCall, EndedCall } from './calls/call.js';
 import type { DrawnFault, FaultSource } from './faults/draw.js';
 import { FaultLog } from './faults/fault-log.js';
 import { SeededFaults } from './faults/seeded-faults.js';
@@ -12,7 +12,7 @@ import { recordingOf } from './page.js';
 import { type Sim, simOf } from './sim.js';
 import { failureText } from './simulation-error.js';
 import { isHopeless, outsideOf, stuckError } from './stuck.js';
-import { type EndedCall, type Kept, type SimulationSetup, TestBed } from './test-bed.js';
+import { type Kept, type SimulationSetup, TestBed } from './test-bed.js';
 
 /** The function that `simulate` runs for each seed. */
 export type SimulatedTest = (sim: Sim) => unknown;
@@ -33,6 +33,8 @@ export interface SeedResult {
   readonly sentences: readonly string[];
   /** What the program had begun in the real world, and what had not ended with it. */
   readonly outside: readonly string[];
+  /** What features, such as the queue, have to say if the seed fails. */
+  readonly warnings: readonly string[];
   readonly steps: number;
   /** When it has ended, in virtual ms. */
   readonly endMs: number;
@@ -104,6 +106,7 @@ class SeedRun {
       faults: this.#drawn.begun,
       sentences: this.#drawn.log.sentences,
       outside,
+      warnings: bed.features.warnings,
       steps: this.#steps,
       endMs: bed.world.time.nowMs(),
       calls: bed.calls,

@@ -175,7 +175,9 @@ async function explain(
   } catch (error) {
     notes.push(`The page could not be written: ${(error as Error).message}`);
   }
-  const { failure, call, sentences, outside } = last.failure === undefined ? smallest : last;
+  const told = last.failure === undefined ? smallest : last;
+  const { failure, call, sentences, outside } = told;
+  notes.push(...told.warnings);
   const isStuck = isRaftError(failure?.error, 'RAFT_SIMULATION_STUCK');
   if (outside.length > 0 && !isStuck) {
     notes.push(`Virtual time has not waited for what is outside: ${outside.join(', ')}`);

@@ -2,7 +2,7 @@
 import { RaftError } from '../../errors.js';
 import { ownerOf } from '../../protocol/frames.js';
 import { isTicket } from '../../store/leases/lease-row.js';
-import { type BegunCall, placedText } from './calls/call.js';
+import { type BegunCall, featureOf, placedText } from './calls/call.js';
 import { roundedText } from './faults/fault-log.js';
 import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';
@@ -83,10 +83,12 @@ function holderText({ method, args }: BegunCall, { leader, threads }: TestBed): 
 }
 
 function waitOf(thread: SimThread, bed: TestBed): string[] {
-  const { id, calls, timers, runs, outsides, hasCrashed } = thread;
-  const [call] = calls;
+  const { id, calls, featureCalls, timers, runs, outsides, hasCrashed } = thread;
+  const call = [...calls].find((one) => !featureOf(one)) ?? [...featureCalls][0];
+  const [feature] = Array.from(calls, featureOf);
   if (hasCrashed) return [];
   if (call !== undefined) return [`${id} waits for ${placedText(call)}${holderText(call, bed)}`];
+  if (feature !== undefined) return [`${id} waits inside ${feature}`];
   if (timers.size > 0) return [`${id} waits for a timer`];
   return thread === bed.test || runs.size === 0 || outsides.size > 0
     ? []

@@ -9,13 +9,13 @@ import type { Machine } from '../../protocol/custom-machine.js';
 import { clientFrame } from '../../protocol/frames.js';
 import type { BootedReplica } from '../../replica/boot.js';
 import { StoreReader } from '../../store/reader.js';
-import type { CallEvent } from '../recording/recording.js';
 import { leaderOf } from '../sim/checks/agreement.js';
 import type { SimClient, SimClientOptions } from '../sim/client.js';
 import { SimulatedCluster } from '../sim/cluster.js';
 import { Probe } from '../sim/recording/probe.js';
 import type { ScenarioOptions } from '../sim/scenario.js';
-import type { BegunCall } from './calls/call.js';
+import type { BegunCall, EndedCall } from './calls/call.js';
+import { Features } from './calls/features.js';
 import { noFaults, type Occasions } from './faults/occasions.js';
 import { ProgramLimits } from './faults/program-limits.js';
 import type { SimulateSettings } from './options.js';
@@ -32,8 +32,6 @@ export interface SimulationSetup extends SimulateSettings {
 
 /** What is kept of a run: its calls, or all that the page shows. */
 export type Kept = 'calls' | 'recording';
-
-export type EndedCall = Omit<CallEvent, 'kind'> & { readonly at: number };
 
 const mebibyte = 2 ** 20;
 /** Followers apply an entry within a few heartbeats. */
@@ -97,6 +95,7 @@ export class TestBed implements ThreadHost {
   open: ThreadHost['open'] = () => undefined;
   readonly limits: ProgramLimits;
   readonly polls: Polls;
+  readonly features: Features;
   /** Whether the calls that have ended are kept in `calls`. */
   readonly isTraced: boolean;
   readonly calls: EndedCall[] = [];
@@ -133,6 +132,7 @@ export class TestBed implements ThreadHost {
     this.setup = setup;
     this.isOnEtcd = setup.retry || setup.exactlyOnce;
     this.isTraced = keeps !== undefined;
+    this.features = new Features(this, seed);
     const { size, requestTimeoutMs, machineMakers } = setup;
     const { latencyMs, busyMsMax } = new Prng(seed).fork('pace').pick(paces);
     this.#busyMsMax = busyMsMax;

@@ -5,6 +5,7 @@
 import type { EmbeddedClient } from '../../client/embedded-client.js';
 import type { Prng } from '../../prng.js';
 import { clientFrame } from '../../protocol/frames.js';
+import type { Feature, FeatureObserver } from '../../runtime/simulated.js';
 import { SimClient, type SimClientOptions } from '../sim/client.js';
 import type { SimFrame } from '../sim/inbox.js';
 import type { End } from '../sim/wire.js';
@@ -33,6 +34,7 @@ export interface ThreadHost {
   };
   /** The store that the program gets if it opens one. */
   readonly open: (thread: SimThread, options: unknown, target: unknown) => unknown;
+  readonly features: { observerOf(thread: SimThread, feature: Feature): FeatureObserver };
   addClient(thread: SimThread, settings: StoreSettings): SimClient;
   fail(error: unknown): void;
 }
@@ -68,6 +70,8 @@ export class SimThread extends SimClient implements Surroundings {
   /** The works of `sim.run` that have not ended. Each is given the error of a crash. */
   readonly runs: Set<(error: unknown) => void> = new Set();
   readonly calls: Set<BegunCall> = new Set();
+  /** Those of features, such as `add` of a queue. They make calls of the store in turn. */
+  readonly featureCalls: Set<BegunCall> = new Set();
   /** Timers of the program. Each says whether it is ref'd. */
   readonly timers: Set<{ readonly isRef: () => boolean }> = new Set();
   /** What the program has begun in the real world. */
@@ -129,6 +133,10 @@ export class SimThread extends SimClient implements Surroundings {
 
   open(options: unknown, target: unknown): unknown {
     return this.#host.open(this, options, target);
+  }
+
+  observe(feature: unknown): FeatureObserver {
+    return this.#host.features.observerOf(this, feature as Feature);
   }
 
   nowMs(): number {

@@ -6,6 +6,7 @@ import { callback, checkOption, invalidOption } from '../../options/options.js';
 import { after, type Cancel } from '../ambient.js';
 import { afterFailure, backoffOf, type Change, JobWriter } from '../changes.js';
 import type { Ledger, StoredJob } from '../ledger.js';
+import { noteEnd, noteStart, observedCall } from '../observed.js';
 import { boundsOf } from '../options.js';
 import { jobErrorOf, lost } from '../records.js';
 import type { Job, JobHandler } from '../types.js';
@@ -54,6 +55,7 @@ export class Attempt {
     const { timeoutMs } = record;
     if (timeoutMs !== undefined)
       this.#cancelTimeout = after(timeoutMs, () => this.#timeOut(timeoutMs));
+    noteStart(ledger, this.stored);
     try {
       await handler(Object.assign(this.#job, { data: ledger.records.dataOf(record) }));
       // Without this wait, a handler that forgets an `await` would complete its job with no effect.
@@ -90,12 +92,13 @@ export class Attempt {
     this.#checkOwned();
     this.hasCalledFinish = true;
     // A full store accepts it if the code adds less than the job has taken.
-    const finishing = this.#parts.ledger.store
-      .transaction((tx) => this.#complete(tx, code), { reserveBytes: 0, ...bounds })
-      .then((result) => {
-        this.#isFinished = true;
-        return result;
-      });
+    const { store } = this.#parts.ledger;
+    const finishing = observedCall('job.finish', () =>
+      store.transaction((tx) => this.#complete(tx, code), { reserveBytes: 0, ...bounds }),
+    ).then((result) => {
+      this.#isFinished = true;
+      return result;
+    });
     this.#finishing = finishing;
     try {
       return await finishing;
@@ -147,6 +150,7 @@ export class Attempt {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#cancelTimeout?.();
+    noteEnd(this.#parts.ledger, this.stored, { change, isFinished: this.#isFinished });
     this.#parts.onEnd(this, this.#isFinished ? undefined : change);
   }
 

@@ -9,6 +9,7 @@
 import type { BalsaAtomic, MoveResult, MovingAtomic } from '../../api/balsa-store.js';
 import { batchOf, type Change, commitAll, moved, reserve } from '../changes.js';
 import type { Ledger, StoredJob } from '../ledger.js';
+import { observedCommit } from '../observed.js';
 import { Attempt, type AttemptParts, takenOver } from './attempt.js';
 import type { Presence } from './presence.js';
 import { Task } from './task.js';
@@ -119,7 +120,9 @@ export class Claims {
     const { write, count, operationsLeft } = batchOf(this.#ledger, this.#endings, this.#presence);
     const limit = Math.min(wanted, Math.floor(operationsLeft / operationsOfClaim));
     const claim = limit > 0 ? this.#claim(write, limit) : write;
-    const result: Partial<MoveResult> = await claim.commit(reserve);
+    const batch = { changes: this.#endings, count };
+    const commit = observedCommit(this.#ledger, batch, claim.commit(reserve));
+    const result: Partial<MoveResult> = await commit;
     const { succeeded, moved: entries = [], hasMore } = result;
     // An ending may be a move, too.
     const claimed = limit > 0 ? entries : [];

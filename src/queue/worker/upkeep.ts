@@ -7,13 +7,14 @@
  * is elected, and a frozen worker delays the others only by a moment.
  */
 
-import type { Change as KeyChange } from '../../api/store.js';
+import type { Change as KeyChange, WriteResult } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
 import type { Adder } from '../adder.js';
 import { nowMs } from '../ambient.js';
 import { afterLoss, type Change, commitAll, promoted, trimFailed } from '../changes.js';
 import { placeOf, timeIn, timePart } from '../keys.js';
 import { type Ledger, workerPath } from '../ledger.js';
+import { unobserved } from '../observed.js';
 import { fire, readSchedules } from '../schedules.js';
 import type { Claims } from './claims.js';
 import type { Presence } from './presence.js';
@@ -70,7 +71,8 @@ export class Upkeep {
   async #follow(): Promise<void> {
     const { store, prefix } = this.#ledger;
     const { signal } = this.#presence;
-    const since = this.#firstRevision ?? (await store.atomic().commit({ signal })).revision;
+    const present = (): Promise<WriteResult> => unobserved(() => store.atomic().commit({ signal }));
+    const since = this.#firstRevision ?? (await present()).revision;
     // A watch also ends if the store is restored. Jobs that have ended may then be active again.
     if (this.#firstRevision === undefined) this.#claims.invalidate();
     else this.#claims.wake();

@@ -11,6 +11,7 @@ import { throwLater } from '../../time/real-timers.js';
 import { timedOut } from '../../time/waiting.js';
 import { keepAlive, nowMs, pause } from '../ambient.js';
 import { reserve } from '../changes.js';
+import { observer, unobserved } from '../observed.js';
 import { callOptions } from '../options.js';
 import { jobErrorOf } from '../records.js';
 import type { CloseOptions, JobHandler, Worker } from '../types.js';
@@ -44,6 +45,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     super();
     this.#parts = { ...parts, handler: inOwnContext(parts.handler) };
     this.#ended = this.#run().finally(keepAlive());
+    observer()?.methods(this, 'worker', ['close']);
   }
 
   async close(options: CloseOptions = {}): Promise<void> {
@@ -74,7 +76,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     while (!signal.aborted) {
       this.#presence = undefined;
       try {
-        const lease = await ledger.store.lease({ ...reserve, ttlMs, signal });
+        const lease = await unobserved(() => ledger.store.lease({ ...reserve, ttlMs, signal }));
         const presence = new Presence(ledger, lease, { report, startedAt });
         this.#presence = presence;
         await Promise.race([presence.renew(), aborted(signal, presence.signal)]);

@@ -93,6 +93,10 @@ class Installation implements Simulations {
     return current()?.open?.(options, target);
   }
 
+  observe(feature: unknown): unknown {
+    return current()?.observe?.(feature);
+  }
+
   remove(): void {
     Reflect.deleteProperty(globalThis, simulationsKey);
     this.#hook.disable();

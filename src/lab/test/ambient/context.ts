@@ -32,6 +32,8 @@ export interface Surroundings {
   outside(what: string): Disposable;
   /** The store that `openStore`, `createCluster` and `connect` give. Default: a live one. */
   open?(options: unknown, target: unknown): unknown;
+  /** To whom a feature, such as the queue, tells what it does. Default: nobody. */
+  observe?(feature: unknown): unknown;
 }
 
 /** All copies of balsa in a process use the same key. */

@@ -5,7 +5,6 @@ import { methodsWhere } from '../../../api/method-table.js';
 import type { Lease } from '../../../api/store.js';
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
 import { isRaftError, RaftError } from '../../../errors.js';
-import { stringText } from '../../../print/string-text.js';
 import { onAbort } from '../../../time/call-deadline.js';
 import { sleep } from '../../../time/clock.js';
 import type { CallEvent } from '../../recording/recording.js';
@@ -17,10 +16,11 @@ import {
   type BegunCall,
   type Call,
   callText,
+  endedCall,
+  errorText,
   isWrite,
   placedText,
   resultText,
-  valueText,
   writtenKeys,
 } from './call.js';
 import type { CallSite } from './call-site.js';
@@ -68,8 +68,9 @@ export class CallNotes {
     const begunAt = thread.nowMs();
     const { timeoutMs, once } = optionsOf(made);
     const untilMs = Number.isSafeInteger(timeoutMs) ? begunAt + (timeoutMs as number) : 0;
-    const { method, args, steps } = made;
-    const call: BegunCall = { method, args, steps, client: thread.id, site, begunAt, untilMs };
+    const { method, args, steps, feature } = made;
+    const client = thread.id;
+    const call: BegunCall = { method, args, steps, feature, client, site, begunAt, untilMs };
     if (this.#isSpinning(call)) return new Promise(() => {});
     if (untilMs > 0) bed.limits.noteTimeout(timeoutMs as number);
     if (once !== undefined) bed.limits.hasOnce = true;
@@ -88,9 +89,7 @@ export class CallNotes {
       (error: unknown) => {
         bed.spin.failure = { error };
         if (isRaftError(error) && !bed.failedCalls.has(error)) bed.failedCalls.set(error, call);
-        const why = (): string =>
-          `: ${isRaftError(error) ? error.code : valueText(stringText(error, 10_000))}`;
-        end(outcomeSaidBy(error) === 'unknown' ? 'info' : 'fail', why);
+        end(outcomeSaidBy(error) === 'unknown' ? 'info' : 'fail', () => errorText(error));
         throw error;
       },
     );
@@ -106,9 +105,8 @@ export class CallNotes {
   /** Returns what notes the end of the call. */
   #begin(call: BegunCall): (outcome: CallEvent['outcome'], told: () => string) => void {
     const [bed, thread] = [this.#bed, this.#thread];
-    const { client, begunAt, method, site } = call;
     // The program may change a value later. The steps of a transaction are known only at its end.
-    const early = bed.isTraced && method !== 'transaction' ? callText(call) : undefined;
+    const early = bed.isTraced && call.method !== 'transaction' ? callText(call) : undefined;
     thread.calls.add(call);
     return (outcome, told) => {
       thread.calls.delete(call);
@@ -116,9 +114,7 @@ export class CallNotes {
       bed.activeAtMs = at;
       if (!bed.isTraced) return;
       const asked = early ?? callText(call);
-      const line = site.line === undefined ? {} : { line: site.line };
-      const ended = { at, client, text: asked + told(), asked, begunAt, outcome, ...line };
-      bed.calls.push(call.isRepeat ? { ...ended, isRepeat: true } : ended);
+      bed.calls.push(endedCall(call, { at, asked, told: told(), outcome }));
     };
   }
 

@@ -1,8 +1,11 @@
 /** A call of the program to its store, and the words for it. */
 import { keyText } from '../../../api/key-range.js';
 import { ThreadLease, ThreadLock } from '../../../client/leases/lease.js';
+import { isRaftError } from '../../../errors.js';
 import { isRecord } from '../../../options/fields.js';
 import { inspectText } from '../../../print/inspect-text.js';
+import { stringText } from '../../../print/string-text.js';
+import type { CallEvent } from '../../recording/recording.js';
 import type { CallSite } from './call-site.js';
 import { keysOf, rowOf } from './call-table.js';
 
@@ -12,6 +15,8 @@ export interface Step {
   readonly args: readonly unknown[];
   /** Whether it writes a key with a TTL, or a value with a deadline. */
   readonly isClaim?: boolean | undefined;
+  /** The name of the feature that has made it for itself: `the queue`. */
+  readonly feature?: string | undefined;
 }
 
 export interface Call extends Step {
@@ -30,17 +35,56 @@ export interface BegunCall extends Call {
   isRepeat?: boolean;
 }
 
+export interface EndedCall extends Omit<CallEvent, 'kind'> {
+  readonly at: number;
+  /** Whether a feature has made it for itself. The page leaves it out. */
+  readonly isHidden?: boolean;
+}
+
 const textCharactersMax = 80;
 const stepsShownMax = 12;
 const repeatText = 'repeat, nothing changed';
 
 /** `lock 'cron', { ttlMs: 500 }`, or `commit [set 'a', 1; delete 'b']`. */
-export function callText({ method, args, steps = [] }: Call): string {
+export function callText(call: Call): string {
+  const { method, args } = call;
+  const feature = featureOf(call);
+  if (feature !== undefined) return `${feature}'s request`;
+  const steps = call.steps?.filter((step) => step.feature === undefined) ?? [];
   const shown = args.filter((arg) => arg !== undefined && typeof arg !== 'function');
   const head = `${method} ${shown.map(withPlainHoldings).map(valueText).join(', ')}`.trim();
   if (steps.length === 0) return head;
   const more = steps.length > stepsShownMax ? [`${steps.length - stepsShownMax} more`] : [];
   return `${head} [${[...steps.slice(0, stepsShownMax).map(callText), ...more].join('; ')}]`;
+}
+
+/** The feature that has made all of a call of the store. A call of a feature has none. */
+export function featureOf({ method, feature, steps = [] }: Call): string | undefined {
+  const isOfSteps = method === 'commit' || method === 'transaction';
+  const hasOnlyItsSteps = isOfSteps && steps.every((step) => step.feature);
+  return feature ?? (hasOnlyItsSteps ? steps[0]?.feature : undefined);
+}
+
+interface Ending extends Pick<EndedCall, 'at' | 'outcome'> {
+  readonly asked: string;
+  /** What follows that. */
+  readonly told: string;
+}
+
+export function endedCall(call: BegunCall, { at, asked, told, outcome }: Ending): EndedCall {
+  const { client, begunAt, site, isRepeat } = call;
+  const isHidden = featureOf(call) !== undefined;
+  return {
+    ...{ at, client, text: isHidden ? asked : asked + told, asked, begunAt, outcome },
+    ...(site.line !== undefined && { line: site.line }),
+    ...(isRepeat && { isRepeat }),
+    ...(isHidden && { isHidden }),
+  };
+}
+
+/** What follows the text of a call that has rejected. */
+export function errorText(error: unknown): string {
+  return `: ${isRaftError(error) ? error.code : valueText(stringText(error, 10_000))}`;
 }
 
 /** Options with the fields of their locks and leases. The names of those classes are not public. */

@@ -96,7 +96,8 @@ class NotedStore {
     replace(object, name, (original) => {
       const entry: Method = (...given) => {
         if (this.#isInside) return original(...given);
-        const call = hasOwnArguments ? callOf(given) : this.#withTtl(callOf(given));
+        const made = this.#bed.features.mark(callOf(given));
+        const call = hasOwnArguments ? made : this.#withTtl(made);
         return this.#notes.follow(call, callSiteOf(entry), (args) => {
           const result = this.#as({ isInside: true }, () =>
             original(...(hasOwnArguments ? given : args)),
@@ -108,12 +109,12 @@ class NotedStore {
     });
   }
 
-  #finish({ method, args }: Call, result: Promise<unknown>): Promise<unknown> {
+  #finish({ method, args, feature }: Call, result: Promise<unknown>): Promise<unknown> {
     const name = resultCalls[method];
     if (method === 'ttl') return result.then((leftMs) => this.#bed.limits.asStated(leftMs));
     if (name === undefined) return result;
     return result.then((holding) => {
-      const call = { method: name, args: method === 'lock' ? args.slice(0, 1) : [] };
+      const call = { method: name, args: method === 'lock' ? args.slice(0, 1) : [], feature };
       this.#wrap(holding as Methods, name, () => call, { hasOwnArguments: true });
       return holding;
     });
@@ -149,7 +150,7 @@ class NotedStore {
         if (this.#isInside) return original(...args);
         // A commit that is held must not get what is added after it.
         if ('commit' in object && this.#isCommitting(steps)) this.#thread.held.flush();
-        const step = this.#withTtl({ method, args });
+        const step = this.#withTtl(this.#bed.features.mark({ method, args }));
         steps.push(step);
         return this.#as({ isInside: true }, () => original(...step.args));
       });

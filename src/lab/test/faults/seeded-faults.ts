@@ -61,6 +61,7 @@ export class SeededFaults implements Occasions {
     // Faults may take half as many steps as the program.
     if (!this.#isAtWork(thread) || this.#steps > this.#bed.setup.stepsMax / 2) return;
     const { id, rank } = this.#moments.next(thread.id, what, thread.lastCall);
+    this.#bed.features.countMoment();
     if (this.#bed.world.time.nowMs() < this.#stalledUntilMs) return;
     const moment: Moment = {
       id,
@@ -89,7 +90,8 @@ export class SeededFaults implements Occasions {
     const slow = delayMsMax > 0 ? this.#draw(thread, 'slow-call', call) : undefined;
     const delayMs = slow ? Math.min(Number(slow.lengthMs), delayMsMax) : 0;
     if (slow) this.log.once(`${named()} is held up for ${roundedText(delayMs)}`, thread.id);
-    const broken = mayBreak ? this.#draw(thread, 'connection-loss', call) : undefined;
+    const isBreakable = mayBreak && !this.#bed.features.isSparing;
+    const broken = isBreakable ? this.#draw(thread, 'connection-loss', call) : undefined;
     if (broken === undefined) return { delayMs };
     const chosen = { ...pick(losses, broken), lateMs: Number(broken.lengthMs) };
     const loss = call.method === 'transaction' ? { ...chosen, fate: 'done' as const } : chosen;
@@ -132,7 +134,7 @@ export class SeededFaults implements Occasions {
   }
 
   #begin(fault: DrawnFault, thread: SimThread): void {
-    if (!this.#isAtWork(thread)) return;
+    if (!this.#isAtWork(thread) || this.#bed.features.isSparing) return;
     this.begun.push(fault);
     const { name, lengthMs, spec } = fault;
     const forMs = lengthMs === 'long' ? this.#longMs(fault) : lengthMs;

@@ -1,0 +1,190 @@
+/**
+ * The features that a program uses on top of its store, such as the queue. A failed seed shows their
+ * calls and events in the place of their requests to the store. Faults hit those requests all the
+ * same.
+ */
+import { outcomeSaidBy } from '../../../api/write-outcome.js';
+import { isRaftError } from '../../../errors.js';
+import { isRecord } from '../../../options/fields.js';
+import type { Feature, FeatureObserver } from '../../../runtime/simulated.js';
+import type { SimThread } from '../thread.js';
+import {
+  type BegunCall,
+  type Call,
+  callText,
+  type EndedCall,
+  endedCall,
+  errorText,
+  featureOf,
+  type Step,
+  valueText,
+} from './call.js';
+import { callSiteOf } from './call-site.js';
+import { keysOf } from './call-table.js';
+
+type Method = (...args: unknown[]) => Promise<unknown>;
+
+/** What is needed of the seed. */
+export interface FeatureHost {
+  readonly isTraced: boolean;
+  readonly calls: EndedCall[];
+  readonly failedCalls: WeakMap<object, BegunCall>;
+}
+
+/** Work that never ends must not keep all faults away. It is spared for so many moments at most. */
+const sparedMomentsMax = 500;
+/** In one of so many seeds, nothing is spared. */
+const unsparedEvery = 4;
+const warningsMax = 3;
+
+export class Features {
+  readonly #bed: FeatureHost;
+  readonly #spares: boolean;
+  readonly #known = new Map<string, Feature>();
+  readonly #warnings = new Set<{ readonly text: string }>();
+  /** The moments that are left to each piece of work. */
+  readonly #spared = new Map<string, number>();
+  /** The feature whose code runs, and the steps of a transaction that it has begun meanwhile. */
+  #running: { readonly feature: Feature; steps?: Call['steps'] } | undefined;
+
+  constructor(bed: FeatureHost, seed: number) {
+    this.#bed = bed;
+    this.#spares = seed % unsparedEvery !== 0;
+  }
+
+  observerOf(thread: SimThread, feature: Feature): FeatureObserver {
+    this.#known.set(feature.prefix, feature);
+    const call: FeatureObserver['call'] = (method, args, run) =>
+      this.#follow(thread, feature, { method, args, site: callSiteOf(call) }, run);
+    return {
+      call,
+      methods: (object, label, names) => this.#followMethods(object, label, names, feature, thread),
+      hide: (run) => this.#within({ feature }, run),
+      event: (words, values, how) => this.#note(thread, () => eventText(words, values), how),
+      warn: (words, values) => {
+        const warning = { text: eventText(words, values) };
+        this.#warnings.add(warning);
+        return () => this.#warnings.delete(warning);
+      },
+      spare: (id) => {
+        if (this.#spares) this.#spared.set(id, sparedMomentsMax);
+      },
+      release: (id) => this.#spared.delete(id),
+    };
+  }
+
+  /** The call, with the name of the feature that has made it, if one has. */
+  mark<Made extends Call>(call: Made): Made {
+    if (this.#known.size === 0) return call;
+    if (this.#running && call.method === 'transaction') this.#running.steps = call.steps;
+    const feature = this.#running?.feature ?? this.#ownerOf(call);
+    return feature === undefined ? call : { ...call, feature: feature.name };
+  }
+
+  /** Lines for the error of the seed. */
+  get warnings(): string[] {
+    return [...new Set(Array.from(this.#warnings, ({ text }) => text))].slice(0, warningsMax);
+  }
+
+  /** Whether no drawn fault may begin now. */
+  get isSparing(): boolean {
+    return this.#spared.size > 0;
+  }
+
+  /** A moment passes. */
+  countMoment(): void {
+    for (const [id, left] of this.#spared) {
+      if (left > 0) this.#spared.set(id, left - 1);
+      else this.#spared.delete(id);
+    }
+  }
+
+  #ownerOf(step: Step): Feature | undefined {
+    const keys = step.method === 'check' ? [Object(step.args[0]).key] : keysOf(step);
+    const starts = keys.map((key) => (typeof key === 'string' ? key : Object(key).prefix));
+    const owns = ({ prefix }: Feature): boolean =>
+      starts.every((start) => typeof start === 'string' && start.startsWith(prefix));
+    return starts.length === 0 ? undefined : [...this.#known.values()].find(owns);
+  }
+
+  #within<T>(running: { readonly feature: Feature }, run: () => T): T {
+    const outer = this.#running;
+    this.#running = running;
+    try {
+      return run();
+    } finally {
+      this.#running = outer;
+    }
+  }
+
+  #followMethods(
+    object: object,
+    label: string,
+    names: readonly string[],
+    feature: Feature,
+    thread: SimThread,
+  ): void {
+    for (const name of names) {
+      const original = Reflect.get(object, name) as Method;
+      const entry: Method = (...args) => {
+        const made = { method: `${label}.${name}`, args, site: callSiteOf(entry) };
+        return this.#follow(thread, feature, made, () => original.apply(object, args));
+      };
+      Object.defineProperty(object, name, { value: entry, writable: true, configurable: true });
+    }
+  }
+
+  #follow<T>(
+    thread: SimThread,
+    feature: Feature,
+    { method, args, site }: Pick<BegunCall, 'method' | 'args' | 'site'>,
+    run: () => Promise<T>,
+  ): Promise<T> {
+    const bed = this.#bed;
+    const running: { readonly feature: Feature; steps?: Call['steps'] } = { feature };
+    const result = this.#within(running, run);
+    const { steps } = running;
+    const [client, begunAt] = [thread.id, thread.nowMs()];
+    const call = { method, args: args.map(withoutTx), steps, client, site, begunAt, untilMs: 0 };
+    // The program may change a value later. The steps of a transaction are known only at its end.
+    const early = bed.isTraced && steps === undefined ? callText(call) : undefined;
+    const end = (outcome: 'ok' | 'fail' | 'info', told: () => string): void => {
+      thread.featureCalls.delete(call);
+      if (!bed.isTraced) return;
+      const asked = early ?? callText(call);
+      bed.calls.push(endedCall(call, { at: thread.nowMs(), asked, told: told(), outcome }));
+    };
+    thread.featureCalls.add(call);
+    return result.then(
+      (value) => {
+        end('ok', () => (value === undefined ? '' : `: ${valueText(value)}`));
+        return value;
+      },
+      (error: unknown) => {
+        if (isRaftError(error)) {
+          const inner = bed.failedCalls.get(error);
+          if (inner === undefined || featureOf(inner)) bed.failedCalls.set(error, call);
+        }
+        end(outcomeSaidBy(error) === 'unknown' ? 'info' : 'fail', () => errorText(error));
+        throw error;
+      },
+    );
+  }
+
+  #note(thread: SimThread, text: () => string, outcome: 'ok' | 'fail'): void {
+    const { isTraced, calls } = this.#bed;
+    if (!isTraced) return;
+    const at = thread.nowMs();
+    calls.push({ at, client: thread.id, text: text(), begunAt: at, outcome, isEvent: true });
+  }
+}
+
+function eventText(words: string, values: readonly unknown[]): string {
+  return `${words}: ${values.map(valueText).join(', ')}`;
+}
+
+/** The text of a transaction would be a list of its methods. */
+function withoutTx(arg: unknown): unknown {
+  const hasTx = isRecord(arg) && typeof Object(Object(arg).tx).get === 'function';
+  return hasTx ? { ...arg, tx: '…' } : arg;
+}

@@ -1,0 +1,145 @@
+/** What a failed seed says of a program that uses the queue, and how faults treat its jobs. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { lanesOf } from '../../../src/lab/recording/lanes.js';
+import { simulate } from '../../../src/lab/test/index.js';
+import { listQueues, openQueue } from '../../../src/queue/index.js';
+import { directoryOf } from '../../directory.js';
+import { soak, test } from '../../soak.js';
+import { failureOf } from './programs.js';
+
+const ignore = () => {};
+const quickly = { faults: 'none', shrink: false };
+
+function dataOf(page: string): string {
+  return /id="data">(.*?)<\/script>/s.exec(readFileSync(page, 'utf8'))?.[1] ?? '';
+}
+
+test('the page has the calls and the jobs of a queue, and none of its keys', async (t) => {
+  const page = join(directoryOf(t), 'page.html');
+
+  await failureOf({ ...quickly, page }, async (sim) => {
+    await sim.run('a', async (store) => {
+      const mails = openQueue(store, 'mails');
+      await mails.schedule('digest', '0 3 1 1 *');
+      await store.transaction(async (tx) => {
+        tx.set('order', 7);
+        await mails.add({ to: 'ann' }, { tx, id: 'm', attemptsMax: 1 });
+      });
+      let isDown = true;
+      const worker = mails.work(async (job) => {
+        if (isDown) throw new Error('no server');
+        await job.finish((tx) => tx.set('sent', 1));
+      });
+      await once(worker, 'failed');
+      isDown = false;
+      await sleep(50);
+      await mails.retry('m');
+      await sleep(50);
+      await worker.close();
+      await listQueues(store);
+    });
+    assert.fail();
+  });
+
+  const rows = lanesOf(JSON.parse(dataOf(page)).recording.events)?.rows ?? [];
+  const own = rows.filter(({ lane, kind }) => lane === 0 && kind !== 'answer');
+  const job = "{ to: 'ann' }, { id: 'm' }";
+  t.deepEqual(
+    own.map(({ text }) => text),
+    [
+      "mails.schedule 'digest', '0 3 1 1 *'",
+      "mails.add { to: 'ann' }, { tx: '…', id: 'm', attemptsMax: 1 }",
+      "transaction [set 'order', 7]",
+      `mails: attempt 1 of 1 starts: ${job}`,
+      `mails: attempt 1 of 1 fails: ${job}, 'no server'`,
+      `mails: a job is failed, it has no attempt left: ${job}`,
+      "mails.retry 'm'",
+      `mails: attempt 1 of 1 starts: ${job}`,
+      "job.finish [set 'sent', 1]",
+      `mails: attempt 1 of 1 ends: ${job}`,
+      'worker.close',
+      'listQueues',
+    ],
+  );
+  t.regex(own[0]?.note ?? '', /^features\.both\.test\.ts:\d+, /);
+  t.false(dataOf(page).includes('balsa-queue'));
+});
+
+soak('the error names the call of the queue that has rejected', async (t) => {
+  const { message } = await failureOf(quickly, (sim) =>
+    sim.run('a', (store) => {
+      sim.cutOff('a');
+      return openQueue(store, 'mails').add({ to: 'ann' });
+    }),
+  );
+
+  t.regex(message, /^seed 1 fails: a calls mails\.add { to: 'ann' } \(at features\.both/);
+  t.notRegex(message, /balsa-queue/);
+});
+
+soak('a program that is stuck waits for a call of the queue, or inside it', async (t) => {
+  const { message } = await failureOf({ ...quickly, stepsMax: 5_000 }, async (sim) => {
+    await sim.run('idle', (store) => void openQueue(store, 'others').work(ignore));
+    await sim.run('a', async (store) => {
+      const mails = openQueue(store, 'mails');
+      await mails.add(1);
+      const worker = mails.work(() => new Promise(ignore));
+      await sleep(100);
+      await worker.close();
+    });
+  });
+
+  t.regex(message, /^ {2}a waits for worker\.close \(at features\.both/m);
+  t.regex(message, /^ {2}idle waits inside the queue$/m);
+  t.notRegex(message, /balsa-queue/);
+});
+
+/** A job of half a second. Its mistake: a worker that has lost the job still writes its progress. */
+async function exportOnce(sim): Promise<{ isFailed: boolean; state: unknown }> {
+  for (const name of ['a', 'b']) {
+    await sim.run(name, (store) => {
+      const handler = async (job) => {
+        for (let part = 0; part < 5; part += 1) {
+          await sleep(100);
+          await store.set('export', 'running');
+        }
+        await job.finish((tx) => tx.set('export', 'done'));
+      };
+      openQueue(store, 'exports').work(handler).on('error', ignore);
+    });
+  }
+  const exports = openQueue(sim.cluster, 'exports');
+  const { id } = await exports.add({ user: 'ann' });
+  let job = await exports.job(id);
+  for (; job !== undefined && job.state !== 'failed'; job = await exports.job(id)) await sleep(500);
+  if (job === undefined) await sleep(10_000);
+  return { isFailed: job !== undefined, state: await sim.cluster.get('export') };
+}
+
+soak('most seeds leave a job its attempts, and so find a write after its end', async (t) => {
+  const seeds = 24;
+
+  const { sometimes } = await simulate({ seeds, retry: true }, async (sim) => {
+    const { isFailed, state } = await exportOnce(sim);
+    sim.sometimes('failed', isFailed);
+    sim.sometimes('overwritten', !isFailed && state !== 'done');
+  });
+
+  t.log(sometimes);
+  t.true(sometimes.failed <= seeds / 4);
+  t.true(sometimes.overwritten >= seeds / 8);
+});
+
+soak('the error says so if faults have used up the attempts of a job', async (t) => {
+  const program = async (sim) => assert.ok(!(await exportOnce(sim)).isFailed);
+
+  const { message } = await failureOf({ seeds: 40, retry: true, shrink: false }, program);
+
+  t.regex(message, /^Faults have used up the attempts of a job of exports: 3 of 3 .*'ann'/m);
+  t.regex(message, /the queue's request of [ab] is held up/);
+  t.notRegex(message, /balsa-queue/);
+});
