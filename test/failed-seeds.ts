@@ -25,6 +25,8 @@ export const failedSeeds = {
   'generated queue': [],
   'generated processes': [],
   'generated on a real etcd': [],
+  'generated store on etcd': [],
+  'generated queue on etcd': [],
   'queue wake-ups': [],
   'wake-ups of locks and watches': [],
   'small limits': [],

@@ -167,11 +167,12 @@ const codesOfFaults =
   /^RAFT_(?:TIMEOUT|NO_LEADER|NODE_DOWN|LEASE_ENDED|COMPACTED|STOPPED|OVERLOADED|SESSION_EXPIRED)$/;
 
 /** Without a fault, a call fails only if it has asked for that. */
-export function isExcused(options, { kind, code }: Outcome, round: Round): boolean {
+export function isExcused(options, { kind, code, message }: Outcome, round: Round): boolean {
   const { signal, timeoutMs, callTimeoutMs } = options ?? {};
   if (code === 'aborted') return typeof signal === 'number';
   if (code === 'RAFT_TIMEOUT' && (callTimeoutMs < 1_000 || timeoutMs < 1_000)) return true;
-  return kind === 'ok' || (round.hasFaults && codesOfFaults.test(code));
+  const isOfFault = codesOfFaults.test(code) || /etcdserver: corrupt cluster/.test(message);
+  return kind === 'ok' || (round.hasFaults && isOfFault);
 }
 
 function checkFailures({ clients, history }: Run, program: Program): void {

@@ -72,10 +72,12 @@ export function deadEndOf<State>(
       return visit(after, Math.max(sinceMs, one.beginMs)) || !taken.delete(one);
     };
     const read = next.find((one) => one.isRead && statesAfter(one).length > 0);
-    if (read) return take(read, state);
+    const isTaken = read
+      ? take(read, state)
+      : next.some((one) => !one.isRead && statesAfter(one).some((after) => take(one, after)));
+    // Even a read lets time pass, and a worker can be lost only during a fault.
     return (
-      next.some((one) => !one.isRead && statesAfter(one).some((after) => take(one, after))) ||
-      model.meanwhile(state, { sinceMs, untilMs }).some((after) => visit(after, sinceMs))
+      isTaken || model.meanwhile(state, { sinceMs, untilMs }).some((after) => visit(after, sinceMs))
     );
   }
 

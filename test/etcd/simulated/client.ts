@@ -46,7 +46,7 @@ export class SimulatedClient {
     this.etcd = etcd;
     this.clock = clock;
     this.#setup = setup;
-    this.#members = new Map(members.map((member) => [`${member.id}:2379`, member]));
+    this.#members = new Map(members.map((member) => [member.address, member]));
     this.environment = {
       clock,
       limitClock: clock,

@@ -41,6 +41,7 @@ interface View extends Applied {
 
 export class Member {
   readonly id: string;
+  readonly address: string;
   outage: Outage | undefined;
   /** Absent while it is in the cluster. */
   view: View | undefined;
@@ -52,6 +53,7 @@ export class Member {
 
   constructor(id: string) {
     this.id = id;
+    this.address = `${id}:2379`;
   }
 }
 

@@ -8,6 +8,7 @@ import { current } from '../../../src/lab/test/ambient/context.js';
 import type { Sim } from '../../../src/lab/test/sim.js';
 import { Prng } from '../../../src/prng.js';
 import { type Clock, sleep } from '../../../src/time/clock.js';
+import type { Stage } from '../../generated/stage.js';
 import { drawLimits } from '../../small-limits.js';
 import { SimulatedClient } from './client.js';
 import { SimulatedEtcd, type Weaknesses } from './etcd.js';
@@ -22,7 +23,7 @@ export interface EtcdPlan {
   readonly faults?: readonly FaultName[];
 }
 
-export interface EtcdStage {
+export interface EtcdStage extends Stage {
   readonly etcd: SimulatedEtcd;
   /** The test's own. No fault is aimed at it, and its calls wait. */
   readonly store: EtcdStore;
@@ -46,7 +47,7 @@ export function etcdStage(sim: Sim, options: EtcdOptions = {}, plan: EtcdPlan = 
   const clock = clockOfThread();
   const weak = { ...drawWeaknesses(prng.fork('weak')), ...plan.weak };
   const etcd = new SimulatedEtcd(clock, prng.fork('server'), weak);
-  const latencyMsMax = prng.pick([1, 4, 30]);
+  const latencyMsMax = prng.pick([0.5, 2, 8]);
   const some = Object.keys(faults).filter(() => prng.chance(2 / 3)) as FaultName[];
   const names = plan.faults ?? (some.length > 0 ? some : (['cut off'] as const));
   const own = new SimulatedClient(etcd, { clock, prng, members: [etcd.spared], latencyMsMax: 1 });
@@ -62,6 +63,8 @@ export function etcdStage(sim: Sim, options: EtcdOptions = {}, plan: EtcdPlan = 
   return {
     etcd,
     hurts,
+    isEtcd: true,
+    nodes: etcd.members.map(({ address }) => address),
     store: own.store({ ...options, retry: false, exactlyOnce: false, requestTimeoutMs: dayMs }),
     run: (name, work) => sim.run(name, () => work(storeOf(name))),
     async hurt(name, fault = prng.pick(names), forMs = prng.pick(lengthsMs) * (0.5 + prng.next())) {

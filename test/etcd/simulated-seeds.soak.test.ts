@@ -1,0 +1,18 @@
+/** The generated programs on the simulated etcd, with its faults and with tiny bounds. */
+import test from 'ava';
+import { seedsOf } from '../seeds.js';
+import { runGenerated } from './simulated/generated.js';
+
+const seeds = {
+  store: seedsOf('generated store on etcd', { quick: 1, full: 300 }),
+  queue: seedsOf('generated queue on etcd', { quick: 1, full: 100 }),
+};
+
+for (const name of ['store', 'queue'] as const) {
+  test.serial(`random calls of a ${name} make progress, and fit the model`, async (t) => {
+    let calls = 0;
+    for (const seed of seeds[name]) calls += (await runGenerated(name, seed, 12)).calls.length;
+
+    t.true(calls > 20 * seeds[name].length);
+  });
+}

@@ -1,0 +1,41 @@
+/** One seed of a generated program (test/generated/) on the simulated etcd. */
+import type { EtcdOptions } from '../../../src/etcd/options.js';
+import { simulate } from '../../../src/lab/test/index.js';
+import { Prng } from '../../../src/prng.js';
+import type { History } from '../../generated/history.js';
+import { programs } from '../../generated/programs.js';
+import { runProgram } from '../../generated/rounds.js';
+import { openSmallQueue } from '../../small-limits.js';
+import { etcdStage } from './stage.js';
+
+function drawOptions(prng: Prng): EtcdOptions {
+  return {
+    ...prng.pick([{}, {}, { exactlyOnce: true }, { retry: true }]),
+    ...prng.pick([{}, { prefix: 'app/' }]),
+    ...prng.pick([{}, {}, { separateLocks: true }]),
+    ...prng.pick([{}, {}, { codec: 'json' }]),
+  };
+}
+
+/** Rejects with a `SimulationError`, which names the options and the faults. */
+export async function runGenerated(
+  name: keyof typeof programs,
+  seed: number,
+  rounds: number,
+): Promise<History> {
+  const prng = new Prng(seed).fork('options');
+  const options = drawOptions(prng);
+  let history: History;
+  await simulate({ seed, faults: 'none', size: 1, shrink: false }, async (sim) => {
+    const stage = etcdStage(sim, options);
+    const openQueue = (store, queue, given) => openSmallQueue(prng, store, queue, given);
+    const mayRefuse = (_name, { code }) => code === 'RAFT_OVERLOADED' && name === 'queue';
+    const plan = { seed, rounds, program: programs[name] };
+    history = await runProgram({ ...stage, openQueue, mayRefuse }, plan).catch((error) => {
+      const setup = JSON.stringify({ ...options, ...stage.etcd.weak });
+      error.message += [`\non etcd with ${setup}`, ...stage.hurts].join('\n  ');
+      throw error;
+    });
+  });
+  return history;
+}
