@@ -57,3 +57,24 @@ test.serial('a release that has failed can be repeated, and then frees the lock'
 
   t.deepEqual(await etcd.until(store.locks()), []);
 });
+
+test.serial('a write is not rejected while its once may have recorded a failure', async (t) => {
+  const etcd = new DrivenEtcd();
+  const client = etcd.client();
+  const store = await etcd.until(client.open({ exactlyOnce: true }));
+  const expire = () => store.expire('a', 60_000, { once: 'k' });
+  // The first transaction finds that the key is missing. The second one records that.
+  let replies = 0;
+  client.hazards.add((way, method) => {
+    if (way === 'reply' && method === 'txn') replies += 1;
+    return replies > 1 ? Infinity : 0;
+  });
+
+  const error = await t.throwsAsync(etcd.until(expire()));
+  client.hazards.clear();
+
+  t.like(error, { details: { outcome: 'unknown', once: 'k' } });
+  t.deepEqual(await etcd.until(error.settle()), { done: false, revision: undefined });
+  await etcd.until(store.set('a', 1));
+  t.false(await etcd.until(expire()));
+});

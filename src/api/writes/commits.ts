@@ -5,6 +5,7 @@
  *                   ^       and what was read is unchanged
  *                   └──────────────────────────────────┘
  */
+import { isRaftError } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
 import {
   leavesKeyFree,
@@ -224,8 +225,13 @@ class Commits {
     try {
       return await this.#engine.commit([...fences, ...operations], call);
     } catch (error) {
-      const isHarmless = !effect.succeeded && outcomeSaidBy(error) !== undefined;
-      throw isHarmless ? failureOf(error, 'rejected') : error;
+      if (effect.succeeded || outcomeSaidBy(error) !== 'unknown') throw error;
+      if (!isRaftError(error) || !operations.some(({ kind }) => kind === 'set')) {
+        throw failureOf(error, 'rejected');
+      }
+      // The record of the failure may be there, and then a repeat gets that failure.
+      const notDone = { done: false, revision: undefined } as const;
+      throw failureOf(error, 'unknown', () => error.settle().then(() => notDone));
     }
   }
 
