@@ -78,7 +78,7 @@ export async function runProgram(
   for (const name of names) await clients.perform(name, { method: 'has', args: ['begins'] });
   await program.begin();
   for (let isGoingOn = true; isGoingOn && history.rounds.length < rounds; ) {
-    await playRound(run, program, history.rounds.length === rounds >> 1);
+    await playRound(run, program, history.rounds.length - (rounds >> 1));
     await awaitProgress(run, program);
     checkFailures(run, program);
     isGoingOn = program.rest();
@@ -114,10 +114,12 @@ function runOf(dice: Dice, clients: Clients, history: History): Run {
   return { dice, clients, history, look, send };
 }
 
-/** The round in the middle always has a fault. */
-async function playRound(run: Run, program: Program, isMiddle: boolean): Promise<void> {
+/** `place` is 0 in the middle, where there is always a fault. A real host lives until then. */
+async function playRound(run: Run, program: Program, place: number): Promise<void> {
   const { dice, clients, history } = run;
-  const hasFaults = isMiddle || dice.chance(dice.taste('faults', [0, 0.05, 0.15]));
+  const isMiddle = place === 0;
+  const rate = clients.isRealTime && place < 0 ? 0 : dice.taste('faults', [0, 0.05, 0.15]);
+  const hasFaults = isMiddle || dice.chance(rate);
   // In real time, nobody knows when the effects of a fault have ended.
   const wasHurt = clients.isRealTime && history.round?.wasHurt;
   const round = Object.assign(history.nextRound(), wasHurt && { hasFaults: true });

@@ -188,15 +188,20 @@ export const transactionSteps: Table<Context> = {
   throw: { weight: 0.2, draw: () => ({ args: [] }) },
 };
 
-/** An atomic write may write a key once, and none that its one move could write. */
-function withoutClashes(steps: Call[]): Call[] {
-  const move = steps.find(({ method }) => method === 'move');
-  const taken = move ? [move.args[0].prefix, move.args[1]] : [];
-  return steps.filter((step) => {
-    if (step.method === 'check' || step.method === 'move')
-      return step.method === 'check' || step === move;
-    return !taken.some((start) => step.args[0].startsWith(start)) && taken.push(step.args[0]);
-  });
+/** An atomic write may have one move, and may write a key once. A step that clashes is drawn again. */
+function atomicStepsOf(dice: Dice, context: Context): Call[] {
+  const steps: Call[] = [];
+  const startsOf = ({ method, args }: Call): string[] =>
+    method === 'move' ? [args[0].prefix, args[1]] : method === 'check' ? [] : [args[0]];
+  const meets = (a: string, b: string) => a.startsWith(b) || b.startsWith(a);
+  const count = dice.pick([0, 1, 2, 2, 3, 4]);
+  for (let tries = 0; steps.length < count && tries < 30; tries += 1) {
+    const step = dice.call(atomicSteps, context);
+    const taken = steps.flatMap(startsOf);
+    if (!startsOf(step).some((start) => taken.some((other) => meets(start, other))))
+      steps.push(step);
+  }
+  return steps;
 }
 
 function opening(method: string, weight: number, args: (dice: Dice) => unknown[]): Row<Context> {
@@ -262,7 +267,7 @@ export const storeCalls: Table<Context> = {
   persist: write('persist', ['WriteOptions'], 0.5, (dice) => ({ args: [keyOf(dice)] })),
   atomic: write('atomic', ['CommitOptions', 'ReserveOptions'], 3, (dice, context) => ({
     args: [],
-    steps: withoutClashes(dice.times([0, 1, 2, 3, 4, 6], () => dice.call(atomicSteps, context))),
+    steps: atomicStepsOf(dice, context),
     options: reserveOptions(dice),
   })),
   transaction: write('transaction', ['TransactionOptions'], 3, (dice, context) => ({

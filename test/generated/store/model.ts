@@ -205,7 +205,9 @@ function afterFirstCall(facts: Facts, state: State, made: Made, draft: Draft): S
   } else {
     const { revision = now.revision } = Object(outcome.result);
     // Locks and the records of `once` take revisions that no watch shows.
-    const isOfNow = revision >= now.revision && !(revision >= next?.revision);
+    // Beside a host before 0.4.0, an old client gives a failed condition the revision of its record.
+    const isLate = revision >= next?.revision && !(facts.hasOldHost && call.options?.once);
+    const isOfNow = revision >= now.revision && !isLate;
     if (!(isChange ? revision === now.revision : isOfNow)) return [];
     if (!fitsResult(expected, outcome)) return [];
   }
