@@ -195,6 +195,26 @@ test('a claim whose answer is lost starts its job, once', (t) =>
     t.deepEqual([attempts, errors], [[1], ['unknown']]);
   }));
 
+test('a worker that reads its jobs again aborts one that the store no longer has', (t) =>
+  virtually(async ({ sim, on, queue, store }) => {
+    const [started, next] = [gate<AbortSignal>(), gate()];
+    const handler = (job) => {
+      if (job.data === 'next') return next.open();
+      started.open(job.signal);
+      return untilAbort(job);
+    };
+    await queue.add('gone');
+    await on('a', (own) => void own.work(handler, { concurrency: 2 }).on('error', ignore));
+    const signal = await started;
+    await store.delete({ prefix: 'balsa-queue/v1/q/active/' });
+
+    sim.loseReply('a');
+    await queue.add('next');
+    await next;
+
+    t.is(signal.reason?.message.startsWith('this worker no longer has the job'), true);
+  }));
+
 test('only the newest failed jobs are kept', (t) =>
   virtually(async ({ store }) => {
     const queue = openQueue(store, 'q', { failedMax: 3 });

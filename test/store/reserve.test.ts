@@ -1,8 +1,9 @@
 /** `reserveBytes` in the state machine. */
 import test from 'ava';
 import fc from 'fast-check';
+import { BatchReader, commandFlag } from '../../src/protocol/command.js';
 import { StateMachine } from '../../src/store/state-machine.js';
-import { apply, clock, del, move, set } from '../protocol/batches.js';
+import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.js';
 import { trials } from '../seeds.js';
 
 const commit = (reserveBytes: number | undefined, ...parts) => {
@@ -46,6 +47,21 @@ test('a full store accepts a commit exactly if its reserve is as large as its gr
   });
 
   fc.assert(property, { numRuns: trials(60, 3_000) });
+});
+
+test('a commit that a leader has admitted only for its reserve must keep to that', (t) => {
+  const isDone = (reserveBytes: number): boolean => {
+    const machine = new StateMachine();
+    const payload = payloadOf([{ commands: commit(reserveBytes, set('k', 'x'.repeat(50))) }]);
+    const reader = new BatchReader();
+    reader.reset(payload);
+    t.true(reader.nextBatch() && reader.nextCommand());
+    reader.addFlag(commandFlag.isFull);
+    machine.apply(payload, { index: 1, term: 1 });
+    return machine.size === 1;
+  };
+
+  t.deepEqual([10, 1_000].map(isDone), [false, true]);
 });
 
 test('a reserve passes the limit of keys by a thirty-second, and no further', (t) => {

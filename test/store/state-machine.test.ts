@@ -2,6 +2,8 @@ import test from 'ava';
 import { isRaftError } from '../../src/errors.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
 import type { ByteRange } from '../../src/protocol/bytes.js';
+import { EncodedValue } from '../../src/protocol/value.js';
+import { skipEntry } from '../../src/store/commands/revision-skip.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 import {
   apply,
@@ -9,6 +11,7 @@ import {
   ask,
   type Batch,
   type Command,
+  clock,
   del,
   get,
   payloadOf,
@@ -116,6 +119,52 @@ test('a command that is sent again after its reply was lost is applied once (pit
 
   t.deepEqual(again, [...first, ...first]);
   t.deepEqual(contents(machine), { n: 99 });
+});
+
+test('a value without bytes is not taken for a missing key, nor the other way round', (t) => {
+  const machine = new StateMachine();
+  const empty = new EncodedValue(new Uint8Array());
+  const cas = (key: string, expected: unknown): Command => ({
+    kind: 'cas',
+    key,
+    expected,
+    value: 1,
+  });
+  apply(machine, 1, { commands: [set('k', empty)] });
+  const { revision } = machine;
+
+  machine.apply(payloadOf([{ commands: [cas('k', undefined), cas('missing', empty)] }]), {
+    index: 2,
+    term: 1,
+  });
+
+  t.is(machine.revision, revision);
+  t.deepEqual(outcomes(machine, 3, { commands: [cas('k', empty)] }), ['ok']);
+});
+
+test('the end of the last run is told by the clock of the machine, not by the calendar', (t) => {
+  const machine = new StateMachine();
+  const calendarMs = Date.UTC(2027, 0, 1);
+  apply(machine, 1, { timeMs: 1_000, commands: [clock('first', 1_000, calendarMs)] });
+  apply(machine, 2, { timeMs: 2_000, commands: [set('k', 1)] });
+
+  apply(machine, 3, { timeMs: 2_000, commands: [clock('second', 9_000, calendarMs + 8_000)] });
+
+  t.deepEqual(machine.lastRun, { endMs: 2_000, revision: machine.revision });
+});
+
+test('a second restore of a backup skips the revisions that the first one can have used', (t) => {
+  const revisionAt = (calendarMs: number): number => {
+    const machine = new StateMachine();
+    const { payload, index, term } = skipEntry({ index: 0, term: 1 }, calendarMs);
+    machine.apply({ bytes: payload, start: 0, end: payload.length }, { index, term });
+    return machine.revision;
+  };
+
+  for (const year of [2026, 2086]) {
+    const calendarMs = Date.UTC(year, 0, 1);
+    t.is(revisionAt(calendarMs + 1_000) - revisionAt(calendarMs), 4_000_000);
+  }
 });
 
 test('conditional writes: created, mismatch, missing key', (t) => {

@@ -2,7 +2,9 @@
 import test from 'ava';
 import type { Message } from '../../../src/raft/index.js';
 import { addVoter, carries, change, demote, led, remove } from '../harness/members.js';
+import { appended } from '../harness/messages.js';
 import type { TestNetwork } from '../harness/network.js';
+import { progressOf } from '../harness/roles.js';
 
 const isAcknowledgement = (message: Message, from: string, index: number): boolean =>
   message.kind === 'append-entries-response' &&
@@ -51,6 +53,35 @@ test('a leader that removes itself does not count itself, and commits what it to
   t.deepEqual(n1.texts, ['behind']);
   net.settle();
   t.is(net.leader?.id, 'n2');
+});
+
+test('a removed leader hands over to the successor that it has named, if that has everything', (t) => {
+  const { net, n1 } = led();
+  net.drop = (message) => isAcknowledgement(message, 'n2', 3);
+  change(net, 'n1', remove('n1'));
+  net.propose('n1', 'behind');
+
+  n1.step(appended({ term: 1, from: 'n2', matchIndex: 3 }));
+  t.like(n1.propose('late'), { reason: 'transferring', leaderId: 'n3' });
+  n1.step(appended({ term: 1, from: 'n2', matchIndex: 4 }));
+  net.settle();
+
+  t.is(net.leader?.id, 'n3');
+});
+
+test('a removed peer gets no last append if the entry before its next one is compacted', (t) => {
+  const { net, n1 } = led({ inflightEntriesMax: 1 });
+  net.drop = (message) => message.to === 'n3' || isAcknowledgement(message, 'n2', 5);
+  for (const text of ['a', 'b']) net.propose('n1', text);
+  change(net, 'n1', remove('n3'));
+  t.like(progressOf(n1, 'n3'), { state: 'replicate', nextIndex: 3 });
+  n1.sent();
+
+  n1.compact(3);
+  n1.step(appended({ term: 1, from: 'n2', matchIndex: 5 }));
+
+  t.is(n1.raft.commitIndex, 5);
+  t.false(n1.sent().some(({ to }) => to === 'n3'));
 });
 
 test('a removed leader steps down after an election timeout if its last entry hangs', (t) => {

@@ -94,6 +94,36 @@ test('pitfall 26: a snapshot that is there no more is replaced by the newest', (
   t.deepEqual(partsOf(cluster), [[7, 0]]);
 });
 
+test('a snapshot that is gone and has no successor is not asked for again at once', (t) => {
+  const node = leader(compacted);
+  node.step(appended(refusal));
+  node.sent();
+
+  node.raft.snapshotGone('n2');
+  node.run();
+
+  t.deepEqual(node.sent(), []);
+});
+
+test('pitfall 26: a leader keeps the oldest snapshot that a living peer is getting', (t) => {
+  const voters = ['n1', 'n2', 'n3', 'n4', 'n5'];
+  const node = leader({ ...compacted, voters, electionTicksMin: 10, electionTicksMax: 20 });
+  const kept = () => node.raft.transfer?.index;
+  t.is(kept(), undefined);
+
+  node.step(appended({ ...refusal, from: 'n3' }));
+  for (const from of ['n4', 'n5']) node.step(appended({ term: 2, matchIndex: 7, from }));
+  node.tick(20);
+  node.compact(7);
+  node.step(appended({ ...refusal, from: 'n2' }));
+
+  t.is(kept(), 5);
+  node.tick();
+  t.is(kept(), 7, 'n3 has been silent for longer than any election timeout');
+  node.step(heartbeatAnswer({ term: 2, from: 'n3' }));
+  t.is(kept(), 5);
+});
+
 test('pitfall 26: a follower that has all of it says so, and gets entries', (t) => {
   const node = follower({ terms: [1, 1, 1], hardState: { currentTerm: 2 } });
   node.step(append({ term: 2, prev: [3, 1], leaderCommit: 3 }));
@@ -150,6 +180,15 @@ test('pitfall 23: entries that arrive beside the last part, and reach further, m
   t.like(only(node.sent(), 'append-entries-response')[0], { success: true, matchIndex: 6 });
   node.step(snapshot);
   t.like(only(node.sent(), 'append-entries-response')[0], { success: true, matchIndex: 6 });
+});
+
+test('pitfall 23: entries that are committed just as far as a snapshot make it void, too', (t) => {
+  const node = follower({ terms: [1, 1], hardState: { currentTerm: 2 } });
+
+  node.raft.step(installSnapshot({ term: 2, snapshotIndex: 5, snapshotTerm: 1 }));
+  node.step(append({ term: 2, prev: [2, 1], terms: [1, 1, 1], leaderCommit: 5 }));
+
+  t.deepEqual([node.raft.commitIndex, node.installs], [5, 0]);
 });
 
 test('a transfer goes on where it was, or from the start for a node that knows nothing of it', (t) => {
