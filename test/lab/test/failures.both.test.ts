@@ -112,7 +112,7 @@ test('a page that cannot be written hides no failure', async (t) => {
   t.regex(error.message, /could not be written/);
 });
 
-const stuck: Record<string, [RegExp, (sim: Sim) => unknown]> = {
+const stuck: Record<string, [RegExp, (sim: Sim) => unknown, stepsMax?: number]> = {
   nothing: [/the test waits for a promise that nothing/, () => new Promise(() => {})],
   'a file': [
     /outside the simulation: a file/,
@@ -133,16 +133,17 @@ const stuck: Record<string, [RegExp, (sim: Sim) => unknown]> = {
     (sim) => Promise.all([sim.run('a', () => sleep(5)), sim.pause('a')]),
   ],
   'the end of a loop': [
-    /not ended after 20000 steps/,
+    /not ended after 2000 steps/,
     async () => {
       for (;;) await immediate();
     },
+    2_000,
   ],
 };
 
-for (const [what, [message, run]] of Object.entries(stuck)) {
+for (const [what, [message, run, stepsMax = 20_000]] of Object.entries(stuck)) {
   test(`a program that waits for ${what} is told so`, async (t) => {
-    const { cause } = await failureOf({ faults: 'none', stepsMax: 20_000 }, run);
+    const { cause } = await failureOf({ faults: 'none', stepsMax }, run);
 
     t.is(cause.code, 'RAFT_SIMULATION_STUCK');
     t.regex(cause.message, message);

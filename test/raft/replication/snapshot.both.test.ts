@@ -191,6 +191,15 @@ test('pitfall 23: entries that are committed just as far as a snapshot make it v
   t.deepEqual([node.raft.commitIndex, node.installs], [5, 0]);
 });
 
+test('a snapshot that no leader has sent is acknowledged to nobody', (t) => {
+  const node = follower({ terms: [1], hardState: { currentTerm: 2 } });
+
+  node.raft.installed(5, 1);
+
+  t.is(node.raft.commitIndex, 5);
+  t.deepEqual(node.raft.ready().messagesAfterDurable, []);
+});
+
 test('a transfer goes on where it was, or from the start for a node that knows nothing of it', (t) => {
   const node = follower({ terms: [1], hardState: { currentTerm: 4 } });
   const part = { term: 4, snapshotIndex: 9, snapshotTerm: 3, isLast: false };
