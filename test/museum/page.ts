@@ -13,6 +13,22 @@ export const pageFile: URL = new URL('museum.md', scoreFile);
 
 const kinds = ['changes', 'coordinator', 'sharing', 'ownership', 'directories', 'queue'] as const;
 
+/** `npm run museum` does not renew these figures. */
+const randomMutants = [
+  '## Mutants that nobody chose',
+  '',
+  'The exhibits above are bugs that an author thought of. To measure the tests without that choice, one operator of the',
+  'compiled code was changed at a time, and the tests were run: `===` and `!==`, `&&` and `||`, `<` and `<=`, `>` and `>=`,',
+  '`+` and `-`, or an assigned `true` and `false`. A hang counts as noticed. This is no part of CI.',
+  '',
+  '| code | mutants | tests | noticed at first | noticed with the tests added for the survivors |',
+  '| --- | --- | --- | ---: | ---: |',
+  '| `store/commands` | 30, drawn from 329 | the quick tests of `store` | 26 | 30 |',
+  '| `raft/snapshot.ts`, `raft/membership/reconfiguration.ts` | all 78 | the quick tests of `raft` | 59 | 72 |',
+  '',
+  'Of the six survivors in `raft`, five change no behaviour that matters, and one sends a lost part of a snapshot a tick later.',
+];
+
 export function pageOf(score: MuseumScore): string {
   const { bugs, simulatedHours } = score;
   // `--renew` searches further than a measurement of all bugs.
@@ -68,6 +84,8 @@ export function pageOf(score: MuseumScore): string {
     ...pitfalls.map(({ title, absent }, at) => {
       return `| ${at + 1} | ${title} | ${absent ?? idsOf(at + 1).join(', ')} |`;
     }),
+    '',
+    ...randomMutants,
   ];
   return `${lines.join('\n')}\n`;
 }
