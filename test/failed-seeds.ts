@@ -25,7 +25,7 @@ export const failedSeeds = {
   'generated queue': [],
   'generated processes': [],
   'generated on a real etcd': [],
-  'generated store on etcd': [2],
+  'generated store on etcd': [2, 1_031],
   'generated queue on etcd': [],
   'queue wake-ups': [],
   'wake-ups of locks and watches': [],

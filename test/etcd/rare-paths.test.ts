@@ -78,3 +78,16 @@ test.serial('a write is not rejected while its once may have recorded a failure'
   await etcd.until(store.set('a', 1));
   t.false(await etcd.until(expire()));
 });
+
+test.serial(
+  'a count in reverse has all keys, also of a range that is read in pieces',
+  async (t) => {
+    const etcd = new DrivenEtcd();
+    const store = etcd.client({}, { pageKeys: 1 }).store({ separateLocks: true });
+    await etcd.until(store.setMany([...'abcdefghij'].map((key) => [key, 1])));
+    const count = (reader) => reader.count({ prefix: '' }, { reverse: true });
+
+    t.is(await etcd.until(count(store)), 10);
+    t.is(await etcd.until(store.transaction(count)), 10);
+  },
+);

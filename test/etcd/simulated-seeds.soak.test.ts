@@ -4,14 +4,14 @@ import { seedsOf } from '../seeds.js';
 import { runGenerated } from './simulated/generated.js';
 
 const seeds = {
-  store: seedsOf('generated store on etcd', { quick: 1, full: 300 }),
+  store: seedsOf('generated store on etcd', { quick: 1, full: 400 }),
   queue: seedsOf('generated queue on etcd', { quick: 1, full: 100 }),
 };
 
 for (const name of ['store', 'queue'] as const) {
   test.serial(`random calls of a ${name} make progress, and fit the model`, async (t) => {
     let calls = 0;
-    for (const seed of seeds[name]) calls += (await runGenerated(name, seed, 12)).calls.length;
+    for (const seed of seeds[name]) calls += (await runGenerated(name, seed, 20)).calls.length;
 
     t.true(calls > 20 * seeds[name].length);
   });

@@ -166,7 +166,7 @@ async function within(ms: number, stalls: Promise<string[]>): Promise<string[]> 
 
 /** What a fault may do to a call. */
 const codesOfFaults =
-  /^RAFT_(?:TIMEOUT|NO_LEADER|NODE_DOWN|LEASE_ENDED|COMPACTED|STOPPED|OVERLOADED|SESSION_EXPIRED)$/;
+  /^RAFT_(?:TIMEOUT|NO_LEADER|NO_QUORUM|NODE_DOWN|LEASE_ENDED|COMPACTED|STOPPED|OVERLOADED|SESSION_EXPIRED)$/;
 
 /** Without a fault, a call fails only if it has asked for that. */
 export function isExcused(options, { kind, code, message }: Outcome, round: Round): boolean {

@@ -80,7 +80,8 @@ export class PageReader {
     call: ReadCall,
     fitting: number,
   ): Promise<Received<'RangeResponse'>> {
-    if (!isReverse) return this.#connection.call('range', request, call);
+    // A count has no order, and must not stop at the last piece of the range.
+    if (!isReverse || request.countOnly) return this.#connection.call('range', request, call);
     const reader = this.#reverseReaders.get(call) ?? new ReverseReader(this.#connection);
     this.#reverseReaders.set(call, reader);
     return reader.read(request, call, fitting);
