@@ -1,5 +1,6 @@
 /** A copy of what the simulator runs, with a bug of the past in it. The product holds no switch. */
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { posix } from 'node:path';
 import type { Exhibit } from './exhibit.js';
 
 /** This file is dist/test/museum/copy.js. */
@@ -8,16 +9,12 @@ const sources = new URL('../../src/', import.meta.url);
 const museum = new URL('../../museum/', import.meta.url);
 
 /** The simulator needs none of these. */
-const unused = ['adapters', 'cli', 'etcd'];
+const unused = ['adapters', 'cli'];
 
-/** The seeds of the queue are tests. A copy gets them, so that they import its sources. */
-const queueSeeds = [
-  'museum/queue-seeds',
-  'museum/queue-cases',
-  'queue/programs',
-  'queue/helpers',
-  'until',
-];
+/** Some seeds are tests. This is their file below test/. A copy gets it, so that it imports its sources. */
+export function seedsTestOf({ queue, etcd }: Exhibit): string | undefined {
+  return (queue && 'museum/queue-seeds.js') || (etcd && 'museum/etcd-seeds.js');
+}
 
 /**
  * The changed files of an exhibit by their names, with their new texts. Rejects if an edit finds
@@ -42,21 +39,32 @@ export async function copyWith(exhibit: Exhibit): Promise<{ root: URL } & AsyncD
   const root = new URL(`${exhibit.id}/`, museum);
   await rm(root, { recursive: true, force: true });
   await mkdir(root, { recursive: true });
-  for (const room of (await readdir(sources)).filter((name) => !unused.includes(name))) {
+  const isUsed = (name: string) => !unused.includes(name) && (name !== 'etcd' || exhibit.etcd);
+  for (const room of (await readdir(sources)).filter(isUsed)) {
     await cp(new URL(room, sources), new URL(room, root), {
       recursive: true,
       filter: (path) => !/\.(?:d\.ts|map)$/.test(path),
     });
   }
-  for (const name of exhibit.queue ? queueSeeds : []) {
-    const text = await readFile(new URL(`../${name}.js`, import.meta.url), 'utf8');
-    const file = new URL(`test/${name}.js`, root);
-    await mkdir(new URL('.', file), { recursive: true });
-    await writeFile(file, text.replaceAll("'../../src/", "'../../"));
-  }
+  const seedsTest = seedsTestOf(exhibit);
+  if (seedsTest) await copyTest(seedsTest, root);
   for (const [file, text] of await editedFiles(exhibit)) await writeFile(new URL(file, root), text);
   return {
     root,
     [Symbol.asyncDispose]: () => rm(root, { recursive: true, force: true }),
   };
+}
+
+/** Copies a file below test/, and all of test/ that it imports. */
+async function copyTest(first: string, root: URL): Promise<void> {
+  const names = new Set([first]);
+  for (const name of names) {
+    const text = await readFile(new URL(`../${name}`, import.meta.url), 'utf8');
+    const file = new URL(`test/${name}`, root);
+    await mkdir(new URL('.', file), { recursive: true });
+    await writeFile(file, text.replaceAll(/(from '[./]+)src\//g, '$1'));
+    for (const [, path] of text.matchAll(/from '(\.[^']+)'/g)) {
+      if (!path.includes('/src/')) names.add(posix.join(name, '..', path));
+    }
+  }
 }

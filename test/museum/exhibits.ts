@@ -5,6 +5,7 @@ import { coordinator } from './bugs/coordinator.js';
 import { directories } from './bugs/directories.js';
 import { disks } from './bugs/disks.js';
 import { elections } from './bugs/elections.js';
+import { etcd } from './bugs/etcd.js';
 import { everyday } from './bugs/everyday.js';
 import { logs } from './bugs/logs.js';
 import { members } from './bugs/members.js';
@@ -37,6 +38,7 @@ export const exhibits: readonly Exhibit[] = [
   ...settings,
   ...sharing,
   ...queue,
+  ...etcd,
 ];
 
 /** One share of a list. `'2/4'` is the second of four. Throws if the text names none. */

@@ -4,7 +4,7 @@ import type { Piscina } from 'piscina';
 import type { Scenario } from '../../src/lab/sim/scenario.js';
 import type { RunResult, SeedReport, SeedsTask } from '../../src/lab/sim/simulation.js';
 import { drawScenario, type SwarmKind } from '../../src/lab/sim/swarm/swarm.js';
-import { copyWith } from './copy.js';
+import { copyWith, seedsTestOf } from './copy.js';
 import type { Exhibit } from './exhibit.js';
 
 interface Hunt {
@@ -22,7 +22,8 @@ function kindOf({ changes, coordinator }: Exhibit): SwarmKind {
 
 /** The module whose `runSeeds` looks for a bug. */
 function seedsFileOf(exhibit: Exhibit, root: URL): string {
-  if (exhibit.queue) return new URL('test/museum/queue-seeds.js', root).href;
+  const seedsTest = seedsTestOf(exhibit);
+  if (seedsTest) return new URL(`test/${seedsTest}`, root).href;
   const folder =
     (['sharing', 'ownership', 'directories'] as const).find((kind) => exhibit[kind]) ?? '.';
   return new URL(`lab/sim/${folder}/simulation.js`, root).href;

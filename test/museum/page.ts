@@ -11,7 +11,15 @@ import { searchSeedsMax } from './search.js';
 
 export const pageFile: URL = new URL('museum.md', scoreFile);
 
-const kinds = ['changes', 'coordinator', 'sharing', 'ownership', 'directories', 'queue'] as const;
+const kinds = [
+  'changes',
+  'coordinator',
+  'sharing',
+  'ownership',
+  'directories',
+  'queue',
+  'etcd',
+] as const;
 
 /** `npm run museum` does not renew these figures. */
 const randomMutants = [
@@ -69,6 +77,7 @@ export function pageOf(score: MuseumScore): string {
     '- ownership: [the simulated kernel](internals/directories.md#who-owns-a-directory)',
     '- directories: [damaged disks](internals/directories.md#how-it-is-opened)',
     '- queue: the [job queue](guide/queues.md) under `simulate` (`test/museum/queue-seeds.ts`)',
+    '- etcd: a generated program on [the simulated etcd](internals/simulated-etcd.md)',
     '',
     '| pitfall | bug | seen in | found by seed | what broke |',
     '| ---: | --- | --- | --- | --- |',

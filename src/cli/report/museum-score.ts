@@ -41,6 +41,8 @@ export interface ScoredBug {
   readonly directories?: true;
   /** The seeds are those of the job queue. */
   readonly queue?: true;
+  /** The seeds are those of the simulated etcd. */
+  readonly etcd?: true;
   /** Until that seed, or else of all seeds. */
   readonly simulatedMinutes: number;
   /** What the scenario of this bug broke, if anything. `null`: it has no scenario. */
