@@ -1,5 +1,6 @@
 /** The internal bounds of a client. No option changes them, and the simulator makes them tiny. */
 import { type EngineBounds, engineBounds } from '../api/engine-bounds.js';
+import { readerBounds } from '../store/reader.js';
 
 export interface ClientBounds extends EngineBounds {
   /** Of the stored values that one batch copies, or gets in its answer. The nodes allow no more. */
@@ -28,6 +29,8 @@ export interface ClientBounds extends EngineBounds {
   readonly shortListMax: number;
   /** So often a list is begun again in shared memory if the history has moved past its revision. */
   readonly listTriesMax: number;
+  /** See `readerBounds`. A read of an older version asks a node. */
+  readonly versionsMax: number;
   /** Beyond so many waiting reads, only the results wait. That takes a third of the memory. */
   readonly waitingReadsMax: number;
   /** Tickets in one question. It fits into the smallest entry. */
@@ -44,6 +47,7 @@ export interface ClientBounds extends EngineBounds {
 
 export const clientBounds: ClientBounds = {
   ...engineBounds,
+  ...readerBounds,
   storedBytesMax: 2 ** 24,
   unconfirmedBytesMax: 2 ** 16,
   movedBytesMax: 2 ** 24,

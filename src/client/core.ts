@@ -56,7 +56,8 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const readOptions = { ...options, isRead: true };
   const { steady = requests.clock } = requests.clock;
   const silence = actor.space.silences?.of(actor.id);
-  const reader = peer?.reader ?? (stores && new StoreReader(stores, steady, silence));
+  const { bounds } = requests;
+  const reader = peer?.reader ?? (stores && new StoreReader(stores, steady, silence, bounds));
   const sameKeys = new SameKeyWrites();
   const batcher = (own: Batcher['options']): Batcher =>
     new Batcher({ requests, whenTickEnds, sameKeys }, { ...own, timeoutMs: callTimeoutMs });
@@ -68,7 +69,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
   const readBudget = setup.whenTickEnds
     ? ReadBudget.simulated(requests.clock)
     : ReadBudget.ofThread;
-  const own = { requestTimeoutMs: callTimeoutMs, readBudget, bounds: requests.bounds };
+  const own = { requestTimeoutMs: callTimeoutMs, readBudget, bounds };
   const engine = { ...engineOptionsOf(requests), ...own };
   return {
     engine,

@@ -1,4 +1,6 @@
 /** The options of a storage on disk. */
+
+import type { StorageBounds } from './bounds.js';
 import type { GradualRemoval } from './directory/gradual-removal.js';
 import type { FileSystem } from './file-system/file-system.js';
 
@@ -39,6 +41,8 @@ export interface FileStorageOptions {
   readonly snapshotBytesMax?: number;
   /** Whether the log may exceed `logBytesMax` beside a large snapshot. Default false. */
   readonly logGrows?: boolean;
+  /** Default: `storageBounds`. */
+  readonly bounds?: StorageBounds | undefined;
   /** Default: the disks of this machine. */
   readonly fileSystem?: FileSystem;
   /** Keeps the room of removed files until `DiskUsage.free`. Default: it is free at once. */

@@ -343,11 +343,11 @@ class FileStorage implements Storage {
 
   #open(): { readonly wal: Wal; readonly log: DiskLog } {
     const fs = this.#fs;
-    const { directory, directoryId } = this.#options;
+    const { directory, directoryId, bounds } = this.#options;
     fs.makeDirectory(directory);
     const state = recoverState(fs, directory);
     const beforeRoll = (): void => this.#assertInPlace();
-    const options = { fs, directory, ...this.disk.segments, beforeRoll };
+    const options = { fs, directory, ...this.disk.segments, beforeRoll, bounds };
     if (state === undefined) {
       if (this.#options.mustExist === true) throw lost(directory);
       return { wal: Wal.create(options, directoryId), log: this.#logOf(undefined) };
@@ -371,7 +371,8 @@ class FileStorage implements Storage {
       return this.#attempt('reading its log', action);
     };
     const limits = { logBytesMax: this.#logBytesMax, entriesMax, entryBytesMax };
-    return new DiskLog({ ...limits, fs: this.#fs, directory, directoryId, attempt }, state);
+    const parts = { fs: this.#fs, attempt, bounds: this.#options.bounds };
+    return new DiskLog({ ...limits, ...parts, directory, directoryId }, state);
   }
 
   get #logBytesMax(): number {

@@ -56,8 +56,8 @@ import {
 /** A node may be publishing a batch, or moving keys in its table. That takes a few µs. */
 const triesMax = 200;
 const valueBytesMax = 2 ** 24;
-/** Versions of one key that a reader passes on its way into the past. */
-const versionsMax = 2 ** 14;
+/** `versionsMax`: versions of one key that a reader passes on its way into the past. */
+export const readerBounds: { readonly versionsMax: number } = { versionsMax: 2 ** 14 };
 
 /** What `read` and `copy` return instead of a length. */
 export const isAbsent = -1;
@@ -105,6 +105,7 @@ export class StoreReader {
   #leader: MemoryView | undefined;
   #term = 0;
   readonly #clock: { nowMs(): number } | undefined;
+  readonly #versionsMax: number;
   readonly #client: { readonly isSilent: boolean } | undefined;
 
   /**
@@ -115,7 +116,9 @@ export class StoreReader {
     memories: Memories,
     clock?: { nowMs(): number },
     client?: { readonly isSilent: boolean },
+    bounds: typeof readerBounds = readerBounds,
   ) {
+    this.#versionsMax = bounds.versionsMax;
     this.#client = client;
     this.#clock = clock;
     this.open(memories);
@@ -211,7 +214,10 @@ export class StoreReader {
       // The revision, and the slots that belong to this sequence, are in memory that is usable now.
       if (leader.shared.byteLength > leader.bytes.length) leader.refresh();
       const key = findKey(leader, part, hash, source, start, end);
-      const version = key === 0 ? 0 : versionAt(leader, publishedVersion(leader, key), revision);
+      const version =
+        key === 0
+          ? 0
+          : versionAt(leader, publishedVersion(leader, key), revision, this.#versionsMax);
       const length = version > 0 ? this.#take(leader, version) : isAbsent;
       // Its fence also puts the next two checks after the copy.
       const isWhole = isSequenceKept(leader.words, part, sequence) && (sequence & 1) === 0;
@@ -308,7 +314,12 @@ const isBeyondView = -1;
 const isTooDeep = -2;
 
 /** Goes back from a version to the one that was the newest at a revision; 0 if there was none. */
-function versionAt(leader: MemoryView, newest: Address, revision: number): Address {
+function versionAt(
+  leader: MemoryView,
+  newest: Address,
+  revision: number,
+  versionsMax: number,
+): Address {
   const last = leader.floats.length - versionHeadBytes / unitBytes;
   let version = newest;
   for (let passed = 0; passed < versionsMax; passed += 1) {

@@ -30,6 +30,8 @@ export class HistoryWriter {
   /** The lock that was taken last. */
   lastLock: Fence | undefined;
   readonly #isObserved: boolean;
+  /** When each process has begun its call. */
+  readonly #begunMs = new Map<number, number>();
   #processes = 0;
   /** The time of the last event, in ns. */
   #time = -1;
@@ -66,7 +68,12 @@ export class HistoryWriter {
     if (event.type !== 'invoke') this.ended[event.type] += 1;
     world.note(JSON.stringify(event));
     const { error = precondition } = event;
-    if (error === 'RAFT_SESSION_EXPIRED') world.reach('client forgotten');
+    const begunMs = this.#begunMs.get(event.process);
+    this.#begunMs.delete(event.process);
+    if (begunMs !== undefined) world.callFailed(error, begunMs);
+    // A `settle()` of another process may have given up a named write.
+    if (event.type === 'invoke' && !event.writeName)
+      this.#begunMs.set(event.process, world.time.nowMs());
     if (error === expectedError) return;
     if (ownErrors.includes(error) || /^RAFT_(?!BROKEN|INVALID)/.test(error)) return;
     world.report('client and nodes understand each other', error);

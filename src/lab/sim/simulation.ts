@@ -376,8 +376,8 @@ class Simulation {
     const { verdict, text = '' } = verdictOf(this.#writer.history);
     this.#verdict = verdict;
     if (verdict === 'illegal') this.#world.report('linearizability', text);
-    const forgotten = this.#world.reached.get('client forgotten') ?? 0;
-    const lost = lostCalls(this.#scenario, { unknown: this.#writer.ended.info, forgotten });
+    const { forgottenAfterMs } = this.#world;
+    const lost = lostCalls(this.#scenario, { unknown: this.#writer.ended.info, forgottenAfterMs });
     if (lost) this.#world.report(...lost);
   }
 

@@ -13,6 +13,7 @@ import type { Machine } from '../../protocol/custom-machine.js';
 import type { MemberChange } from '../../raft/index.js';
 import { type DigestReport, DigestTally } from '../../replica/corruption/digest-tally.js';
 import { failoverCandidate } from '../../replica/failover.js';
+import { boundsOf } from './bounds.js';
 import { Invariants } from './checks/invariants.js';
 import type { Report } from './checks/ledger.js';
 import { type ClientWorld, SimClient } from './client.js';
@@ -91,6 +92,8 @@ export class World implements NodeWorld, ClientWorld {
   /** How often each rare event happened that some runs should have. */
   readonly reached: Map<string, number> = new Map();
   readonly setup: WorldOptions;
+  /** See `EndedCalls`. */
+  forgottenAfterMs: number = Number.POSITIVE_INFINITY;
   readonly members: MemberTable;
   readonly ends: { readonly clients: End[] };
   /** Hears of each frame that a client sends, before the network judges it. */
@@ -210,6 +213,12 @@ export class World implements NodeWorld, ClientWorld {
   /** Counts a rare event that some runs should have. */
   reach(what: string): void {
     this.reached.set(what, (this.reached.get(what) ?? 0) + 1);
+  }
+
+  /** A call that began at `begunMs` has just ended with this code. */
+  callFailed(code: string, begunMs: number): void {
+    if (code !== 'RAFT_SESSION_EXPIRED') return;
+    this.forgottenAfterMs = Math.min(this.forgottenAfterMs, this.time.nowMs() - begunMs);
   }
 
   /** A line for the trace. */
@@ -416,7 +425,8 @@ export class World implements NodeWorld, ClientWorld {
     };
     if (options.disk !== undefined) {
       const report: Report = (invariant, text) => this.report(invariant, text);
-      return new FileDisk({ nodeId, sizes, ...options.disk, watch, prng, report });
+      const bounds = boundsOf(options);
+      return new FileDisk({ nodeId, sizes, bounds, ...options.disk, watch, prng, report });
     }
     return new MemoryDisk({
       sizes,

@@ -112,7 +112,7 @@ export class Peer<Store extends EmbeddedClient> {
     this.#clock = system.clock;
     this.#steady = system.clock.steady ?? system.clock;
     this.calls = new GatewayCalls(system.clock);
-    this.#reader = new StoreReader([], this.#steady);
+    this.#reader = new StoreReader([], this.#steady, undefined, plan.bounds);
     const { clusterId, settings, state } = welcome;
     const { nodes, codec, machines, tickMs } = settings;
     const { owner } = sign;

@@ -8,6 +8,7 @@
  */
 import { RaftError } from '../../errors.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
+import { type StorageBounds, storageBounds } from '../bounds.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { createMemory, footprint } from '../memory/layout.js';
 import { assertPayload, openMemoryStorage } from '../memory/memory-storage.js';
@@ -34,13 +35,12 @@ export interface DiskLogOptions extends Pick<StorageUsage, 'logBytesMax' | 'entr
   readonly directory: string;
   /** Uses the disk. Any error there ends the storage. Default: it is only thrown. */
   readonly attempt?: (action: () => number) => number;
+  /** Default: `storageBounds`. */
+  readonly bounds?: StorageBounds | undefined;
 }
 
-/** The cache has this share of `logBytesMax`, and at most so many bytes. */
+/** The cache has this share of `logBytesMax`, up to `cacheBytesMax`. */
 const cacheShare = 1 / 64;
-const cacheBytesMax = 2 ** 22;
-/** Short entries that follow each other are read together, up to this length. */
-const windowBytes = 2 ** 18;
 const noBytes = Buffer.alloc(0);
 
 export class DiskLog implements StoredLog {
@@ -49,6 +49,7 @@ export class DiskLog implements StoredLog {
   readonly cache: PayloadCache;
   readonly #options: DiskLogOptions;
   readonly #entryBytesMax: number;
+  readonly #windowBytes: number;
   readonly #memory: Storage;
   /** Of the entries from `firstIndex` to `lastIndex`. */
   readonly #rows = new LogRows();
@@ -66,6 +67,8 @@ export class DiskLog implements StoredLog {
     const heldBytes = this.#rows.bytesOf(rows.length);
     const fits = heldBytes <= options.logBytesMax;
     this.logBytesMax = fits ? options.logBytesMax : 2 * heldBytes + 4 * this.#entryBytesMax;
+    const { cacheBytesMax, readWindowBytes } = options.bounds ?? storageBounds;
+    this.#windowBytes = readWindowBytes;
     this.cache = new PayloadCache(Math.min(cacheBytesMax, cacheShare * options.logBytesMax));
     const entriesMax = rows.length > options.entriesMax ? rows.length + 1 : options.entriesMax;
     const sizes = { logBytesMax: 16 * entriesMax + 64, entryBytesMax: 8, snapshotBytesMax: 8 };
@@ -198,7 +201,8 @@ export class DiskLog implements StoredLog {
     for (let at = index - this.firstIndex + 1; ; at += 1) {
       if (at >= rows.length || this.cache.bytesAt(rows.cachedOf(at))) return end;
       const row = rows.placeOf(at);
-      if (row.sequence !== first.sequence || endOf(row) - first.start > windowBytes) return end;
+      if (row.sequence !== first.sequence || endOf(row) - first.start > this.#windowBytes)
+        return end;
       end = endOf(row);
     }
   }

@@ -8,6 +8,7 @@
 
 import type { Entry, HardState } from '../../raft/index.js';
 import { platform } from '../../runtime/platform.js';
+import { type StorageBounds, storageBounds } from '../bounds.js';
 import { holding, type OpenFile } from '../file-system/file-system.js';
 import { dataFormat } from '../format.js';
 import { type SegmentRequest, type SpareOptions, SpareSegment } from './spare-segment.js';
@@ -39,10 +40,10 @@ import {
 export interface WalOptions extends SpareOptions {
   /** Called before the log goes on in another file. It throws if the log must end. */
   readonly beforeRoll?: () => void;
+  /** Default: `storageBounds`. */
+  readonly bounds?: StorageBounds | undefined;
 }
 
-/** The bytes that are gathered before they are written without a `sync`. */
-const stagingBytes = 2 ** 20;
 /** Room that stays free after any record: for its mark, and for the step to the next segment. */
 const reserveBytes = 2 * recordBytes(0);
 /** A segment needs less than this beside its records: header, head and reserve. */
@@ -64,7 +65,7 @@ export class Wal implements Disposable {
   /** Where the written records end, and up to where they are durable. */
   #writtenTo: number;
   #durableTo: number;
-  #staging = Buffer.allocUnsafeSlow(65_536);
+  #staging: Buffer;
   #staged = 0;
   /** Whether the newest claim in the file covers everything that is durable. */
   #isMarked = true;
@@ -75,6 +76,7 @@ export class Wal implements Disposable {
     { file, end, state }: { file: OpenFile; end: number; state: LogState },
   ) {
     this.#options = options;
+    this.#staging = Buffer.allocUnsafeSlow((options.bounds ?? storageBounds).firstStagingBytes);
     this.#name = name;
     this.#file = file;
     this.#hardState = state.hardState;
@@ -378,6 +380,7 @@ export class Wal implements Disposable {
     if (this.#staged + size <= this.#staging.length) return;
     this.write();
     if (size <= this.#staging.length) return;
+    const { stagingBytes } = this.#options.bounds ?? storageBounds;
     this.#staging = Buffer.allocUnsafeSlow(Math.max(size, stagingBytes));
   }
 }

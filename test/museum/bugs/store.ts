@@ -37,7 +37,7 @@ export const store: readonly Exhibit[] = [
     edits: [
       {
         file: 'store/reader.js',
-        find: 'versionAt(leader, publishedVersion(leader, key), revision);',
+        find: 'versionAt(leader, publishedVersion(leader, key), revision, this.#versionsMax);',
         replace:
           '(this.kept ??= new Map()).get(hash) ?? publishedVersion(leader, key); ' +
           'if (version !== 0) this.kept.set(hash, version);',

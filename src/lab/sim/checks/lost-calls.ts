@@ -1,4 +1,6 @@
 /** A bound may slow calls down. It must not lose their outcomes. */
+
+import type { PlannedFault } from '../../faults/fault.js';
 import { boundsOf, simBounds } from '../bounds.js';
 import type { Scenario } from '../scenario.js';
 
@@ -6,18 +8,19 @@ import type { Scenario } from '../scenario.js';
 export interface EndedCalls {
   /** With an unknown outcome. */
   readonly unknown: number;
-  /** With `RAFT_SESSION_EXPIRED`. */
-  readonly forgotten: number;
+  /** How long the shortest one with `RAFT_SESSION_EXPIRED` has taken. Infinity if there is none. */
+  readonly forgottenAfterMs: number;
 }
 
 /** The invariant that is broken, and how. It judges only the runs with tiny bounds. */
 export function lostCalls(
   scenario: Scenario,
-  { unknown, forgotten }: EndedCalls,
+  { unknown, forgottenAfterMs }: EndedCalls,
 ): readonly [invariant: string, text: string] | undefined {
   if (scenario.options.bounds === undefined || !hasRoom(scenario)) return undefined;
-  if (forgotten > 0 && !mayBeForgotten(scenario)) {
-    return ['a client that waits is not forgotten', `${forgotten} calls got RAFT_SESSION_EXPIRED`];
+  if (forgottenAfterMs < silenceMsOf(scenario)) {
+    const text = `a call got RAFT_SESSION_EXPIRED after ${Math.round(forgottenAfterMs)} ms`;
+    return ['a client that waits is not forgotten', text];
   }
   if (unknown > 0 && isCalm(scenario)) {
     return ['without faults every outcome is known', `${unknown} are unknown`];
@@ -39,11 +42,17 @@ function hasRoom({ options, operations, programs = [] }: Scenario): boolean {
   return isKept && !losesNames && requestTimeoutMs >= 3_000;
 }
 
-/** Whether a client may seem to have been silent for long. No run lasts the default of `silenceMs`. */
-function mayBeForgotten({ options, faults }: Scenario): boolean {
-  if (faults.some(({ fault }) => fault.kind.endsWith('-jump'))) return true;
+/** A call that has waited so long may find its answer dropped. A leader's clock may be fast. */
+function silenceMsOf({ options, faults, clockRates }: Scenario): number {
+  if (faults.some(isJump)) return 0;
   const { allBytes, silenceMs } = boundsOf(options);
-  return faults.length > 0 && allBytes < simBounds.allBytes && silenceMs < simBounds.silenceMs;
+  const isCrowded = faults.length > 0 && allBytes < simBounds.allBytes;
+  return isCrowded ? silenceMs / Math.max(1, ...clockRates) : Number.POSITIVE_INFINITY;
+}
+
+/** After a jump of a clock, any client may seem to have been silent for long. */
+export function isJump({ fault }: PlannedFault): boolean {
+  return fault.kind === 'clock-jump' || fault.kind === 'calendar-jump';
 }
 
 /** Whether nothing hurts the cluster, and nobody ends a call early. */

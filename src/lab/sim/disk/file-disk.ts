@@ -9,6 +9,7 @@
  */
 import { isRaftError, RaftError } from '../../../errors.js';
 import type { Prng } from '../../../prng.js';
+import type { StorageBounds } from '../../../storage/bounds.js';
 import { type DiskFaults, FaultyFileSystem } from '../../../storage/file-system/faulty.js';
 import { openFileStorage, type Storage } from '../../../storage/index.js';
 import { recoverState } from '../../../storage/recovery.js';
@@ -21,6 +22,8 @@ import { StorageSummary, SummaryHistory } from './storage-summary.js';
 export interface FileDiskOptions {
   readonly nodeId: string;
   readonly sizes: DiskSizes;
+  /** Default: `storageBounds`. */
+  readonly bounds?: StorageBounds | undefined;
   /** Bytes of a segment's file. */
   readonly segmentBytes: number;
   /** The size of the disk. Default: it has no end. */
@@ -66,9 +69,10 @@ export class FileDisk implements Disk {
   }
 
   open(): Storage {
-    const { sizes, segmentBytes, watch } = this.#options;
+    const { sizes, bounds, segmentBytes, watch } = this.#options;
     const live = openFileStorage({
       ...sizes,
+      bounds,
       directory,
       directoryId: 1,
       segmentBytes,

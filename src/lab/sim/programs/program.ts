@@ -90,6 +90,7 @@ export class Program {
   /** Resolves to the result of a call, or to its error. `what` is for the trace. */
   async attempt<T>(what: string, call: Promise<T>): Promise<T | RaftError> {
     const { ended } = this.#context;
+    const begunMs = this.nowMs;
     try {
       const result = await call;
       ended.ok += 1;
@@ -98,7 +99,7 @@ export class Program {
     } catch (error) {
       if (!isRaftError(error) || /^RAFT_(?:BROKEN|INVALID)/.test(error.code)) throw error;
       ended[isRejected(error) ? 'fail' : 'info'] += 1;
-      if (error.code === 'RAFT_SESSION_EXPIRED') this.world.reach('client forgotten');
+      this.world.callFailed(error.code, begunMs);
       this.world.note(`${this.plan.kind}: ${what}: ${error.code}`);
       return error;
     }

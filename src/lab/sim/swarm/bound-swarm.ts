@@ -1,18 +1,19 @@
 /** The seeds in which internal bounds are tiny, so that a few calls reach them. */
 import type { Prng } from '../../../prng.js';
 import { type SimBounds, simBounds } from '../bounds.js';
+import { isJump } from '../checks/lost-calls.js';
 import type { Scenario } from '../scenario.js';
 import { drawLimits, type SmallValues } from './draw-limits.js';
 
 export const smallBounds: SmallValues<SimBounds> = {
   // The answers that sessions keep.
   sessionBytes: [1, 100, 2_000],
-  allBytes: [100, 500, 4_000],
+  allBytes: [64, 200, 1_000],
   keptBytes: [0, 300],
   reserveEndBytes: [200, 1_000],
   leastBytes: [1, 200],
   uncountedBytes: [0, 64],
-  silenceMs: [300, 1_000],
+  silenceMs: [1_000, 2_500],
   // The state machine.
   rowAnswersMax: [1, 3],
   evictedAtOnce: [1, 2],
@@ -53,6 +54,11 @@ export const smallBounds: SmallValues<SimBounds> = {
   digestPieceBytes: [64, 500],
   turnBytesMax: [500, 20_000],
   busyTurnBytes: [100, 2_000],
+  // The log on disk.
+  firstStagingBytes: [64, 1_000],
+  stagingBytes: [64, 2_000],
+  cacheBytesMax: [64, 500],
+  readWindowBytes: [1, 300],
   // The methods of the store.
   pageEntriesMax: [1, 2, 5],
   parallelReadsMax: [1, 2],
@@ -76,6 +82,7 @@ export const smallBounds: SmallValues<SimBounds> = {
   partKeysMax: [1, 3],
   shortListMax: [0, 2],
   listTriesMax: [1],
+  versionsMax: [1, 3],
   waitingReadsMax: [0, 2],
   askedTicketsMax: [1, 2],
   heldRevisionsMax: [0, 1],
@@ -105,13 +112,13 @@ export function drawBounds(prng: Prng): Partial<SimBounds> {
 /** Keeps the relations between the defaults that the code relies on. */
 function fitted(bounds: SimBounds): SimBounds {
   const { allBytes, sessionBytes, leastBytes } = bounds;
-  // A move does not fit then, and waits until the answers of silent clients are dropped.
+  // A move does not fit then. It waits until idle clients have confirmed, and dead ones are silent.
   const waitsForRoom =
     allBytes < simBounds.allBytes && Math.min(sessionBytes, leastBytes) < simBounds.leastBytes;
   return {
     ...bounds,
     keptBytes: Math.min(bounds.keptBytes, (3 * allBytes) / 4),
-    silenceMs: waitsForRoom ? Math.min(bounds.silenceMs, 1_000) : bounds.silenceMs,
+    ...(waitsForRoom && { unconfirmedBytesMax: 1, silenceMs: Math.min(bounds.silenceMs, 2_500) }),
     confirmBytes: Math.min(bounds.confirmBytes, bounds.reportWindowBytes / 4),
   };
 }
@@ -130,7 +137,7 @@ export function withSmallBounds(prng: Prng, scenario: Scenario): Scenario {
   return {
     ...scenario,
     options: { ...options, restarts, sessionsMax: 1_000, requestTimeoutMs },
-    faults: prng.chance(0.25) && !hasChanges ? [] : scenario.faults,
+    faults: prng.chance(0.25) && !hasChanges ? [] : scenario.faults.filter((one) => !isJump(one)),
     livenessMs: Math.max(scenario.livenessMs, 20_000 + 4 * requestTimeoutMs),
   };
 }
