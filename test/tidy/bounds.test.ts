@@ -1,0 +1,93 @@
+/** Each internal bound is a parameter that seeds make tiny, or is listed as fixed (`bounds.ts`). */
+import { readFileSync } from 'node:fs';
+import test from 'ava';
+import { clientBounds } from '../../src/client/bounds.js';
+import { simBounds } from '../../src/lab/sim/bounds.js';
+import { smallBounds } from '../../src/lab/sim/swarm/bound-swarm.js';
+import { queueLimits } from '../../src/queue/limits.js';
+import { nodeBounds } from '../../src/replica/bounds.js';
+import { gatewayBounds } from '../../src/sharing/gateway/bounds.js';
+import { storageBounds } from '../../src/storage/bounds.js';
+import { smallQueueLimits } from '../small-limits.js';
+import { database, fixed, promised } from './bounds.js';
+import { readSources } from './source.js';
+
+const root = new URL('../../../', import.meta.url);
+const page = readFileSync(new URL('docs/operations/limits.md', root), 'utf8').split('\n');
+
+/** The expression of each constant, by `PATH NAME`. */
+const constants = new Map<string, string>();
+for (const { path, text } of readSources(new URL('src/', root), /\.ts$/)) {
+  if (!database.test(path)) continue;
+  for (const [, name, value] of text.matchAll(/^(?:export )?const (\w+Max)\b[^=]*= (.*)$/gm)) {
+    if (!name.endsWith('MsMax')) constants.set(`${path.slice(0, -3)} ${name}`, value);
+  }
+}
+
+const listed = Object.values(fixed)
+  .flat()
+  .flatMap((row) => {
+    const [path, ...names] = row.split(' ');
+    return names.length === 0 ? path : names.map((name) => `${path} ${name}`);
+  });
+
+function covers(row: string, constant: string): boolean {
+  return row.endsWith('/') ? constant.startsWith(row) : `${constant} `.startsWith(`${row} `);
+}
+
+/** Whether the line of the page with these words has the value, as a count or as bytes. */
+function isOnPage(words: string, value: number): boolean {
+  const bytes = ['KiB', 'MiB', 'GiB'].map((unit, at) => `${value / 1_024 ** (at + 1)} ${unit}`);
+  const forms = [value.toLocaleString('en-US'), ...bytes].join('|');
+  const figure = new RegExp(`(?<![\\d,.])(?:${forms})(?![\\d]|[,.]\\d| [KMG]iB)`);
+  return page.some((line) => line.includes(words) && figure.test(line));
+}
+
+test('a constant named …Max is listed as fixed, with a reason', (t) => {
+  const rows = [...listed, ...Object.keys(promised)];
+  const names = [...constants.keys()];
+
+  const unlisted = names.filter((name) => !rows.some((row) => covers(row, name)));
+  const outdated = rows.filter((row) => !names.some((name) => covers(row, name)));
+
+  t.deepEqual({ unlisted, outdated }, { unlisted: [], outdated: [] });
+});
+
+test('each bound that is a parameter has a name of its own, and values below its default', (t) => {
+  const names = [nodeBounds, storageBounds, clientBounds, gatewayBounds].flatMap(Object.keys);
+  const notSmall = (defaults, small) =>
+    Object.keys(defaults).filter((name) => !small[name]?.every((one) => one < defaults[name]));
+
+  t.deepEqual([...names, 'batchMax'].sort(), Object.keys(simBounds).sort());
+  t.deepEqual(notSmall(simBounds, smallBounds), []);
+  t.deepEqual(notSmall(queueLimits, smallQueueLimits), []);
+});
+
+test('the page of the limits has the value of each bound that a user can meet', (t) => {
+  const ofConstants = Object.entries(promised).map(([name, words]) => {
+    return [words, new Function(`return ${constants.get(name)}`)()];
+  });
+  const ofParameters = [
+    ['| for one client', simBounds.sessionBytes],
+    ['might pass its', simBounds.allBytes],
+    ['might have more than', simBounds.reserveEndBytes],
+    ['might have more than', simBounds.leastBytes],
+    ['the oldest answers are dropped', simBounds.keptBytes],
+    ['of answers loses none', simBounds.uncountedBytes],
+    ['one batch can pass a limit', simBounds.storedBytesMax],
+    ['Calls to etcd are sent', simBounds.runningMax],
+    ['a range delete, a revoked lease', simBounds.applyStepsMax],
+    ['gets that ask a node', simBounds.readBytesWanted],
+    ['rows at a time', simBounds.leaseRowsWanted],
+    ['only its newest', simBounds.cacheBytesMax],
+    ['a page of a range', simBounds.pageEntriesMax],
+    ['a page of a range', simBounds.pageBytesMax],
+    ['waits in all connections', simBounds.bufferedBytesMax],
+    ['jobs that wait for a commit', queueLimits.waitingBytesMax],
+    ['jobs that become due', queueLimits.pageJobs],
+  ];
+
+  const missing = [...ofConstants, ...ofParameters].filter((row) => !isOnPage(...row));
+
+  t.deepEqual(missing, []);
+});
