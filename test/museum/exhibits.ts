@@ -1,5 +1,6 @@
 /** Everything that the museum shows. */
 
+import { bounds } from './bugs/bounds.js';
 import { clients } from './bugs/clients.js';
 import { coordinator } from './bugs/coordinator.js';
 import { directories } from './bugs/directories.js';
@@ -36,6 +37,7 @@ export const exhibits: readonly Exhibit[] = [
   ...safeCalls,
   ...everyday,
   ...settings,
+  ...bounds,
   ...sharing,
   ...queue,
   ...etcd,
