@@ -6,8 +6,10 @@
  * seeds for what the run itself draws. The plan of faults and calls does not depend on that seed.
  */
 import type { FaultSpec, PlannedFault } from '../faults/fault.js';
+import type { SimBounds } from './bounds.js';
 import type { PlannedOperation, Scenario } from './scenario.js';
 import { type RunResult, runScenario } from './simulation.js';
+import { withoutBound } from './swarm/bound-swarm.js';
 import type { Violation } from './world.js';
 
 export interface ShrinkOptions {
@@ -64,6 +66,7 @@ class Shrinker {
       await this.#reduce('orders');
       await this.#reducePrograms();
       await this.#simplify();
+      await this.#reduceBounds();
     }
     return { scenario: this.#current, violation: this.#violation, runs: this.#runs };
   }
@@ -103,6 +106,15 @@ class Shrinker {
       for (const size of ['count', 'valueBytes'] as const) {
         while (await this.#try(halved(this.#current, kind, size)));
       }
+    }
+  }
+
+  /** Leaves only those bounds tiny that matter. */
+  async #reduceBounds(): Promise<void> {
+    for (const name of Object.keys(this.#current.options.bounds ?? {}) as (keyof SimBounds)[]) {
+      const { options } = this.#current;
+      const bounds = withoutBound(options.bounds ?? {}, name);
+      await this.#try({ ...this.#current, options: { ...options, bounds } });
     }
   }
 
@@ -181,7 +193,8 @@ function sizeOf({ nodes, clients, faults, operations, ...rest }: Scenario): numb
   const disk = (options.syncMs === undefined ? 0 : 20) + (options.disk === undefined ? 0 : 40);
   const time = safetyMs + faults.reduce((sum, { at, until }) => sum + until - at, 0);
   const calls = 10 * words + 20 * processes + load;
-  return 100 * (nodes + clients + skewed + links) + calls + disk + time / 1e4;
+  const bounds = 10 * Object.keys(options.bounds ?? {}).length;
+  return 100 * (nodes + clients + skewed + links) + calls + disk + bounds + time / 1e4;
 }
 
 function halved(scenario: Scenario, kind: string, size: 'count' | 'valueBytes'): Scenario {

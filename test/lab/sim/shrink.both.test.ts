@@ -56,6 +56,18 @@ test('what does not matter is left out: calls, faults, nodes, clients, time', as
   t.true((shrunk?.scenario.safetyMs ?? 0) <= drawn.safetyMs);
 });
 
+test('shrinking leaves the tiny bound that matters, and the one that it needs', async (t) => {
+  const { options, ...drawn } = drawScenario(1);
+  const needed = { reportWindowBytes: 200, confirmBytes: 50 };
+  const bounds = { pageLooksMax: 1, ...needed, batchMax: 2 };
+  const scenario = { ...drawn, faults: [], operations: [], options: { ...options, bounds } };
+  const run = world(({ options }) => options.bounds.reportWindowBytes === 200);
+
+  const shrunk = await shrinkScenario(scenario, { run });
+
+  t.deepEqual(shrunk?.scenario.options.bounds, needed);
+});
+
 test('a scenario that breaks nothing cannot be shrunk', async (t) => {
   t.is(await shrinkScenario(drawScenario(1), { run: world(() => false) }), undefined);
 });

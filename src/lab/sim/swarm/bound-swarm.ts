@@ -103,7 +103,19 @@ export const smallBounds: SmallValues<SimBounds> = {
 
 /** The bounds that a seed makes tiny. It forks `prng`, and draws nothing from it. */
 export function drawBounds(prng: Prng): Partial<SimBounds> {
-  const bounds = fitted(drawLimits(prng, simBounds, smallBounds));
+  return changedOf(drawLimits(prng, simBounds, smallBounds));
+}
+
+/** The same without one of them, unless the others need it to be tiny. */
+export function withoutBound(
+  bounds: Partial<SimBounds>,
+  name: keyof SimBounds,
+): Partial<SimBounds> {
+  return changedOf({ ...simBounds, ...bounds, [name]: simBounds[name] });
+}
+
+function changedOf(wanted: SimBounds): Partial<SimBounds> {
+  const bounds = fitted(wanted);
   const names = Object.keys(bounds) as (keyof SimBounds)[];
   const changed = names.filter((name) => bounds[name] !== simBounds[name]);
   return Object.fromEntries(changed.map((name) => [name, bounds[name]]));

@@ -1,0 +1,33 @@
+import test from 'ava';
+import { lostCalls } from '../../../src/lab/sim/checks/lost-calls.js';
+import { base, crash } from '../../museum/plan.js';
+
+const [unknown, forgotten] = [
+  'without faults every outcome is known',
+  'a client that waits is not forgotten',
+];
+const crowded = { bounds: { allBytes: 64, silenceMs: 1_000 }, requestTimeoutMs: 3_000 };
+const faults = [crash(0, 100, 'n1')];
+const jumps = [{ at: 0, until: 1, fault: { kind: 'clock-jump', nodes: 'all', byMs: 60_000 } }];
+
+test('a run with tiny bounds may lose a call only for a reason that the limits give', (t) => {
+  const cases = [
+    [{}, {}, undefined],
+    [{}, { unknown: 1 }, unknown],
+    [{ faults }, { unknown: 1 }, undefined],
+    [{}, { forgottenAfterMs: 5_000 }, forgotten],
+    [{ faults }, { forgottenAfterMs: 999 }, forgotten],
+    [{ faults }, { forgottenAfterMs: 1_000 }, undefined],
+    [{ faults, clockRates: [1, 1.25, 1] }, { forgottenAfterMs: 800 }, undefined],
+    [{ faults: jumps }, { forgottenAfterMs: 1 }, undefined],
+    [{ options: { sessionsMax: 2 } }, { unknown: 1, forgottenAfterMs: 1 }, undefined],
+  ];
+
+  for (const [changes, ended, expected] of cases) {
+    const options = { ...base.options, ...crowded, ...changes.options };
+    const scenario = { ...base, faults: [], operations: [], ...changes, options };
+    const lost = lostCalls(scenario, { unknown: 0, forgottenAfterMs: Infinity, ...ended });
+
+    t.is(lost?.[0], expected, JSON.stringify([changes, ended]));
+  }
+});
