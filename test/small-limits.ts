@@ -1,7 +1,7 @@
 /** Tiny internal bounds, drawn from a seed. */
 import type { BalsaStore } from '../src/api/balsa-store.js';
 import type { SimBounds } from '../src/lab/sim/bounds.js';
-import { drawBounds } from '../src/lab/sim/swarm/bound-swarm.js';
+import { drawBounds, withoutBound } from '../src/lab/sim/swarm/bound-swarm.js';
 import { drawLimits, type SmallValues } from '../src/lab/sim/swarm/draw-limits.js';
 import { Prng } from '../src/prng.js';
 import { type QueueLimits, queueLimits } from '../src/queue/limits.js';
@@ -12,7 +12,8 @@ export { drawLimits, type SmallValues };
 
 /** The bounds of nodes and clients that `simulateEach` changes for a seed, with `hasSmallLimits`. */
 export function smallBoundsOf(seed: number): Partial<SimBounds> {
-  return drawBounds(new Prng(seed).fork('bounds'));
+  // Sessions with a name would lose answers even without a fault, as the limits allow.
+  return withoutBound(drawBounds(new Prng(seed).fork('bounds')), 'namedBytes');
 }
 
 export const smallQueueLimits: SmallValues<QueueLimits> = {

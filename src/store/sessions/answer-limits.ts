@@ -21,8 +21,10 @@ export const deferringRules = 6;
 export interface AnswerLimits {
   /** Of one session. The batch that passes it is still applied. */
   readonly sessionBytes: number;
-  /** Of all sessions with a name, and of all without one. Above it, they are _crowded_. */
+  /** Of all sessions without a name. Above it, they are _crowded_. */
   readonly allBytes: number;
+  /** The same for all sessions with a name. */
+  readonly namedBytes: number;
   /** Of those that may lose answers, while all are crowded. The others free theirs by themselves. */
   readonly keptBytes: number;
   /** Up to this, crowded sessions may fill their `sessionBytes`. So a few dead ones stop nobody. */
@@ -38,6 +40,7 @@ export interface AnswerLimits {
 export const answerLimits: AnswerLimits = {
   sessionBytes: 4 << 20,
   allBytes: 64 << 20,
+  namedBytes: 64 << 20,
   keptBytes: 48 << 20,
   reserveEndBytes: 128 << 20,
   leastBytes: 2 * moveBytesMax,

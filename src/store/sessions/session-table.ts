@@ -156,7 +156,7 @@ export class SessionTable {
   #follow(rules = 0): void {
     this.#defers = rules >= deferringRules;
     for (const group of [this.#unnamed, this.#named]) {
-      group.bytesMax = this.#defers ? Infinity : this.#bounds.allBytes;
+      group.bytesMax = this.#defers ? Infinity : this.#crowdedBytesOf(group);
     }
   }
 
@@ -233,7 +233,7 @@ export class SessionTable {
       const session = group.sessions.get(clientId);
       if (session === undefined) continue;
       group.open(session, batch, this.#limits.serialWindowMax);
-      if (this.#defers && group.countedBytes > this.#bounds.allBytes) {
+      if (this.#defers && group.countedBytes > this.#crowdedBytesOf(group)) {
         const silentMs = (one: Session): number => (one === session ? 0 : nowMs - one.usedAtMs);
         group.dropAnswers((one) => mayLoseAnswers(one, silentMs(one), this.#bounds));
       }
@@ -268,6 +268,10 @@ export class SessionTable {
       group.sessions.get(row.clientId) ??
       group.add(Object.assign(new Session(row), { floor, highest }), usedAtMs);
     for (const [firstSerial, answer] of row.answers) group.keep(session, firstSerial, answer);
+  }
+
+  #crowdedBytesOf(group: Group): number {
+    return group === this.#named ? this.#bounds.namedBytes : this.#bounds.allBytes;
   }
 
   #groupOf(name: string): Group {

@@ -38,7 +38,7 @@ function hasRoom({ options, operations, programs = [] }: Scenario): boolean {
   const hasNames =
     operations.some(({ writeName }) => writeName) ||
     programs.some(({ kind, hasKeys }) => kind === 'payments' && !hasKeys);
-  const losesNames = hasNames && boundsOf(options).allBytes < simBounds.allBytes;
+  const losesNames = hasNames && boundsOf(options).namedBytes < simBounds.namedBytes;
   return isKept && !losesNames && requestTimeoutMs >= 3_000;
 }
 

@@ -9,6 +9,7 @@ export const smallBounds: SmallValues<SimBounds> = {
   // The answers that sessions keep.
   sessionBytes: [1, 100, 2_000],
   allBytes: [64, 200, 1_000],
+  namedBytes: [64, 200, 1_000],
   keptBytes: [0, 300],
   reserveEndBytes: [200, 1_000],
   leastBytes: [1, 200],
@@ -123,13 +124,13 @@ function changedOf(wanted: SimBounds): Partial<SimBounds> {
 
 /** Keeps the relations between the defaults that the code relies on. */
 function fitted(bounds: SimBounds): SimBounds {
-  const { allBytes, sessionBytes, leastBytes } = bounds;
+  const { allBytes, namedBytes, sessionBytes, leastBytes } = bounds;
   // A move does not fit then. It waits until idle clients have confirmed, and dead ones are silent.
   const waitsForRoom =
     allBytes < simBounds.allBytes && Math.min(sessionBytes, leastBytes) < simBounds.leastBytes;
   return {
     ...bounds,
-    keptBytes: Math.min(bounds.keptBytes, (3 * allBytes) / 4),
+    keptBytes: Math.min(bounds.keptBytes, (3 * Math.min(allBytes, namedBytes)) / 4),
     ...(waitsForRoom && { unconfirmedBytesMax: 1, silenceMs: Math.min(bounds.silenceMs, 2_500) }),
     confirmBytes: Math.min(bounds.confirmBytes, bounds.reportWindowBytes / 4),
   };
