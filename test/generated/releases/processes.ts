@@ -96,13 +96,16 @@ export class Processes implements Clients, AsyncDisposable {
 
   readonly knows = (name: string, call: Call): boolean => this.#offers.get(name)(call);
 
-  /** An old host refuses some calls (docs/upgrading.md), and an old client some arguments. */
+  /**
+   * An old host refuses some calls (docs/upgrading.md), and an old client some arguments. A client
+   * of 0.3.0 has two forms of one write, and a serial number knows only the first.
+   */
   readonly mayRefuse = (name: string, { code, message }: Outcome): boolean => {
     const { checkouts } = this.#fleet;
     if (code === 'RAFT_INVALID_OPTION')
       return (
         checkouts[name] !== checkouts[observer] ||
-        (this.hasOldHost && message.includes('once names a session'))
+        (this.hasOldHost && /^once names (?:a session|another)/.test(message))
       );
     return this.hasOldHost && /^RAFT_WRONG_(?:SERVER|MACHINE)$/.test(code);
   };

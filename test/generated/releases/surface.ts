@@ -26,5 +26,8 @@ export function offersOf(checkout: string): (call: Call) => boolean {
       (has('Job.finish(1)') || finishes.every((own) => pathsOf(own).length === 0))
     );
   }
-  return (call) => offers(calls, call);
+  // Before 0.4.0, `keepTtl` did not see the earlier writes of its transaction.
+  const isWrong = ({ method, steps }: Call) =>
+    method === 'transaction' && !has('Queue.add') && steps.some(({ options }) => options?.keepTtl);
+  return (call) => offers(calls, call) && !isWrong(call);
 }
