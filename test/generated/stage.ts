@@ -27,14 +27,27 @@ export interface Stage {
 
 const faultsMs = [20, 700, 3_000, 8_000];
 
-/** The embedded engine under `simulate`, whose own faults must be off: those never end. */
+/**
+ * The embedded engine under `simulate`, whose own faults must be off: those never end.
+ *
+ * In one seed of four, one node never recovers. The other two are a majority, and must make
+ * progress beside it, as in the liveness mode of TigerBeetle.
+ */
 export function embeddedStage(sim: Sim): Stage {
   const { cluster, run, crash } = sim;
   const prng = new Prng(sim.seed).fork('faults');
   const lasting = (fault: Disposable) =>
     sleep(prng.pick(faultsMs)).then(() => fault[Symbol.dispose]());
+  const hasLostNode = prng.chance(0.25);
+  let lostNode: string | undefined;
   async function hurt(name: string): Promise<void> {
-    const node = cluster.status().leaderId ?? prng.pick(cluster.nodes);
+    const { leaderId } = cluster.status();
+    const others = cluster.nodes.filter((one) => one !== lostNode);
+    const node = others.includes(leaderId) ? leaderId : prng.pick(others);
+    if (hasLostNode && lostNode === undefined) {
+      lostNode = prng.pick([node, prng.pick(others)]);
+      return await hurtForGood(sim, prng, lostNode);
+    }
     await prng.pick([
       () => lasting(sim.cutOff(name)),
       () => lasting(sim.pause(name)),
@@ -46,5 +59,21 @@ export function embeddedStage(sim: Sim): Stage {
       () => sim.endLeases(name),
     ])();
   }
-  return { store: cluster, run, hurt, crash, nodes: cluster.nodes };
+  return { store: cluster, run, hurt, crash, nodes: hasLostNode ? [] : cluster.nodes };
+}
+
+async function hurtForGood({ cluster }: Sim, prng: Prng, node: string): Promise<void> {
+  const other = prng.pick(cluster.nodes.filter((one) => one !== node));
+  const cut = (from: string, to: string) => cluster.link({ between: { from, to }, lossRate: 1 });
+  await prng.pick([
+    () => cluster.isolate(node),
+    () => cluster.crash(node, { restart: false }),
+    () => cluster.pause(node),
+    () => cut(node, 'everyone'),
+    () => cut('everyone', node),
+    () => cut(node, 'nodes'),
+    () => cut('nodes', node),
+    () => cut(node, other),
+    () => [cut(node, other), cut(other, node)],
+  ])();
 }

@@ -29,6 +29,7 @@ class QueueProgram implements Program {
   readonly #sights: Sight[] = [];
   readonly #opened = new Set<string>();
   #sight: Sight | undefined;
+  #marks: object | undefined;
 
   constructor(run: Run) {
     this.#run = run;
@@ -122,15 +123,10 @@ class QueueProgram implements Program {
     return true;
   }
 
-  /** The workers go on, so the marks are read as one of the last operations. */
   async verify(): Promise<void> {
-    const { history, look } = this.#run;
-    const entries = await look('entries', [{ prefix: markPrefix }]);
-    const { beginMs, endMs } = history.calls.findLast(({ name }) => name === observer).outcome;
-    const list = entries.flatMap(({ key, value }) =>
-      Array(value).fill(key.slice(markPrefix.length)),
-    );
-    const marks = { list, times: { beginMs, endMs } };
+    const { history } = this.#run;
+    this.#marks ??= await this.#readMarks();
+    const marks = this.#marks;
     this.#learnFromCalls();
     const model = jobModel({
       mayLose: (moment) => history.roundsAt(moment).some(({ hasFaults }) => hasFaults),
@@ -146,6 +142,17 @@ class QueueProgram implements Program {
         if (deadEnd) history.failAt(key, deadEnd);
       }
     }
+  }
+
+  /** The workers go on meanwhile, so this read is an operation like any other. */
+  async #readMarks(): Promise<object> {
+    const { history, look } = this.#run;
+    const entries = await look('entries', [{ prefix: markPrefix }]);
+    const { beginMs, endMs } = history.calls.findLast(({ name }) => name === observer).outcome;
+    const list = entries.flatMap(({ key, value }) =>
+      Array(value).fill(key.slice(markPrefix.length)),
+    );
+    return { list, times: { beginMs, endMs } };
   }
 
   #learn(id: string, key: string): void {

@@ -88,7 +88,7 @@ export class Draft {
         return key;
       },
     );
-    return { moved, hasMore: this.keys({ prefix }).length > 0 };
+    return { moved, hasMore: this.#choices.movedMax === 0 || this.keys({ prefix }).length > 0 };
   }
 
   holds({ key, revision = 0 }): boolean {

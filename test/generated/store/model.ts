@@ -223,7 +223,13 @@ function withFirst(state: State, { call, outcome, sentMs, isRepeated }: Made, ex
   const hasFailed = expected.code || (call.method === 'atomic' && !expected.result.succeeded);
   if (!isRepeated || (hasFailed && !once.session)) return state;
   // A write without keys only asks for the revision.
-  if (once.session && (call.steps ?? call.args[0]).length === 0 && !call.options.lock && !call.handle) return state;
+  if (
+    once.session &&
+    (call.steps ?? call.args[0]).length === 0 &&
+    !call.options.lock &&
+    !call.handle
+  )
+    return state;
   const first = {
     method: call.method,
     args: argumentsOf(call),

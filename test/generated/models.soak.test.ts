@@ -1,0 +1,92 @@
+/** A model that accepts too much would pass every seed. So each must refuse a falsified history. */
+import test from 'ava';
+import { runEmbedded } from './embedded.js';
+import { programs } from './programs.js';
+
+const succeeds = ({ result, isRepeat }, { options }) =>
+  result?.succeeded && !isRepeat && !options?.once;
+const changed = (field: string, change) => (outcome) =>
+  outcome.result?.[field] !== undefined && {
+    result: { ...outcome.result, [field]: change(outcome.result[field]) },
+  };
+const rejected = { kind: 'rejected', code: 'RAFT_TIMEOUT', result: undefined };
+
+/** By method. Each returns what it changes in a good outcome, or nothing if it does not fit. */
+const lies = {
+  store: {
+    'an acknowledged write is rejected': [
+      'set',
+      (outcome, call) => succeeds(outcome, call) && rejected,
+    ],
+    'a write has a later revision': [
+      'set',
+      (outcome, call) => succeeds(outcome, call) && changed('revision', (n) => n + 1)(outcome),
+    ],
+    'a condition has the other result': ['cas', changed('succeeded', (is) => !is)],
+    'a failed condition shows another version': [
+      'set',
+      changed('entry', (one) => ({ ...one, version: 99 })),
+    ],
+    'a delete counts wrongly': ['delete', changed('deleted', (count) => count + 10)],
+    'a move leaves out a key': [
+      'atomic',
+      (one) => one.result.moved?.length && changed('moved', (all) => all.slice(1))(one),
+    ],
+    'an increment has another sum': ['increment', ({ result }) => ({ result: result + 0.25 })],
+    'a transaction reads another value': [
+      'transaction',
+      ({ result }) => ({ result: result.with(-1, -7) }),
+    ],
+    'a range lacks a key': [
+      'entries',
+      ({ result }, { options }) => !options && result.length > 2 && { result: result.slice(0, 1) },
+    ],
+    'a token falls': ['lock', ({ result }, _, earlier) => earlier > 6 && { result: -result }],
+  },
+  queue: {
+    'an acknowledged job is rejected': [
+      'queue.add',
+      ({ result }, { options }) => result.added && options.tx && rejected,
+    ],
+    'a new job counts as a duplicate': [
+      'queue.add',
+      (one, { options }) => !options.id && changed('added', () => false)(one),
+    ],
+    'a job has more attempts': ['queue.job', changed('attempts', () => 9)],
+    'a job has another priority': ['queue.job', changed('priority', () => 7)],
+    'a job is due too early': ['queue.job', changed('dueAt', () => 0)],
+    'a schedule has another zone': [
+      'queue.schedules',
+      ({ result }) => result.length > 0 && { result: [{ ...result[0], timeZone: 'Asia/Tokyo' }] },
+    ],
+  },
+};
+
+for (const [feature, own] of Object.entries(lies)) {
+  test.serial(`the model of a ${feature} refuses each kind of wrong result`, async (t) => {
+    const left = new Map(Object.entries(own));
+    for (let seed = 1; left.size > 0 && seed < 40; seed += 2) {
+      let program: ReturnType<(typeof programs)[string]>;
+      const keep = (run) => {
+        program = programs[feature](run);
+        return program;
+      };
+      const { calls } = await runEmbedded({ seed, rounds: 20, program: keep });
+      for (const [lie, [method, falsify]] of left) {
+        const good = calls.filter(
+          ({ call, outcome }) => call.method === method && outcome?.kind === 'ok',
+        );
+        const made = good.find(({ call, outcome }, at) => falsify(outcome, call, at));
+        if (!made) continue;
+        const { outcome } = made;
+
+        made.outcome = { ...outcome, ...falsify(outcome, made.call, Infinity) };
+
+        await t.throwsAsync(program.verify(), { message: /cannot explain|was rejected/ }, lie);
+        made.outcome = outcome;
+        left.delete(lie);
+      }
+    }
+    t.deepEqual([...left.keys()], []);
+  });
+}

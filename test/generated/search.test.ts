@@ -1,0 +1,41 @@
+import test from 'ava';
+import { deadEndOf, type Model } from './search.js';
+
+/** A register that may forget its value from 100 ms on. */
+const register: Model<number> = {
+  initial: 0,
+  step: (state, { sets, gets }) => (sets !== undefined ? [sets] : gets === state ? [state] : []),
+  meanwhile: (_state, { untilMs }) => (untilMs >= 100 ? [0] : []),
+};
+const set = (sets, beginMs, endMs, ...after) => ({ sets, beginMs, endMs, after });
+const get = (gets, beginMs, endMs) => ({ gets, beginMs, endMs, isRead: true });
+const first = set(1, 0, 9);
+
+const cases = {
+  'overlapping writes take either order': [true, set(1, 0, 9), set(2, 1, 8), get(1, 10, 11)],
+  'a write that has ended comes first': [false, set(1, 0, 1), set(2, 2, 8), get(1, 10, 11)],
+  'a named order holds within an overlap': [false, first, set(2, 1, 8, first), get(1, 10, 11)],
+  'reads do not go back': [false, set(1, 0, 9), get(1, 1, 2), get(0, 3, 4)],
+  'an open write may never happen': [true, set(1, 0, Infinity), get(0, 10, 11)],
+  'an open write may happen late': [true, set(1, 0, Infinity), get(0, 10, 11), get(1, 20, 21)],
+  'an open write happens once': [
+    false,
+    set(1, 0, Infinity),
+    get(1, 1, 2),
+    set(2, 3, 4),
+    get(1, 5, 6),
+  ],
+  'a step without a call happens in its time': [true, set(1, 0, 1), get(0, 99, 100)],
+  'a step without a call does not happen early': [
+    false,
+    set(1, 0, 1),
+    get(0, 98, 99),
+    get(0, 100, 101),
+  ],
+};
+
+for (const [title, [hasOrder, ...operations]] of Object.entries(cases)) {
+  test(`the search for an order: ${title}`, (t) => {
+    t.is(deadEndOf(register, operations) === undefined, hasOrder);
+  });
+}
