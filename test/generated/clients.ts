@@ -15,8 +15,8 @@ export interface Listeners {
 }
 
 export interface Clients extends Pick<Stage, 'hurt' | 'crash' | 'nodes' | 'isEtcd' | 'isRealTime'> {
-  /** Then a move may take no key (docs/upgrading.md). */
-  readonly hasOldHost?: boolean;
+  /** Some are of an earlier release. Then a move may take no key (docs/upgrading.md). */
+  readonly isMixed?: boolean;
   /** Never settles if the client crashes first. */
   perform(name: string, call: Call): Promise<Outcome>;
   /** False if the release of this client has no such call. Default: all are known. */

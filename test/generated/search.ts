@@ -37,7 +37,7 @@ export interface DeadEnd<State> {
 }
 
 /** An order that exists is found with hardly a step back. The rest is spent on one that does not. */
-const visitsMax = 300_000;
+const visitsMax = 50_000;
 
 /** Returns nothing if there is such an order. */
 export function deadEndOf<State>(

@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeedsTask } from '../../src/lab/sim/simulation.js';
 import { simulate } from '../../src/lab/test/index.js';
+import { runEmbedded } from '../generated/embedded.js';
+import { queueProgram } from '../generated/queue/program.js';
 import { faults, programs } from '../queue/programs.js';
 import { cases } from './queue-cases.js';
 
@@ -16,10 +18,28 @@ interface Report {
 /** A program waits for ever for a lost job. This much virtual time passes sooner than `stepsMax`. */
 const stuckMs = 7 * 86_400_000;
 
+/** Each runs one seed, and adds to the simulated time. */
 const runs = [
-  ...Object.entries(programs).map(([invariant, program]) => ({ invariant, program, faults })),
-  ...Object.entries(cases).map(([invariant, program]) => ({ invariant, program, faults: [] })),
+  ...Object.entries(programs).map(([title, program]) => [title, written(program, faults)]),
+  ...Object.entries(cases).map(([title, program]) => [title, written(program, [])]),
+  ['a generated program makes progress, and fits the model', generated],
 ];
+
+function written(program, faults) {
+  return (seed: number, counts: Report['counts']) =>
+    simulate({ seed, faults, shrink: false }, async (sim) => {
+      const startMs = Date.now();
+      const running = program(sim).finally(() => {
+        counts.simulatedMs += Date.now() - startMs;
+      });
+      await Promise.race([running, sleep(stuckMs).then(() => assert.fail('it never ends'))]);
+    });
+}
+
+async function generated(seed: number, counts: Report['counts']): Promise<void> {
+  const { round } = await runEmbedded({ seed, rounds: 40, program: queueProgram });
+  counts.simulatedMs += round.beginMs;
+}
 
 /** Stops at the first seed that fails. */
 export async function runSeeds({ firstSeed, count }: SeedsTask): Promise<Report[]> {
@@ -32,15 +52,9 @@ export async function runSeeds({ firstSeed, count }: SeedsTask): Promise<Report[
 
 async function runPrograms(seed: number): Promise<Report> {
   const counts = { simulatedMs: 0 };
-  for (const { invariant, program, faults } of runs) {
+  for (const [invariant, run] of runs) {
     try {
-      await simulate({ seed, faults, shrink: false }, async (sim) => {
-        const startMs = Date.now();
-        const running = program(sim).finally(() => {
-          counts.simulatedMs += Date.now() - startMs;
-        });
-        await Promise.race([running, sleep(stuckMs).then(() => assert.fail('it never ends'))]);
-      });
+      await run(seed, counts);
     } catch (error) {
       if (error.code !== 'RAFT_SIMULATION_FAILED') throw error;
       return { seed, counts, violation: { invariant, text: error.message } };

@@ -2,11 +2,12 @@
 import { type Event, nowMs } from '../agent.js';
 import { observer } from '../clients.js';
 import type { Call } from '../dice.js';
-import { lineOf, type Made, shown } from '../history.js';
-import { isExcused, type Program, type Run } from '../rounds.js';
+import type { Made } from '../history.js';
+import type { Program, Run } from '../rounds.js';
 import { deadEndOf, type Moment } from '../search.js';
 import { type Context, openCalls, queueCalls, states } from './calls.js';
-import { identityOf, markPrefix, queueName } from './methods.js';
+import { faultOfRound } from './events.js';
+import { identityOf, markPrefix } from './methods.js';
 import { jobModel, scheduleModel } from './model.js';
 import { addedBy, infosIn, jobOperations, scheduleOperations } from './operations.js';
 import { faultOf, hasCalled, type Sight, stallsOf } from './rests.js';
@@ -58,6 +59,8 @@ class QueueProgram implements Program {
       const times = { beginMs: nowMs(), lagMs: clients.isRealTime ? 1_000 : 0 };
       this.#workers.set(handle, { name, handle, concurrency, slots: concurrency, ...times });
     }
+    // In real time, an idle worker may hear of it only in the next round.
+    if (method === 'queue.clear' && clients.isRealTime) this.#run.history.noteFault();
     if (method === 'worker.close') this.#workers.get(handle).slots = 0;
     return call;
   }
@@ -92,13 +95,12 @@ class QueueProgram implements Program {
   async stalls(): Promise<string[]> {
     const { look } = this.#run;
     const times = { atMs: Date.now(), nowMs: nowMs() };
-    const page = { options: { limit: 1_000 } };
     const [counts, schedules, ...pages] = await Promise.all([
-      look('queue.counts'),
+      this.#readCounts(),
       look('queue.schedules'),
-      ...states.map((state) => look('queue.jobs', [state], page)),
+      ...states.map((state) => this.#readJobs(state)),
     ]);
-    const lists = Object.fromEntries(states.map((state, at) => [state, pages[at].jobs]));
+    const lists = Object.fromEntries(states.map((state, at) => [state, pages[at]]));
     this.#sight = { ...lists, counts, schedules, ...times };
     const workers = [...this.#workers.values()].map((one) => ({
       ...one,
@@ -106,7 +108,7 @@ class QueueProgram implements Program {
     }));
     const stalls = stallsOf(this.#sight, workers, this.#failedMax);
     const finishing = [...this.#runs.values()].filter((run) => this.#isFinishing(run));
-    if (stalls.length === 0) await this.#readUnlisted(pages.flatMap(({ jobs }) => jobs));
+    if (stalls.length === 0) await this.#readUnlisted(pages.flat());
     return [
       ...stalls,
       ...finishing.map(({ start }) => `no answer to the finish of ${start.handle}`),
@@ -117,7 +119,8 @@ class QueueProgram implements Program {
     const { history } = this.#run;
     const seen = new Set(this.#keys.values());
     const fault =
-      faultOf(history, [this.#sights.at(-1), this.#sight], seen) ?? this.#faultOfRound();
+      faultOf(history, [this.#sights.at(-1), this.#sight], seen) ??
+      faultOfRound(history, this.#runs);
     if (fault) history.fail(fault);
     this.#sights.push(this.#sight);
     return true;
@@ -142,6 +145,26 @@ class QueueProgram implements Program {
         if (deadEnd) history.failAt(key, deadEnd);
       }
     }
+  }
+
+  /** Each seed has one of the three ways. */
+  async #readCounts(): Promise<object> {
+    const { dice, look } = this.#run;
+    const method = ['queue.counts', 'queue.metrics', 'queuePrometheus'][
+      dice.taste('counts', [0, 0, 1, 2])
+    ];
+    const result = await look(method);
+    const countIn = (state: string) => Number(result.match(`state="${state}"} (\\d+)`)?.[1] ?? 0);
+    return typeof result === 'string'
+      ? Object.fromEntries(states.map((one) => [one, countIn(one)]))
+      : result;
+  }
+
+  async #readJobs(state: string, after?: string): Promise<object[]> {
+    const { dice, look } = this.#run;
+    const options = { limit: dice.taste('page', [5, 1_000, 1_000]), after };
+    const { jobs, next } = await look('queue.jobs', [state], { options });
+    return next ? [...jobs, ...(await this.#readJobs(state, next))] : jobs;
   }
 
   /** The workers go on meanwhile, so this read is an operation like any other. */
@@ -223,67 +246,4 @@ class QueueProgram implements Program {
       cursors: pages.map(({ call, outcome }) => [call.args[0], outcome.result.next]),
     };
   }
-
-  #faultOfRound(): string | undefined {
-    const { history } = this.#run;
-    const { round } = history;
-    const mayLose = round.hasFaults || hasCalled(round, /clear/);
-    const events = history.events.filter(({ atMs }) => atMs >= round.beginMs);
-    const isUnexpected = ({ type, code }) =>
-      type === 'error' &&
-      !mayLose &&
-      code !== 'thrown' &&
-      code !== 'RAFT_TIMEOUT' &&
-      code !== 'RAFT_STOPPED';
-    const error = events.find(isUnexpected);
-    if (error) return `a worker reports an error without a fault: ${shown(error)}`;
-    for (const { handle, type } of events.filter(({ handle }) => this.#runs.has(handle))) {
-      const fault = faultOfRun(this.#runs.get(handle), type, { mayLose, round });
-      if (fault) return `${handle} ${fault}`;
-    }
-    const wrong = round.calls.find((made) => made.outcome?.kind === 'ok' && !isPlausible(made));
-    return wrong && `this result cannot be: ${lineOf(wrong)}`;
-  }
-}
-
-/** What is wrong with one event of a run. */
-function faultOfRun(run, type: string, { mayLose, round }): string | false {
-  const { start, stop, failed, finishing, finished, worker, beside } = run;
-  if (type === 'start') {
-    return worker
-      ? beside >= worker.concurrency && 'exceeds the concurrency'
-      : 'starts after close';
-  }
-  if (type === 'finished') {
-    const { outcome } = finished;
-    const isOver = stop?.atMs <= finished.atMs && outcome.code === stop.how;
-    const isExpected =
-      isOver || outcome.code === 'thrown' || isExcused(finishing.options, outcome, round);
-    return !isExpected && `cannot finish: ${shown(outcome)}`;
-  }
-  if (type === 'failed')
-    return failed.code !== stop?.how && `has an event failed with ${failed.code}`;
-  if (type !== 'stop') return false;
-  const { how, atMs } = stop;
-  if (how === 'RAFT_LEASE_ENDED') return !mayLose && 'has lost its job without a fault';
-  if (how === 'RAFT_STOPPED' && worker.slots > 0) return 'is interrupted without a close';
-  if (how === 'RAFT_TIMEOUT' && !(atMs + 2 + worker.lagMs >= start.atMs + start.options?.timeoutMs))
-    return 'times out early';
-  return how !== 'returned' && !finishing && !failed && !round.hasFaults && 'has no event failed';
-}
-
-/** Reads of several jobs need not see one moment. At a rest, `stallsOf` compares them exactly. */
-function isPlausible({ call: { method, args, options }, outcome: { result } }: Made): boolean {
-  if (method === 'queue.counts' || method === 'queue.metrics') {
-    return Object.values(result).every((count) => Number.isInteger(count) && count >= 0);
-  }
-  if (method === 'queue.jobs') {
-    const { limit = 100 } = options;
-    const isOfState = result.jobs.every(({ state }) => state === args[0]);
-    return isOfState && (result.next ? result.jobs.length === limit : result.jobs.length <= limit);
-  }
-  if (method === 'queue.add') return result.id === (options.id ?? result.id);
-  if (method === 'queue.addMany') return new Set(result).size === args[0].length;
-  if (method === 'listQueues') return result.every((name) => name === queueName);
-  return method !== 'queuePrometheus' || !/ (?:-|NaN)/.test(result);
 }

@@ -29,10 +29,8 @@ export async function runMixed(mix: Mix): Promise<{ calls: number; hosts: readon
   };
   try {
     await using processes = new Processes({ seed, dataDir: join(folder, 'data'), checkouts });
-    const history = await Promise.race([
-      runProgram(processes.with, mix),
-      processes.failure.promise,
-    ]);
+    const running = processes.begin().then(() => runProgram(processes.with, mix));
+    const history = await Promise.race([running, processes.failure.promise]);
     return { calls: history.calls.length, hosts: processes.hosts };
   } finally {
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });

@@ -65,7 +65,7 @@ function messageIn(line: string): object {
 
 export class Processes implements Clients, AsyncDisposable {
   readonly isRealTime = true;
-  readonly hasOldHost: boolean;
+  readonly isMixed: boolean;
   /** The checkouts that have hosted, in their order. */
   readonly hosts: string[] = [];
   /** Rejects if a process ends by itself. */
@@ -81,7 +81,7 @@ export class Processes implements Clients, AsyncDisposable {
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
-    this.hasOldHost = fleet.checkouts.a !== fleet.checkouts[observer];
+    this.isMixed = new Set(Object.values(fleet.checkouts)).size > 1;
     this.#prng = new Prng(fleet.seed).fork('processes');
     for (const [name, checkout] of Object.entries(fleet.checkouts)) {
       this.#offers.set(name, offersOf(checkout));
@@ -105,9 +105,9 @@ export class Processes implements Clients, AsyncDisposable {
     if (code === 'RAFT_INVALID_OPTION')
       return (
         checkouts[name] !== checkouts[observer] ||
-        (this.hasOldHost && /^once names (?:a session|another)/.test(message))
+        (this.isMixed && /^once names (?:a session|another)/.test(message))
       );
-    return this.hasOldHost && /^RAFT_WRONG_(?:SERVER|MACHINE)$/.test(code);
+    return checkouts.a !== checkouts[observer] && /^RAFT_WRONG_(?:SERVER|MACHINE)$/.test(code);
   };
 
   readonly perform = (name: string, call: Call): Promise<Outcome> =>
@@ -128,8 +128,14 @@ export class Processes implements Clients, AsyncDisposable {
     return this.#faults;
   };
 
+  /** Starts the first host. */
+  async begin(): Promise<void> {
+    this.#start('a');
+    await this.#findHost();
+  }
+
   /** Resolves when some process hosts. */
-  async host(): Promise<string> {
+  async #findHost(): Promise<string> {
     for (; ; await sleep(10)) {
       for (const [name, process] of this.#running) {
         const asked = process.perform({ method: 'isHost', args: [] });
@@ -167,14 +173,14 @@ export class Processes implements Clients, AsyncDisposable {
   }
 
   async #endHost(): Promise<void> {
-    const name = await this.host();
+    const name = await this.#findHost();
     if (name === observer) return;
     const process = this.#running.get(name);
     if (this.#prng.chance(0.3)) {
       await Promise.race([process.perform({ method: 'close', args: [] }), process.closed]);
     }
     await this.crash(name);
-    await this.host();
+    await this.#findHost();
   }
 
   async #freeze(name: string): Promise<void> {

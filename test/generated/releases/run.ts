@@ -26,7 +26,7 @@ for (const [name, program] of Object.entries(programs)) {
       process.stdout.write(`${name}, seed ${seed}, the ${firstHost} release hosts first: `);
       const { calls, hosts } = await runMixed({
         seed,
-        rounds: 40,
+        rounds: name === 'store' ? 120 : 40,
         program,
         older,
         newer,

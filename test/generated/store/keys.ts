@@ -22,9 +22,9 @@ export interface Choices {
   readonly addsLate?: boolean;
 }
 
-export function choicesOf({ method, steps = [] }: Call, { hasOldHost }): Choices[] {
+export function choicesOf({ method, steps = [] }: Call, { isMixed }): Choices[] {
   const has = (name: string) => steps.some((step) => step.method === name);
-  if (has('move')) return [3, 2, 1, ...(hasOldHost ? [0] : [])].map((movedMax) => ({ movedMax }));
+  if (has('move')) return [3, 2, 1, ...(isMixed ? [0] : [])].map((movedMax) => ({ movedMax }));
   return method === 'transaction' && has('increment') ? [{}, { addsLate: true }] : [{}];
 }
 

@@ -21,7 +21,7 @@ export interface Revision {
 /** All that the program has seen, beside the calls. */
 export interface Facts {
   readonly isEtcd?: boolean;
-  readonly hasOldHost?: boolean;
+  readonly isMixed?: boolean;
   readonly revisions: readonly Revision[];
   /** For each lock and lease: the beginning of the round in which it has ended. */
   readonly endsMs: ReadonlyMap<string, number>;
@@ -205,8 +205,8 @@ function afterFirstCall(facts: Facts, state: State, made: Made, draft: Draft): S
   } else {
     const { revision = now.revision } = Object(outcome.result);
     // Locks and the records of `once` take revisions that no watch shows.
-    // Beside a host before 0.4.0, an old client gives a failed condition the revision of its record.
-    const isLate = revision >= next?.revision && !(facts.hasOldHost && call.options?.once);
+    // An old client may give a failed condition the revision of its record.
+    const isLate = revision >= next?.revision && !(facts.isMixed && call.options?.once);
     const isOfNow = revision >= now.revision && !isLate;
     if (!(isChange ? revision === now.revision : isOfNow)) return [];
     if (!fitsResult(expected, outcome)) return [];

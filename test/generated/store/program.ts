@@ -108,13 +108,13 @@ class StoreProgram implements Program {
 
   async verify(): Promise<void> {
     const { history, clients } = this.#run;
-    const { isEtcd, hasOldHost } = clients;
+    const { isEtcd, isMixed } = clients;
     const untilMs = this.#ends.get(observer)?.roundMs ?? Infinity;
     const isRefused = ({ name, outcome }: Made) =>
       outcome?.kind === 'rejected' && clients.mayRefuse?.(name, outcome);
     const calls = history.calls.filter((made) => made.sentMs < untilMs && !isRefused(made));
     const endsMs = new Map([...this.#ends].map(([handle, { roundMs }]) => [handle, roundMs]));
-    const facts = { isEtcd, hasOldHost, revisions: this.#revisions, leases: this.#leases };
+    const facts = { isEtcd, isMixed, revisions: this.#revisions, leases: this.#leases };
     const deadEnd = deadEndOf(storeModel({ ...facts, endsMs }), operationsOf(calls, untilMs));
     if (deadEnd) {
       const [{ keys }, next] = this.#revisions.slice(deadEnd.state.at);

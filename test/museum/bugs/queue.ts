@@ -109,6 +109,30 @@ const bugs: readonly Exhibit[] = [
     seen: danger,
     edits: [schedules('isSame ? trusted.nextAt :', '')],
   },
+  {
+    id: 'worker-sleeps-after-failure',
+    title: 'a worker whose job fails forgets the jobs that it has heard of in the turn of another',
+    seen: 'balsa 0.4.0',
+    edits: [claims('if (delayMs !== Infinity)\n', 'if (delayMs === 0)\n')],
+  },
+  {
+    id: 'attempt-after-the-last',
+    title: 'a job gets one attempt more than `attemptsMax`',
+    seen: danger,
+    edits: [editOf('changes')('counted.attempts >= job', 'counted.attempts > job')],
+  },
+  {
+    id: 'retry-keeps-attempts',
+    title: '`retry` gives a failed job only one attempt',
+    seen: danger,
+    edits: [editOf('queue')('{ dueAt, attempts: 0, losses: 0 }', '{ dueAt }')],
+  },
+  {
+    id: 'running-job-removed',
+    title: '`remove` takes a job that a living worker runs',
+    seen: danger,
+    edits: [editOf('queue')('name === job.group', 'false')],
+  },
 ];
 
 export const queue: readonly Exhibit[] = bugs.map((bug) => ({ ...bug, queue: true }));
