@@ -13,7 +13,9 @@ export { drawLimits, type SmallValues };
 /** The bounds of nodes and clients that `simulateEach` changes for a seed, with `hasSmallLimits`. */
 export function smallBoundsOf(seed: number): Partial<SimBounds> {
   // Sessions with a name would lose answers even without a fault, as the limits allow.
-  return withoutBound(drawBounds(new Prng(seed).fork('bounds')), 'namedBytes');
+  const bounds = withoutBound(drawBounds(new Prng(seed).fork('bounds')), 'namedBytes');
+  // With a request for each deleted key, the scans of a queue would outlast the limits of its tests.
+  return bounds.pageLooksMax ? { ...bounds, pageLooksMax: 10 * bounds.pageLooksMax + 20 } : bounds;
 }
 
 export const smallQueueLimits: SmallValues<QueueLimits> = {
