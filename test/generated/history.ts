@@ -94,10 +94,10 @@ export class History {
   }
 
   /** Operations have a `made` or an `event` to show. */
-  failAt(subject: string, { state, next, last }: DeadEnd<unknown>): never {
+  failAt(subject: string, { state, next, last, isCut }: DeadEnd<unknown>): never {
     const list = (operations) =>
       operations.map(({ made, ...rest }) => `\n    ${made ? lineOf(made) : shown(rest)}`).join('');
-    const what = `the model cannot explain ${subject}: after${list(last)}\n  in ${shown(state)}`;
+    const what = `the model cannot explain ${subject}${isCut ? ' in the steps that it has' : ''}: after${list(last)}\n  in ${shown(state)}`;
     this.fail(`${what}\n  none of these can follow:${list(next)}`, next[0].endMs);
   }
 }

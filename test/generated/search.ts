@@ -34,6 +34,8 @@ export interface DeadEnd<State> {
   readonly next: readonly Operation[];
   /** The operations that were taken last. */
   readonly last: readonly Operation[];
+  /** The search has given up, so an order may exist all the same. */
+  readonly isCut: boolean;
 }
 
 /** An order that exists is found with hardly a step back. The rest is spent on one that does not. */
@@ -81,5 +83,7 @@ export function deadEndOf<State>(
     );
   }
 
-  return visit(model.initial, -Infinity) ? undefined : deadEnd;
+  return visit(model.initial, -Infinity)
+    ? undefined
+    : { ...deadEnd, isCut: seen.size >= visitsMax };
 }

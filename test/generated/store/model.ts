@@ -47,8 +47,8 @@ interface First {
 }
 
 const dayMs = 86_400_000;
-/** The times of the log are whole milliseconds. */
-const roundingMs = 2;
+/** The times of the log are whole milliseconds. Up to 0.3.0 they were ticks of 10 ms. */
+const roundingMs = ({ isMixed }: Facts) => (isMixed ? 22 : 2);
 
 export function storeModel(facts: Facts): Model<State> {
   const initial = { at: 0, deadlines: {}, firsts: {}, ended: [], holders: {} };
@@ -211,14 +211,19 @@ function afterFirstCall(facts: Facts, state: State, made: Made, draft: Draft): S
     if (!(isChange ? revision === now.revision : isOfNow)) return [];
     if (!fitsResult(expected, outcome)) return [];
   }
-  const remembered = withFirst(after, made, expected);
+  const remembered = withFirst(facts, after, made, expected);
   return remembered === state && outcome.kind === 'unknown' && outcome.done === undefined
     ? []
     : [remembered];
 }
 
 /** After an error or a failed check of `atomic`, a key is still unused. A serial number is not. */
-function withFirst(state: State, { call, outcome, sentMs, isRepeated }: Made, expected): State {
+function withFirst(
+  facts: Facts,
+  state: State,
+  { call, outcome, sentMs, isRepeated }: Made,
+  expected,
+): State {
   const { once } = call.options ?? {};
   const hasFailed = expected.code || (call.method === 'atomic' && !expected.result.succeeded);
   if (!isRepeated || (hasFailed && !once.session)) return state;
@@ -235,7 +240,7 @@ function withFirst(state: State, { call, outcome, sentMs, isRepeated }: Made, ex
     args: argumentsOf(call),
     fingerprint: once.fingerprint,
     outcome: { ...expected, revision: outcome?.result?.revision },
-    keptUntilMs: sentMs + (once.ttlMs ?? dayMs) - roundingMs,
+    keptUntilMs: sentMs + (once.ttlMs ?? dayMs) - roundingMs(facts),
   };
   return { ...state, firsts: { ...state.firsts, [onceName(once)]: first } };
 }
@@ -257,7 +262,8 @@ function afterChange(facts: Facts, state: State, made: Made, draft: Draft): Stat
     if (!fitsEnd(facts, state, write.end, { entry, old: now.keys.get(write.from) }))
       return undefined;
     const kept = write.end === 'kept' && state.deadlines[write.from];
-    const times = [(made.outcome?.beginMs ?? made.sentMs) - roundingMs, next.atMs + roundingMs];
+    const beginMs = made.outcome?.beginMs ?? made.sentMs;
+    const times = [beginMs - roundingMs(facts), next.atMs + roundingMs(facts)];
     if (kept || write.end?.ttlMs) deadlines[key] = kept || times.map((ms) => ms + write.end.ttlMs);
   }
   return { ...state, at: state.at + 1, deadlines };
