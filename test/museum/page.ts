@@ -33,8 +33,10 @@ const randomMutants = [
   '| --- | --- | --- | ---: | ---: |',
   '| `store/commands` | 30, drawn from 329 | the quick tests of `store` | 26 | 30 |',
   '| `raft/snapshot.ts`, `raft/membership/reconfiguration.ts` | all 78 | the quick tests of `raft` | 59 | 72 |',
+  '| `etcd` | 30, drawn from 815 | the quick tests of `etcd` | 12 | 23 |',
   '',
   'Of the six survivors in `raft`, five change no behaviour that matters, and one sends a lost part of a snapshot a tick later.',
+  'Of the seven in `etcd`, the soak notices four, and three change no behaviour that matters.',
 ];
 
 export function pageOf(score: MuseumScore): string {
