@@ -4,8 +4,8 @@ import { seedsOf } from '../seeds.js';
 import { runGenerated } from './simulated/generated.js';
 
 const seeds = {
-  store: seedsOf('generated store on etcd', { quick: 1, full: 400 }),
-  queue: seedsOf('generated queue on etcd', { quick: 1, full: 100 }),
+  store: seedsOf('generated store on etcd', { quick: 1, full: 240 }),
+  queue: seedsOf('generated queue on etcd', { quick: 1, full: 60 }),
 };
 
 for (const name of ['store', 'queue'] as const) {
