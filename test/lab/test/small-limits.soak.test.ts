@@ -1,10 +1,10 @@
 /** With tiny internal bounds and no faults, bursts get the results that they get without. */
 import assert from 'node:assert/strict';
+import test from 'ava';
 import { Prng } from '../../../src/prng.js';
 import { gate } from '../../queue/helpers.js';
 import { seedsOf } from '../../seeds.js';
 import { openSmallQueue } from '../../small-limits.js';
-import { sized } from '../../soak.js';
 import { simulateEach } from './many-seeds.js';
 
 const count = 12;
@@ -61,16 +61,19 @@ async function bursts(store, name: string, prng: Prng): Promise<void> {
   assert.deepEqual(ran, numbers);
 }
 
-sized('bursts of three clients get all their results, whichever bounds are tiny', async (t) => {
-  const seeds = seedsOf('small limits', { quick: 1, full: 400, first: 2 });
+test.serial(
+  'bursts of three clients get all their results, whichever bounds are tiny',
+  async (t) => {
+    const seeds = seedsOf('small limits', { quick: 1, full: 400, first: 2 });
 
-  const report = await simulateEach({ seeds, faults: 'none', hasSmallLimits: true }, (sim) =>
-    Promise.all(
-      ['a', 'b', 'c'].map((name) =>
-        sim.run(name, (store) => bursts(store, name, new Prng(sim.seed))),
+    const report = await simulateEach({ seeds, faults: 'none', hasSmallLimits: true }, (sim) =>
+      Promise.all(
+        ['a', 'b', 'c'].map((name) =>
+          sim.run(name, (store) => bursts(store, name, new Prng(sim.seed))),
+        ),
       ),
-    ),
-  );
+    );
 
-  t.is(report.seeds, seeds.length);
-});
+    t.is(report.seeds, seeds.length);
+  },
+);
