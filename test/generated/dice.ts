@@ -36,6 +36,7 @@ const methodFactors = [0, 1, 1, 1, 1, 4];
 
 export class Dice extends Prng {
   readonly #tastes = new Map<string, number>();
+  readonly #pairs = new Set<string>();
   #serial = 0;
 
   /** A number that it has not given before. */
@@ -95,6 +96,23 @@ export class Dice extends Prng {
       if (drawn) return { method, ...drawn };
     }
   }
+
+  /**
+   * Of some calls, each drawn with other tastes, the one with the most pairs of features that no
+   * call before it had (pairwise testing). Rare steps and options then meet within one call.
+   */
+  newestCall<Context>(table: Table<Context>, context: Context): Call {
+    const candidates = Array.from({ length: 12 }, () => {
+      this.#tastes.clear();
+      const call = this.call(table, context);
+      return { call, pairs: pairsOf(call).filter((pair) => !this.#pairs.has(pair)) };
+    });
+    const best = candidates.reduce((one, other) =>
+      other.pairs.length > one.pairs.length ? other : one,
+    );
+    for (const pair of best.pairs) this.#pairs.add(pair);
+    return best.call;
+  }
 }
 
 /** The names of options as test/releases/surface.txt has them, such as `once.key`. */
@@ -105,4 +123,14 @@ export function pathsOf(options: object = {}): string[] {
       ? pathsOf(value).map((own) => `once.${own}`)
       : []),
   ]);
+}
+
+function pairsOf({ method, options, steps = [] }: Call): string[] {
+  const ofSteps = steps.flatMap((step) =>
+    ['', ...pathsOf(step.options)].map((path) => `${step.method}.${path}`),
+  );
+  const features = [...new Set(['', ...pathsOf(options), ...ofSteps])].sort();
+  return features.flatMap((one, at) =>
+    features.slice(at).map((other) => `${method} ${one} ${other}`),
+  );
 }

@@ -41,6 +41,8 @@ export interface Run {
 export interface Plan {
   readonly seed: number;
   readonly rounds: number;
+  /** This round always has a fault, and a real host lives until then. Default: the middle one. */
+  readonly faultRound?: number;
   readonly program: (run: Run) => Program;
 }
 
@@ -59,7 +61,7 @@ const hangMs = 60_000;
 /** Resolves to the history. Rejects with what is wrong, and the calls that came before it. */
 export async function runProgram(
   stage: Stage | ((listeners: Listeners) => Clients),
-  { seed, rounds, program: programOf }: Plan,
+  { seed, rounds, faultRound = rounds >> 1, program: programOf }: Plan,
 ): Promise<History> {
   const history = new History();
   const listeners: Listeners = {
@@ -78,7 +80,7 @@ export async function runProgram(
   for (const name of names) await clients.perform(name, { method: 'has', args: ['begins'] });
   await program.begin();
   for (let isGoingOn = true; isGoingOn && history.rounds.length < rounds; ) {
-    await playRound(run, program, history.rounds.length - (rounds >> 1));
+    await playRound(run, program, history.rounds.length - faultRound);
     await awaitProgress(run, program);
     checkFailures(run, program);
     isGoingOn = program.rest();
@@ -114,12 +116,13 @@ function runOf(dice: Dice, clients: Clients, history: History): Run {
   return { dice, clients, history, look, send };
 }
 
-/** `place` is 0 in the middle, where there is always a fault. A real host lives until then. */
+/** `place` counts from `faultRound`. */
 async function playRound(run: Run, program: Program, place: number): Promise<void> {
   const { dice, clients, history } = run;
-  const isMiddle = place === 0;
-  const rate = clients.isRealTime && place < 0 ? 0 : dice.taste('faults', [0, 0.05, 0.15]);
-  const hasFaults = isMiddle || dice.chance(rate);
+  const mustHurt = place === 0;
+  const mayHurt = !clients.isRealTime || place >= 0;
+  const rate = mayHurt ? dice.taste('faults', [0, 0.05, 0.15]) : 0;
+  const hasFaults = mustHurt || dice.chance(rate);
   // In real time, nobody knows when the effects of a fault have ended.
   const wasHurt = clients.isRealTime && history.round?.wasHurt;
   const round = Object.assign(history.nextRound(), wasHurt && { hasFaults: true });
@@ -127,13 +130,13 @@ async function playRound(run: Run, program: Program, place: number): Promise<voi
   for (let left = dice.pick([1, 1, 1, 1, 2, 2, 4, 8, 12]); left > 0; left -= 1) {
     if (clients.hurt && hasFaults && (dice.chance(0.3) || (left === 1 && faults.length === 0))) {
       history.noteFault();
-      const fault = clients.crash && !isMiddle && dice.chance(0.15) ? clients.crash : clients.hurt;
+      const fault = clients.crash && !mustHurt && dice.chance(0.15) ? clients.crash : clients.hurt;
       faults.push(fault(dice.pick(names)));
     }
     const name = dice.pick(names);
     for (let burst = dice.chance(0.04) ? 16 : 1; burst > 0; burst -= 1) {
       const call = program.draw(name);
-      if (call) run.send(name, call);
+      if (call && (call.method !== 'close' || mayHurt)) run.send(name, call);
     }
     await sleep(dice.pick(gapsMs) / (clients.isRealTime ? 10 : 1));
   }

@@ -10,6 +10,9 @@ import { programs } from '../programs.js';
 import { thisCheckout as newer, runMixed } from './mixed.js';
 import { offersOf } from './surface.js';
 
+/** An old host should log much before the takeover, because few calls mean something else to it. */
+const lengths = { store: { rounds: 300, faultRound: 270 }, queue: { rounds: 40 } };
+
 const [commit, count = '10', first = '1'] = process.argv.slice(2);
 const older = mkdtempSync(join(tmpdir(), 'balsa-release-'));
 process.on('exit', () => rmSync(older, { recursive: true, force: true, maxRetries: 5 }));
@@ -26,7 +29,7 @@ for (const [name, program] of Object.entries(programs)) {
       process.stdout.write(`${name}, seed ${seed}, the ${firstHost} release hosts first: `);
       const { calls, hosts } = await runMixed({
         seed,
-        rounds: name === 'store' ? 120 : 40,
+        ...lengths[name],
         program,
         older,
         newer,

@@ -55,8 +55,14 @@ function closeLease(state, { call }: Made, { revisions, leases }) {
   return hasKeys ? [] : [without(state, call.handle)];
 }
 
+/** `withLock` may leave a release that takes longer than 250 ms to the background. */
+function release(state, { call: { handle }, outcome: { beginMs, endMs } }: Made) {
+  const mayGoOn = handle.startsWith('withLock') && endMs - beginMs >= 250;
+  return [mayGoOn ? state : without(state, handle)];
+}
+
 /** For calls that have succeeded. */
 export const holdingSteps = {
   ...{ lock: acquire, withLock: acquire, breakLock, locks, closeLease },
-  release: (state, { call }: Made) => [without(state, call.handle)],
+  release,
 };

@@ -39,9 +39,15 @@ class StoreProgram implements Program {
   }
 
   draw(name: string): Call | undefined {
-    const call = this.#run.dice.call(storeCalls, this.#contextOf(name));
+    const { dice, clients } = this.#run;
+    // A seed with two releases is dear, and what they disagree on is rare.
+    const seeksNew = clients.isMixed || dice.fork('pairs').chance(0.2);
+    const call = dice[seeksNew && dice.chance(0.6) ? 'newestCall' : 'call'](
+      storeCalls,
+      this.#contextOf(name),
+    );
     this.#hasCompacted ||= call.method === 'compact';
-    return this.#run.clients.knows?.(name, call) === false ? undefined : call;
+    return clients.knows?.(name, call) === false ? undefined : call;
   }
 
   onEvent(_name: string, event: Event): void {
@@ -164,6 +170,8 @@ class StoreProgram implements Program {
     const isClosing = (other: Call) =>
       other.handle === call.handle && /^(?:release|close)/.test(other.method);
     if (end.type === 'crash' || calls.some((made) => isClosing(made.call))) return true;
+    // Only a simulated fault compacts revisions that the observer may not have seen.
+    if (name === observer) return hasFaults && !this.#run.clients.isRealTime;
     const isAborted = typeof call.options?.signal === 'number';
     if (call.method !== 'watch') {
       return hasFaults || this.#wasBroken(call) || (call.method === 'withLock' && isAborted);
