@@ -1,6 +1,7 @@
+import { getEventListeners } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import { systemClock } from '../src/time/clock.js';
+import { sleep, systemClock } from '../src/time/clock.js';
 
 function fireAfter(delayMs: number): Promise<number> {
   const start = systemClock.nowMs();
@@ -78,4 +79,17 @@ test('the time of two threads can be compared', async (t) => {
   const between = await new Promise<number>((resolve) => worker.once('message', resolve));
 
   t.true(before <= between && between <= systemClock.nowMs());
+});
+
+test('any number of waits share one listener of their signal, and leave none', async (t) => {
+  const controller = new AbortController();
+  const { signal } = controller;
+  const sleeps = Array.from({ length: 20 }, () => sleep(systemClock, 1e6, { signal }));
+  const count = getEventListeners(signal, 'abort').length;
+
+  controller.abort();
+
+  t.deepEqual(await Promise.all(sleeps), Array(20).fill(false));
+  t.false(await sleep(systemClock, 1e6, { signal }));
+  t.deepEqual([count, getEventListeners(signal, 'abort').length], [1, 0]);
 });

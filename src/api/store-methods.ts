@@ -10,9 +10,9 @@
 import { type ErrorCode, isRaftError } from '../errors.js';
 import { anyList, checkOption, copyOptions } from '../options/options.js';
 import { storeClasses } from '../runtime/simulated.js';
-import { onAbort } from '../time/call-deadline.js';
 import { cleanUp } from '../time/clean-up.js';
 import type { Clock } from '../time/clock.js';
+import { onAbort } from '../time/on-abort.js';
 import { AtomicWrite } from './atomic.js';
 import type {
   BalsaAtomic,

@@ -6,7 +6,7 @@ import type { AtomicResult } from '../api/store.js';
 import { failureOf, settledBy } from '../api/write-outcome.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { invalidOption } from '../options/options.js';
-import { onAbort } from '../time/call-deadline.js';
+import { onAbort } from '../time/on-abort.js';
 import { newToken } from './ambient.js';
 import { JobWriter, Room } from './changes.js';
 import { generatedId, pathsOf, rankOf } from './keys.js';

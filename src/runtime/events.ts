@@ -16,6 +16,7 @@ import {
   optional,
 } from '../options/options.js';
 import { throwLater } from '../time/clock.js';
+import { onAbort } from '../time/on-abort.js';
 
 /** What every event has. The rest of it is readonly plain data that survives a structured clone. */
 export interface TaggedEvent {
@@ -119,7 +120,7 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
       if (this.#closed) throw this.#closed.reason;
       const stop = (): void => {
         registration[Symbol.dispose]();
-        signal?.removeEventListener('abort', abort);
+        listener?.[Symbol.dispose]();
       };
       const end = (reason: unknown): void => {
         stop();
@@ -138,7 +139,7 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
         resolve(found);
       };
       const registration = this.#add(kind, { hear, end });
-      signal?.addEventListener('abort', abort, { once: true });
+      const listener = signal && onAbort(signal, abort);
     });
   }
 

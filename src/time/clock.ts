@@ -5,6 +5,7 @@
  * it is one that moves only when told to, which is what makes a run repeatable.
  */
 import { Freezes } from './freezes.js';
+import { onAbort } from './on-abort.js';
 import { afterDelay, afterInput, type Cancel } from './real-timers.js';
 import { monotonicMs } from './thread-time.js';
 
@@ -66,17 +67,17 @@ export function sleep(
   delayMs: number,
   { signal, until }: Alarms = {},
 ): Promise<boolean> {
+  if (signal?.aborted) return Promise.resolve(false);
   return new Promise((resolve) => {
     const end = (came: boolean): void => {
       timer[Symbol.dispose]();
-      signal?.removeEventListener('abort', interrupt);
+      listener?.[Symbol.dispose]();
       resolve(came);
     };
     const interrupt = (): void => end(false);
     const timer = clock.setTimer(delayMs, interrupt);
-    signal?.addEventListener('abort', interrupt);
+    const listener = signal && onAbort(signal, interrupt);
     void until?.then(() => end(true));
-    if (signal?.aborted) interrupt();
   });
 }
 

@@ -123,6 +123,7 @@ export const importTable: ImportTable = {
     'protocol/encoding/json-writer',
     'protocol/encoding/refusal',
     'time/call-deadline',
+    'time/on-abort',
     'time/clock',
     'built-file',
     'errors',

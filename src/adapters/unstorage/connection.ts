@@ -4,7 +4,7 @@
 import { openStore } from 'balsa';
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { invalidOption } from '../../options/options.js';
-import { onAbort } from '../../time/call-deadline.js';
+import { onAbort } from '../../time/on-abort.js';
 import { whenOpen } from '../namespace.js';
 import { Items } from './items.js';
 import type { CheckedOptions } from './options.js';

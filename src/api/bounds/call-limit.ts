@@ -7,8 +7,9 @@
 import timers from 'node:timers';
 import { RaftError } from '../../errors.js';
 import { type Option, optional, whole } from '../../options/options.js';
-import { CallDeadline, onAbort } from '../../time/call-deadline.js';
+import { CallDeadline } from '../../time/call-deadline.js';
 import { type Clock, systemClock } from '../../time/clock.js';
+import { onAbort } from '../../time/on-abort.js';
 import { simulations, unfaked } from '../../time/real-timers.js';
 import type { Store } from '../store.js';
 import { BoundedCall, type Call, unboundedCall } from './bounded-call.js';

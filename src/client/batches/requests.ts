@@ -30,8 +30,8 @@ import {
 import type { NodeId } from '../../raft/index.js';
 import { deferringRules } from '../../store/sessions/answer-limits.js';
 import { presentRules } from '../../store/settings.js';
-import { onAbort } from '../../time/call-deadline.js';
 import { type Clock, systemClock, type Timer } from '../../time/clock.js';
+import { onAbort } from '../../time/on-abort.js';
 import { type ClientBounds, clientBounds } from '../bounds.js';
 import type { ClientCounters } from '../client.js';
 import type { ClientActor } from '../client-actor.js';

@@ -9,8 +9,8 @@
 import type { Hold } from '../../api/pages.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
-import { onAbort } from '../../time/call-deadline.js';
 import type { Clock, Timer } from '../../time/clock.js';
+import { onAbort } from '../../time/on-abort.js';
 import type { ClientActor } from '../client-actor.js';
 import type { Routing } from '../routing/routing.js';
 

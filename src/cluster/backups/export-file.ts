@@ -6,9 +6,10 @@ import { nodeFileSystem } from '../../storage/file-system/file-system.js';
 import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.js';
 import { BackupWriter, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
 import { attempt, storageFailure } from '../../storage/storage-error.js';
-import { onAbort, untilAborted } from '../../time/call-deadline.js';
+import { untilAborted } from '../../time/call-deadline.js';
 import { cleanUp } from '../../time/clean-up.js';
 import { limitClock } from '../../time/clock.js';
+import { onAbort } from '../../time/on-abort.js';
 
 /** The file that was written. */
 export interface ExportedSnapshot {

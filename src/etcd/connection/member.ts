@@ -2,8 +2,9 @@
 
 import type { Metadata } from '@grpc/grpc-js';
 import { ExponentialBackoff } from '../../time/backoff.js';
-import { CallDeadline, onAbort } from '../../time/call-deadline.js';
+import { CallDeadline } from '../../time/call-deadline.js';
 import type { Clock } from '../../time/clock.js';
+import { onAbort } from '../../time/on-abort.js';
 import type { EtcdEnvironment } from '../environment.js';
 import { answerIn, type FailureMeaning, meaningOf } from '../failure.js';
 import type { ResolvedEtcdOptions } from '../options.js';

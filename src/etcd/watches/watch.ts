@@ -13,8 +13,9 @@
 import type { CheckedCall, CheckedWatch } from '../../api/call-options.js';
 import { compacted, notYet } from '../../api/refusal.js';
 import type { Change, RevisionChanges } from '../../api/store.js';
-import { CallDeadline, onAbort } from '../../time/call-deadline.js';
+import { CallDeadline } from '../../time/call-deadline.js';
 import { sleep } from '../../time/clock.js';
+import { onAbort } from '../../time/on-abort.js';
 import { timedOut } from '../../time/waiting.js';
 import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';

@@ -2,8 +2,8 @@
 
 import type { Store } from '../../api/store.js';
 import { Prng } from '../../prng.js';
-import { onAbort } from '../../time/call-deadline.js';
 import { type Clock, sleep } from '../../time/clock.js';
+import { onAbort } from '../../time/on-abort.js';
 import type { HistoryEvent } from '../check/event.js';
 import { Caller } from './call.js';
 import type { Answer } from './request.js';

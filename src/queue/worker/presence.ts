@@ -5,7 +5,7 @@
 
 import { setMaxListeners } from 'node:events';
 import type { Lease } from '../../api/store.js';
-import { onAbort } from '../../time/call-deadline.js';
+import { onAbort } from '../../time/on-abort.js';
 import { newToken } from '../ambient.js';
 import { reserve } from '../changes.js';
 import { type Ledger, workerPath } from '../ledger.js';
