@@ -38,6 +38,11 @@ export interface DeadEnd<State> {
   readonly isCut: boolean;
 }
 
+interface Place<State> {
+  readonly state: State;
+  readonly sinceMs: number;
+}
+
 /** An order that exists is found with hardly a step back. The rest is spent on one that does not. */
 const visitsMax = 50_000;
 
@@ -51,14 +56,16 @@ export function deadEndOf<State>(
   const seen = new Set<string>();
   let [deadEnd, fewest] = [undefined, Infinity];
 
-  function visit(state: State, sinceMs: number): boolean {
-    const left = sorted.filter((one) => !taken.has(one) && !(one.lastMs < sinceMs));
+  /** Yields each place that may follow. It goes on if that has led nowhere. */
+  function* placesAfter(
+    { state, sinceMs }: Place<State>,
+    left: Operation[],
+  ): Generator<Place<State>> {
     const due = left.filter(({ endMs }) => endMs < Infinity);
-    if (due.length === 0) return true;
     const untilMs = Math.min(...due.map(({ endMs }) => endMs));
     const begun = left.filter(({ beginMs }) => beginMs <= untilMs);
     const name = `${begun.map((one) => sorted.indexOf(one))} ${JSON.stringify(state)}`;
-    if (seen.has(name) || seen.size >= visitsMax) return false;
+    if (seen.has(name)) return;
     seen.add(name);
     const next = begun
       .filter(({ after = [] }) => after.every((one) => taken.has(one)))
@@ -66,24 +73,34 @@ export function deadEndOf<State>(
     if (due.length <= fewest) {
       [deadEnd, fewest] = [{ state, next, last: [...taken].slice(-6) }, due.length];
     }
-    if (begun.some((one) => model.isTooLate?.(state, one))) return false;
+    if (begun.some((one) => model.isTooLate?.(state, one))) return;
+    const timeAfter = (one: Operation) => Math.max(sinceMs, one.beginMs);
     const statesAfter = (one: Operation) =>
-      model.step(state, one, { sinceMs: Math.max(sinceMs, one.beginMs), untilMs });
-    const take = (one: Operation, after: State): boolean => {
-      taken.add(one);
-      return visit(after, Math.max(sinceMs, one.beginMs)) || !taken.delete(one);
-    };
+      model.step(state, one, { sinceMs: timeAfter(one), untilMs });
     const read = next.find((one) => one.isRead && statesAfter(one).length > 0);
-    const isTaken = read
-      ? take(read, state)
-      : next.some((one) => !one.isRead && statesAfter(one).some((after) => take(one, after)));
+    for (const one of read ? [read] : next.filter(({ isRead }) => !isRead)) {
+      for (const after of read ? [state] : statesAfter(one)) {
+        taken.add(one);
+        yield { state: after, sinceMs: timeAfter(one) };
+        taken.delete(one);
+      }
+    }
     // Even a read lets time pass, and a worker can be lost only during a fault.
-    return (
-      isTaken || model.meanwhile(state, { sinceMs, untilMs }).some((after) => visit(after, sinceMs))
-    );
+    for (const after of model.meanwhile(state, { sinceMs, untilMs }))
+      yield { state: after, sinceMs };
   }
 
-  return visit(model.initial, -Infinity)
-    ? undefined
-    : { ...deadEnd, isCut: seen.size >= visitsMax };
+  // A long history would overflow the stack of a recursion.
+  const path: Iterator<Place<State>>[] = [[{ state: model.initial, sinceMs: -Infinity }].values()];
+  while (path.length > 0 && seen.size < visitsMax) {
+    const { value: place } = path.at(-1).next();
+    if (place === undefined) {
+      path.pop();
+      continue;
+    }
+    const left = sorted.filter((one) => !taken.has(one) && !(one.lastMs < place.sinceMs));
+    if (left.every(({ endMs }) => endMs === Infinity)) return undefined;
+    path.push(placesAfter(place, left));
+  }
+  return { ...deadEnd, isCut: path.length > 0 };
 }

@@ -162,7 +162,7 @@ export class Processes implements Clients, AsyncDisposable {
     void process.closed.then((code) => {
       this.#running.delete(name);
       if (code !== null) this.failure.reject(new Error(`${name} has exited: ${process.errors}`));
-      this.#listeners?.onCrash(name);
+      else this.#listeners?.onCrash(name);
     });
     return process;
   }
