@@ -22,7 +22,7 @@ export const failedSeeds = {
   'simulated programs': [],
   queue: [],
   'generated store': [],
-  'generated queue': [],
+  'generated queue': [1_300],
   'generated processes': [],
   'generated on a real etcd': [],
   'generated store on etcd': [2, 1_031],

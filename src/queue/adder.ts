@@ -32,6 +32,8 @@ interface Part {
 interface Pending extends Part {
   /** Of its call. It never reaches the store, because other calls share the commit. */
   readonly signal: AbortSignal | undefined;
+  /** The reads of the position that had begun before its call. They may miss earlier jobs. */
+  readonly staleReads: number;
   readonly resolve: (results: AddResult[]) => void;
   readonly reject: (reason: unknown) => void;
 }
@@ -53,6 +55,9 @@ export class Adder {
   #isSending = false;
   #lastRead: Promise<unknown> = Promise.resolve();
   #nextRead: Promise<number> | undefined;
+  #begunReads = 0;
+  /** `staleReads` of the newest call. */
+  #lastStaleReads = 0;
 
   constructor(ledger: Ledger) {
     this.#ledger = ledger;
@@ -133,6 +138,7 @@ export class Adder {
   #position(): Promise<number> {
     this.#nextRead ??= this.#lastRead.then(() => {
       const read = this.#ledger.position();
+      this.#begunReads += 1;
       this.#nextRead = undefined;
       this.#lastRead = read.catch(() => {});
       return read;
@@ -159,8 +165,17 @@ export class Adder {
     this.#waitingBytes += bytes + callBytes;
     let listener: Disposable | undefined;
     const sent = new Promise<AddResult[]>((resolve, reject) => {
-      const part = { jobs, operations, bytes, signal, resolve, reject };
+      const part = {
+        jobs,
+        operations,
+        bytes,
+        signal,
+        staleReads: this.#begunReads,
+        resolve,
+        reject,
+      };
       this.#waiting.add(part);
+      this.#lastStaleReads = part.staleReads;
       listener = signal && onAbort(signal, () => this.#giveUp(part, signal.reason));
       if (!this.#isSending) void this.#sendAll();
     });
@@ -187,8 +202,14 @@ export class Adder {
     while (this.#waiting.size > 0) {
       let calls: Pending[] = [];
       try {
-        const position = await this.#position();
-        calls = this.#takeCalls();
+        let read = this.#begunReads + 1;
+        let position = await this.#position();
+        // Calls have come meanwhile. A second read costs less than a commit of their own.
+        if (this.#lastStaleReads >= read) {
+          read = this.#begunReads + 1;
+          position = await this.#position();
+        }
+        calls = this.#takeCalls(read);
         while (calls.length > 0) calls = await this.#commit(calls, position);
       } catch (error) {
         for (const { reject } of calls) reject(error);
@@ -203,12 +224,12 @@ export class Adder {
     this.#isSending = false;
   }
 
-  /** As many as fit into a commit. */
-  #takeCalls(): Pending[] {
+  /** As many as fit into a commit, of those that came before this read of the position. */
+  #takeCalls(read: number): Pending[] {
     const room = new Room(this.#ledger);
     const calls: Pending[] = [];
     for (const part of this.#waiting) {
-      if (!room.take(part.operations, part.bytes)) break;
+      if (part.staleReads >= read || !room.take(part.operations, part.bytes)) break;
       this.#leave(part);
       calls.push(part);
     }
