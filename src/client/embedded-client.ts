@@ -426,7 +426,9 @@ export class EmbeddedClient extends StoreMethods implements Client {
     consistency = call.consistency ?? 'linearizable',
   ): BatchOptions {
     if (this.isClosed) throw stopped('rejected');
-    const { timeoutMs, signal, once, sinceMs } = call;
+    const { timeoutMs, signal, sinceMs } = call;
+    // The route of a named session carries only writes. An empty write is a read.
+    const once = isRead ? undefined : call.once;
     const route = this.#core.routes.to(call.node, once?.session);
     return {
       route,

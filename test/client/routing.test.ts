@@ -159,3 +159,26 @@ test('a pinned write does not go to the next incarnation of its node', async (t)
 
   t.is(call.summary, 'RAFT_NODE_DOWN unknown');
 });
+
+test('nodes that were silent are asked again if the one that answers knows no leader', async (t) => {
+  await using cluster = await ready();
+  const refusal = { refuse: 'no-leader' };
+  cluster.reaction = ({ node }) => (node === 'n1' ? refusal : 'lose');
+  const call = watch(cluster.client.set('k', 1));
+  await cluster.advance(1_500);
+
+  cluster.reaction = ({ node }) => (node === 'n1' ? refusal : 'answer');
+  await cluster.advance(2_000);
+
+  t.is(call.summary, 'done');
+});
+
+test('an empty write with a serial number is repeated after a refusal, as any read is', async (t) => {
+  await using cluster = await ready();
+  reactions(cluster, { refuse: 'no-leader' });
+
+  const call = watch(cluster.client.setMany([], { once: { session: 's', serial: 1 } }));
+  await cluster.advance(200);
+
+  t.is(call.summary, 'done');
+});

@@ -129,7 +129,8 @@ export class Routing {
     if (leader !== undefined && this.isAlive(leader) && this.#mayTry(leader, nowMs)) return leader;
     const { voters, outgoing = [], learners } = this.#members.configuration;
     const votes = (id: NodeId): boolean => voters.includes(id) || outgoing.includes(id);
-    const answers = (id: NodeId): boolean => !this.#probeAtMs.has(id);
+    // Suspects get their probe here, too: the only node that answers may be cut off from the others.
+    const answers = (id: NodeId): boolean => this.#mayTry(id, nowMs);
     return (
       this.#otherWhere((id) => votes(id) && answers(id)) ??
       this.#otherWhere((id) => learners.includes(id) && answers(id)) ??
