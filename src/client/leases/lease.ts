@@ -18,6 +18,7 @@ export class Holding {
   /** Made on demand: most holders never look at it. */
   #controller: AbortController | undefined;
   #closing: Promise<void> | undefined;
+  #hasFailed = false;
 
   constructor({ release, onClose, onEnd }: HoldingParts) {
     this.release = release;
@@ -35,11 +36,22 @@ export class Holding {
     return this.#controller.signal;
   }
 
-  /** Ends it here, and then on the nodes. */
+  /** Ends it here, and then on the nodes. After a failure, the next call asks the nodes again. */
   close(): Promise<void> {
     if (!this.hasEnded) this.#onClose();
+    if (this.#hasFailed) this.#closing = this.#releaseAtNodes();
     // The holder hears of the end before the next holder begins.
-    return this.#end(async () => void (await this.release()));
+    return this.#end(() => this.#releaseAtNodes());
+  }
+
+  async #releaseAtNodes(): Promise<void> {
+    this.#hasFailed = false;
+    try {
+      await this.release();
+    } catch (error) {
+      this.#hasFailed = true;
+      throw error;
+    }
   }
 
   /** Ends it here only: the nodes do not have it. */
