@@ -18,13 +18,16 @@ export function isIn(key: string, target): boolean {
 export interface Choices {
   /** A move may take fewer keys than its limit. */
   readonly movedMax?: number;
+  /** Beside an old host, `hasMore` may be true although no key is left. */
+  readonly claimsMore?: boolean;
   /** A transaction need not notice a wrong increment if it then replaces the value. */
   readonly addsLate?: boolean;
 }
 
 export function choicesOf({ method, steps = [] }: Call, { isMixed }): Choices[] {
   const has = (name: string) => steps.some((step) => step.method === name);
-  if (has('move')) return [3, 2, 1, ...(isMixed ? [0] : [])].map((movedMax) => ({ movedMax }));
+  const ofOldHost = isMixed ? [3, 2, 1, 0].map((movedMax) => ({ movedMax, claimsMore: true })) : [];
+  if (has('move')) return [...[3, 2, 1].map((movedMax) => ({ movedMax })), ...ofOldHost];
   return method === 'transaction' && has('increment') ? [{}, { addsLate: true }] : [{}];
 }
 
@@ -88,7 +91,7 @@ export class Draft {
         return key;
       },
     );
-    return { moved, hasMore: this.#choices.movedMax === 0 || this.keys({ prefix }).length > 0 };
+    return { moved, hasMore: this.#choices.claimsMore || this.keys({ prefix }).length > 0 };
   }
 
   holds({ key, revision = 0 }): boolean {
