@@ -21,7 +21,7 @@ export const failedSeeds = {
   'silent holders': [],
   'simulated programs': [],
   queue: [],
-  'generated store': [1_024, 1_070, 1_108, 1_161],
+  'generated store': [1_024, 1_070, 1_108, 1_161, 1_250],
   'generated queue': [1_300, 2_019],
   'generated processes': [],
   'generated on a real etcd': [],

@@ -30,7 +30,7 @@ import { Applier } from './applier.js';
 import { DuplicateFilter } from './duplicate-filter.js';
 import { Forwards } from './forwards.js';
 import type { Gauges } from './gauges.js';
-import { sendLeaderHint } from './leader-hint.js';
+import { LeaderHints } from './leader-hint.js';
 import { LeaseExpiry } from './leases/lease-expiry.js';
 import { LockNotifier } from './leases/lock-notifier.js';
 import { PeerOwners } from './leases/peer-owners.js';
@@ -65,7 +65,7 @@ export class Replica {
   readonly #raft: Raft;
   readonly #storage: Storage;
   readonly #members: MemberTable;
-  readonly #clients = new Set<ActorId>();
+  readonly #hints: LeaderHints;
 
   readonly #proposals: Proposals;
   readonly #forwards: Forwards;
@@ -111,6 +111,9 @@ export class Replica {
     this.#requests = new DuplicateFilter(bounds.windowIds);
     const isClient = (actor: ActorId): boolean => members.withActor(actor) === undefined;
     this.#replies = new Replies(exchange, isClient, () => this.#leaderActor, bounds);
+    this.#hints = new LeaderHints(this.#replies, () => {
+      return { leader: this.#leaderActor, term: this.#raft.currentTerm, ticks: this.#raft.ticks };
+    });
     const { forwardsMax } = limits;
     this.#forwards = new Forwards({ exchange, replies: this.#replies, forwardsMax });
     const clock = new NodeClock(options.clock, raft);
@@ -162,13 +165,12 @@ export class Replica {
   /** The links of a client are up: it is told who leads. `incarnation` is that of its actor. */
   attachClient(actor: ActorId, incarnation: number): void {
     if (this.#members.withActor(actor) !== undefined) return;
-    this.#clients.add(actor);
     this.#leases.clientCame(actor, incarnation);
-    this.#hint(actor);
+    this.#hints.tell(actor);
   }
 
   detachClient(actor: ActorId): void {
-    this.#clients.delete(actor);
+    this.#hints.forget(actor);
     this.#replies.forget(actor);
     this.#requests.forget(actor);
     // The processes behind the gateway outlive it, and its successor tells what they need.
@@ -398,6 +400,7 @@ export class Replica {
     } else if (frame.kind === clientFrame.watch || frame.kind === clientFrame.hold) {
       // What a client has sent before its end would be kept for ever.
       if (!this.#leases.hasLeft(frame.source, frame.sourceIncarnation)) this.watches.receive(frame);
+      if (frame.kind === clientFrame.watch && !this.#isLeader) this.#hints.remind(frame.source);
     } else if (frame.source === this.#options.gateway) {
       this.#receiveFromGateway(frame);
     }
@@ -410,7 +413,7 @@ export class Replica {
     if (kind === gatewayFrame.started) {
       this.watches.endChannels(source);
       this.#peers?.forget();
-      this.#hint(source);
+      this.#hints.tell(source);
     }
     this.#leases.peersChanged();
   }
@@ -482,14 +485,9 @@ export class Replica {
     if (leaderId !== this.#leaderId) {
       this.#leaderId = leaderId;
       this.#forwards.giveUpOthers(this.#leaderActor);
-      for (const client of this.#clients) this.#hint(client);
+      this.#hints.tellAll();
     }
     this.#options.onLeadership(leadership);
-  }
-
-  #hint(client: ActorId): void {
-    const { currentTerm: term } = this.#raft;
-    sendLeaderHint(this.#replies, client, { leader: this.#leaderActor, term });
   }
 
   get #leaderActor(): ActorId | undefined {

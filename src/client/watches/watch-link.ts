@@ -122,7 +122,9 @@ export class WatchLink {
 
   /** Asks the node for an answer, if it has been quiet for too long. */
   check(): void {
-    if (!this.isInDoubt && !this.#expectsReports) return;
+    // Without a known leader, all nodes are asked: one that does not lead answers with a hint.
+    const seeksLeader = this.#parts.routing.leaderId === undefined && this.#owner.floor < Infinity;
+    if (!this.isInDoubt && !this.#expectsReports && !seeksLeader) return;
     const quietMs = this.#parts.clock.nowMs() - this.#activeAtMs;
     if (quietMs < (this.isInDoubt ? repeatMs : calmMs)) return;
     this.#channel.probe();
