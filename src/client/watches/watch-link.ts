@@ -122,7 +122,7 @@ export class WatchLink {
 
   /** Asks the node for an answer, if it has been quiet for too long. */
   check(): void {
-    // Without a known leader, all nodes are asked: one that does not lead answers with a hint.
+    // The client asks every node if it knows no leader. A follower then tells it who leads.
     const seeksLeader = this.#parts.routing.leaderId === undefined && this.#owner.floor < Infinity;
     if (!this.isInDoubt && !this.#expectsReports && !seeksLeader) return;
     const quietMs = this.#parts.clock.nowMs() - this.#activeAtMs;

@@ -8,8 +8,8 @@ export type SmallValues<Limits> = { readonly [Name in keyof Limits]: readonly nu
 const chances = [0, 0.2, 0.5, 0.5, 0.9];
 
 /**
- * `defaults`, of which a random subset is tiny, or none. It forks `prng` by the name of each bound
- * and draws nothing from it, so a new bound changes no other.
+ * Returns the defaults with some bounds made tiny. Some seeds change none. Each bound has its own
+ * fork of `prng`, so a new bound does not change the values of the others.
  */
 export function drawLimits<Limits extends { readonly [Name in keyof Limits]: number }>(
   prng: Prng,
