@@ -173,7 +173,7 @@ test('nodes that were silent are asked again if the one that answers knows no le
   t.is(call.summary, 'done');
 });
 
-test('an empty write with a serial number is repeated after a refusal, as any read is', async (t) => {
+test('the client sends an empty write with a serial number again after a refusal', async (t) => {
   await using cluster = await ready();
   reactions(cluster, { refuse: 'no-leader' });
 
@@ -181,4 +181,8 @@ test('an empty write with a serial number is repeated after a refusal, as any re
   await cluster.advance(200);
 
   t.is(call.summary, 'done');
+  t.deepEqual(
+    cluster.requests.map(({ kind }) => kind),
+    ['read', 'read'],
+  );
 });
