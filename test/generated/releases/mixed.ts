@@ -19,6 +19,9 @@ export interface Mix extends Plan {
 export async function runMixed(mix: Mix): Promise<{ calls: number; hosts: readonly string[] }> {
   const { seed, older, newer, firstHost } = mix;
   const folder = mkdtempSync(join(tmpdir(), 'balsa-mixed-'));
+  const remove = () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  // After a signal, the process exits without reaching `finally`.
+  process.on('exit', remove);
   const guest = firstHost === 'older' ? newer : older;
   // An old process cannot host what a new one has upgraded. So the observer, which stays, is new.
   const checkouts = {
@@ -33,6 +36,7 @@ export async function runMixed(mix: Mix): Promise<{ calls: number; hosts: readon
     const history = await Promise.race([running, processes.failure.promise]);
     return { calls: history.calls.length, hosts: processes.hosts };
   } finally {
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    process.off('exit', remove);
+    remove();
   }
 }
