@@ -1,0 +1,14 @@
+import test from 'ava';
+import { LeaderHints } from '../../src/replica/leader-hint.js';
+
+test('a node reminds a client of the leader at most every 50 ticks, and only its own clients', (t) => {
+  const sent: number[] = [];
+  let ticks = 0;
+  const replies = { send: () => sent.push(ticks) };
+  const hints = new LeaderHints(replies, () => ({ leader: 1, term: 1, ticks }));
+  hints.tell(7);
+
+  for (; ticks <= 120; ticks += 1) for (const client of [7, 8]) hints.remind(client);
+
+  t.deepEqual(sent, [0, 50, 100]);
+});
