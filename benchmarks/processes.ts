@@ -14,6 +14,7 @@ import { beside, type RatioRow, ratioColumns, ratioRowsOf } from './harness/rati
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
+import { type Contestants, medians, type Speeds } from './harness/turns.js';
 import {
   loadKeys,
   type OpenInput,
@@ -317,11 +318,6 @@ async function calls(run: Run): Promise<Record<'joined' | 'alone', ProcessRow[]>
   return { joined, alone };
 }
 
-type Contestants = Readonly<Record<string, ParticipantProcess | undefined>>;
-type Speeds<All> = {
-  [Name in keyof All]: undefined extends All[Name] ? number | undefined : number;
-};
-
 /** The calls a second of each contestant that is there, after a warm-up. */
 async function inTurns<All extends Contestants>(
   order: 'sets' | 'gets',
@@ -334,23 +330,6 @@ async function inTurns<All extends Contestants>(
   }
   const slices = Math.ceil((1_000 * seconds) / sliceMs[order]);
   return await medians(contestants, slices, (one) => one.ask(order, sliceMs[order]));
-}
-
-/** Measures each contestant that is there in so many slices. They take turns in going first. */
-async function medians<All extends Contestants>(
-  contestants: All,
-  slices: number,
-  measureSlice: (one: ParticipantProcess) => Promise<number>,
-): Promise<Speeds<All>> {
-  const turns = Object.entries(contestants).flatMap(([name, one]) =>
-    one === undefined ? [] : { name, one, speeds: [] as number[] },
-  );
-  for (let slice = 0; slice < slices; slice += 1) {
-    for (const { one, speeds } of turns) speeds.push(await measureSlice(one));
-    turns.reverse();
-  }
-  const found = turns.map(({ name, speeds }) => [name, spreadOf(speeds).median]);
-  return Object.fromEntries(found);
 }
 
 async function handOvers(run: Run): Promise<Record<'takeovers' | 'openings', ProcessRow[]>> {
