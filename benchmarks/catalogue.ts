@@ -27,6 +27,7 @@ import { snapshot } from './snapshot.js';
 import { start } from './start.js';
 import { sync } from './sync.js';
 import { throughput } from './throughput.js';
+import { transactions } from './transactions.js';
 import { verbs } from './verbs.js';
 
 export const benchmarks: readonly Benchmark[] = [
@@ -39,6 +40,7 @@ export const benchmarks: readonly Benchmark[] = [
   start,
   idle,
   compare,
+  transactions,
   processes,
   queue,
   mailbox,

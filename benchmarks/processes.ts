@@ -15,6 +15,7 @@ import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { type Contestants, medians, type Speeds } from './harness/turns.js';
+import { counterLoad } from './jobs/counters.js';
 import {
   loadKeys,
   type OpenInput,
@@ -31,7 +32,7 @@ interface ProcessRow extends RatioRow {
 }
 
 const smallKeys = 1_000;
-const sliceMs = { sets: 200, gets: 20, server: 100 } as const;
+const sliceMs = { sets: 200, gets: 20, server: 100, transactions: 200 } as const;
 const serverLoads = [1, 16, 64, 1_024];
 const idleJoiners = 2;
 /** Those with `once` come last, so that their records do not expire during the others. */
@@ -75,6 +76,8 @@ export const processes: Benchmark = benchmark({
     `The rows with calls in flight are those of a web server that has joined the store. It sets ` +
       `and gets a cart of ten items, which redis keeps as JSON, and increments counters, on ` +
       `${serverKeys} keys. It takes turns with redis in slices of ${sliceMs.server} ms.`,
+    `Its transactions read and write one of ${count(counterLoad.keys)} counters, as in ` +
+      '`balsa bench transactions`. redis has `WATCH` and `MULTI`, on a pool of connections.',
     `The rows with \`once\`, \`expire\` and \`keepTtl\` come from the same process, with ` +
       `${safeOutstanding} calls in flight. Each call with \`once\` has a new idempotency key, ` +
       `which is kept for ${recordTtlMs / 1_000} seconds. redis does such a call in one Lua script, ` +
@@ -184,6 +187,7 @@ async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>>
     const own = { what, unit: 'perSecond', figure: speeds.joiner, load } as const;
     rows.push(...rowsOf(own, { redis: speeds.redis }));
   }
+  rows.push(await transactions({ joiner, redis }, path, run));
   const safe = await safeCalls({ joiner, redis }, run);
   if (run.only === 'redis') return { served: rows, safe };
   const crowd = [host, joiner];
@@ -191,10 +195,24 @@ async function serve(run: Run): Promise<Record<'served' | 'safe', ProcessRow[]>>
   return { served: rows, safe: [...safe, ...(await onOneKey(crowd, joiner, run))] };
 }
 
-async function safeCalls(
-  contestants: { joiner: ParticipantProcess; redis: ParticipantProcess | undefined },
-  { seconds, tell }: Run,
-): Promise<ProcessRow[]> {
+type Pair = Readonly<{ joiner: ParticipantProcess; redis: ParticipantProcess | undefined }>;
+
+async function transactions(pair: Pair, socket: string, run: Run): Promise<ProcessRow> {
+  const [{ joiner, redis }, { keys, outstanding }] = [pair, counterLoad];
+  const what = `transactions a second, ${outstanding} in flight`;
+  run.tell(0, what);
+  await joiner.ask('useCounters', { keys });
+  await redis?.ask('useCounters', { keys, other: { kind: 'redis', socket } });
+  await joiner.ask('transactions', counterLoad, 1_500 * run.seconds);
+  await redis?.ask('transactions', counterLoad, 500 * run.seconds);
+  const speeds = await medians(pair, Math.ceil(5 * run.seconds), (one) =>
+    one.ask('transactions', counterLoad, sliceMs.transactions),
+  );
+  for (const one of [joiner, redis]) await one?.ask('verifyCounters');
+  return beside({ what, unit: 'perSecond', figure: speeds.joiner }, 'redis', speeds.redis);
+}
+
+async function safeCalls(contestants: Pair, { seconds, tell }: Run): Promise<ProcessRow[]> {
   const { joiner, redis } = contestants;
   for (const one of [joiner, redis]) {
     await one?.ask('safe', { kind: 'prepare', outstanding: serverKeys, keys: serverKeys }, 0);

@@ -5,7 +5,7 @@ import { count } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
-import { whole } from '../src/options/options.js';
+import { oneOf, optional, whole } from '../src/options/options.js';
 import { setting, type ValuesOf } from '../src/options/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { loadInstalled } from './harness/installed-package.js';
@@ -22,6 +22,10 @@ const concurrencies = [2, 16] as const;
 const dayMs = 86_400_000;
 
 const options = {
+  only: setting(
+    'measure only the rows beside BullMQ, or the long queues',
+    optional(oneOf(['bullmq', 'backlog'])),
+  ),
   nodes: settings.nodes,
   jobs: setting('jobs of a round', whole({ min: 100, max: 1_000_000, default: 10_000 })),
   backlog: setting(
@@ -55,7 +59,7 @@ export const queue: Benchmark = benchmark({
       `${pauseMs} ms. It includes the commits that add and claim the job.`,
   ].join('\n\n'),
   options,
-  examples: { '3 nodes': '' },
+  examples: { '3 nodes': '', '1 node': '--nodes 1 --only bullmq' },
   tiny: '--jobs 100 --backlog 300 --rounds 1 --samples 5',
   run: measure,
   rows: ratioRowsOf,
@@ -75,7 +79,7 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   using sockets = new ScratchDirectory();
   const socket = join(sockets.path, 'redis');
   await using server =
-    loadInstalled('bullmq') && (await isRedisInstalled())
+    size.only !== 'backlog' && loadInstalled('bullmq') && (await isRedisInstalled())
       ? await startRedis({ directory: subject.path, socket }, context.signal)
       : undefined;
   await using group = new ParticipantGroup(context.signal);
@@ -90,7 +94,9 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   const run = { ...size, ...context, host, workers, redis: server && socket };
   run.tell(0, 'warming up');
   for (const redis of [undefined, run.redis, undefined]) await freshRound(run, 4, redis);
-  const ratios = [...(await speeds(run)), ...(await waits(run)), ...(await longQueues(run))];
+  const ratios: RatioRow[] = [];
+  if (size.only !== 'backlog') ratios.push(...(await speeds(run)), ...(await waits(run)));
+  if (size.only !== 'bullmq') ratios.push(...(await longQueues(run)));
   return { ratios, disk: subject.disk };
 }
 
@@ -156,6 +162,8 @@ async function longQueues(run: Run): Promise<RatioRow[]> {
     return { perSecond: medianOf(rounds, 'perSecond'), countingMs: medianOf(rounds, 'countingMs') };
   };
   run.tell(0.6, 'short queues');
+  // A reference from code that is still being compiled would flatter the long queues.
+  if (run.only === 'backlog') await withBacklog(jobs, 0);
   const short = await withBacklog(jobs, 0);
   const rows: RatioRow[] = [];
   for (const state of ['waiting', 'delayed'] as const) {

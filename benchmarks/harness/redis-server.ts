@@ -1,4 +1,4 @@
-/** A redis on a Unix socket that syncs each write before it answers. */
+/** A redis on a Unix socket that syncs each write before it answers, or saves nothing. */
 import { execFile, spawn } from 'node:child_process';
 import { loadInstalled } from './installed-package.js';
 import { PeerFailure } from './peer-failure.js';
@@ -14,14 +14,22 @@ export async function isRedisInstalled(): Promise<boolean> {
   });
 }
 
+interface RedisOptions {
+  readonly directory: string;
+  readonly socket: string;
+  /** Default true. */
+  readonly isSaved?: boolean;
+}
+
 /** Resolves when it listens. Rejects with a `PeerFailure`, or with the signal's reason. */
 export async function startRedis(
-  { directory, socket }: Readonly<Record<'directory' | 'socket', string>>,
+  { directory, socket, isSaved = true }: RedisOptions,
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {
   signal.throwIfAborted();
   const place = ['--port', '0', '--unixsocket', socket, '--dir', directory];
-  const durability = ['--save', '', '--appendonly', 'yes', '--appendfsync', 'always'];
+  const log = ['--appendonly', 'yes', '--appendfsync', 'always'];
+  const durability = ['--save', '', ...(isSaved ? log : [])];
   const shell = spawn('/bin/sh', ['-c', script, 'sh', ...place, ...durability], {
     stdio: ['pipe', 'pipe', 'ignore'],
     detached: true,

@@ -6,6 +6,7 @@ import type { BalsaStore } from '../../src/api/balsa-store.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SharedStore } from '../../src/open-store.js';
 import { systemClock } from '../../src/time/clock.js';
+import { Counters, countersIn, countersInBalsa, type OtherStore } from './counters.js';
 import { assertCount, fill, outstanding, type PublicEntry, patience, value } from './keys.js';
 import { timeOpening } from './opening.js';
 import { driverOf, type QueueDriver, type QueueName } from './queues.js';
@@ -26,7 +27,8 @@ export interface ParticipantReply {
 }
 
 export interface OpenInput {
-  readonly dataDir: string;
+  /** Default: in memory. */
+  readonly dataDir?: string;
   readonly shared: boolean;
   readonly size: number;
 }
@@ -61,6 +63,7 @@ export class Participant {
     | (CallTarget & { readonly server?: ServerCalls; readonly safe?: SafeCalls })
     | undefined;
   #queue: QueueDriver | undefined;
+  #created: Counters | undefined;
   #sets = 0;
   #gets = 0;
   #ids = 0;
@@ -72,6 +75,11 @@ export class Participant {
   get #store(): BalsaStore {
     if (this.#opened === undefined) throw new Error('no store is open');
     return this.#opened;
+  }
+
+  get #counters(): Counters {
+    if (this.#created === undefined) throw new Error('there are no counters');
+    return this.#created;
   }
 
   get #target(): CallTarget {
@@ -187,6 +195,25 @@ export class Participant {
     if (call === undefined) throw new Error(`redis has no ${kind}`);
     const name = ownName();
     return await rateOf((key) => call(key, `${name}/${this.#ids++}`), { loops, keys, sliceMs });
+  }
+
+  /** Creates counters in the open store, or in another one. Gives whether that is installed. */
+  async useCounters(input: { keys: number; other?: OtherStore | undefined }): Promise<boolean> {
+    const store = input.other ? countersIn(input.other) : countersInBalsa(this.#store);
+    if (store === undefined) return false;
+    this.#created = new Counters(store, input.keys);
+    await this.#created.create();
+    return true;
+  }
+
+  /** Transactions a second, on the counters. */
+  async transactions(load: { readonly outstanding: number }, sliceMs: number): Promise<number> {
+    const counters = this.#counters;
+    return await rateOf(() => counters.commitOne(), { loops: load.outstanding, keys: 1, sliceMs });
+  }
+
+  async verifyCounters(): Promise<void> {
+    await this.#counters.verify();
   }
 
   /** Throws unless each key has what `sets` wrote last. */

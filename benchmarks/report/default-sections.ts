@@ -21,6 +21,7 @@ import { simulate } from '../simulate.js';
 import { single } from '../single.js';
 import { start } from '../start.js';
 import { throughput } from '../throughput.js';
+import { transactions } from '../transactions.js';
 import { verbs } from '../verbs.js';
 import { excerptOf, ofFixedSize, type Section } from './section.js';
 
@@ -135,11 +136,12 @@ const besideRedis = excerptOf(processes, {
       'means that balsa is faster.',
     'A value is a shopping cart of ten items, and there are 500 keys. The rows with `expire`, ' +
       '`keepTtl` and `once` have 32 calls in flight. Each call with `once` has a new idempotency ' +
-      'key. Redis does such a call in one Lua script.',
+      'key. Redis does such a call in one Lua script. A transaction reads and writes one of 10,000 ' +
+      'counters. For that, Redis has `WATCH` and `MULTI`, on a pool of connections.',
   ].join('\n\n'),
-  examples: { '3 nodes': '--only redis', '1 node': '--only redis --nodes 1' },
+  examples: { '1 node': '--only redis --nodes 1', '3 nodes': '--only redis' },
   rows: ['what', /^(?!.* 16 in flight)/],
-  columns: ['what', ['figure', '3 nodes'], ['its figure', 'Redis'], 'ratio'],
+  columns: ['what', 'figure', ['its figure', 'Redis'], 'ratio'],
   isSideBySide: true,
 });
 
@@ -161,8 +163,21 @@ const jobs = excerptOf(queue, {
     'handler does nothing: `4 × 16` means a `concurrency` of 16 in each. BullMQ takes turns with ' +
     'balsa in the same processes, on a Redis with `appendfsync always`. For the time from `add` ' +
     'to the handler, jobs are added one by one.',
+  examples: { '1 node': '--only bullmq --nodes 1', '3 nodes': '--only bullmq' },
   rows: ['what', /^(?:jobs|from)/],
-  columns: ['what', ['figure', 'balsa'], 'reference', 'its figure', 'ratio'],
+  columns: ['what', 'figure', ['its figure', 'BullMQ'], 'ratio'],
+  isSideBySide: true,
+});
+
+const backlog = excerptOf(queue, {
+  question: 'Does a long queue slow its workers down?',
+  method:
+    'Four processes each run a worker with a `concurrency` of 16, on a shared store on disk. ' +
+    '`ratio` divides their speed by that with 10,000 waiting jobs.',
+  examples: { '3 nodes': '--only backlog' },
+  rows: ['what', /^jobs/],
+  columns: ['what', 'ratio'],
+  isSteady: true,
 });
 
 interface Peer extends Compared {
@@ -287,7 +302,9 @@ export const defaultSections: ReadonlyMap<string, Section> = new Map([
   ['idle', atRest],
   ['processes', ofFixedSize(besideRedis, '--seconds 2')],
   ['queue', ofFixedSize(jobs, '--rounds 3 --samples 500')],
+  ['backlog', ofFixedSize(backlog)],
   ['compare', besideOthers],
+  ['transactions', transactions],
   ['etcd', besideEtcd],
   ['outgrow', onEtcd],
   ['downtime', faults],

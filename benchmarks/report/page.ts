@@ -56,14 +56,16 @@ function stacked({ table }: Section, measured: readonly Measured[]): Table {
   return { head: ['', ...table([]).head, 'command'], rows };
 }
 
-/** The table of the first example, and the last column of each other one. */
-function sideBySide({ table }: Section, [first, ...others]: readonly Measured[]): Table {
-  const { head, rows } = table(first?.runs ?? []);
-  const more = others.map(({ runs }) => table(runs).rows);
-  return {
-    head: [...head, ...others.map(({ label }) => `${head.at(-1)} with ${label}`)],
-    rows: rows.map((row, at) => [...row, ...more.map((other) => other[at]?.at(-1) ?? '')]),
-  };
+/** The table of the first example, and that of each other one without its first column. */
+function sideBySide({ table, isSideBySide }: Section, measured: readonly Measured[]): Table {
+  const tables = measured.map(({ label, runs }) => {
+    const { head, rows } = table(runs);
+    return { head: isSideBySide ? head.with(1, label) : head, rows };
+  });
+  return tables.reduce((left, right) => ({
+    head: [...left.head, ...right.head.slice(1)],
+    rows: left.rows.map((row, at) => [...row, ...(right.rows[at]?.slice(1) ?? [])]),
+  }));
 }
 
 /**

@@ -1,10 +1,10 @@
-/** The table of speeds in the README: a few rows of docs/benchmarks.md, all with the same Redis. */
-import { count, counted } from '../../src/format/figures.js';
-import { spreadOf } from '../../src/format/spread.js';
+/**
+ * The table of speeds in the README. Its cells are copies of those in docs/benchmarks.md.
+ *
+ * It has ratios instead of the speeds of Redis: a median of ratios is not the quotient of two
+ * medians, and Redis is measured anew beside each size of the cluster.
+ */
 import { markdownLines } from '../../src/format/table.js';
-import { describeMachine } from '../../src/lab/measure/machine.js';
-import type { Result } from '../harness/benchmark.js';
-import { ratioRowsOf } from '../harness/ratio-row.js';
 
 /** The label of each row, and its `what` in `processes` or `queue`. */
 const shown: Readonly<Record<string, string>> = {
@@ -12,41 +12,47 @@ const shown: Readonly<Record<string, string>> = {
   'sets, 1,024 in flight': 'sets a second, 1,024 in flight',
   'gets, 1,024 in flight': 'gets a second, 1,024 in flight',
   'increments with `once`, 32 in flight': 'increments with once a second, 500 keys',
+  'transactions, 256 in flight (Redis: `WATCH`)': 'transactions a second, 256 in flight',
   'jobs, 8 at a time (Redis: BullMQ)': 'jobs a second, 4 × 2',
   'jobs, 64 at a time (Redis: BullMQ)': 'jobs a second, 4 × 16',
 };
 
+const sizes = ['1 node', '3 nodes'];
 const betweenMarks = /(?<=<!-- speed -->\n).*(?=<!-- end of speed -->)/s;
 
-/** The README with the rows that these runs have measured beside Redis. The other rows stay. */
-export function withSpeeds(readme: string, runs: readonly Result[]): string {
-  const measured = runs.flatMap((run) => ratioRowsOf(run) ?? []);
-  const renewed = Object.entries(shown).flatMap(([label, what]) => {
-    const same = measured.filter((row) => row.what === what);
-    const theirs = same.flatMap(({ reference }) => reference?.figure ?? []);
-    const sides = [same.map(({ figure }) => figure), theirs];
-    return theirs.length === 0 ? [] : [[label, ...sides.map((all) => count(spreadOf(all).median))]];
-  });
-  if (renewed.length === 0) return readme;
-  const candidates = [...renewed, ...speedsIn(readme)];
-  const rows = Object.keys(shown).flatMap((label) => {
-    return candidates.filter(([first]) => first === label).slice(0, 1);
-  });
-  const table = markdownLines({ head: ['per second', 'balsa', 'Redis'], rows }).join('\n');
-  const { cpu, cores, node } = describeMachine();
+/** The README with the figures of this page. It stays as it is if the page lacks one of them. */
+export function withSpeeds(readme: string, page: string): string {
+  const found = Object.entries(shown).map(([label, what]) => rowIn(page, label, what));
+  if (!found.every((one) => one !== undefined)) return readme;
+  const head = ['per second', ...sizes.flatMap((size) => [size, '× Redis'])];
+  const table = markdownLines({ head, rows: found.map(({ cells }) => cells) }).join('\n');
   const caption =
-    'Three nodes on disk, called from other processes. Both stores sync each write. ' +
-    `${cpu}, ${counted(cores, 'core')}, Node.js ${node}.`;
-  return readme.replace(betweenMarks, () => `\n${table}\n\n${caption}\n\n`);
+    'On disk, called from other processes. Both stores sync each write. Below 1, balsa is slower. ' +
+    [...new Set(found.map(({ machine }) => machine))].join(' ');
+  return readme.replace(betweenMarks, (before) => {
+    const after = `\n${table}\n\n${caption}\n\n`;
+    return unaligned(before) === unaligned(after) ? before : after;
+  });
 }
 
-/** The rows of the table: a label, the figure of balsa, and that of Redis. */
-export function speedsIn(readme: string): string[][] {
-  const lines = betweenMarks.exec(readme)?.[0].match(/^\|.*\|$/gm) ?? [];
-  return lines.slice(2).map((line) =>
-    line
-      .slice(1, -1)
-      .split('|')
-      .map((cell) => cell.trim()),
-  );
+/** For each size the figure of balsa, and its ratio without the range. */
+function rowIn(page: string, label: string, what: string) {
+  for (const section of unaligned(page).split(/^(?=## )/m)) {
+    const lines = section.match(/(?<=^\|).*(?=\|$)/gm) ?? [];
+    const [head = [], ...rows] = lines.map((line) => line.split('|'));
+    const row = rows.find(([first]) => first === what);
+    const machine = /^Measured at .*?: (.*?Node\.js v[\w.-]+\.)(?: |$)/m.exec(section)?.[1];
+    if (row === undefined || machine === undefined) continue;
+    const figures = sizes.flatMap((size) => {
+      const at = head.indexOf(size);
+      return [row[at], row[head.indexOf('ratio', at)]].map((cell) => cell?.split(' ')[0] ?? '');
+    });
+    if (!figures.includes('')) return { cells: [label, ...figures], machine };
+  }
+  return undefined;
+}
+
+/** Without the padding that a formatter gives to tables. */
+function unaligned(markdown: string): string {
+  return markdown.replaceAll(/ *\| */g, '|').replaceAll(/-{3,}/g, '---');
 }

@@ -8,7 +8,7 @@ export interface Section extends Benchmark {
   readonly examplesAgainst?: Benchmark['examples'];
   /** One run is the default, because it repeats its measurement itself, or varies little. */
   readonly isSteady?: true;
-  /** The examples have the same rows, and each further one adds only its last column. */
+  /** The examples have the same rows. The label of each becomes the head of its second column. */
   readonly isSideBySide?: true;
 }
 

@@ -5,7 +5,7 @@ import type { Result } from '../../benchmarks/harness/benchmark.js';
 import { beside } from '../../benchmarks/harness/ratio-row.js';
 import { defaultSections } from '../../benchmarks/report/default-sections.js';
 import { sectionOf, withSection } from '../../benchmarks/report/page.js';
-import { speedsIn, withSpeeds } from '../../benchmarks/report/readme.js';
+import { withSpeeds } from '../../benchmarks/report/readme.js';
 import { planOf } from '../../benchmarks/report/runs.js';
 import { sections } from '../../benchmarks/report/sections.js';
 
@@ -28,51 +28,65 @@ function textOf(name: string, runs: Record<string, Result>): string {
   return sectionOf(sections.get(name), measured).text;
 }
 
-test('the README gets the medians of the rows that were measured, and keeps the others', (t) => {
-  const empty = 'a\n<!-- speed -->\n<!-- end of speed -->\nb\n';
-  const jobs = [runOf({ 'jobs a second, 4 × 2': [7, 8], 'commits for a job, 4 × 2': [1, 1] })];
-  const sets = (...all: number[]): Result[] =>
-    all.map((figure) => runOf({ 'sets a second, 1 in flight': [figure, 2 * figure] }));
+const emptyReadme = 'a\n<!-- speed -->\n<!-- end of speed -->\nb\n';
 
-  const readme = [jobs, sets(1), sets(900, 500, 100)].reduce(withSpeeds, empty);
+/** The page with a new section for the jobs. A run has the speeds of balsa and of BullMQ. */
+async function pageWithJobs(runs: Record<string, [number, number?][]>): Promise<string> {
+  const measured = Object.entries(runs).map(([label, all]) => ({
+    label,
+    command: 'bench',
+    runs: all.map((one) => runOf({ 'jobs a second, 4 × 2': one, 'jobs a second, 4 × 16': one })),
+  }));
+  const { text } = sectionOf(sections.get('queue'), measured);
+  return withSection(await read('docs/benchmarks.md'), text);
+}
 
-  t.deepEqual(speedsIn(readme), [
-    ['sets, one at a time', '500', '1,000'],
-    ['jobs, 8 at a time (Redis: BullMQ)', '7', '8'],
-  ]);
-  t.regex(readme, /^a\n<!-- speed -->\n\n\|.* Node\.js v[\d.]+\n\n<!-- end of speed -->\nb\n$/s);
-});
-
-test('the README stays as it is without Redis, and after another benchmark', async (t) => {
-  const readme = await read('README.md');
-
-  t.is(withSpeeds(readme, [runOf({ 'sets a second, 1 in flight': [5] })]), readme);
-  t.is(withSpeeds(readme, [{ stores: [] }]), readme);
-});
-
-test('the two figures of each row of the README stand in a row of docs/benchmarks.md', async (t) => {
-  const rows = speedsIn(await read('README.md'));
-  const lines = (await read('docs/benchmarks.md')).split('\n');
-
-  const stale = rows.filter(([, ...figures]) => {
-    return !lines.some((line) => figures.every((figure) => line.includes(` ${figure} |`)));
+test('the README gets the ratios of the page, which are not quotients of medians', async (t) => {
+  const page = await pageWithJobs({
+    '1 node': [[7_000, 2_000]],
+    '3 nodes': [
+      [100, 100],
+      [200, 50],
+      [300, 200],
+    ],
   });
 
-  t.is(rows.length, 6);
-  t.deepEqual(stale, [], 'balsa bench report processes queue renews both');
+  const readme = withSpeeds(emptyReadme, page);
+
+  t.regex(readme, /^\| per second \| 1 node \| × Redis \| 3 nodes \| × Redis \|$/m);
+  t.regex(readme, /^\| jobs, 8 at a time .* \| 7,000 \| 3\.50 \| 200 \| 1\.50 \|$/m);
+  t.regex(readme, /^a\n<!-- speed -->\n\n\|.* Node\.js v[\d.]+\n\n<!-- end of speed -->\nb\n$/s);
+  t.true(readme.includes(`Node.js ${process.version}.`));
 });
 
-test('one node stands beside three as a ratio, and the commands stand below the table', (t) => {
-  const speeds = (figure: number): Result =>
-    runOf({ 'sets, 16 in flight': [1, 1], 'sets, 64 in flight': [figure, 100] });
+test('the README stays as it is if the page lacks Redis, a size or a section', async (t) => {
+  const pages = [
+    await pageWithJobs({ '1 node': [[5]], '3 nodes': [[5]] }),
+    await pageWithJobs({ '3 nodes': [[5, 5]] }),
+    withSection('', ''),
+  ];
 
-  const text = textOf('processes', { '3 nodes': speeds(50), '1 node': speeds(200) });
+  for (const page of pages) t.is(withSpeeds(emptyReadme, page), emptyReadme);
+});
+
+test('the table of the README is the one that follows from docs/benchmarks.md', async (t) => {
+  const [readme, page] = [await read('README.md'), await read('docs/benchmarks.md')];
+
+  t.not(withSpeeds(emptyReadme, page), emptyReadme, 'the page has each figure');
+  t.is(withSpeeds(readme, page), readme, 'balsa bench report processes queue renews both');
+});
+
+test('one node and three each stand beside their own Redis, and the commands below', (t) => {
+  const speeds = (figure: number, theirs: number): Result =>
+    runOf({ 'sets, 16 in flight': [1, 1], 'sets, 64 in flight': [figure, theirs] });
+
+  const text = textOf('processes', { '1 node': speeds(200, 80), '3 nodes': speeds(50, 100) });
 
   t.deepEqual(text.match(/^\| [^-].*/gm), [
-    '| what | 3 nodes | Redis | ratio | ratio with 1 node |',
-    '| sets, 64 in flight | 50 | 100 | 0.50 | 2.00 |',
+    '| what | 1 node | Redis | ratio | 3 nodes | Redis | ratio |',
+    '| sets, 64 in flight | 200 | 80 | 2.50 | 50 | 100 | 0.50 |',
   ]);
-  t.true(text.endsWith('. Run `bench 3 nodes` and `bench 1 node`.'));
+  t.true(text.endsWith('. Run `bench 1 node` and `bench 3 nodes`.'));
 });
 
 test('another store is compared with balsa in memory or on disk, whichever it is itself', (t) => {

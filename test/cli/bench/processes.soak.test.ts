@@ -28,6 +28,7 @@ test.serial('without redis its cells say so, and all other rows have a ratio', a
           (count) => `${calls} a second, ${count} in flight / redis: not installed`,
         ),
       ),
+      'transactions a second, 256 in flight / redis: not installed',
       'a get from another process / a bare round trip',
       'sets a second from another process / those of the host',
       'sets a second from another process / redis, pipelined: not installed',

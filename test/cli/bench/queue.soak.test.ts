@@ -33,3 +33,18 @@ test.serial('without BullMQ its cells say so, and each figure of the queue is th
   );
   t.deepEqual(readdirSync(env.TMPDIR), []);
 });
+
+for (const [part, expected] of Object.entries({
+  bullmq: /^(?:(?:jobs a second|commits for a job), 4 × \d+\n){4}(?:from add .*\n){2}$/,
+  backlog: /^(?:.*, 300 (?:waiting|delayed)\n){4}$/,
+})) {
+  test.serial(`bench queue --only ${part} has those rows alone, also with one node`, async (t) => {
+    const words = [...queue.tiny.split(' '), '--only', part, '--nodes', '1', '--json'];
+
+    const ended = await balsa(['bench', 'queue', ...words]);
+
+    checkFigures(t, queue, ended);
+    const { rows } = queue.table([JSON.parse(ended.stdout)]);
+    t.regex(rows.map(([what]) => `${what}\n`).join(''), expected);
+  });
+}

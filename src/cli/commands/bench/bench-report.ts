@@ -101,7 +101,7 @@ async function run(
     await writePlots(join(dirname(out), plotFolder), plots);
     page = withSection(page, written);
     if (!isPipe) await writeOutput('--out', out, page);
-    if (out === settings.out.default) renewReadme(measured);
+    if (out === settings.out.default) renewReadme(page);
   }
   if (isPipe) await writeOutput('--out', out, page);
   if (failures < plans.length) stdout.write(`${out} is written\n`);
@@ -115,9 +115,9 @@ async function writePlots(folder: string, plots: Readonly<Record<string, string>
   }
 }
 
-function renewReadme([example]: readonly Measured[]): void {
-  if (example === undefined || !existsSync(readme)) return;
+function renewReadme(page: string): void {
+  if (!existsSync(readme)) return;
   const before = readFileSync(readme, 'utf8');
-  const after = withSpeeds(before, example.runs);
+  const after = withSpeeds(before, page);
   if (after !== before) writeFileSync(readme, after);
 }

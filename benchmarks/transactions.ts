@@ -1,0 +1,169 @@
+/** Transactions in flight, on balsa and on other stores, each with its guarantee. */
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
+import { count, ratioText } from '../src/format/figures.js';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
+import { decimal, whole } from '../src/options/options.js';
+import { setting, type ValuesOf } from '../src/options/setting.js';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
+import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
+import { PeerFailure } from './harness/peer-failure.js';
+import { isRedisInstalled, startRedis } from './harness/redis-server.js';
+import * as settings from './harness/settings.js';
+import { Subject } from './harness/subject.js';
+import { medians } from './harness/turns.js';
+import { counterLoad, type OtherStore, redisConnections } from './jobs/counters.js';
+
+const sliceMs = 200;
+
+const options = {
+  keys: setting('different keys', whole({ min: 1, max: 100_000, default: counterLoad.keys })),
+  outstanding: setting(
+    'transactions in flight',
+    whole({ min: 1, max: 1_000, default: counterLoad.outstanding }),
+  ),
+  seconds: setting(
+    'time that is measured for each store, after a warm-up',
+    decimal({ min: 0.1, max: 600, default: 2 }),
+  ),
+  dataDir: settings.dataDir,
+};
+
+export const transactions: Benchmark = benchmark({
+  name: 'transactions',
+  question: 'How many transactions a second, beside lmdb, SQLite and Redis?',
+  method: [
+    `A transaction reads one counter, and writes it again. One thread keeps ` +
+      `${counterLoad.outstanding} in flight, on ${count(counterLoad.keys)} keys in turn, so they ` +
+      'hardly ever conflict. Each store has a process of its own, and they take turns. A run ' +
+      'fails unless the counters of each store add up to its commits. A ratio is the speed of ' +
+      'balsa, divided by that of the other store: below 1, balsa is slower. Beside a store that ' +
+      'writes files, it is that of balsa on disk, which always syncs.',
+    'balsa and lmdb run in the process of the caller, and commit many transactions together. ' +
+      'lmdb has its asynchronous `transaction`. SQLite has a write-ahead log, prepared statements ' +
+      'and `BEGIN IMMEDIATE`. It blocks the thread, and commits each transaction alone. Redis is ' +
+      `reached through ioredis on a Unix socket, with a pool of ${redisConnections} connections. ` +
+      '`WATCH` and `GET` take one round trip, and `MULTI` to `EXEC` another. A Lua script would ' +
+      'need only one, but cannot run code of the caller.',
+    'Uses lmdb, better-sqlite3 (or node:sqlite) and ioredis if the working directory or ' +
+      '`NODE_PATH` has them, and the program redis-server.',
+  ].join('\n\n'),
+  options,
+  examples: { '256 in flight': '' },
+  tiny: '--keys 10 --outstanding 4 --seconds 0.1',
+  run: measure,
+  rows: ({ stores }) => stores,
+  columns: [
+    { head: 'store', of: ({ name }) => name },
+    { head: 'a commit is', of: ({ guarantee }) => guarantee },
+    { head: 'a second', show: count, of: ({ perSecond }) => perSecond },
+    { head: 'ratio, 1 node', show: ratioText, hasRange: true, of: (row) => row.oneNodeRatio },
+    { head: 'ratio, 3 nodes', show: ratioText, hasRange: true, of: (row) => row.threeNodesRatio },
+  ],
+});
+
+/** A store that is not installed says so in its name, and has nothing else. */
+interface Row {
+  readonly name: string;
+  readonly guarantee?: string;
+  readonly perSecond?: number;
+  readonly oneNodeRatio?: number;
+  readonly threeNodesRatio?: number;
+}
+
+interface Contestant {
+  readonly name: string;
+  /** What is true of a transaction when it has returned. */
+  readonly guarantee: string;
+  /** The nodes of balsa, or another store. */
+  readonly store: number | OtherStore['kind'];
+  readonly data: 'in memory' | 'written' | 'synced';
+}
+
+const contestants: readonly Contestant[] = (
+  [
+    ['balsa, 1 node in memory', 'lost with the process', 1, 'in memory'],
+    ['balsa, 3 nodes in memory', 'on a majority; lost with the process', 3, 'in memory'],
+    ['Redis, without files', 'in another process; lost with that one', 'redis', 'in memory'],
+    ['balsa, 1 node on disk', 'synced', 1, 'synced'],
+    ['balsa, 3 nodes on disk', 'synced by a majority', 3, 'synced'],
+    ['lmdb, `overlappingSync: false`', 'synced', 'lmdb', 'synced'],
+    ['SQLite, `synchronous = FULL`', 'synced', 'sqlite', 'synced'],
+    ['Redis, `appendfsync always`', 'synced by another process', 'redis', 'synced'],
+    ['lmdb, with its defaults', 'written; no sync promised', 'lmdb', 'written'],
+    ['SQLite, `synchronous = NORMAL`', 'written; not synced', 'sqlite', 'written'],
+  ] as const
+).map(([name, guarantee, store, data]) => ({ name, guarantee, store, data }));
+
+interface Run extends ValuesOf<typeof options>, Context {
+  readonly group: ParticipantGroup;
+  /** The sockets of the two servers, if redis is installed. */
+  readonly redis: Readonly<Record<'synced' | 'unsaved', string>> | undefined;
+}
+
+async function measure(size: ValuesOf<typeof options>, context: Context) {
+  const { signal, tell } = context;
+  using subject = new Subject(size, context);
+  // The path of a socket must be short, whatever `--data-dir` is.
+  using sockets = new ScratchDirectory();
+  const redis = (await isRedisInstalled())
+    ? { synced: join(sockets.path, 'synced'), unsaved: join(sockets.path, 'unsaved') }
+    : undefined;
+  const directory = subject.path;
+  await using _synced = redis && (await startRedis({ directory, socket: redis.synced }, signal));
+  await using _unsaved =
+    redis && (await startRedis({ directory, socket: redis.unsaved, isSaved: false }, signal));
+  await using group = new ParticipantGroup(signal);
+  const run = { ...size, ...context, dataDir: directory, group, redis };
+  const ready: Record<string, ParticipantProcess | undefined> = {};
+  for (const [at, contestant] of contestants.entries()) {
+    tell(at / (2 * contestants.length), `warming up ${contestant.name}`);
+    ready[contestant.name] = await warmedUp(contestant, run);
+  }
+  tell(0.5, 'taking turns');
+  const slices = Math.ceil((1_000 * size.seconds) / sliceMs);
+  const speeds = await medians(ready, slices, (one) =>
+    one.ask('transactions', size, Math.min(sliceMs, 1_000 * size.seconds)),
+  );
+  for (const [name, one] of Object.entries(ready)) {
+    await one?.ask('verifyCounters').catch((error) => {
+      throw error instanceof PeerFailure ? new PeerFailure(`${name}: ${error.message}`) : error;
+    });
+  }
+  return { stores: contestants.map((one) => rowOf(one, speeds)), disk: subject.disk };
+}
+
+/** `undefined` if the store is not installed. */
+async function warmedUp(
+  { store, data }: Contestant,
+  { group, redis, dataDir, keys, outstanding, seconds }: Run,
+): Promise<ParticipantProcess | undefined> {
+  const [directory, isSynced] = [mkdtempSync(join(dataDir, 'store-')), data === 'synced'];
+  let other: OtherStore | undefined;
+  if (store === 'redis') {
+    if (redis === undefined) return undefined;
+    other = { kind: store, socket: isSynced ? redis.synced : redis.unsaved };
+  } else if (typeof store === 'string') other = { kind: store, directory, isSynced };
+  const one = await group.start();
+  if (typeof store === 'number') {
+    const place = isSynced && { dataDir: directory };
+    await one.ask('open', { ...place, shared: false, size: store, key: 'key0' });
+  }
+  if (!(await one.ask('useCounters', { keys, other }))) return undefined;
+  // The other stores are native code, and the threads of balsa compile theirs for some seconds.
+  await one.ask('transactions', { outstanding }, (other ? 500 : 2_000) * seconds);
+  return one;
+}
+
+function rowOf(
+  { name, guarantee, store, data }: Contestant,
+  speeds: Readonly<Record<string, number | undefined>>,
+): Row {
+  const perSecond = speeds[name];
+  if (perSecond === undefined) return { name: `${name} (not installed)` };
+  if (typeof store === 'number') return { name, guarantee, perSecond };
+  const place = data === 'in memory' ? data : 'on disk';
+  const ratioOf = (nodes: string): number => (speeds[`balsa, ${nodes} ${place}`] ?? 0) / perSecond;
+  const ratios = { oneNodeRatio: ratioOf('1 node'), threeNodesRatio: ratioOf('3 nodes') };
+  return { name, guarantee, perSecond, ...ratios };
+}

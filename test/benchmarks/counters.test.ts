@@ -1,0 +1,67 @@
+import test from 'ava';
+import {
+  Counters,
+  countersInBalsa,
+  countersInRedis,
+  redisConnections,
+} from '../../benchmarks/jobs/counters.js';
+import { createCluster } from '../../src/index.js';
+
+async function committed(store, { keys, atOnce }): Promise<Counters> {
+  const counters = new Counters(store, keys);
+  await counters.create();
+  await Promise.all(Array.from({ length: atOnce }, () => counters.commitOne()));
+  return counters;
+}
+
+test('the transactions of the benchmark take the counters in turn', async (t) => {
+  const cluster = await createCluster({ size: 1, threads: 0 });
+  t.teardown(() => cluster.close());
+
+  const counters = await committed(countersInBalsa(cluster), { keys: 2, atOnce: 5 });
+
+  t.deepEqual(await cluster.getMany(['counter:0', 'counter:1']), [3, 2]);
+  await t.notThrowsAsync(counters.verify());
+});
+
+test('counters fail their check after a lost update, and after a double one', async (t) => {
+  for (const [value, sum] of [
+    [1, 2],
+    [2, 4],
+  ]) {
+    const store = { create: () => {}, addOne: () => {}, read: () => value };
+
+    const counters = await committed(store, { keys: 2, atOnce: 3 });
+
+    const message = `the counters add up to ${sum} after 3 commits`;
+    await t.throwsAsync(counters.verify(), { message });
+  }
+});
+
+test('on redis a transaction has a connection to itself, and repeats a failed EXEC', async (t) => {
+  const values = new Map<string, string>();
+  let failures = 0;
+  // As in redis, an EXEC ends the WATCH of its connection. Without one, it always succeeds.
+  const connect = () => {
+    const watched = new Map<string, string>();
+    const set = async (key, value) => values.set(key, String(value));
+    const exec = async (key, value) => {
+      const hasChanged = [...watched].some(([name, seen]) => values.get(name) !== seen);
+      watched.clear();
+      if (hasChanged) failures += 1;
+      return hasChanged ? null : [await set(key, value)];
+    };
+    return {
+      set,
+      get: async (key) => values.get(key),
+      watch: async (key) => watched.set(key, values.get(key)),
+      multi: () => ({ set: (key, value) => ({ exec: () => exec(key, value) }) }),
+    };
+  };
+  const atOnce = 3 * redisConnections;
+
+  await committed(countersInRedis(connect), { keys: 1, atOnce });
+
+  t.deepEqual([...values], [['counter:0', String(atOnce)]]);
+  t.true(failures > 0);
+});
