@@ -57,6 +57,25 @@ export const cases = {
     assert.deepEqual(attempts, [1]);
   },
 
+  'a worker whose job fails starts one that came in the turn of another': async ({ cluster }) => {
+    for (const name of ['frozen-1', 'frozen-2']) {
+      await cluster.set(`balsa-queue/v1/q/meta/worker/~${name}`, { pid: 1, startedAt: 0 });
+    }
+    const queue = openQueue(cluster, 'q');
+    await queue.add('fails', { attemptsMax: 1 });
+    const started = [];
+    const worker = queue.work(async ({ data }) => {
+      started.push(data);
+      if (data !== 'fails') return;
+      await queue.add('next');
+      await sleep(200);
+      throw new Error('bad');
+    });
+    await sleep(1_000);
+    await worker.close();
+    assert.deepEqual(started, ['fails', 'next']);
+  },
+
   'no due time is skipped after downtime, or if an answer is lost': async (sim) => {
     const queue = openQueue(sim.cluster, 'q');
     await queue.schedule('tick', '* * * * * *');

@@ -42,6 +42,8 @@ export class Claims {
    * under way, and the watch has been silent since that began.
    */
   #claimInMs = Infinity;
+  /** The last look has left a job to another worker, and there was no claim since. */
+  #hasLeftJob = false;
   /** A commit or the watch has failed, so the store may disagree with what is kept here. */
   #isUnsure = false;
   #failures = 0;
@@ -116,7 +118,8 @@ export class Claims {
     const delayMs = this.#stepInMs;
     if (delayMs > 0 && delayMs !== Infinity) await this.#look();
     const wanted = this.#claimInMs === Infinity ? 0 : this.#free;
-    if (wanted === 0 && this.#endings.length === 0) return;
+    // Before its turn, a claim only goes with a commit that is needed anyway.
+    if ((wanted === 0 || this.#claimInMs > 0) && this.#endings.length === 0) return;
     const { write, count, operationsLeft } = batchOf(this.#ledger, this.#endings, this.#presence);
     const limit = Math.min(wanted, Math.floor(operationsLeft / operationsOfClaim));
     const claim = limit > 0 ? this.#claim(write, limit) : write;
@@ -137,14 +140,20 @@ export class Claims {
     const { prefix } = this.#ledger;
     const to = `${prefix}${this.#path}${(this.#serial++).toString(36)}/`;
     this.#claimInMs = Infinity;
+    this.#hasLeftJob = false;
     return write.move({ prefix: `${prefix}waiting/`, limit }, to);
   }
 
-  /** A read costs less than a commit that finds nothing. */
+  /**
+   * A read costs less than a commit that finds nothing. If the watch reports a job meanwhile, the
+   * read mostly finds that one, which another worker is about to claim. So a single job is then
+   * left to the next look. It may be an older one after all, so the next look leaves none.
+   */
   async #look(): Promise<void> {
     this.#claimInMs = Infinity;
-    const first = await this.#ledger.paths({ prefix: 'waiting/', limit: 1 });
-    if (first.length > 0) this.#claimInMs = 0;
+    const { length } = await this.#ledger.paths({ prefix: 'waiting/', limit: 2 });
+    this.#hasLeftJob = length === 1 && this.#claimInMs !== Infinity && !this.#hasLeftJob;
+    if (length > 0 && !this.#hasLeftJob) this.#claimInMs = 0;
   }
 
   get #path(): string {

@@ -1,0 +1,110 @@
+/** Which calls of the store a job costs. Under virtual time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { openQueue } from '../../src/queue/index.js';
+import { virtually } from './helpers.js';
+
+const prefix = 'balsa-queue/v1/q/';
+
+/** A handle that notes its calls of the store. `beforeKeys` holds each read of keys up. */
+function noting(store) {
+  const spy = { calls: [] as string[], beforeKeys: async () => {} };
+  const noted = { lease: (options) => store.lease(options) };
+  const names = ['atomic', 'count', 'entries', 'entry', 'get', 'getMany', 'has', 'keys', 'watch'];
+  async function* keys(range) {
+    await spy.beforeKeys();
+    yield* store.keys(range);
+  }
+  for (const name of names) {
+    noted[name] = (...args) => {
+      spy.calls.push(name);
+      return name === 'keys' ? keys(args[0]) : store[name](...args);
+    };
+  }
+  const queue = openQueue(noted, 'q');
+  spy.calls = [];
+  return Object.assign(spy, { queue });
+}
+
+/** An idle worker. The first nine jobs come in the turns of others, which do nothing. */
+async function lastInTurn(store) {
+  const others = Array.from({ length: 9 }, (_, at) => `${prefix}meta/worker/~other-${at}`);
+  await store.setMany(others.map((key) => [key, { pid: 1, startedAt: 0 }]));
+  const spy = noting(store);
+  spy.queue.work(({ data }) => spy.calls.push(`run ${data}`));
+  await sleep(1_000);
+  spy.calls = [];
+  return spy;
+}
+
+test('from add to the handler, a job takes two commits and no read of a range', (t) =>
+  virtually(async ({ store }) => {
+    const spy = noting(store);
+    spy.queue.work(() => spy.calls.push('run'));
+    await sleep(1_000);
+    spy.calls = [];
+
+    await spy.queue.add('job');
+    await sleep(1_000);
+
+    t.deepEqual(spy.calls, ['getMany', 'atomic', 'atomic', 'run', 'atomic']);
+  }));
+
+test('a busy worker makes one commit for all its slots, and reads nothing', (t) =>
+  virtually(async ({ store, queue }) => {
+    const spy = noting(store);
+    spy.queue.work(() => {}, { concurrency: 16 });
+    await sleep(1_000);
+    spy.calls = [];
+
+    await queue.addMany(Array(3 * 16).fill('job'));
+    await sleep(1_000);
+
+    t.deepEqual(spy.calls, Array(3 + 1).fill('atomic'));
+  }));
+
+test('a worker that looks makes no claim for a job that has just come in the turn of another', (t) =>
+  virtually(async ({ store, queue }) => {
+    const spy = await lastInTurn(store);
+    let { id } = await queue.add('first');
+    // Each job is gone before the look that it has caused. The second comes during the first look.
+    spy.beforeKeys = async () => {
+      await queue.remove(id);
+      if (spy.calls.length > 1) return;
+      ({ id } = await queue.add('second'));
+      await sleep(100);
+    };
+
+    await sleep(1_000);
+
+    t.deepEqual(spy.calls, ['keys', 'keys']);
+  }));
+
+test('a job is left to others only once, even if urgent jobs come during each look', (t) =>
+  virtually(async ({ store, queue }) => {
+    const spy = await lastInTurn(store);
+    await queue.add('old');
+    spy.beforeKeys = async () => {
+      if (spy.calls.length > 4) return;
+      await queue.remove((await queue.add('urgent', { priority: 1 })).id);
+      await sleep(100);
+    };
+
+    await sleep(1_000);
+
+    t.deepEqual(spy.calls, ['keys', 'keys', 'atomic', 'run old', 'atomic']);
+  }));
+
+test('a worker that finds more jobs than the one that has just come claims at once', (t) =>
+  virtually(async ({ store, queue }) => {
+    const spy = await lastInTurn(store);
+    await queue.add('old');
+    spy.beforeKeys = async () => {
+      await queue.add('new');
+      await sleep(100);
+    };
+
+    await sleep(1_000);
+
+    t.deepEqual(spy.calls, ['keys', 'atomic', 'run old', 'atomic', 'run new', 'atomic']);
+  }));
