@@ -2,6 +2,8 @@
  * Views and copies of bytes. A single write needs two dozen of them, so each must be cheap. The
  * methods of `Buffer` are not: `subarray` takes longer than copying a whole small batch.
  */
+// The global `Buffer` is a getter, which each use would call.
+import { Buffer } from 'node:buffer';
 import { setBytes } from '../memory/shared-copy.js';
 
 /** A part of somebody else's memory. */
@@ -37,8 +39,10 @@ export function bytesIn({ bytes, start, end }: ByteRange): Uint8Array {
 }
 
 /** The same bytes as a Buffer, without a copy. */
-export function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
-  return Buffer.from(buffer, byteOffset, length);
+export function bufferOf(bytes: Uint8Array): Buffer {
+  return bytes instanceof Buffer
+    ? bytes
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 /** Copies a range. Throws a `RangeError` if the target has no room for it. */

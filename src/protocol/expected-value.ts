@@ -21,9 +21,17 @@ export function isExpected(stored: Uint8Array, expected: ExpectedValue): boolean
   return hashOf(isOfBalsa ? presentBytesOf(stored) : stored).equals(bytes);
 }
 
+/** An import would load the module at the start of every thread, and few of them need it. */
+let crypto: typeof import('node:crypto') | undefined;
+
 export function hashOf(bytes: Uint8Array): Buffer {
-  // An import would load the module at the start of every thread, and few of them need it.
-  const { hash, createHash } = process.getBuiltinModule('node:crypto');
+  return Buffer.from(hashTextOf(bytes), 'latin1');
+}
+
+/** The hash with a character for each byte. A buffer of its own would cost as much as the hashing. */
+export function hashTextOf(bytes: Uint8Array): string {
+  crypto ??= process.getBuiltinModule('node:crypto');
+  const { hash, createHash } = crypto;
   // `hash` takes half the time. Older versions of Bun and Deno lack it.
-  return hash?.('sha256', bytes, 'buffer') ?? createHash('sha256').update(bytes).digest();
+  return hash?.('sha256', bytes, 'binary') ?? createHash('sha256').update(bytes).digest('binary');
 }

@@ -1,6 +1,6 @@
 /** Numbers in the store, for `increment`. They may have been written by any codec. */
 import { readLatin1 } from './text.js';
-import { decodeValue, isNumberTag, valueToBytes } from './value.js';
+import { countAt, decodeValue, encodeValue, isNumberTag, valueToBytes } from './value.js';
 
 /**
  * The number that stands at a place; `undefined` if it is another value. Programs in other
@@ -8,6 +8,8 @@ import { decodeValue, isNumberTag, valueToBytes } from './value.js';
  */
 export function numberAt(bytes: Buffer, start: number, end: number): number | undefined {
   if (start === end) return undefined;
+  const count = countAt(bytes, start, end);
+  if (count >= 0) return count;
   const isText = isDigitOrMinus(bytes[start]);
   const value = isText ? Number(readLatin1(bytes, start, end)) : shortValueAt(bytes, start, end);
   return typeof value === 'number' && Number.isFinite(value) ? value : undefined;
@@ -16,6 +18,16 @@ export function numberAt(bytes: Buffer, start: number, end: number): number | un
 /** The bytes of a number, written as the one that begins with the byte `like`. */
 export function numberLike(like: number | undefined, value: number): Buffer {
   return isDigitOrMinus(like) ? Buffer.from(`${value}`) : valueToBytes(value);
+}
+
+/** Writes the same bytes into a buffer that has room for them. Returns the offset after them. */
+export function writeNumberLike(
+  like: number | undefined,
+  value: number,
+  target: Buffer,
+  at: number,
+): number {
+  return isDigitOrMinus(like) ? at + target.write(`${value}`, at) : encodeValue(value, target, at);
 }
 
 /** No number of balsa has more bytes. */

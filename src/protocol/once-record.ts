@@ -7,9 +7,9 @@
  * `ttlMs`, the position of the codec in `codecNames`, `valueBytesMax`, and the sum of `onceNotes`.
  */
 import { isRaftError } from '../errors.js';
-import { bufferOf, bytesIn, copyBytes, copyOf } from './bytes.js';
+import { bufferOf, bytesIn, copyBytes } from './bytes.js';
 import { type Codec, codecs } from './codecs.js';
-import { hashOf } from './expected-value.js';
+import { hashTextOf } from './expected-value.js';
 import { writeUtf8 } from './text.js';
 import { type Value, valueToBytes } from './value.js';
 
@@ -42,33 +42,40 @@ export const codecNames = ['balsa', 'json', 'bytes'] as const;
 export const onceNotes = { total: 1, deleted: 2, failure: 4 } as const;
 
 const printBytes = 16;
+const [colon, comma] = [0x3a, 0x2c];
 /** No number has a longer text. */
 const numberCharsMax = 32;
+
+/** Where the parts of a print are put together, unless they are longer. */
+const shortParts = Buffer.allocUnsafeSlow(2 ** 12);
 
 /** Tells one write from another. */
 export function printOf(parts: readonly (Uint8Array | number | undefined)[]): Uint8Array {
   let lengthMax = 0;
   for (const part of parts)
     lengthMax += numberCharsMax + (typeof part === 'object' ? part.length : 0);
-  const bytes = Buffer.allocUnsafe(lengthMax);
+  const bytes = lengthMax <= shortParts.length ? shortParts : Buffer.allocUnsafe(lengthMax);
   let at = 0;
   for (const part of parts) {
     const isBytes = typeof part === 'object';
-    at = writeUtf8(isBytes ? `${part.length}:` : `${part},`, bytes, at, lengthMax);
+    at = writeUtf8(`${isBytes ? part.length : part}`, bytes, at, lengthMax);
+    bytes[at++] = isBytes ? colon : comma;
     if (!isBytes) continue;
     bytes.set(part, at);
     at += part.length;
   }
-  return copyOf({
-    bytes: hashOf(bytesIn({ bytes, start: 0, end: at })),
-    start: 0,
-    end: printBytes,
-  });
+  const hash = hashTextOf(bytesIn({ bytes, start: 0, end: at }));
+  const print = Buffer.allocUnsafe(printBytes);
+  for (let byte = 0; byte < printBytes; byte += 1) print[byte] = hash.charCodeAt(byte);
+  return print;
 }
 
 /** A record as a value that the codec accepts. So its result is kept whole under every codec. */
 export function valueOfRecord(record: OnceRecord, codec: Codec, bytesMax: number): Value {
-  const bytes = codecs.balsa.encode(record, bytesMax);
+  return asValue(codecs.balsa.encode(record, bytesMax), codec);
+}
+
+function asValue(bytes: Uint8Array, codec: Codec): Value {
   return codec === codecs.json ? bufferOf(bytes).toString('base64') : bytes;
 }
 
@@ -96,6 +103,31 @@ export function storedRecord(
       bytesMax,
     );
   }
+}
+
+/** By method: the encoded record of its last success without a fingerprint. */
+const successes = new Map<string, { readonly bytes: Buffer; readonly printAt: number }>();
+
+/**
+ * As `storedRecord`, for a result that is the same for all writes of a method. Their records differ
+ * only in the print, so one encoding serves them all.
+ */
+export function storedSuccess(
+  record: OnceRecord<RecordedResult>,
+  codec: Codec,
+  bytesMax: number,
+): Uint8Array {
+  const { method, print, fingerprint } = record;
+  if (print === undefined || fingerprint) return storedRecord(record, codec, bytesMax);
+  let success = successes.get(method);
+  if (success === undefined) {
+    const marker = Buffer.alloc(printBytes, 0xff);
+    const bytes = Buffer.from(valueToBytes({ ...record, print: marker }));
+    success = { bytes, printAt: bytes.indexOf(marker) };
+    successes.set(method, success);
+  }
+  success.bytes.set(print, success.printAt);
+  return codec.encode(asValue(success.bytes, codec), bytesMax);
 }
 
 /**

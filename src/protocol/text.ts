@@ -5,11 +5,13 @@
  * encoding up on each call. The methods below them do not, which shows in the cost of a
  * `set`. Every Node.js has them, and undici uses them too. Only this file relies on them.
  */
+import { Buffer } from 'node:buffer';
 
 interface RawBuffer {
   latin1Slice(start: number, end: number): string;
   utf8Slice(start: number, end: number): string;
   ucs2Slice(start: number, end: number): string;
+  latin1Write(text: string, at: number, byteLengthMax: number): number;
   utf8Write(text: string, at: number, byteLengthMax: number): number;
   ucs2Write(text: string, at: number, byteLengthMax: number): number;
 }
@@ -56,12 +58,22 @@ export function writeUtf8(text: string, target: Buffer, at: number, end: number)
   return at + raw(target).utf8Write(text, at, end - at);
 }
 
+/** The bytes of a text, behind `before` bytes that the caller fills. `undefined` unless it is ASCII. */
+export function asciiOf(text: string, before: number): Buffer | undefined {
+  const { length } = text;
+  // V8 joins longer strings without a copy, and a loop reads those slowly.
+  const isShort = length <= 12;
+  if (!isShort && Buffer.byteLength(text) !== length) return undefined;
+  const bytes = Buffer.allocUnsafe(before + length);
+  if (isShort) return writeUtf8(text, bytes, before, bytes.length) < 0 ? undefined : bytes;
+  raw(bytes).latin1Write(text, before, length);
+  return bytes;
+}
+
 /** As `Buffer.from`, behind `before` bytes that the caller fills. The text must be well-formed. */
 export function utf8Of(text: string, before = 0): Buffer {
-  if (text.length <= loopCharsMax) {
-    const ascii = Buffer.allocUnsafe(before + text.length);
-    if (writeUtf8(text, ascii, before, ascii.length) === ascii.length) return ascii;
-  }
+  const ascii = asciiOf(text, before);
+  if (ascii) return ascii;
   const bytes = Buffer.allocUnsafe(before + Buffer.byteLength(text));
   raw(bytes).utf8Write(text, before, bytes.length - before);
   return bytes;

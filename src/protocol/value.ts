@@ -15,6 +15,7 @@
  *
  * `undefined` by itself is no value of the store. It stands for a key that is not there.
  */
+import { Buffer } from 'node:buffer';
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../errors.js';
 import { readV8Value } from '../legacy/v8-value.js';
@@ -28,7 +29,15 @@ import { writePlain } from './encoding/plain-writer.js';
 import { checkValueSize, notCloneable } from './encoding/refusal.js';
 import { readStructured } from './encoding/structured-reader.js';
 import { StructuredWriter } from './encoding/structured-writer.js';
-import { isWellFormed, readLatin1, readUtf8, readUtf16, writeUtf8, writeUtf16 } from './text.js';
+import {
+  asciiOf,
+  isWellFormed,
+  readLatin1,
+  readUtf8,
+  readUtf16,
+  writeUtf8,
+  writeUtf16,
+} from './text.js';
 
 /** Any value that `structuredClone` accepts, except platform objects such as a Blob. */
 export type Value = unknown;
@@ -114,10 +123,12 @@ export function valueByteLength(value: Value, valueBytesMax: number = Infinity):
 
 /** The bytes of a value, which belong to the caller. Throws as `valueByteLength` does. */
 export function valueToBytes(value: Value, valueBytesMax: number = Infinity): Buffer {
-  if (typeof value === 'string' && value.length < Math.min(shortCharsMax, valueBytesMax)) {
-    // Most are ASCII, and then their length is known.
-    const ascii = Buffer.allocUnsafe(1 + value.length);
-    if (encodeValue(value, ascii, 0) === ascii.length) return ascii;
+  const isShort =
+    typeof value === 'string' && value.length < Math.min(shortCharsMax, valueBytesMax);
+  const ascii = isShort ? asciiOf(value, 1) : undefined;
+  if (ascii) {
+    ascii[0] = tagAscii;
+    return ascii;
   }
   if (typeof value === 'string' || isUint8Array(value) || EncodedValue.bytesOf(value)) {
     const bytes = Buffer.allocUnsafe(valueByteLength(value, valueBytesMax));
@@ -147,6 +158,18 @@ export function decodeValue(bytes: Buffer, start: number, end: number): Value {
     default:
       return decodeParts(tag, new ByteReader(bytes, start + 1, end));
   }
+}
+
+/** The value if it is a whole number from 0 to 2³² - 1, as most counters are; otherwise -1. */
+export function countAt(bytes: Buffer, start: number, end: number): number {
+  if (bytes[start] !== tagPlain || end < start + 2) return -1;
+  const mark = bytes[start + 1] as number;
+  const length = end - start - 2;
+  if (mark < 0x80) return length === 0 ? mark : -1;
+  if (mark < 0xcc || mark > 0xce || length !== 1 << (mark - 0xcc)) return -1;
+  let count = 0;
+  for (let at = start + 2; at < end; at += 1) count = 0x100 * count + (bytes[at] as number);
+  return count;
 }
 
 /** The error for stored bytes that give no value here. */
