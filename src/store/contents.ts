@@ -2,6 +2,7 @@
  * The keys and leases of a store. `commands/` and `expiry.ts` change them, and `queries/` reads
  * them.
  */
+import { type ByteRange, copyBytes } from '../protocol/bytes.js';
 import type { BatchReader } from '../protocol/command.js';
 import { firstDeadlineId } from '../protocol/entry.js';
 import { costOfKeys, noQuota, type Quota } from './capacity.js';
@@ -39,6 +40,8 @@ export class Contents {
   copiedBytes = 0;
   /** That of the settings. */
   keysMax: number;
+  /** By length. A new buffer for each total would cost more than the rest of an increment. */
+  readonly #totals: Buffer[] = [];
 
   constructor(
     memory: Pages,
@@ -58,6 +61,14 @@ export class Contents {
     const { quota } = this;
     if (quota.keyBytes === 0) return quota.bytesMax;
     return Math.max(quota.bytesMin, quota.bytesMax - costOfKeys(quota.keyBytes, this.records));
+  }
+
+  /** Makes a number the `result`. Its bytes stay until the next one. */
+  setTotal(number: ByteRange): void {
+    const length = number.end - number.start;
+    this.#totals[length] ??= Buffer.alloc(length);
+    this.result = this.#totals[length];
+    copyBytes(number, this.result, 0);
   }
 
   /** The key of a command, or 0. It may have no value. */

@@ -3,8 +3,8 @@
  *
  *     op.atomic | locks | other guards | operations | op.once or op.move
  *
- * The loops stand outside the generator, where they run faster. Each returns false if it has to
- * pause, or has come to a span or a move, and goes on at the reader when it is called again.
+ * Each loop returns false if it has to pause, or has come to a span or a move, and goes on at the
+ * reader when it is called again. Only then a generator takes over, which is slower.
  */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
@@ -24,6 +24,9 @@ import { addGrowth, fitsReserve } from './reserve.js';
 
 /** What is known of the commands so far. */
 interface Progress {
+  /** Where the reader goes back to, before the first command. */
+  readonly place: number;
+  readonly commandsLeft: number;
   /** The commands of the batch that come after the commit. */
   readonly othersLeft: number;
   /** No limit of the store is within the reach of this batch. */
@@ -41,28 +44,45 @@ interface Progress {
   failedKey: Address;
   /** The record of that failure. */
   record: Uint8Array | undefined;
+  /** Where the answer has the outcome of the whole commit. */
+  whole: number;
   isChanged: boolean;
   deleted: number;
   /** What the last increment has come to. */
   total: Buffer | undefined;
 }
 
-/** The reader stands at `op.atomic`, and ends at the last command of the commit. */
-export function* doCommit(state: State, batch: BatchReader, answer: AnswerWriter): Work {
-  const { contents, budget } = state;
-  const { records } = contents;
-  const { place, commandsLeft, partCount } = batch;
-  const progress = progressOf(batch, contents);
-  const { hasRoom } = progress;
+/**
+ * The reader stands at `op.atomic`, and ends at the last command of the commit. If the commit has to
+ * pause, this returns the rest of its work.
+ */
+export function doCommit(state: State, batch: BatchReader, answer: AnswerWriter): Work | undefined {
+  const { partCount } = batch;
+  const progress = progressOf(batch, state.contents);
   // Only a lack of room can stop a `set` without arguments.
-  if (hasRoom && partCount > 0 && batch.isFollowedBy(op.set, partCount)) {
-    records.revision += 1;
-    while (!setAll(state, batch, progress)) yield;
+  if (progress.hasRoom && partCount > 0 && batch.isFollowedBy(op.set, partCount)) {
+    state.contents.records.revision += 1;
     answer.push(outcome.ok);
     answer.repeat(outcome.done, partCount);
-    return;
+    return setAll(state, batch, progress) ? undefined : setRest(state, batch, progress);
   }
-  while (!judge(state, batch, progress)) {
+  if (!judge(state, batch, progress)) return judgeRest(state, batch, answer, progress);
+  return carryOut(state, batch, answer, progress);
+}
+
+function* setRest(state: State, batch: BatchReader, progress: Progress): Work {
+  do yield;
+  while (!setAll(state, batch, progress));
+}
+
+function* judgeRest(
+  state: State,
+  batch: BatchReader,
+  answer: AnswerWriter,
+  progress: Progress,
+): Work {
+  const { contents, budget } = state;
+  do {
     const looks = batch.op === op.checkSpan && progress.problem === undefined;
     if (looks && !(yield* isSpanUnchanged(contents, batch, budget))) {
       progress.problem = outcome.mismatch;
@@ -71,21 +91,51 @@ export function* doCommit(state: State, batch: BatchReader, answer: AnswerWriter
       judgeMove(contents, batch, progress, yield* headOf(contents, batch, budget));
     }
     if (budget.spend()) yield;
-  }
+  } while (!judge(state, batch, progress));
+  const rest = carryOut(state, batch, answer, progress);
+  if (rest) yield* rest;
+}
+
+/** Does a commit that is judged, or refuses it. */
+function carryOut(
+  state: State,
+  batch: BatchReader,
+  answer: AnswerWriter,
+  progress: Progress,
+): Work | undefined {
+  const { place, commandsLeft } = progress;
   batch.returnTo(place, commandsLeft);
   if (progress.needsReserve && progress.problem === undefined) {
     judgeReserve(state, batch, progress);
     batch.returnTo(place, commandsLeft);
   }
-  if (progress.problem !== undefined) {
-    if (progress.problem === outcome.full) answerFull(state, answer);
-    else answer.push(progress.problem);
-    while (!refuse(state, batch, answer, progress)) yield;
-    return;
-  }
-  const whole = answer.reserve();
-  records.revision += 1;
-  while (!change(state, batch, answer, progress)) {
+  if (progress.problem !== undefined) return refuseAll(state, batch, answer, progress);
+  progress.whole = answer.reserve();
+  state.contents.records.revision += 1;
+  return change(state, batch, answer, progress)
+    ? undefined
+    : changeRest(state, batch, answer, progress);
+}
+
+function* refuseAll(
+  state: State,
+  batch: BatchReader,
+  answer: AnswerWriter,
+  progress: Progress,
+): Work {
+  if (progress.problem === outcome.full) answerFull(state, answer);
+  else answer.push(progress.problem as Outcome);
+  while (!refuse(state, batch, answer, progress)) yield;
+}
+
+function* changeRest(
+  state: State,
+  batch: BatchReader,
+  answer: AnswerWriter,
+  progress: Progress,
+): Work {
+  const { contents, budget } = state;
+  do {
     if (batch.op === op.deleteSpan) {
       const code = yield* deleteSpan(contents, batch, budget);
       progress.deleted += contents.result?.readDoubleLE() ?? 0;
@@ -96,15 +146,15 @@ export function* doCommit(state: State, batch: BatchReader, answer: AnswerWriter
       answer.push(asPart(code, progress), contents.result);
     }
     if (budget.spend()) yield;
-  }
-  if (!progress.isChanged) records.revision -= 1;
-  answer.fill(whole, progress.isChanged ? outcome.ok : outcome.done);
+  } while (!change(state, batch, answer, progress));
 }
 
 function progressOf(atomic: BatchReader, contents: Contents): Progress {
   const { reserveBytes } = atomic;
   const needsReserve = reserveBytes !== undefined && atomic.has(commandFlag.isFull);
   return {
+    place: atomic.place,
+    commandsLeft: atomic.commandsLeft,
     othersLeft: atomic.commandsLeft - atomic.partCount,
     hasRoom: !needsReserve && hasRoomFor(atomic, contents),
     reserveBytes,
@@ -115,6 +165,7 @@ function progressOf(atomic: BatchReader, contents: Contents): Progress {
     isLockLost: false,
     failedKey: 0,
     record: undefined,
+    whole: 0,
     isChanged: false,
     deleted: 0,
     total: undefined,
@@ -276,6 +327,8 @@ function change(
     }
     if (budget.spend()) return false;
   }
+  if (!progress.isChanged) contents.records.revision -= 1;
+  answer.fill(progress.whole, progress.isChanged ? outcome.ok : outcome.done);
   return true;
 }
 

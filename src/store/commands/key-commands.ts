@@ -9,7 +9,7 @@ import { bytesIn, copyBytes, viewOf } from '../../protocol/bytes.js';
 import { anyRevision, type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { firstDeadlineId, leaseOfDeadline } from '../../protocol/entry.js';
 import { isExpected } from '../../protocol/expected-value.js';
-import { numberAt, numberLike } from '../../protocol/number.js';
+import { numberAt, writeNumberLike } from '../../protocol/number.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf, valueBytesOf, valueStartOf } from '../keys/version.js';
@@ -298,22 +298,27 @@ function sum(contents: Contents, command: BatchReader): number | undefined {
 
 /** The length of the value after an increment. */
 export function incrementedBytes(contents: Contents, command: BatchReader): number {
-  return numberLike(command.bytes[command.keyEnd], sum(contents, command) ?? 0).length;
+  return writeSum(contents, command, 0);
+}
+
+/** Writes the value after an increment into `pair`, and returns the offset after it. */
+function writeSum(contents: Contents, command: BatchReader, at: number): number {
+  const like = command.bytes[command.keyEnd];
+  return writeNumberLike(like, sum(contents, command) ?? 0, pair.bytes, at);
 }
 
 function increment(contents: Contents, command: BatchReader, time: StoreTime): Outcome {
   const { bytes, keyStart, keyEnd } = command;
-  const number = numberLike(bytes[keyEnd], sum(contents, command) ?? 0);
   const keyBytes = keyEnd - keyStart;
+  const end = writeSum(contents, command, keyBytes);
   copyBytes({ bytes, start: keyStart, end: keyEnd }, pair.bytes, 0);
-  copyBytes({ bytes: number, start: 0, end: number.length }, pair.bytes, keyBytes);
   const key = contents.keyOf(command);
   const version = contents.records.newest(key);
   const leaseId =
     version === 0
       ? leaseFor(contents, command.argument(0), time)
       : contents.records.leaseOf(version);
-  contents.records.set(key, pair, 0, keyBytes, keyBytes, keyBytes + number.length, leaseId);
-  contents.result = number;
+  contents.records.set(key, pair, 0, keyBytes, keyBytes, end, leaseId);
+  contents.setTotal({ bytes: pair.bytes, start: keyBytes, end });
   return outcome.ok;
 }

@@ -21,6 +21,8 @@ export class KeyOrder {
   #firsts: KeyBlock;
   /** Whether a block was ever marked as deleted. */
   #hasMarks = false;
+  /** The block of the last search. */
+  #recent = 0;
 
   /** A block has at most `blockMax` keys. Neighbours with fewer than half of that become one. */
   constructor(ordering: Ordering, blockMax: number) {
@@ -31,7 +33,7 @@ export class KeyOrder {
 
   /** The position before the first key that is not less than this one. */
   seek(key: Address): KeyPosition {
-    const block = Math.max(0, this.#firsts.rankOf(key) - 1);
+    const block = this.#blockOf(key);
     return this.#position(block, this.#blocks[block]?.rankOf(key) ?? 0);
   }
 
@@ -129,7 +131,7 @@ export class KeyOrder {
   /** Adds a key that is not there. */
   add(key: Address): void {
     if (this.append(key)) return;
-    const index = Math.max(0, this.#firsts.rankOf(key) - 1);
+    const index = this.#blockOf(key);
     let block = this.#blocks[index] as KeyBlock;
     let at = block.rankOf(key);
     if (at === 0) this.#firsts.replace(index, key);
@@ -145,7 +147,8 @@ export class KeyOrder {
   }
 
   remove(key: Address): void {
-    const { block: index, at } = this.seek(key);
+    // Keys that expire leave at the start.
+    const { block: index, at } = key === this.#firsts.keyAt(0) ? this.start : this.seek(key);
     const block = this.#blocks[index] as KeyBlock;
     block.remove(at);
     if (block.count === 0) {
@@ -159,6 +162,21 @@ export class KeyOrder {
   clear(): void {
     this.#blocks.length = 0;
     this.#firsts = new KeyBlock(this.#ordering, 8);
+  }
+
+  /**
+   * The last block that begins before this key, or else the first one. A key with a number or a time
+   * mostly lies near the one before it, and then no other block has to be fetched from memory.
+   */
+  #blockOf(key: Address): number {
+    const firsts = this.#firsts;
+    const recent = this.#recent;
+    const isThere =
+      recent < firsts.count &&
+      this.#ordering.compare(firsts.keyAt(recent), key) < 0 &&
+      (recent + 1 === firsts.count || this.#ordering.compare(firsts.keyAt(recent + 1), key) >= 0);
+    if (!isThere) this.#recent = Math.max(0, firsts.rankOf(key) - 1);
+    return this.#recent;
   }
 
   /** The end of a block is written as the beginning of the next one. */
