@@ -6,8 +6,8 @@
  *     B   x x x ·  ·  ·  ████████████ ·  ·  ·  ·  ·  ·  ·
  *
  * A client pauses after a streak of commits (█) to one key. It also waits if it keeps losing
- * (x). Meanwhile it polls the key (·) until that stops changing. The longer ago its last streak is, the
- * sooner it believes that. So the turns go round. Nothing is locked, and a client that ends holds up
+ * (x). Meanwhile it polls the key (·) until that stops changing. The more streaks others have had since
+ * its own, the sooner it believes that. So the turns go round. Nothing is locked, and a client that ends holds up
  * nobody.
  *
  * Times are counted in round trips of a commit.
@@ -25,14 +25,15 @@ const lossesMax = 3;
  */
 const streaks = {
   /** Another client has had a streak during the last pause. */
-  crowded: { commits: 46, msMin: 0, msMax: 125, quietTrips: 24 },
+  crowded: { commits: 32, msMin: 0, msMax: 125, quietTrips: 32 },
   /** There was no pause yet, or only a few changes in it. */
-  unsure: { commits: 46, msMin: 40, msMax: 125, quietTrips: 12 },
-  alone: { commits: 256, msMin: 200, msMax: 1_000, quietTrips: 10 },
+  unsure: { commits: 32, msMin: 40, msMax: 125, quietTrips: 12 },
+  alone: { commits: 128, msMin: 200, msMax: 1_000, quietTrips: 10 },
 } as const;
 /** The quiet that is needed falls to this. Another client's streak has shorter gaps. */
-const quietTripsMin = 5;
-const halvedAfterTrips = 44;
+const quietTripsMin = 3;
+/** Clients that look less often would notice the end of a streak in the order of chance. */
+const lookTrips = 2;
 const quietMsMax = 100;
 /** So many changes during a wait are a streak of another client. */
 const changesOfCrowd = 3;
@@ -47,9 +48,13 @@ interface Standing {
   /** The commits of its streak, and the time that they have taken. Losses do not end it. */
   commits: number;
   spentMs: number;
-  /** When it has last won or lost, and when its last streak has ended. */
+  /** When it has last won or lost. */
   lastMs: number;
-  pausedMs: number;
+  /** The revisions of the key when its last wait has ended (0: unknown), and its last streak. */
+  resumedAt: number;
+  pausedAt: number;
+  /** By how much the revision has grown with each commit of that streak, because of other keys. */
+  stride: number;
   /** Since it has last won twice in a row. */
   losses: number;
   hasWon: boolean;
@@ -61,7 +66,7 @@ export type Look = () => Promise<number>;
 /** What one client knows of the keys that it keeps writing. */
 export class Contention {
   readonly clock: Clock;
-  readonly standings: Map<string, Standing> = new Map();
+  standings: Map<string, Standing> = new Map();
   tripMs: number = Number.POSITIVE_INFINITY;
   readonly #keysMax: number;
 
@@ -72,17 +77,26 @@ export class Contention {
 
   /** For a commit that was sent at this time. A client that has left the key alone begins anew. */
   standingOf(key: string, sentMs: number): Standing {
-    const { standings } = this;
-    let standing = standings.get(key);
+    let standing = this.standings.get(key);
     if (standing === undefined) {
-      if (standings.size >= this.#keysMax) this.#forget();
-      const fresh = { commits: 0, spentMs: 0, losses: 0, hasWon: false };
-      standing = { company: 'unsure', lastMs: sentMs, pausedMs: -Infinity, ...fresh };
-      standings.set(key, standing);
+      if (this.standings.size >= this.#keysMax) this.#forget();
+      standing = {
+        company: 'unsure',
+        commits: 0,
+        spentMs: 0,
+        lastMs: sentMs,
+        resumedAt: 0,
+        pausedAt: Number.NEGATIVE_INFINITY,
+        stride: 1,
+        losses: 0,
+        hasWon: false,
+      };
+      this.standings.set(key, standing);
     } else if (sentMs - standing.lastMs > streaks.alone.quietTrips * this.tripMs) {
       standing.commits = 0;
       standing.spentMs = 0;
       standing.losses = 0;
+      standing.resumedAt = 0;
       standing.lastMs = sentMs;
       if (standing.company === 'alone') standing.company = 'unsure';
     }
@@ -98,11 +112,11 @@ export class Contention {
 
   /** Most keys are written once. Those that are not stay, unless they are many. */
   #forget(): void {
-    const { standings } = this;
-    for (const [key, { commits, losses }] of standings) {
-      if (commits < 2 && losses === 0) standings.delete(key);
-    }
-    if (standings.size > this.#keysMax / 2) standings.clear();
+    const kept = new Map<string, Standing>();
+    this.standings.forEach((standing, key) => {
+      if (standing.commits >= 2 || standing.losses > 0) kept.set(key, standing);
+    });
+    this.standings = kept.size > this.#keysMax / 2 ? new Map() : kept;
   }
 }
 
@@ -111,6 +125,8 @@ export class Contender {
   readonly #contention: Contention;
   readonly #call: Pick<CheckedCall, 'timeoutMs' | 'signal'>;
   #sentMs = 0;
+  /** Of the streak that this call has ended, until it waits. */
+  #endedCommits = 0;
   #losses = 0;
   #waitedMs = 0;
 
@@ -127,9 +143,9 @@ export class Contender {
     const standing = contention.standingOf(key, nowMs);
     const { commits, msMin, msMax } = streaks[standing.company];
     if (standing.spentMs <= (standing.commits >= commits ? msMin : msMax)) return false;
+    this.#endedCommits = standing.commits;
     standing.commits = 0;
     standing.spentMs = 0;
-    standing.pausedMs = nowMs;
     return true;
   }
 
@@ -170,24 +186,33 @@ export class Contender {
     const { clock, tripMs } = this.#contention;
     const { signal } = this.#call;
     const standing = this.#contention.standingOf(key, clock.nowMs());
+    if (this.#endedCommits > 0) notePause(standing, revision, this.#endedCommits);
+    this.#endedCommits = 0;
     let seen = revision;
     let changes = 0;
-    for (let lookMs = 0; this.#waitedMs < this.#patienceMs; changes += 1) {
-      if (changes >= changesOfCrowd) standing.company = 'crowded';
-      const beganMs = clock.nowMs();
-      const quietMs = Math.min(quietMsFor(standing, beganMs, tripMs), this.#patienceMs);
-      // A look takes longer in some processes, which must not make them the last to notice.
-      await sleep(clock, Math.max(quietMs - lookMs, 0), signal && { signal });
-      const [before, askedMs] = [seen, clock.nowMs()];
+    // How long the key has stayed as it is. A look takes longer in some processes, so its time counts.
+    let stillMs = 0;
+    let quietMs = quietMsFor(standing, seen, tripMs);
+    while (stillMs < quietMs && this.#waitedMs < this.#patienceMs) {
+      const [before, beganMs] = [seen, clock.nowMs()];
+      const pauseMs = Math.min(lookTrips * tripMs, quietMs - stillMs, this.#patienceMs);
+      await sleep(clock, pauseMs, signal && { signal });
+      const askedMs = clock.nowMs();
       seen = await look();
-      lookMs = clock.nowMs() - askedMs;
-      this.#waitedMs += Math.max(quietMs, clock.nowMs() - beganMs);
-      if (seen === before) break;
+      const spentMs = Math.max(pauseMs, clock.nowMs() - beganMs);
+      this.#waitedMs += spentMs;
+      stillMs += spentMs;
+      if (seen === before) continue;
+      changes += 1;
+      if (changes >= changesOfCrowd) standing.company = 'crowded';
+      stillMs = clock.nowMs() - askedMs;
+      quietMs = quietMsFor(standing, seen, tripMs);
     }
     if (changes < changesOfCrowd && standing.losses === 0) {
       standing.company = changes === 0 ? 'alone' : 'unsure';
     }
     standing.lastMs = clock.nowMs();
+    standing.resumedAt = seen;
     return seen !== revision;
   }
 
@@ -203,10 +228,18 @@ export class Contender {
   }
 }
 
-/** How long a key must stay as it is, which has last changed at this time. */
-function quietMsFor({ company, pausedMs }: Standing, changedMs: number, tripMs: number): number {
-  const { quietTrips } = streaks[company];
-  const halvings = (changedMs - pausedMs) / (halvedAfterTrips * tripMs);
+function notePause(standing: Standing, revision: number, commits: number): void {
+  const { resumedAt } = standing;
+  standing.stride = resumedAt > 0 ? Math.max(1, (revision - resumedAt) / commits) : 1;
+  standing.pausedAt = revision;
+}
+
+/** How long a key must stay at this revision. */
+function quietMsFor(standing: Standing, revision: number, tripMs: number): number {
+  const { quietTrips } = streaks[standing.company];
+  // The streaks of others since its own. By the clock, a quick client would count too many.
+  const halvings =
+    Math.abs(revision - standing.pausedAt) / standing.stride / streaks.crowded.commits;
   const trips = quietTripsMin + (quietTrips - quietTripsMin) / 2 ** halvings;
   return Math.min(trips * tripMs, quietMsMax);
 }

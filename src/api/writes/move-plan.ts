@@ -67,6 +67,7 @@ class MovePlan {
   readonly #plan: Plan;
   readonly #left: () => WriteCall;
   readonly #contender: Contender;
+  #seen: { readonly first: string | undefined; readonly revision: number } | undefined;
   /** The keys that are known to exist at the target. They decide the version of a moved key. */
   readonly #replaced = new Map<string, StoreEntry | undefined>();
 
@@ -200,12 +201,12 @@ class MovePlan {
     );
   }
 
-  /** A number that changes with the first key. Many keys may have the same revision. */
+  /** The revision at which it has first seen the present first key. Many keys share their own revision. */
   async #look(): Promise<number> {
-    const [first] = (await this.#read({ what: 'keys' })).entries;
-    if (first === undefined) return 0;
-    const bytes = keyBytes(first.key, anyKey);
-    return bytes.reduce((hash, byte) => (Math.imul(hash, 31) + byte) | 0, first.revision);
+    const { entries, revision } = await this.#read({ what: 'keys' });
+    const first = entries[0] && `${entries[0].revision} ${entries[0].key}`;
+    if (this.#seen === undefined || this.#seen.first !== first) this.#seen = { first, revision };
+    return this.#seen.revision;
   }
 
   /** No commit is under way meanwhile, whatever the reason of an abort claims. */

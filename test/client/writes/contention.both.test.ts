@@ -3,8 +3,8 @@ import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
 import { soak, test } from '../../soak.js';
 import { usualOptions } from '../simulated.js';
 
-/** The commits of each client in this time. The code of the `slow` one takes a round trip. */
-async function commitsOf(clients: number, inFlight: number, ms: number, slow = -1) {
+/** The commits of each client in this time. The code of the `slow` ones takes a round trip. */
+async function commitsOf(clients: number, inFlight: number, ms: number, slow: number[] = []) {
   const options = { ...usualOptions, latencyMs: { minMs: 0.2, maxMs: 0.5 } };
   const cluster = new SimulatedCluster({ seed: 1, nodes: ['n1'], clients, options });
   for (const node of cluster.nodes) node.start();
@@ -15,7 +15,7 @@ async function commitsOf(clients: number, inFlight: number, ms: number, slow = -
   for (const [at, { store }] of cluster.clients.entries()) {
     const add = async (tx) => {
       const count = (await tx.get('n')) ?? 0;
-      if (at === slow) await store.readIndex();
+      if (slow.includes(at)) await store.readIndex();
       tx.set('n', count + 1);
       return count;
     };
@@ -37,7 +37,7 @@ async function commitsOf(clients: number, inFlight: number, ms: number, slow = -
 }
 
 test('a slow client gets its turn beside one that never pauses between transactions', async (t) => {
-  const { counts, isExact } = await commitsOf(2, 2, 300, 1);
+  const { counts, isExact } = await commitsOf(2, 2, 300, [1]);
 
   t.true(isExact);
   t.true(Math.min(...counts) >= 16, `${counts}`);
@@ -46,9 +46,16 @@ test('a slow client gets its turn beside one that never pauses between transacti
 soak('four clients share a key, and waste little, even if one is slow', async (t) => {
   const [alone] = (await commitsOf(1, 1, 2_000)).counts;
 
-  const { counts, isExact } = await commitsOf(4, 8, 2_000, 3);
+  const { counts, isExact } = await commitsOf(4, 8, 2_000, [3]);
 
   t.true(isExact);
-  t.true(Math.min(...counts) >= 0.3 * Math.max(...counts), `${counts}`);
+  t.true(Math.min(...counts) >= 0.7 * Math.max(...counts), `${counts}`);
   t.true(counts.reduce((a, b) => a + b) >= 0.7 * alone, `${counts} against ${alone}`);
+});
+
+soak('the turns go round, even if one client is quicker than all others', async (t) => {
+  const { counts, isExact } = await commitsOf(4, 8, 2_000, [1, 2, 3]);
+
+  t.true(isExact);
+  t.true(Math.min(...counts) >= 0.7 * Math.max(...counts), `${counts}`);
 });
