@@ -169,7 +169,8 @@ function nameOf(what: string, bytesMax: number): Option<string> {
     expected: `${what}: well-formed text of 1 to ${bytesMax} bytes`,
     accept: (name) => {
       if (typeof name !== 'string' || name === '' || name.length > bytesMax) return undefined;
-      return isWellFormed(name) && Buffer.byteLength(name) <= bytesMax ? name : undefined;
+      const fits = 3 * name.length <= bytesMax || Buffer.byteLength(name) <= bytesMax;
+      return fits && isWellFormed(name) ? name : undefined;
     },
   };
 }
@@ -365,17 +366,18 @@ function usualRead(given: object, standardMs: number): CheckedRead | undefined {
 
 function usualSet(given: object, standardMs: number): CheckedSet | undefined {
   for (const key in given) {
-    const isOfCall = key === 'timeoutMs' || key === 'signal';
+    const isOfCall = key === 'timeoutMs' || key === 'signal' || key === 'once';
     const isOfKey = key === 'ttlMs' || key === 'leaseId' || key === 'ifAbsent';
     if (!isOfCall && !isOfKey && key !== 'ifRevision') return undefined;
   }
   const options: SetOptions = given;
-  const { timeoutMs, signal, node, once, ttlMs, leaseId: id } = options;
+  const { timeoutMs, signal, node, once: name, ttlMs, leaseId: id } = options;
+  const once = typeof name === 'string' ? onceKey.accept(name, 'once') : undefined;
   const { ifAbsent = false, ifRevision: wanted } = options;
   const isUsual =
     isUsualLimit(timeoutMs, signal) &&
     node === undefined &&
-    once === undefined &&
+    (once !== undefined || name === undefined) &&
     isAbsentOrFrom(ttlMs, timeLimit.min) &&
     (id === undefined || (ttlMs === undefined && leaseId.accept(id, '') !== undefined)) &&
     (ifAbsent === false ? isAbsentOrFrom(wanted, 0) : ifAbsent === true && wanted === undefined);

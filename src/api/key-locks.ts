@@ -58,6 +58,8 @@ const holdMsMax = 1_000;
 export class KeyLocks {
   readonly clock: Clock;
   readonly byKey: Map<string, KeyLock> = new Map();
+  /** The holder of the locks that are no longer in use. */
+  readonly nobody: KeyLocker = new KeyLocker(this);
 
   constructor(clock: Clock) {
     this.clock = clock;
@@ -186,7 +188,7 @@ export class KeyLocker {
 
   /** The lock of a key that it holds. It may have lost it, because it took too long. */
   #release(key: string): KeyLock | undefined {
-    this.#held.delete(key);
+    if (!this.isOver) this.#held.delete(key);
     const lock = this.#locks.byKey.get(key);
     return lock?.holder === this ? lock : undefined;
   }
@@ -198,6 +200,9 @@ export class KeyLocker {
     while (next?.locker.isOver) next = lock.waiting.shift();
     if (next === undefined) {
       this.#locks.byKey.delete(lock.key);
+      // The former tables of the map keep the lock for a long time (`memory/linked-list.ts`).
+      lock.holder = this.#locks.nobody;
+      lock.observation = undefined;
       return;
     }
     lock.holder = next.locker;

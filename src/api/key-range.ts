@@ -30,6 +30,15 @@ export function keyBytes(key: unknown, options: KeyOptions = {}): Uint8Array {
   throw invalidOption(options.name ?? 'key', 'is empty', `${expectedKey}, and at least one byte`);
 }
 
+/** A key as text, which stands for the same bytes. Throws as `keyBytes` does. */
+export function keyName(key: unknown, options: KeyOptions): string {
+  if (typeof key !== 'string') return keyText(keyBytes(key, options));
+  // No character has more than three bytes.
+  const isShort = key.length > 0 && 3 * key.length <= (options.keyBytesMax ?? keyBytesMaxDefault);
+  if (!isShort || !isWellFormed(key)) keyBytes(key, options);
+  return key;
+}
+
 /** How to check a key. */
 export interface KeyOptions {
   /** What the error calls it. Default 'key'. */

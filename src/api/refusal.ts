@@ -77,3 +77,12 @@ export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
 export function rejectSoon(reason: unknown): Promise<never> {
   return new Promise((_, reject) => void Promise.resolve().then(() => reject(reason)));
 }
+
+/** The promise of a call, which rejects if the call throws. */
+export function orRejected<T>(call: () => Promise<T>): Promise<T> {
+  try {
+    return call();
+  } catch (error) {
+    return rejectSoon(error);
+  }
+}

@@ -12,7 +12,6 @@ import { anyList, checkOption, copyOptions } from '../options/options.js';
 import { storeClasses } from '../runtime/simulated.js';
 import { cleanUp } from '../time/clean-up.js';
 import type { Clock } from '../time/clock.js';
-import { onAbort } from '../time/on-abort.js';
 import { AtomicWrite } from './atomic.js';
 import type {
   BalsaAtomic,
@@ -33,6 +32,7 @@ import {
 } from './call-options.js';
 import { CallQueue } from './call-queue.js';
 import { Contention } from './contention.js';
+import { Deadlines } from './deadlines.js';
 import { type EngineBounds, engineBounds } from './engine-bounds.js';
 import { KeyLocks, type Observation } from './key-locks.js';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
@@ -47,9 +47,9 @@ import type {
 } from './operation.js';
 import { type Hold, oneEntry, pagesOf } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
+import { orRejected } from './refusal.js';
 import type * as api from './store.js';
 import type { Key, KeyRange, Value } from './store.js';
-import { TimeLimits } from './time-limits.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 import { withLock } from './with-lock.js';
 import type { WriteLimits } from './write-limits.js';
@@ -120,7 +120,6 @@ export abstract class StoreMethods implements BalsaStore {
             order: new CallQueue({ ...origin, clock: origin.limitClock ?? origin.clock }),
           };
     storeClasses().add(new.target.prototype);
-    const limits = new TimeLimits(this.#limitClock);
     const engine = {
       ...this.common,
       closing: this.closing.signal,
@@ -135,12 +134,11 @@ export abstract class StoreMethods implements BalsaStore {
     });
     this.#engine = {
       ...engine,
-      limits,
+      deadlines: new Deadlines(this.#limitClock, this.closing.signal),
       observe: (key, revision, call) => this.observe(key, revision, call),
       hold: (revision) => this.hold(revision),
-      write: (operations, call) => this.keyWrites.commit(operations, call),
+      write: (operations, call) => orRejected(() => this.keyWrites.commit(operations, call)),
     };
-    onAbort(this.closing.signal, () => limits[Symbol.dispose]());
   }
 
   abstract get<T = Value>(key: Key, options?: api.ReadOptions): Promise<T | undefined>;
@@ -257,19 +255,19 @@ export abstract class StoreMethods implements BalsaStore {
   }
 
   set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
-    return this.keyWrites.set(key, value, options);
+    return orRejected(() => this.keyWrites.set(key, value, options));
   }
 
   delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
-    return this.keyWrites.delete(target, options);
+    return orRejected(() => this.keyWrites.delete(target, options));
   }
 
   deleteMany(keys: Iterable<string>, options?: api.WriteOptions): Promise<api.DeleteResult> {
-    return this.keyWrites.deleteMany(keys, options);
+    return orRejected(() => this.keyWrites.deleteMany(keys, options));
   }
 
   increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
-    return this.keyWrites.increment(key, by, options);
+    return orRejected(() => this.keyWrites.increment(key, by, options));
   }
 
   cas(
@@ -278,22 +276,22 @@ export abstract class StoreMethods implements BalsaStore {
     value: Value | undefined,
     options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.CasResult> {
-    return this.keyWrites.cas(key, [expected, value], options);
+    return orRejected(() => this.keyWrites.cas(key, [expected, value], options));
   }
 
   setMany(
     entries: Iterable<readonly [key: Key, value: Value]>,
     options?: api.WriteOptions & api.ExpiryOptions,
   ): Promise<api.SetResult> {
-    return this.keyWrites.setMany(entries, options);
+    return orRejected(() => this.keyWrites.setMany(entries, options));
   }
 
   expire(key: Key, ttlMs: number, options?: api.WriteOptions): Promise<boolean> {
-    return this.keyWrites.expire(key, ttlMs, options);
+    return orRejected(() => this.keyWrites.expire(key, ttlMs, options));
   }
 
   persist(key: Key, options?: api.WriteOptions): Promise<boolean> {
-    return this.keyWrites.persist(key, options);
+    return orRejected(() => this.keyWrites.persist(key, options));
   }
 
   atomic<Write extends api.Atomic = api.Atomic>(): Write;
@@ -301,7 +299,7 @@ export abstract class StoreMethods implements BalsaStore {
   atomic(): BalsaAtomic {
     return new AtomicWrite(this.common, async (operations, options) => {
       const call = checkOption(this.common.options.commit, '', options);
-      return await this.keyWrites.commit(operations, call);
+      return await this.keyWrites.atomic(operations, call);
     });
   }
 

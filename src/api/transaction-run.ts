@@ -19,10 +19,11 @@ import type { CheckedCall, MethodOptions, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
 import type { EngineBounds } from './engine-bounds.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
-import { isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
+import { isEmptySpan, keyBytes, keyName, keyText, spanOfKey } from './key-range.js';
 import type { Page, PageQuery, RawEntry } from './operation.js';
 import { type Hold, type Holder, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
+import { rejectSoon } from './refusal.js';
 import type { ExpiryOptions, IncrementOptions, Key, StoreEntry, Value } from './store.js';
 import { decodeAt } from './stored-value.js';
 import { type Found, lockOfRange, RangeRead, rangeQueryOf } from './transaction-range.js';
@@ -38,6 +39,22 @@ export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
   readonly readPage: ReadPage;
   /** Reads a key without waiting, if the engine can; revision 0 stands for the present. */
   readonly observe: (key: Key, revision: number, call: CheckedCall) => Observation | undefined;
+}
+
+/** What the reads of a transaction carry, beside its options. */
+export interface InTransaction {
+  /**
+   * When it was called. A read of an earlier revision rejects with `RAFT_COMPACTED` if it finds a
+   * key whose time was over by then. The next run gets a revision without that key.
+   */
+  readonly beganMs?: number;
+}
+
+/** What all runs of a transaction share. */
+export interface RunOwner extends Required<InTransaction> {
+  readonly engine: RunEngine;
+  readonly call: CheckedCall;
+  readonly locker: KeyLocker;
 }
 
 /** What the run before has left behind. */
@@ -72,11 +89,13 @@ export class TransactionRun implements BalsaTransaction {
   readonly #engine: RunEngine;
   readonly #call: CheckedCall;
   readonly #locker: KeyLocker;
+  readonly #beganMs: number;
   readonly #known: Known;
   #from: number;
   #to = Number.POSITIVE_INFINITY;
 
-  constructor(engine: RunEngine, call: CheckedCall, locker: KeyLocker, known: Known) {
+  constructor({ engine, call, locker, beganMs }: RunOwner, known: Known) {
+    this.#beganMs = beganMs;
     this.#engine = engine;
     this.#call = call;
     this.#locker = locker;
@@ -89,22 +108,42 @@ export class TransactionRun implements BalsaTransaction {
     return this.#engine.outstanding;
   }
 
-  async get<T = Value>(key: Key): Promise<T | undefined> {
-    const bytes = this.#keyOf(key);
-    const name = nameOf(key, bytes);
-    const written = this.writes.get(name);
-    const { readBudget, codec } = this.#engine;
-    const needsStore = written === undefined || written.kind === 'increment';
-    if (needsStore) this.#hold ??= this.#engine.hold(0);
-    if (readBudget?.isSpent()) await readBudget.wait();
-    if (needsStore && !this.reads.has(name)) {
-      const observation = this.#lookAtOnce(name) ?? (await this.#look(name, bytes));
-      // Another `get` of the same key may have been faster.
-      if (!this.reads.has(name)) this.reads.set(name, observation);
-      // All that have waited for one key go on together.
-      if (readBudget?.isSpent()) await readBudget.wait();
+  get<T = Value>(key: Key): Promise<T | undefined> {
+    try {
+      this.#checkOpen();
+      const name = keyName(key, this.#engine);
+      const written = this.writes.get(name);
+      const { readBudget } = this.#engine;
+      if (needsStore(written)) this.#hold ??= this.#engine.hold(0);
+      if (readBudget?.isSpent()) return readBudget.wait().then(() => this.#get<T>(name, written));
+      return Promise.resolve(this.#get<T>(name, written));
+    } catch (error) {
+      return rejectSoon(error);
     }
-    return this.#decode(name, valueAfter(written, this.reads.get(name)?.value, codec));
+  }
+
+  /** `written` is what the run had written to the key when `get` was called. */
+  #get<T>(name: string, written: Write | undefined): Promise<T | undefined> | T | undefined {
+    if (needsStore(written) && !this.reads.has(name)) {
+      const observation = this.#lookAtOnce(name);
+      if (observation === undefined) return this.#getLater(name, written);
+      this.reads.set(name, observation);
+    }
+    return this.#valueOf(name, written);
+  }
+
+  async #getLater<T>(name: string, written: Write | undefined): Promise<T | undefined> {
+    const { readBudget } = this.#engine;
+    const observation = await this.#look(name);
+    // Another `get` of the same key may have been faster.
+    if (!this.reads.has(name)) this.reads.set(name, observation);
+    // All that have waited for one key go on together.
+    if (readBudget?.isSpent()) await readBudget.wait();
+    return this.#valueOf(name, written);
+  }
+
+  #valueOf<T>(name: string, written: Write | undefined): T | undefined {
+    return this.#decode(name, valueAfter(written, this.reads.get(name)?.value, this.#engine.codec));
   }
 
   /**
@@ -191,7 +230,7 @@ export class TransactionRun implements BalsaTransaction {
     for (const [name, write] of this.writes) {
       if (write.kind !== 'set' || !write.keepTtl || write.ttlMs === undefined) continue;
       this.#hold ??= this.#engine.hold(0);
-      const observation = this.reads.get(name) ?? (await this.#look(name, write.key));
+      const observation = this.reads.get(name) ?? (await this.#look(name));
       this.#checkOpen();
       this.reads.set(name, observation);
       const expiry = observation.value ? { ttlMs: undefined } : { keepTtl: false };
@@ -301,7 +340,7 @@ export class TransactionRun implements BalsaTransaction {
     return observation && this.#agrees(observation) ? observation : undefined;
   }
 
-  async #look(name: string, key: Uint8Array): Promise<Observation> {
+  async #look(name: string): Promise<Observation> {
     const told = await this.#locker.take(name);
     const known = this.#known.observations.get(name);
     if (known && known.seenAt >= (told?.seenAt ?? 0) && this.#agrees(known)) return known;
@@ -312,7 +351,7 @@ export class TransactionRun implements BalsaTransaction {
     for (;;) {
       const revision = this.#revision;
       const seen = this.#engine.observe(name, revision, this.#call);
-      const observation = seen ?? (await this.#ask(key, revision));
+      const observation = seen ?? (await this.#ask(keyBytes(name, this.#engine), revision));
       // Of two reads at once, the later one may have seen more. It has to look again.
       if (this.#agrees(observation)) return observation;
     }
@@ -332,7 +371,7 @@ export class TransactionRun implements BalsaTransaction {
 
   async #readPage(query: PageQuery, call: ReadCall): Promise<Page> {
     try {
-      return await this.#engine.readPage(query, call);
+      return await this.#engine.readPage(query, { ...call, beganMs: this.#beganMs } as ReadCall);
     } catch (error) {
       if (isRaftError(error, 'RAFT_COMPACTED')) this.isOutdated = true;
       throw error;
@@ -366,6 +405,10 @@ async function ask(
 export function tooMany(what: 'reads' | 'writes', count: string, most: number): RaftError {
   const expected = `at most ${most} in one transaction of this store`;
   return invalidOption(what, `are ${count}`, expected);
+}
+
+function needsStore(written: Write | undefined): boolean {
+  return written === undefined || written.kind === 'increment';
 }
 
 /** A key may be given as text and as bytes. */

@@ -6,19 +6,26 @@
  *                        └── with the current values ────┘
  */
 import { callback, checkOption, invalidOption } from '../options/options.js';
-import { CallDeadline } from '../time/call-deadline.js';
 import type { Clock } from '../time/clock.js';
 import type { BalsaTransaction } from './balsa-store.js';
-import type { WriteCall } from './call-options.js';
+import type { CheckedTransaction, WriteCall } from './call-options.js';
 import { Contender, type Contention } from './contention.js';
+import type { Deadline, Deadlines } from './deadlines.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
 import { anyKey, keyBytes } from './key-range.js';
-import type { Nesting } from './nesting.js';
+import type { Nesting, Runner } from './nesting.js';
 import type { CommitResult, StoreOperation } from './operation.js';
+import { rejectSoon } from './refusal.js';
 import type { TransactionOptions } from './store.js';
-import type { TimeLimits } from './time-limits.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
-import { type Known, lookAt, type RunEngine, TransactionRun, tooMany } from './transaction-run.js';
+import {
+  type Known,
+  lookAt,
+  type RunEngine,
+  type RunOwner,
+  TransactionRun,
+  tooMany,
+} from './transaction-run.js';
 import { Progress } from './transaction-timeout.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
 import { failureOf, outcomeSaidBy, settledBy } from './write-outcome.js';
@@ -27,7 +34,7 @@ import { OnceUse } from './writes/once.js';
 /** What a transaction needs of its store. */
 export interface TransactionEngine extends RunEngine {
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly limits: TimeLimits;
+  readonly deadlines: Deadlines;
   /** Aborted when the store is closed. */
   readonly closing: AbortSignal;
   readonly keyLocks: KeyLocks;
@@ -37,110 +44,120 @@ export interface TransactionEngine extends RunEngine {
   readonly write: (operations: readonly StoreOperation[], call: WriteCall) => Promise<CommitResult>;
 }
 
-/** What the reads of a transaction carry, beside its options. */
-export interface InTransaction {
-  /**
-   * When it was called. A read of an earlier revision rejects with `RAFT_COMPACTED` if it finds a
-   * key whose time was over by then. The next run gets a revision without that key.
-   */
-  readonly beganMs?: number;
-}
-
 type Code<T, Tx = BalsaTransaction> = (tx: Tx) => Promise<T> | T;
+/** What the next run should know; `undefined` if there is none. */
+type Step = Known | undefined | Promise<Known | undefined>;
 
-export async function runTransaction<T>(
+export function runTransaction<T>(
   engine: TransactionEngine,
   code: Code<T>,
   options?: TransactionOptions,
 ): Promise<T> {
-  const call = checkOption(engine.options.transaction, '', options);
-  const { once } = call;
-  checkOption(callback, 'transaction', code);
-  if (engine.nesting.isInside()) {
-    const found = 'begins within another one of the same store';
-    throw invalidOption('transaction', found, 'only calls of tx there');
-  }
-  const use = once && new OnceUse(once);
-  const runs = use
-    ? new Runs(engine, { ...call, once: undefined }, use.around<TransactionRun, T>(code, engine))
-    : new Runs(engine, call, code);
-  let result: T;
   try {
-    result = await runs.untilCommitted();
+    const call = checkOption(engine.options.transaction, '', options);
+    checkOption(callback, 'transaction', code);
+    if (engine.nesting.isInside()) {
+      const found = 'begins within another one of the same store';
+      throw invalidOption('transaction', found, 'only calls of tx there');
+    }
+    return new Runs(engine, call, code).result();
   } catch (error) {
-    const failure = runs.failure(error);
-    throw use ? use.failed(failure) : failure;
-  } finally {
-    runs.end();
-    // A loop of transactions that need no message must let the event loop run.
-    if (engine.readBudget?.isSpent()) await engine.readBudget.wait();
+    return rejectSoon(error);
   }
-  return use ? use.done(result) : result;
 }
 
 const nothing: Known = { observations: new Map(), from: 0, isAlone: false };
 const alone: Known = { ...nothing, isAlone: true };
+const noGuards: readonly RangeGuard[] = [];
 
-class Runs<T> {
-  readonly #engine: TransactionEngine;
-  readonly #call: WriteCall;
-  readonly #readCall: WriteCall & InTransaction;
+/**
+ * A transaction that meets no other one has one async function, `#untilCommitted`. Each further one
+ * would cost a promise, a microtask, and a copy of its variables.
+ */
+class Runs<T> implements RunOwner {
+  readonly engine: TransactionEngine;
+  readonly call: WriteCall;
+  readonly locker: KeyLocker;
+  readonly beganMs: number;
+  readonly #use: OnceUse | undefined;
   readonly #code: Code<T, TransactionRun>;
-  readonly #locker: KeyLocker;
   readonly #contender: Contender;
   readonly #progress = new Progress();
-  readonly #deadline: CallDeadline;
+  readonly #deadline: Deadline;
   #run: TransactionRun | undefined;
+  /** While the code runs. */
+  #runner: Runner | undefined;
   /** The commit that may have written. A commit that only checks can never do so. */
   #write: Promise<CommitResult> | undefined;
   /** What that commit has rejected with. The engine knows best what became of it. */
   #writeError: unknown;
+  /** The answer to a commit has come, so the event loop has run. */
+  #isAnswered = false;
 
-  constructor(engine: TransactionEngine, call: WriteCall, code: Code<T, TransactionRun>) {
-    this.#engine = engine;
-    this.#call = call;
-    this.#readCall = { ...call, beganMs: engine.clock.nowMs() };
-    this.#code = code;
-    this.#locker = new KeyLocker(engine.keyLocks);
+  constructor(engine: TransactionEngine, call: CheckedTransaction, code: Code<T>) {
+    const use = call.once && new OnceUse(call.once);
+    this.engine = engine;
+    this.call = use ? { ...call, once: undefined } : call;
+    this.locker = new KeyLocker(engine.keyLocks);
+    this.beganMs = engine.clock.nowMs();
+    this.#use = use;
+    this.#code = use ? use.around<TransactionRun, T>(code, engine) : code;
     this.#contender = new Contender(engine.contention, call);
-    this.#deadline = new CallDeadline({
-      clock: engine.limits,
-      signals: [call.signal, engine.closing],
-      timeoutMs: call.timeoutMs,
-      late: () => this.#progress.timedOut(call.timeoutMs),
-    });
+    this.#deadline = engine.deadlines.add(call, this.#progress);
   }
 
-  async untilCommitted(): Promise<T> {
-    let known = nothing;
-    for (;;) {
-      this.#deadline.throwIfReached();
-      const run = new TransactionRun(this.#engine, this.#readCall, this.#locker, known);
-      this.#run?.release();
-      this.#run = run;
-      this.#progress.runs += 1;
-      let result: PromiseSettledResult<T>;
+  result(): Promise<T> {
+    return this.#deadline.race(this.#untilCommitted()).then(
+      (value) => this.#end()?.then(() => this.#done(value)) ?? this.#done(value),
+      (reason) => {
+        const failure = this.#failure(reason);
+        return this.#end()?.then(() => this.#fail(failure)) ?? this.#fail(failure);
+      },
+    );
+  }
+
+  /** After the deadline nobody waits for this, and it ends at its next step. */
+  async #untilCommitted(): Promise<T> {
+    const { nesting } = this.engine;
+    for (let known = nothing; ; ) {
+      const run = this.#begin(known);
+      const runner = nesting.take();
+      let result: unknown;
+      let hasFailed = false;
       try {
-        const value = await this.#engine.nesting.run(() => this.#code(run), this.#deadline);
+        this.#runner = runner;
+        result = await nesting.run(runner, this.#code, run);
+        this.#deadline.throwIfReached();
         if (run.refusal) throw run.refusal;
-        if (run.hasOpenTtls) await this.#deadline.race(run.resolveTtls());
-        result = { status: 'fulfilled', value };
+        if (run.hasOpenTtls) await run.resolveTtls();
       } catch (reason) {
-        result = { status: 'rejected', reason };
+        result = reason;
+        hasFailed = true;
       }
+      this.#runner = undefined;
+      nesting.release(runner);
       run.end();
       this.#deadline.throwIfReached();
       // An error may come from old values. So what was read is checked, but nothing is written.
-      if (result.status === 'rejected') run.writes.clear();
-      const next = await this.#deadline.race(this.#finish(run));
-      if (next) known = next;
-      else if (result.status === 'rejected') throw result.reason;
-      else return result.value;
+      if (hasFailed) run.writes.clear();
+      let step = this.#finish(run);
+      if (step instanceof Promise) step = await step;
+      if (step === undefined && hasFailed) throw result;
+      if (step === undefined) return result as T;
+      known = step;
     }
   }
 
+  #begin(known: Known): TransactionRun {
+    this.#deadline.throwIfReached();
+    this.#run?.release();
+    this.#run = new TransactionRun(this, known);
+    this.#progress.runs += 1;
+    return this.#run;
+  }
+
   /** What the caller gets if `reason` ends the transaction. */
-  failure(reason: unknown): unknown {
+  #failure(reason: unknown): unknown {
     const write = this.#write;
     if (write === undefined) {
       // The code's own error stays as it is, unless it claims that something may have been done.
@@ -150,23 +167,46 @@ class Runs<T> {
     return failureOf(reason, 'unknown', () => settledBy(write));
   }
 
-  end(): void {
+  /** Frees what the transaction holds. Returns a promise if its caller has to wait for that. */
+  #end(): Promise<void> | undefined {
+    const { nesting, readBudget } = this.engine;
+    if (this.#runner) nesting.abandon(this.#runner);
     this.#run?.end();
     this.#run?.release();
     this.#deadline[Symbol.dispose]();
-    this.#locker.end();
+    this.locker.end();
+    // A loop of transactions that need no message must let the event loop run.
+    return !this.#isAnswered && readBudget?.isSpent() ? readBudget.wait() : undefined;
   }
 
-  /** Commits the run, or resolves to what the next one should know. */
-  async #finish(run: TransactionRun): Promise<Known | undefined> {
-    const { reads, ranges, writes } = run;
+  #done(value: T): T {
+    return this.#use ? this.#use.done(value) : value;
+  }
+
+  #fail(failure: unknown): never {
+    throw this.#use ? this.#use.failed(failure) : failure;
+  }
+
+  /** Commits the run, or says what the next one should know. */
+  #finish(run: TransactionRun): Step {
     // What a key lock has told may be what has led the run into the past.
     if (run.isOutdated) return alone;
-    for (const name of this.#lackingLocks(run)) await this.#locker.takeToWrite(name);
+    const lacking = this.#lackingLocks(run);
+    return lacking.length > 0 ? this.#lockFirst(run, lacking) : this.#judge(run);
+  }
+
+  async #lockFirst(run: TransactionRun, lacking: readonly string[]): Promise<Known | undefined> {
+    for (const name of lacking) await this.locker.takeToWrite(name);
     // The caller may have heard meanwhile that nothing is done.
     this.#deadline.throwIfReached();
+    return await this.#judge(run);
+  }
+
+  /** Commits the run, unless this client knows that it would fail, or that it need not. */
+  #judge(run: TransactionRun): Step {
+    const { reads, ranges, writes } = run;
     // A run that writes nothing has its place in the order at the revision that it has read.
-    const guards = writes.size > 0 && ranges.length > 0 ? guardsOf(ranges) : [];
+    const guards = writes.size > 0 && ranges.length > 0 ? guardsOf(ranges) : noGuards;
     const newer = this.#newerIn(guards);
     if (newer.length > 0) this.#progress.conflicted(undefined);
     for (const [key, observation] of reads) {
@@ -176,17 +216,21 @@ class Runs<T> {
       this.#progress.conflicted(key);
     }
     if (newer.length > 0) return { ...nothing, from: latestOf(newer) };
-    if (writes.size === 0 && run.isProven && this.#call.lock === undefined) return undefined;
+    if (writes.size === 0 && run.isProven && this.call.lock === undefined) return undefined;
     if (writes.size === 0 && !run.isProven && ranges.length > 0) return alone;
-    if (reads.size > this.#engine.operationsMax && writes.size === 0) return alone;
-    for (const [key, { revision }] of reads) {
-      const mustWait = writes.has(key) && this.#contender.mustWait(key);
-      const next = mustWait ? await this.#waitFor(key, revision) : undefined;
-      if (next === undefined) continue;
-      this.#progress.conflicted(key);
-      return next;
+    if (reads.size > this.engine.operationsMax && writes.size === 0) return alone;
+    return this.#commitInTurn(run, guards);
+  }
+
+  #commitInTurn(run: TransactionRun, guards: readonly RangeGuard[]): Promise<Known | undefined> {
+    for (const [key, { revision }] of run.reads) {
+      if (!run.writes.has(key) || !this.#contender.mustWait(key)) continue;
+      return this.#waitFor(key, revision).then((next) => {
+        if (next) this.#progress.conflicted(key);
+        return next ?? this.#commitInTurn(run, guards);
+      });
     }
-    return await this.#commit(run, guards);
+    return this.#commit(run, guards);
   }
 
   /** Leaves a key to other clients. If they have changed it, resolves to what is known of it then. */
@@ -194,17 +238,17 @@ class Runs<T> {
     let seen = observationOf(undefined, 0, 0);
     const look = async (): Promise<number> => {
       this.#deadline.throwIfReached();
-      seen = await lookAt(this.#engine, key, this.#call);
+      seen = await lookAt(this.engine, key, this.call);
       return seen.revision;
     };
     if (!(await this.#contender.wait(key, revision, look))) return undefined;
-    this.#locker.tell(key, seen);
+    this.locker.tell(key, seen);
     return { observations: new Map([[key, seen]]), from: seen.since, isAlone: false };
   }
 
   /** Gives up the locks of what the run has only read. Returns those that it has yet to take. */
   #lackingLocks({ reads, ranges, writes }: TransactionRun): string[] {
-    const locker = this.#locker;
+    const locker = this.locker;
     for (const [key, observation] of reads) {
       locker.tell(key, observation);
       if (!writes.has(key)) locker.share(key);
@@ -229,7 +273,7 @@ class Runs<T> {
     const newer: Observation[] = [];
     const [first] = guards;
     if (first === undefined) return newer;
-    for (const [name, observation] of this.#locker.heard) {
+    for (const [name, observation] of this.locker.heard) {
       if (observation.revision <= first.revision) continue;
       const key = keyBytes(name, anyKey);
       if (guards.some(({ span }) => isIn(span, key))) newer.push(observation);
@@ -239,15 +283,13 @@ class Runs<T> {
 
   /** What another transaction of this client has seen or done in the meantime. */
   #newerThan(key: string, { revision, seenAt }: Observation): Observation | undefined {
-    const latest = this.#locker.latest(key);
+    const latest = this.locker.latest(key);
     return latest && latest.seenAt > seenAt && latest.revision !== revision ? latest : undefined;
   }
 
-  async #commit(
-    { reads, writes }: TransactionRun,
-    guards: readonly RangeGuard[],
-  ): Promise<Known | undefined> {
-    const { codec, write: commit, operationsMax } = this.#engine;
+  #commit(run: TransactionRun, guards: readonly RangeGuard[]): Promise<Known | undefined> {
+    const { reads, writes } = run;
+    const { write: commit, operationsMax } = this.engine;
     // The caller has been told that nothing was written.
     this.#deadline.throwIfReached();
     if (reads.size + guards.length > operationsMax) {
@@ -257,36 +299,48 @@ class Runs<T> {
     const operations: StoreOperation[] = [];
     for (const [name, { revision }] of reads) {
       const write = writes.get(name);
-      const key = write?.kind === 'set' ? write.key : keyBytes(name, this.#engine);
+      const key = write?.kind === 'set' ? write.key : keyBytes(name, this.engine);
       operations.push({ kind: 'check', key, revision });
     }
     for (const guard of guards) operations.push(guard);
     for (const write of writes.values()) operations.push(write);
-    this.#run?.release();
+    run.release();
     this.#contender.sent();
-    const request = commit(operations, this.#call);
+    const request = commit(operations, this.call);
     if (writes.size > 0) this.#write = request;
     this.#progress.isCommitting = true;
-    let result: CommitResult;
-    try {
-      result = await request;
-    } catch (error) {
-      this.#writeError = error;
-      throw error;
+    return request.then(
+      (result) => {
+        this.#progress.isCommitting = false;
+        this.#isAnswered = true;
+        return result.succeeded ? this.#won(run, result) : this.#lost(run, guards, result);
+      },
+      (error) => {
+        this.#writeError = error;
+        throw error;
+      },
+    );
+  }
+
+  #won({ reads, writes }: TransactionRun, { revision }: CommitResult): undefined {
+    const changed: string[] = [];
+    for (const [key, write] of writes) {
+      const read = reads.get(key);
+      if (read) changed.push(key);
+      // Only the store knows the sum.
+      else if (write.kind === 'increment') continue;
+      const value = valueAfter(write, read?.value, this.engine.codec);
+      this.locker.tell(key, observationOf(value, value ? revision : 0, revision));
     }
-    const { succeeded, revision, entries = [] } = result;
-    this.#progress.isCommitting = false;
-    if (succeeded) {
-      this.#contender.won([...writes.keys()].filter((key) => reads.has(key)));
-      for (const [key, write] of writes) {
-        const read = reads.get(key);
-        // Only the store knows the sum.
-        if (write.kind === 'increment' && read === undefined) continue;
-        const value = valueAfter(write, read?.value, codec);
-        this.#locker.tell(key, observationOf(value, value ? revision : 0, revision));
-      }
-      return undefined;
-    }
+    this.#contender.won(changed);
+  }
+
+  async #lost(
+    { reads, writes }: TransactionRun,
+    guards: readonly RangeGuard[],
+    { revision, entries = [] }: CommitResult,
+  ): Promise<Known | undefined> {
+    const { codec } = this.engine;
     this.#write = undefined;
     const changed = [...reads].filter(([, read], at) => {
       return at < entries.length && read.revision !== (entries[at]?.revision ?? 0);
@@ -305,7 +359,7 @@ class Runs<T> {
         revision,
       );
       observations.set(key, observation);
-      this.#locker.tell(key, observation);
+      this.locker.tell(key, observation);
     }
     // A run that only checks could lose to the next writer in line again and again.
     const isAlone = observations.size < reads.size || writes.size === 0;

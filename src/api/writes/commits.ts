@@ -68,6 +68,8 @@ export interface CalledWrite extends Write {
   readonly call: WriteCall;
   /** If `once` is a key. */
   readonly use: OnceUse | undefined;
+  /** If a check fails, the caller can do without the value that is there. Default false. */
+  readonly isOfTransaction?: boolean | undefined;
 }
 
 /** The guards for the locks of a call. Throws if one is known to be lost. */

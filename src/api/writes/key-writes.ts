@@ -37,10 +37,11 @@ type Entries = Iterable<readonly [key: Key, value: Value]>;
 const listOfKeys = anyList<unknown>('keys as strings');
 
 /**
- * Each method has encoded its values, and taken its place in the order, when it returns.
+ * Each method has encoded its values, and taken its place in the order, when it returns. It throws
+ * if it refuses its arguments.
  *
- * An async function keeps its variables while it waits. So plain functions encode the values.
- * Otherwise each write in flight would hold a second copy of them, beside its batch.
+ * None is async. That would cost more than the rest of a write, and would keep its variables alive:
+ * each write in flight would hold a second copy of its values, beside its batch.
  */
 export class KeyWrites {
   readonly #engine: WriteEngine;
@@ -49,22 +50,18 @@ export class KeyWrites {
     this.#engine = engine;
   }
 
-  async set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
-    return resultOf(await this.#set(key, value, options));
-  }
-
-  #set(key: Key, value: Value, options?: api.SetOptions): Promise<Outcome> {
+  set(key: Key, value: Value, options?: api.SetOptions): Promise<api.SetResult> {
     const engine = this.#engine;
     checkValue(value);
     const call = checkOption(engine.options.set, '', options);
     const own = keyBytes(key, engine);
-    const operations = checkOf(own, call.ifRevision);
-    if (call.ifPresent) operations.push({ kind: 'present', key: own });
-    operations.push(setOf(own, this.encode(value), call));
-    return this.#write('set', operations, call);
+    const operations = [setOf(own, this.encode(value), call)];
+    if (call.ifPresent) operations.unshift({ kind: 'present', key: own });
+    else if (call.ifRevision !== undefined) operations.unshift(...checkOf(own, call.ifRevision));
+    return this.#write('set', operations, call, resultOf);
   }
 
-  async delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
+  delete(target: Key | KeyRange, options?: api.DeleteOptions): Promise<api.DeleteResult> {
     const engine = this.#engine;
     const call = checkOption(engine.options.delete, '', options);
     const { ifRevision } = call;
@@ -74,10 +71,10 @@ export class KeyWrites {
     const span = deletedSpanOf(target, engine);
     const operations = checkOf(span.start, ifRevision);
     operations.push({ kind: 'delete', span });
-    return deletionOf(await this.#write('delete', operations, call));
+    return this.#write('delete', operations, call, deletionOf);
   }
 
-  async deleteMany(keys: Iterable<string>, options?: api.WriteOptions): Promise<api.DeleteResult> {
+  deleteMany(keys: Iterable<string>, options?: api.WriteOptions): Promise<api.DeleteResult> {
     const engine = this.#engine;
     const call = checkOption(engine.options.write, '', options);
     const own = Array.from(new Set(checkOption(listOfKeys, 'keys', keys)), (key) => {
@@ -86,10 +83,10 @@ export class KeyWrites {
     });
     checkCount('keys', own.length, engine.keysMax ?? own.length);
     const operations = own.map((key) => ({ kind: 'delete', span: spanOfKey(key) }) as const);
-    return deletionOf(await this.#write('deleteMany', operations, call));
+    return this.#write('deleteMany', operations, call, deletionOf);
   }
 
-  async increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
+  increment(key: Key, by?: number, options?: api.IncrementOptions): Promise<number> {
     const engine = this.#engine;
     const call = checkOption(engine.options.increment, '', options);
     const own = keyBytes(key, engine);
@@ -99,14 +96,10 @@ export class KeyWrites {
       by: checkOption(step, 'by', by),
       ttlMs: call.ttlMs,
     } as const;
-    return (await this.#write('increment', [add], call)).total ?? 0;
+    return this.#write('increment', [add], call, totalOf);
   }
 
-  async cas(key: Key, swap: Swap, options?: ExpiringOptions): Promise<api.CasResult> {
-    return resultOf(await this.#cas(key, swap, options));
-  }
-
-  #cas(key: Key, [expected, value]: Swap, options?: ExpiringOptions): Promise<Outcome> {
+  cas(key: Key, [expected, value]: Swap, options?: ExpiringOptions): Promise<api.CasResult> {
     const engine = this.#engine;
     const call = checkOption(engine.options.expiring, '', options);
     const own = keyBytes(key, engine);
@@ -120,14 +113,10 @@ export class KeyWrites {
         ? { kind: 'delete', span: spanOfKey(own) }
         : setOf(own, this.encode(value), call),
     ];
-    return this.#write('cas', operations, call);
+    return this.#write('cas', operations, call, resultOf);
   }
 
-  async setMany(entries: Entries, options?: ExpiringOptions): Promise<api.SetResult> {
-    return resultOf(await this.#setMany(entries, options));
-  }
-
-  #setMany(entries: Entries, options?: ExpiringOptions): Promise<Outcome> {
+  setMany(entries: Entries, options?: ExpiringOptions): Promise<api.SetResult> {
     const engine = this.#engine;
     const values = lastValues(entries, engine);
     const call = checkOption(engine.options.expiring, '', options);
@@ -141,23 +130,33 @@ export class KeyWrites {
       if (bytes > engine.writeBytesMax) throw tooLarge(engine.writeBytesMax);
       operations.push(operation);
     });
-    return this.#write('setMany', operations, call);
+    return this.#write('setMany', operations, call, resultOf);
   }
 
-  async expire(key: Key, ttlMs: number, options?: api.WriteOptions): Promise<boolean> {
-    return await this.#endAfter(key, checkOption(timeToLive, 'ttlMs', ttlMs), options);
+  expire(key: Key, ttlMs: number, options?: api.WriteOptions): Promise<boolean> {
+    return this.#endAfter(key, checkOption(timeToLive, 'ttlMs', ttlMs), options);
   }
 
   persist(key: Key, options?: api.WriteOptions): Promise<boolean> {
     return this.#endAfter(key, undefined, options);
   }
 
-  /** For `atomic` and `transaction`. */
-  async commit(operations: readonly StoreOperation[], call: WriteCall): Promise<api.AtomicResult> {
+  atomic(operations: readonly StoreOperation[], call: WriteCall): Promise<api.AtomicResult> {
     if (isOnceKey(call.once) && moveIn(operations)) {
       throw invalidOption('once', 'is a key, and the write has a move', 'a check instead of it');
     }
-    return await this.#write('atomic', operations, call);
+    return this.#write('atomic', operations, call, (outcome) => outcome);
+  }
+
+  /** The commit of a transaction. Its record of `once` is among the operations. */
+  commit(operations: readonly StoreOperation[], call: WriteCall): Promise<api.AtomicResult> {
+    return this.#send({
+      method: 'atomic',
+      operations,
+      call,
+      use: undefined,
+      isOfTransaction: true,
+    });
   }
 
   encode(value: Value): Uint8Array {
@@ -166,25 +165,27 @@ export class KeyWrites {
     return codec.encode(value, valueBytesMax);
   }
 
-  async #endAfter(
-    key: Key,
-    ttlMs: number | undefined,
-    options?: api.WriteOptions,
-  ): Promise<boolean> {
+  #endAfter(key: Key, ttlMs: number | undefined, options?: api.WriteOptions): Promise<boolean> {
     const engine = this.#engine;
     const call = checkOption(engine.options.write, '', options);
     const operation = { kind: 'expire', key: keyBytes(key, engine), ttlMs } as const;
-    return (await this.#write(ttlMs ? 'expire' : 'persist', [operation], call)).succeeded;
+    return this.#write(
+      ttlMs ? 'expire' : 'persist',
+      [operation],
+      call,
+      ({ succeeded }) => succeeded,
+    );
   }
 
-  #write(
+  #write<Result>(
     method: WriteMethod,
     operations: readonly StoreOperation[],
     call: WriteCall,
-  ): Promise<Outcome> {
+    resultIn: (outcome: Outcome) => Result,
+  ): Promise<Result> {
     const use = isOnceKey(call.once) ? new OnceUse(call.once, { method, operations }) : undefined;
     const outcome = this.#send({ method, operations, call, use });
-    return use ? outcome.then(use.done, use.failed) : outcome;
+    return use ? use.after(outcome, resultIn) : outcome.then(resultIn);
   }
 
   #send(write: CalledWrite): Promise<Outcome> {
@@ -206,6 +207,10 @@ export class KeyWrites {
 function resultOf({ succeeded, revision, index, entries }: Outcome): api.SetResult {
   const entry = entries?.[0];
   return entry ? { succeeded, revision, index, entry } : { succeeded, revision, index };
+}
+
+function totalOf({ total = 0 }: Outcome): number {
+  return total;
 }
 
 function deletionOf(outcome: Outcome): api.DeleteResult {

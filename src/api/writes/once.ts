@@ -9,20 +9,21 @@ import {
   type OnceRecord,
   printOf,
   recordIn,
+  storedSuccess,
   valueOfRecord,
 } from '../../protocol/once-record.js';
 import type { OnceKey } from '../call-options.js';
 import type { Codec } from '../codec.js';
 import type { StoreEntry, Transaction, Value } from '../store.js';
 import { failureOf } from '../write-outcome.js';
-import type { Effect, Outcome, Write } from './write.js';
+import { type Effect, isDeletion, type Outcome, type Write, type WriteMethod } from './write.js';
 
 /** One call under a key of `once`. */
 export class OnceUse {
   readonly once: OnceKey;
   /** Whether the result of the call is that of an earlier one. */
   isRepeat = false;
-  readonly #method: string;
+  readonly #method: WriteMethod | 'transaction';
   readonly #print: Uint8Array | undefined;
 
   /** Without a write, the call is a transaction. */
@@ -38,6 +39,11 @@ export class OnceUse {
     const { fingerprint } = this.once;
     if (fingerprint) return { method, ...(print && { print }), fingerprint, result };
     return print ? { method, print, result } : { method, result };
+  }
+
+  /** The bytes of the record of a success. The state machine fills its number in. */
+  storedSuccess(codec: Codec, bytesMax: number): Uint8Array {
+    return storedSuccess(this.recordOf(successOf(this.#method)), codec, bytesMax);
   }
 
   /** What the first write has come to. Throws if that was another write. */
@@ -64,14 +70,22 @@ export class OnceUse {
     };
   }
 
+  /** What the caller of a write gets. */
+  after<Result>(write: Promise<Outcome>, resultIn: (outcome: Outcome) => Result): Promise<Result> {
+    return write.then(
+      (outcome) => resultIn(this.done(outcome)),
+      (error) => this.failed(error),
+    );
+  }
+
   /** For the result of the call, on its way to the caller. */
-  readonly done = <T>(result: T): T => {
+  done<T>(result: T): T {
     if (this.isRepeat) this.once.onRepeat?.();
     return result;
-  };
+  }
 
   /** An unknown outcome names its key, because that makes it safe to call again. */
-  readonly failed = (error: unknown): never => {
+  failed(error: unknown): never {
     if (!(error instanceof RaftError) || error.details.outcome !== 'unknown') throw error;
     const { code, message, cause, details } = error;
     const options = {
@@ -79,7 +93,7 @@ export class OnceUse {
       details: { ...details, once: this.once.name },
     };
     throw failureOf(new RaftError(code, message, options), 'unknown', () => error.settle());
-  };
+  }
 
   #resultIn(first: OnceRecord): unknown {
     const other = this.#differenceFrom(first);
@@ -101,6 +115,12 @@ export class OnceUse {
     if (method === 'atomic' || !print || !this.#print) return undefined;
     return isSame(print, this.#print) ? undefined : ' with other arguments';
   }
+}
+
+function successOf(method: WriteMethod | 'transaction'): Effect {
+  if (method === 'increment') return { succeeded: true, total: 0 };
+  const deletes = method !== 'transaction' && isDeletion(method);
+  return deletes ? { succeeded: true, deleted: 0 } : { succeeded: true };
 }
 
 function isSame(a: Uint8Array, b: Uint8Array): boolean {

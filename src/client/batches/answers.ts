@@ -84,20 +84,28 @@ export function answerWrites(batch: Batch, reader: AnswerReader): boolean {
   for (let at = 0; at < codes.length; at += 1) {
     if (takesRevision(reader.outcome)) revision += 1;
     const commit = batch.commits?.[at];
-    const answer = new CommandAnswer(reader, revision);
-    const answers = [answer];
-    const needsParts = commit?.needsParts || answer.outcome !== outcome.ok;
-    for (let left = (commit?.commands ?? 1) - 1; left > 0; left -= 1) {
-      reader.next();
-      if (needsParts) answers.push(new CommandAnswer(reader, revision));
-    }
-    settle(batch, at, answer, () => {
-      if (commit) return commit.resultOf(answers);
-      return codes[at] === op.set ? { succeeded: true, revision, index } : answer;
-    });
+    if (reader.outcome !== outcome.ok || commit?.hasMove) answerCall(batch, at, reader, revision);
+    else if (commit) resolves[at]?.(commit.successAt(reader, revision));
+    else if (codes[at] === op.set) resolves[at]?.({ succeeded: true, revision, index });
+    else resolves[at]?.(new CommandAnswer(reader, revision));
     reader.next();
   }
   return true;
+}
+
+/** The reader stands at the first outcome of the call, and ends at its last one. */
+function answerCall(batch: Batch, at: number, reader: AnswerReader, revision: number): void {
+  const commit = batch.commits?.[at];
+  const answer = new CommandAnswer(reader, revision);
+  const answers = [answer];
+  for (let left = (commit?.commands ?? 1) - 1; left > 0; left -= 1) {
+    reader.next();
+    answers.push(new CommandAnswer(reader, revision));
+  }
+  settle(batch, at, answer, () => {
+    if (commit) return commit.resultOf(answers);
+    return batch.codes[at] === op.set ? { succeeded: true, revision, index: answer.index } : answer;
+  });
 }
 
 function takesRevision(code: Outcome): boolean {

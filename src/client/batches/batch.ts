@@ -17,6 +17,7 @@ import type { WriteResult } from '../../api/store.js';
 import { Attempts } from '../../api/write-outcome.js';
 import type { FailedOutcome } from '../../errors.js';
 import type { Prng } from '../../prng.js';
+import type { AnswerReader } from '../../protocol/answer.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { type BatchStamp, batchHeaderBytes } from '../../protocol/command.js';
 import type { Consistency, RefusalReason } from '../../protocol/frames.js';
@@ -57,9 +58,9 @@ export interface Answer {
 export interface CommitCallState {
   readonly commands: number;
   readonly hasMove: boolean;
-  /** Whether `resultOf` needs the answers after the first one even if the commit has succeeded. */
-  readonly needsParts: boolean;
-  /** Gets the answers of its commands. Throws what the call rejects with. */
+  /** Its first outcome is `ok`, and it has no move. Takes the reader from there to its last outcome. */
+  successAt(reader: AnswerReader, revision: number): WriteResult;
+  /** Any other case. Gets the answers of its commands. Throws what the call rejects with. */
   resultOf(answers: readonly Answer[]): WriteResult;
 }
 

@@ -48,6 +48,8 @@ export interface CommitToSend {
   readonly byteLength: number;
   /** How many stored values it may copy, or get in its answer. */
   readonly values: number;
+  /** Otherwise it joins a batch whose answer may have no room for them. */
+  readonly needsValues: boolean;
   /** It shares its batch with no other call. */
   readonly isAlone: boolean;
 }
@@ -160,11 +162,11 @@ export class Batcher {
 
   /** Adds a call that changes keys to the open batch, if that has the same options. */
   addCommit<T>(options: BatchOptions, commit: CommitToSend): Promise<T> {
-    const { code, key, encode, sent, byteLength, values, isAlone } = commit;
+    const { code, key, encode, sent, byteLength, values, needsValues, isAlone } = commit;
     this.#admit(code);
     const hasRoom =
       this.#writer.count + sent.commands <= this.#batchMax &&
-      (values === 0 || (this.#batch?.values ?? 0) + values <= this.#valuesMax);
+      (!needsValues || (this.#batch?.values ?? 0) + values <= this.#valuesMax);
     if (isAlone || !hasRoom || byteLength > this.#requests.bounds.pooledBytes) this.seal();
     this.#open(options, Math.min(byteLength, this.#bodyBytesMax));
     this.#isEncoding = true;

@@ -6,6 +6,7 @@ import { type Observation, observationOf } from '../../api/key-locks.js';
 import { type KeyOptions, keyBytes, keyText } from '../../api/key-range.js';
 import type { ReadBudget } from '../../api/read-budget.js';
 import type { Key, StoreEntry } from '../../api/store.js';
+import { bufferCopyOf } from '../../protocol/bytes.js';
 import { leaseName, overdueMs } from '../../protocol/entry.js';
 import { writeUtf8 } from '../../protocol/text.js';
 import { isAbsent, isOutdated, isUnreadable, type StoreReader } from '../../store/reader.js';
@@ -144,8 +145,7 @@ export class MemoryReads {
     reader.isForPresent = false;
     if (length === isUnreadable) return undefined;
     if (length === isAbsent) return observationOf(undefined, 0, reader.revision);
-    const value = Buffer.allocUnsafe(length);
-    reader.bytes.copy(value, 0, 0, length);
+    const value = bufferCopyOf({ bytes: reader.bytes, start: 0, end: length });
     return observationOf(value, reader.head.revision, reader.revision);
   }
 

@@ -6,7 +6,7 @@ import { anyKey, keyBytes, spanOf, spanOfKey } from '../../api/key-range.js';
 import type { Page, PageQuery } from '../../api/operation.js';
 import { oneEntry } from '../../api/pages.js';
 import type { Consistency, Key, StoreEntry } from '../../api/store.js';
-import type { InTransaction } from '../../api/transaction.js';
+import type { InTransaction } from '../../api/transaction-run.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { commandFlag, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';

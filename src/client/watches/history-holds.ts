@@ -7,6 +7,7 @@
  */
 
 import type { Hold } from '../../api/pages.js';
+import { Link, LinkedList } from '../../memory/linked-list.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Clock, Timer } from '../../time/clock.js';
@@ -28,7 +29,7 @@ export interface HoldParts {
   readonly revisionsMax: number;
 }
 
-class Reader implements Disposable {
+class Reader extends Link implements Disposable {
   revision: number;
   /** If not, it will read this revision or a later one. */
   isExact = false;
@@ -36,6 +37,7 @@ class Reader implements Disposable {
   readonly #end: (reader: Reader) => void;
 
   constructor(revision: number, end: (reader: Reader) => void) {
+    super();
     this.revision = revision;
     this.#end = end;
   }
@@ -56,7 +58,7 @@ const none = Number.POSITIVE_INFINITY;
 
 export class Holds {
   readonly #parts: HoldParts;
-  readonly #readers = new Set<Reader>();
+  readonly #readers = new LinkedList<Reader>();
   /** What the nodes were told last, and the revision from which that surely keeps everything. */
   #body: Buffer = holdBody(none, []);
   #keptFrom = none;
@@ -72,14 +74,14 @@ export class Holds {
 
   /** Scans and transactions that hold history. */
   get size(): number {
-    return this.#readers.size;
+    return [...this.#readers].length;
   }
 
   /** Holds a revision; 0 stands for the one that the next read will see. */
   take(revision: number): Hold {
     const reader = new Reader(revision || this.#parts.newestRevision(), this.#end);
     reader.isExact = revision !== 0;
-    this.#readers.add(reader);
+    this.#readers.push(reader);
     this.need(reader.revision);
     return new ReaderHold(reader, this.#keep);
   }
@@ -110,11 +112,11 @@ export class Holds {
   close(): void {
     this.#isClosed = true;
     this.#timer?.timer[Symbol.dispose]();
-    this.#readers.clear();
+    for (const reader of [...this.#readers]) reader.unlink();
   }
 
   readonly #keep: Keep = (hold, reader, revision, signals) => {
-    if (reader.listeners !== undefined || !this.#readers.has(reader)) return;
+    if (reader.listeners !== undefined || !reader.isListed) return;
     reader.revision = revision;
     reader.isExact = true;
     this.need(revision);
@@ -124,7 +126,8 @@ export class Holds {
   };
 
   readonly #end = (reader: Reader): void => {
-    if (this.#readers.delete(reader)) this.release();
+    if (reader.isListed) this.release();
+    reader.unlink();
     if (reader.listeners === undefined) return;
     this.#parts.collector?.unregister(reader);
     for (const listener of reader.listeners) listener[Symbol.dispose]();
@@ -170,13 +173,14 @@ export class Holds {
   #updateIn(delayMs: number): void {
     if (this.#isClosed || (this.#timer?.delayMs ?? none) <= delayMs) return;
     this.#timer?.timer[Symbol.dispose]();
-    const update = (): void => {
-      this.#timer = undefined;
-      this.#send(this.#wanted());
-    };
-    const timer = this.#parts.clock.setTimer(delayMs, update, { keepsAlive: false });
+    const timer = this.#parts.clock.setTimer(delayMs, this.#update, { keepsAlive: false });
     this.#timer = { timer, delayMs };
   }
+
+  readonly #update = (): void => {
+    this.#timer = undefined;
+    this.#send(this.#wanted());
+  };
 }
 
 /** Only the reader refers to it, so the garbage collector can tell when that was dropped. */

@@ -6,7 +6,7 @@
  *
  * A commit of one operation is that command alone, with its guard among its arguments.
  */
-import { hasExpiry } from '../../api/call-options.js';
+import { hasExpiry, type Reserve, type WriteCall } from '../../api/call-options.js';
 import { codecs } from '../../api/codec.js';
 import { isOneKey } from '../../api/key-range.js';
 import type { CommitCall, StoreOperation } from '../../api/operation.js';
@@ -15,7 +15,6 @@ import type { Decider } from '../../api/writes/key-writes.js';
 import type { OnceUse } from '../../api/writes/once.js';
 import { isBasic } from '../../api/writes/plans.js';
 import {
-  type Effect,
   isDeletion,
   type Outcome,
   recordsFailure,
@@ -23,7 +22,7 @@ import {
 } from '../../api/writes/write.js';
 import type { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, batchHeaderBytes, op } from '../../protocol/command.js';
-import { codecNames, onceNotes, storedRecord } from '../../protocol/once-record.js';
+import { codecNames, onceNotes } from '../../protocol/once-record.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { BatchOptions } from '../batches/batch.js';
@@ -65,12 +64,12 @@ export class CommitSender implements Decider {
   }
 
   #commit(write: CalledWrite): Promise<Outcome> {
-    const { method, call, use } = write;
-    const own = (use ? { ...call, once: undefined } : call) as CommitCall;
+    const { call, use } = write;
+    const own = use ? withoutOnce(call) : (call as CommitCall);
     const code = codeOfOne(write);
     if (code !== undefined) return this.#sendOne(code, write, own);
-    const operations = call.lock ? [...fencesOf(call), ...write.operations] : write.operations;
-    return this.send({ method, operations, use }, own);
+    if (call.lock === undefined) return this.send(write, own);
+    return this.send({ ...write, operations: [...fencesOf(call), ...write.operations] }, own);
   }
 
   /** Sends guards and operations as they are. */
@@ -83,8 +82,7 @@ export class CommitSender implements Decider {
     }
     const { writes, engine, hasOldHost } = this.#core;
     const options = this.#client.optionsOf(call);
-    const record =
-      use && storedRecord(use.recordOf(successOf(method)), engine.codec, engine.valueBytesMax);
+    const record = use?.storedSuccess(engine.codec, engine.valueBytesMax);
     const parts = operations.length + (use ? 1 : 0);
     let byteLength = batchHeaderBytes + 2 * commandBytesMax;
     byteLength += (use?.once.key.length ?? 0) + (record?.length ?? 0);
@@ -116,6 +114,7 @@ export class CommitSender implements Decider {
       sent,
       byteLength,
       values,
+      needsValues: !write.isOfTransaction,
       isAlone,
     });
   }
@@ -141,6 +140,7 @@ export class CommitSender implements Decider {
       sent: new SentCommit(write, 1, engine),
       byteLength: 0,
       values: code === op.expire ? 1 : 0,
+      needsValues: true,
       isAlone: false,
     });
   }
@@ -224,10 +224,9 @@ export class CommitSender implements Decider {
 type OperationOf<Kind> = Extract<StoreOperation, { readonly kind: Kind }>;
 type Keyed = Extract<StoreOperation, { readonly key: Uint8Array }>;
 
-/** The state machine fills the number in. */
-function successOf(method: WriteMethod): Effect {
-  if (method === 'increment') return { succeeded: true, total: 0 };
-  return isDeletion(method) ? { succeeded: true, deleted: 0 } : { succeeded: true };
+/** Its key is among the commands. `once` would name a session. */
+function withoutOnce({ timeoutMs, signal, node, reserveBytes }: WriteCall & Reserve): CommitCall {
+  return { timeoutMs, signal, node, reserveBytes };
 }
 
 /**

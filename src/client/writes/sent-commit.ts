@@ -10,6 +10,7 @@ import { movedValue, moveIn } from '../../api/writes/move.js';
 import type { OnceUse } from '../../api/writes/once.js';
 import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.js';
 import { orNothing, type RaftError } from '../../errors.js';
+import type { AnswerReader } from '../../protocol/answer.js';
 import { numberAt } from '../../protocol/number.js';
 import { outcome } from '../../protocol/outcome.js';
 import { type CommandAnswer, entriesOf, entryThere } from '../batches/answers.js';
@@ -20,7 +21,6 @@ type Refusal = () => RaftError;
 export class SentCommit implements CommitCallState {
   readonly commands: number;
   readonly hasMove: boolean;
-  readonly needsParts: boolean;
   readonly #method: WriteMethod;
   readonly #use: OnceUse | undefined;
   readonly #codec: Codec;
@@ -37,16 +37,33 @@ export class SentCommit implements CommitCallState {
     this.commands = commands;
     this.hasMove = moveIn(operations) !== undefined;
     this.#keyBytesMax = keyBytesMax;
-    this.needsParts = this.hasMove || method === 'increment' || isDeletion(method);
     this.#method = method;
     this.#use = write.use;
     this.#codec = codec;
     for (let at = 0; at < operations.length; at += 1) {
       const refusal = refusalOf(operations[at] as StoreOperation);
       if (refusal === undefined) continue;
-      this.#refusals ??= [];
+      this.#refusals ??= new Array(operations.length);
       this.#refusals[at] = refusal;
     }
+  }
+
+  successAt(reader: AnswerReader, revision: number): Outcome {
+    const method = this.#method;
+    const index = this.#use ? revision : reader.index;
+    let total = 0;
+    let deleted = 0;
+    for (let left = Math.max(1, this.commands - 1); left > 0; left -= 1) {
+      if (this.commands > 1) reader.next();
+      const { bytes, valueStart, valueEnd } = reader;
+      // Only the increment itself has a result, and a span, which says how many keys it had.
+      if (!reader.hasValue) deleted += Number(reader.outcome === outcome.ok);
+      else if (method === 'increment') total = numberAt(bytes, valueStart, valueEnd) ?? 0;
+      else if (isDeletion(method)) deleted += reader.number();
+    }
+    if (method === 'increment') return { succeeded: true, revision, index, total };
+    if (isDeletion(method)) return { succeeded: true, revision, index, deleted };
+    return { succeeded: true, revision, index };
   }
 
   resultOf(answers: readonly CommandAnswer[]): Outcome {
@@ -62,10 +79,8 @@ export class SentCommit implements CommitCallState {
       (code === outcome.absent && method === 'delete')
     ) {
       if (this.hasMove) return this.#moved(whole, parts.at(-1) as CommandAnswer);
-      if (method === 'increment')
-        return { succeeded: true, revision, index, total: totalIn(parts) };
-      if (isDeletion(method))
-        return { succeeded: true, revision, index, deleted: deletedIn(parts) };
+      // It has changed nothing.
+      if (isDeletion(method)) return { succeeded: true, revision, index, deleted: 0 };
       return { succeeded: true, revision, index };
     }
     if (code === outcome.repeated && this.#use) {
@@ -115,19 +130,4 @@ function refusalOf(operation: StoreOperation): Refusal | undefined {
 
 function notANumberAt(key: Uint8Array): RaftError {
   return notANumber(keyText(key));
-}
-
-/** Of the commands of an `increment`, only its operation has a result. */
-function totalIn(parts: readonly CommandAnswer[]): number {
-  const bytes = parts.find((part) => part.bytes.length > 0)?.bytes;
-  return (bytes && numberAt(bytes, 0, bytes.length)) ?? 0;
-}
-
-/** A span says how many keys it had. */
-function deletedIn(parts: readonly CommandAnswer[]): number {
-  let deleted = 0;
-  for (const { outcome: code, bytes } of parts) {
-    deleted += bytes.length > 0 ? bytes.readDoubleLE() : Number(code === outcome.ok);
-  }
-  return deleted;
 }

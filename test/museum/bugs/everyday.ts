@@ -256,8 +256,8 @@ export const everyday: readonly Exhibit[] = [
     edits: [
       {
         file: 'api/writes/key-writes.js',
-        find: "this.#write('setMany', operations, call)",
-        replace: "this.#write('setMany', [...operations, operations.at(-1)], call)",
+        find: "this.#write('setMany', operations, call,",
+        replace: "this.#write('setMany', [...operations, operations.at(-1)], call,",
       },
     ],
   },

@@ -1,0 +1,117 @@
+/**
+ * What ends a transaction early: its time limit, its signal, or the closing of its store.
+ *
+ * Nearly all transactions end before that. A timer and a listener for each would be a large part of
+ * their cost. So they stand in one list, which has one listener, and a timer that looks at all of
+ * them every few ms, as long as any has a time limit.
+ */
+import { Link, LinkedList } from '../memory/linked-list.js';
+import type { Clock, Timer } from '../time/clock.js';
+import { onAbort } from '../time/on-abort.js';
+import type { CheckedCall } from './call-options.js';
+
+/** The process lives at most this much longer than its last time limit. */
+const lookMs = 5;
+
+/** Says why a call has run out of time. */
+export interface Lateness {
+  timedOut(timeoutMs: number): unknown;
+}
+
+export class Deadlines {
+  readonly #clock: Clock;
+  readonly #closing: AbortSignal;
+  readonly #all = new LinkedList<Deadline>();
+  #timer: Timer | undefined;
+  /** When the timer is due. */
+  #lookAtMs = Number.POSITIVE_INFINITY;
+
+  constructor(clock: Clock, closing: AbortSignal) {
+    this.#clock = clock;
+    this.#closing = closing;
+    onAbort(closing, () => {
+      this.#timer?.[Symbol.dispose]();
+      for (const deadline of this.#all) deadline.reach(closing.reason);
+    });
+  }
+
+  /** Until it is disposed, a deadline with a time limit keeps the process alive. */
+  add(call: Pick<CheckedCall, 'timeoutMs' | 'signal'>, lateness: Lateness): Deadline {
+    const deadline = new Deadline(call, lateness);
+    this.#all.push(deadline);
+    if (this.#closing.aborted) deadline.reach(this.#closing.reason);
+    else if (call.timeoutMs < Number.POSITIVE_INFINITY) {
+      const nowMs = this.#clock.nowMs();
+      deadline.dueMs = nowMs + call.timeoutMs;
+      this.#lookWithin(call.timeoutMs, nowMs);
+    }
+    return deadline;
+  }
+
+  #lookWithin(delayMs: number, nowMs: number): void {
+    const waitMs = Math.min(delayMs, lookMs);
+    if (nowMs + waitMs >= this.#lookAtMs) return;
+    this.#lookAtMs = nowMs + waitMs;
+    this.#timer?.[Symbol.dispose]();
+    this.#timer = this.#clock.setTimer(waitMs, this.#look);
+  }
+
+  readonly #look = (): void => {
+    const nowMs = this.#clock.nowMs();
+    this.#lookAtMs = Number.POSITIVE_INFINITY;
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const deadline of this.#all) {
+      if (deadline.dueMs > nowMs) nextMs = Math.min(nextMs, deadline.dueMs);
+      else deadline.timeOut();
+    }
+    if (nextMs < Number.POSITIVE_INFINITY) this.#lookWithin(Math.ceil(nextMs - nowMs), nowMs);
+  };
+}
+
+/** The first of the reasons to stop. Reaching it runs no code of the caller. */
+export class Deadline extends Link implements Disposable {
+  dueMs: number = Number.POSITIVE_INFINITY;
+  readonly #timeoutMs: number;
+  readonly #lateness: Lateness;
+  readonly #listener: Disposable | undefined;
+  #end: { readonly reason: unknown } | undefined;
+  #interrupt: ((reason: unknown) => void) | undefined;
+
+  constructor(call: Pick<CheckedCall, 'timeoutMs' | 'signal'>, lateness: Lateness) {
+    super();
+    this.#timeoutMs = call.timeoutMs;
+    this.#lateness = lateness;
+    this.#listener = call.signal && this.#listenTo(call.signal);
+  }
+
+  /** Settles as the work does, or rejects with the reason. The work goes on. Call it once. */
+  race<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#interrupt = reject;
+      work.then(resolve, reject);
+      if (this.#end) reject(this.#end.reason);
+    });
+  }
+
+  throwIfReached(): void {
+    if (this.#end) throw this.#end.reason;
+  }
+
+  timeOut(): void {
+    if (this.#end === undefined) this.reach(this.#lateness.timedOut(this.#timeoutMs));
+  }
+
+  reach(reason: unknown): void {
+    this.#end ??= { reason };
+    this.#interrupt?.(this.#end.reason);
+  }
+
+  [Symbol.dispose](): void {
+    this.unlink();
+    this.#listener?.[Symbol.dispose]();
+  }
+
+  #listenTo(signal: AbortSignal): Disposable {
+    return onAbort(signal, () => this.reach(signal.reason));
+  }
+}

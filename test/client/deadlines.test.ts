@@ -1,0 +1,58 @@
+import test from 'ava';
+import { Deadlines } from '../../src/api/deadlines.js';
+import { VirtualTime } from '../../src/lab/sim/virtual-time.js';
+
+const never = new Promise(() => undefined);
+
+function arrange() {
+  const time = new VirtualTime();
+  const closing = new AbortController();
+  const deadlines = new Deadlines(time, closing.signal);
+  const ends: [limitMs: number, atMs: number][] = [];
+  const timedOut = (limitMs: number) => `late ${ends.push([limitMs, time.nowMs()])}`;
+  const add = (timeoutMs: number, signal?: AbortSignal) =>
+    deadlines.add({ timeoutMs, signal }, { timedOut });
+  return { time, closing, ends, add };
+}
+
+test('each deadline comes when it is due, unless it was disposed, and then no timer is left', (t) => {
+  const { time, ends, add } = arrange();
+
+  const all = [5_000, 1_003, 6_000, 17, 2, 7_000].map((limitMs) => add(limitMs));
+  for (const at of [0, 2, 5, 2]) all[at][Symbol.dispose]();
+  add(30);
+  while (time.runNext());
+
+  t.deepEqual(
+    ends,
+    [2, 17, 30, 1_003].map((ms) => [ms, ms]),
+  );
+  t.is(time.nowMs(), 1_003);
+});
+
+test('closing ends the timer and all deadlines, also later ones and those without a limit', async (t) => {
+  const { time, closing, ends, add } = arrange();
+  const races = [add(100).race(never), add(Infinity).race(never)];
+
+  closing.abort('closed');
+  races.push(add(100).race(never));
+  while (time.runNext());
+
+  t.deepEqual(await Promise.all(races.map((race) => race.catch(String))), Array(3).fill('closed'));
+  t.deepEqual([time.nowMs(), ends], [0, []]);
+});
+
+test('the first reason of a deadline stays, and a disposed one hears no signal', async (t) => {
+  const { time, closing, ends, add } = arrange();
+  const caller = new AbortController();
+  const [aborted, disposed] = [add(10, caller.signal), add(10, caller.signal)];
+  disposed[Symbol.dispose]();
+
+  caller.abort('aborted');
+  while (time.runNext());
+  closing.abort('closed');
+
+  t.is(await aborted.race(never).catch(String), 'aborted');
+  t.notThrows(() => disposed.throwIfReached());
+  t.deepEqual(ends, []);
+});

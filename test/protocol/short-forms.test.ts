@@ -1,0 +1,90 @@
+/** The quick ways to encode and decode, against the general ones. */
+import { createHash } from 'node:crypto';
+import test from 'ava';
+import fc from 'fast-check';
+import { keyBytes, keyName, keyText } from '../../src/api/key-range.js';
+import { codecs } from '../../src/protocol/codecs.js';
+import { printOf, storedRecord, storedSuccess } from '../../src/protocol/once-record.js';
+import { utf8Of } from '../../src/protocol/text.js';
+import { countAt, decodeValue, encodeValue, valueToBytes } from '../../src/protocol/value.js';
+import { propertySeed } from '../seeds.js';
+
+const runs = { seed: propertySeed(), numRuns: 300 };
+const orError = (call: () => unknown) => {
+  try {
+    return call();
+  } catch (error) {
+    return error.code;
+  }
+};
+/** ASCII of any length, with at most one other character. */
+const text = fc
+  .tuple(fc.nat(40), fc.constantFrom('', 'é', 'ā', '€', '😀', '\ud800', '\udc80'), fc.nat(3))
+  .map(([before, odd, after]) => 'a'.repeat(before) + odd + 'z'.repeat(after));
+
+test('a count is what the value decodes to, and nothing else is a count', (t) => {
+  const edges = [0, 127, 128, 255, 256, 65_535, 65_536, 2 ** 31, 2 ** 32 - 1];
+  const countOf = (bytes: Uint8Array) => countAt(Buffer.of(9, ...bytes, 1), 1, 1 + bytes.length);
+
+  t.deepEqual(
+    edges.map((count) => countOf(valueToBytes(count))),
+    edges,
+  );
+  for (const tag of [1, 5]) {
+    for (let mark = 0; mark < 256; mark += 1) {
+      for (let length = 1; length < 11; length += 1) {
+        const bytes = Buffer.alloc(length, 0xfe).fill(Buffer.of(tag, mark), 0, Math.min(2, length));
+        const count = countOf(bytes);
+        if (count !== -1) t.is(count, decodeValue(bytes, 0, length));
+      }
+    }
+  }
+});
+
+test('a text has the same bytes on every way, as a value and as a key', (t) => {
+  const limits = { keyBytesMax: 20 };
+  fc.assert(
+    fc.property(text, (one) => {
+      const room = Buffer.alloc(400);
+      t.deepEqual(valueToBytes(one), room.subarray(0, encodeValue(one, room, 0)));
+      if (one.isWellFormed()) t.deepEqual(utf8Of(one, 2).subarray(2), Buffer.from(one));
+      t.is(
+        orError(() => keyName(one, limits)),
+        orError(() => keyText(keyBytes(one, limits))),
+      );
+    }),
+    runs,
+  );
+  t.throws(() => keyName(''), { code: 'RAFT_INVALID_OPTION' });
+  t.throws(() => keyName('€'.repeat(7), limits), { code: 'RAFT_KEY_TOO_LONG' });
+});
+
+test('a print is the beginning of the SHA-256 hash of its parts, however long they are', (t) => {
+  for (const length of [0, 100, 3_900, 3_968, 3_969, 4_096, 70_000]) {
+    const part = Buffer.alloc(length, 0xe9);
+    const whole = createHash('sha256').update(`-1.5,${length}:`).update(part).update('undefined,');
+
+    t.deepEqual(printOf([-1.5, part, undefined]), whole.digest().subarray(0, 16));
+  }
+});
+
+test('the records of successes are those of the general encoding, and share no memory', (t) => {
+  const records = [undefined, printOf([0])].flatMap((fingerprint) =>
+    [1, 2].flatMap((serial) =>
+      [
+        { method: 'set', result: { succeeded: true } },
+        { method: 'increment', result: { succeeded: true, total: 0 } },
+      ].map(({ method, result }) => {
+        return { method, print: printOf([serial]), ...(fingerprint && { fingerprint }), result };
+      }),
+    ),
+  );
+
+  for (const codec of Object.values(codecs)) {
+    t.deepEqual(
+      records.map((record) => storedSuccess(record, codec, 999)),
+      records.map((record) => storedRecord(record, codec, 999)),
+    );
+    t.throws(() => storedSuccess(records[0], codec, 30), { code: 'RAFT_VALUE_TOO_LARGE' });
+  }
+});
