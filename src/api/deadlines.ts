@@ -2,8 +2,8 @@
  * What ends a transaction early: its time limit, its signal, or the closing of its store.
  *
  * Nearly all transactions end before that. A timer and a listener for each would be a large part of
- * their cost. So they stand in one list, which has one listener, and a timer that looks at all of
- * them every few ms, as long as any has a time limit.
+ * their cost. So they stand in lists, which share one listener. One timer looks every few ms whether
+ * a time limit may be due, as long as there are any.
  */
 import { Link, LinkedList } from '../memory/linked-list.js';
 import type { Clock, Timer } from '../time/clock.js';
@@ -21,7 +21,10 @@ export interface Lateness {
 export class Deadlines {
   readonly #clock: Clock;
   readonly #closing: AbortSignal;
-  readonly #all = new LinkedList<Deadline>();
+  readonly #timed = new LinkedList<Deadline>();
+  readonly #untimed = new LinkedList<Deadline>();
+  /** No time limit is due before this. */
+  #earliestMs = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
   /** When the timer is due. */
   #lookAtMs = Number.POSITIVE_INFINITY;
@@ -31,18 +34,20 @@ export class Deadlines {
     this.#closing = closing;
     onAbort(closing, () => {
       this.#timer?.[Symbol.dispose]();
-      for (const deadline of this.#all) deadline.reach(closing.reason);
+      for (const deadline of [...this.#timed, ...this.#untimed]) deadline.reach(closing.reason);
     });
   }
 
   /** Until it is disposed, a deadline with a time limit keeps the process alive. */
   add(call: Pick<CheckedCall, 'timeoutMs' | 'signal'>, lateness: Lateness): Deadline {
     const deadline = new Deadline(call, lateness);
-    this.#all.push(deadline);
+    const isTimed = call.timeoutMs < Number.POSITIVE_INFINITY;
+    (isTimed ? this.#timed : this.#untimed).push(deadline);
     if (this.#closing.aborted) deadline.reach(this.#closing.reason);
-    else if (call.timeoutMs < Number.POSITIVE_INFINITY) {
+    else if (isTimed) {
       const nowMs = this.#clock.nowMs();
       deadline.dueMs = nowMs + call.timeoutMs;
+      this.#earliestMs = Math.min(this.#earliestMs, deadline.dueMs);
       this.#lookWithin(call.timeoutMs, nowMs);
     }
     return deadline;
@@ -59,13 +64,18 @@ export class Deadlines {
   readonly #look = (): void => {
     const nowMs = this.#clock.nowMs();
     this.#lookAtMs = Number.POSITIVE_INFINITY;
-    let nextMs = Number.POSITIVE_INFINITY;
-    for (const deadline of this.#all) {
-      if (deadline.dueMs > nowMs) nextMs = Math.min(nextMs, deadline.dueMs);
+    if (this.#timed.isEmpty || this.#earliestMs <= nowMs) this.#timeOut(nowMs);
+    const leftMs = this.#earliestMs - nowMs;
+    if (leftMs < Number.POSITIVE_INFINITY) this.#lookWithin(Math.ceil(leftMs), nowMs);
+  };
+
+  #timeOut(nowMs: number): void {
+    this.#earliestMs = Number.POSITIVE_INFINITY;
+    for (const deadline of this.#timed) {
+      if (deadline.dueMs > nowMs) this.#earliestMs = Math.min(this.#earliestMs, deadline.dueMs);
       else deadline.timeOut();
     }
-    if (nextMs < Number.POSITIVE_INFINITY) this.#lookWithin(Math.ceil(nextMs - nowMs), nowMs);
-  };
+  }
 }
 
 /** The first of the reasons to stop. Reaching it runs no code of the caller. */

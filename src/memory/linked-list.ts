@@ -29,6 +29,10 @@ export class LinkedList<Item extends Link> implements Iterable<Item> {
   /** It stands before the first item, and after the last. */
   readonly #ends = new Link();
 
+  get isEmpty(): boolean {
+    return !this.#ends.isListed;
+  }
+
   push(item: Item): void {
     const ends = this.#ends;
     item.before = ends.before;

@@ -30,6 +30,16 @@ test('each deadline comes when it is due, unless it was disposed, and then no ti
   t.is(time.nowMs(), 1_003);
 });
 
+test('the timer ends soon after the last time limit is disposed, beside a deadline without one', (t) => {
+  const { time, add } = arrange();
+
+  add(Infinity);
+  add(60_000)[Symbol.dispose]();
+  while (time.runNext());
+
+  t.is(time.nowMs(), 5);
+});
+
 test('closing ends the timer and all deadlines, also later ones and those without a limit', async (t) => {
   const { time, closing, ends, add } = arrange();
   const races = [add(100).race(never), add(Infinity).race(never)];
