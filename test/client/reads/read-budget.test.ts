@@ -37,6 +37,20 @@ for (const [name, read] of Object.entries(reads)) {
   });
 }
 
+test('a loop of transactions that read and write nothing lets timers run', async (t) => {
+  using cluster = await written();
+  const beganMs = cluster.time.nowMs();
+  const loop = async (): Promise<number> => {
+    let count = 0;
+    for (; count < 20_000 && cluster.time.nowMs() === beganMs; count += 1) {
+      await cluster.reader.transaction(() => undefined);
+    }
+    return count;
+  };
+
+  t.true((await cluster.run(loop())) < 20_000);
+});
+
 test('a read that waits sees the key and the revision of its call, and no message', async (t) => {
   using cluster = await written();
   const { reader } = cluster;
