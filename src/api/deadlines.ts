@@ -7,6 +7,7 @@
  */
 import { Link, LinkedList } from '../memory/linked-list.js';
 import type { Clock, Timer } from '../time/clock.js';
+import type { Interruption } from '../time/interruption.js';
 import { onAbort } from '../time/on-abort.js';
 import type { CheckedCall } from './call-options.js';
 
@@ -17,6 +18,8 @@ const lookMs = 5;
 export interface Lateness {
   timedOut(timeoutMs: number): unknown;
 }
+
+type Limits = Pick<CheckedCall, 'timeoutMs' | 'signal'>;
 
 export class Deadlines {
   readonly #clock: Clock;
@@ -34,16 +37,17 @@ export class Deadlines {
     this.#closing = closing;
     onAbort(closing, () => {
       this.#timer?.[Symbol.dispose]();
-      for (const deadline of [...this.#timed, ...this.#untimed]) deadline.reach(closing.reason);
+      for (const deadline of [...this.#timed, ...this.#untimed])
+        deadline.interruption.reach(closing.reason);
     });
   }
 
   /** Until it is disposed, a deadline with a time limit keeps the process alive. */
-  add(call: Pick<CheckedCall, 'timeoutMs' | 'signal'>, lateness: Lateness): Deadline {
-    const deadline = new Deadline(call, lateness);
+  add(call: Limits, interruption: Interruption, lateness: Lateness): Disposable {
+    const deadline = new Deadline(call, interruption, lateness);
     const isTimed = call.timeoutMs < Number.POSITIVE_INFINITY;
     (isTimed ? this.#timed : this.#untimed).push(deadline);
-    if (this.#closing.aborted) deadline.reach(this.#closing.reason);
+    if (this.#closing.aborted) interruption.reach(this.#closing.reason);
     else if (isTimed) {
       const nowMs = this.#clock.nowMs();
       deadline.dueMs = nowMs + call.timeoutMs;
@@ -78,42 +82,24 @@ export class Deadlines {
   }
 }
 
-/** The first of the reasons to stop. Reaching it runs no code of the caller. */
-export class Deadline extends Link implements Disposable {
+class Deadline extends Link implements Disposable {
   dueMs: number = Number.POSITIVE_INFINITY;
+  readonly interruption: Interruption;
   readonly #timeoutMs: number;
   readonly #lateness: Lateness;
   readonly #listener: Disposable | undefined;
-  #end: { readonly reason: unknown } | undefined;
-  #interrupt: ((reason: unknown) => void) | undefined;
 
-  constructor(call: Pick<CheckedCall, 'timeoutMs' | 'signal'>, lateness: Lateness) {
+  constructor({ timeoutMs, signal }: Limits, interruption: Interruption, lateness: Lateness) {
     super();
-    this.#timeoutMs = call.timeoutMs;
+    this.interruption = interruption;
+    this.#timeoutMs = timeoutMs;
     this.#lateness = lateness;
-    this.#listener = call.signal && this.#listenTo(call.signal);
-  }
-
-  /** Settles as the work does, or rejects with the reason. The work goes on. Call it once. */
-  race<T>(work: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      this.#interrupt = reject;
-      work.then(resolve, reject);
-      if (this.#end) reject(this.#end.reason);
-    });
-  }
-
-  throwIfReached(): void {
-    if (this.#end) throw this.#end.reason;
+    this.#listener = signal && this.#listenTo(signal);
   }
 
   timeOut(): void {
-    if (this.#end === undefined) this.reach(this.#lateness.timedOut(this.#timeoutMs));
-  }
-
-  reach(reason: unknown): void {
-    this.#end ??= { reason };
-    this.#interrupt?.(this.#end.reason);
+    const { interruption } = this;
+    if (!interruption.end) interruption.reach(this.#lateness.timedOut(this.#timeoutMs));
   }
 
   [Symbol.dispose](): void {
@@ -122,6 +108,6 @@ export class Deadline extends Link implements Disposable {
   }
 
   #listenTo(signal: AbortSignal): Disposable {
-    return onAbort(signal, () => this.reach(signal.reason));
+    return onAbort(signal, () => this.interruption.reach(signal.reason));
   }
 }

@@ -7,10 +7,11 @@
  */
 import { callback, checkOption, invalidOption } from '../options/options.js';
 import type { Clock } from '../time/clock.js';
+import { Interruption } from '../time/interruption.js';
 import type { BalsaTransaction } from './balsa-store.js';
 import type { CheckedTransaction, WriteCall } from './call-options.js';
 import { Contender, type Contention } from './contention.js';
-import type { Deadline, Deadlines } from './deadlines.js';
+import type { Deadlines } from './deadlines.js';
 import { KeyLocker, type KeyLocks, type Observation, observationOf } from './key-locks.js';
 import { anyKey, keyBytes } from './key-range.js';
 import type { Nesting, Runner } from './nesting.js';
@@ -83,7 +84,8 @@ class Runs<T> implements RunOwner {
   readonly #code: Code<T, TransactionRun>;
   readonly #contender: Contender;
   readonly #progress = new Progress();
-  readonly #deadline: Deadline;
+  readonly #interruption = new Interruption();
+  readonly #deadline: Disposable;
   #run: TransactionRun | undefined;
   /** While the code runs. */
   #runner: Runner | undefined;
@@ -103,11 +105,11 @@ class Runs<T> implements RunOwner {
     this.#use = use;
     this.#code = use ? use.around<TransactionRun, T>(code, engine) : code;
     this.#contender = new Contender(engine.contention, call);
-    this.#deadline = engine.deadlines.add(call, this.#progress);
+    this.#deadline = engine.deadlines.add(call, this.#interruption, this.#progress);
   }
 
   result(): Promise<T> {
-    return this.#deadline.race(this.#untilCommitted()).then(
+    return this.#interruption.race(this.#untilCommitted()).then(
       (value) => this.#end()?.then(() => this.#done(value)) ?? this.#done(value),
       (reason) => {
         const failure = this.#failure(reason);
@@ -127,7 +129,7 @@ class Runs<T> implements RunOwner {
       try {
         this.#runner = runner;
         result = await nesting.run(runner, this.#code, run);
-        this.#deadline.throwIfReached();
+        this.#interruption.throwIfReached();
         if (run.refusal) throw run.refusal;
         if (run.hasOpenTtls) await run.resolveTtls();
       } catch (reason) {
@@ -137,7 +139,7 @@ class Runs<T> implements RunOwner {
       this.#runner = undefined;
       nesting.release(runner);
       run.end();
-      this.#deadline.throwIfReached();
+      this.#interruption.throwIfReached();
       // An error may come from old values. So what was read is checked, but nothing is written.
       if (hasFailed) run.writes.clear();
       let step = this.#finish(run);
@@ -149,7 +151,7 @@ class Runs<T> implements RunOwner {
   }
 
   #begin(known: Known): TransactionRun {
-    this.#deadline.throwIfReached();
+    this.#interruption.throwIfReached();
     this.#run?.release();
     this.#run = new TransactionRun(this, known);
     this.#progress.runs += 1;
@@ -198,7 +200,7 @@ class Runs<T> implements RunOwner {
   async #lockFirst(run: TransactionRun, lacking: readonly string[]): Promise<Known | undefined> {
     for (const name of lacking) await this.locker.takeToWrite(name);
     // The caller may have heard meanwhile that nothing is done.
-    this.#deadline.throwIfReached();
+    this.#interruption.throwIfReached();
     return await this.#judge(run);
   }
 
@@ -237,7 +239,7 @@ class Runs<T> implements RunOwner {
   async #waitFor(key: string, revision: number): Promise<Known | undefined> {
     let seen = observationOf(undefined, 0, 0);
     const look = async (): Promise<number> => {
-      this.#deadline.throwIfReached();
+      this.#interruption.throwIfReached();
       seen = await lookAt(this.engine, key, this.call);
       return seen.revision;
     };
@@ -291,7 +293,7 @@ class Runs<T> implements RunOwner {
     const { reads, writes } = run;
     const { write: commit, operationsMax } = this.engine;
     // The caller has been told that nothing was written.
-    this.#deadline.throwIfReached();
+    this.#interruption.throwIfReached();
     if (reads.size + guards.length > operationsMax) {
       const what = guards.length > 0 ? 'keys and ranges' : 'keys';
       throw tooMany('reads', `${reads.size + guards.length} ${what}`, operationsMax);

@@ -1,5 +1,6 @@
 /** The first of several reasons to stop: a signal, or the end of a time. */
 import type { Clock, Timer } from './clock.js';
+import { Interruption } from './interruption.js';
 import { onAbort } from './on-abort.js';
 
 export interface CallDeadlineOptions {
@@ -14,16 +15,15 @@ export interface CallDeadlineOptions {
 }
 
 /** Disposing it removes its timer and its listeners. */
-export class CallDeadline implements Disposable {
+export class CallDeadline extends Interruption implements Disposable {
   readonly #listeners: Disposable[] = [];
   readonly #timer: Timer | undefined;
   readonly #onReach: CallDeadlineOptions['onReach'];
   /** Made when somebody asks for it: it costs more than all the rest. */
   #controller: AbortController | undefined;
-  #end: { readonly reason: unknown } | undefined;
-  #interrupt: ((reason: unknown) => void) | undefined;
 
   constructor({ clock, signals, timeoutMs, late, onReach }: CallDeadlineOptions) {
+    super();
     this.#onReach = onReach;
     for (const given of signals) {
       if (given) this.#listeners.push(onAbort(given, () => this.#reach(given.reason)));
@@ -34,21 +34,8 @@ export class CallDeadline implements Disposable {
 
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
-    if (this.#end) this.#controller.abort(this.#end.reason);
+    if (this.end) this.#controller.abort(this.end.reason);
     return this.#controller.signal;
-  }
-
-  /** Settles as the promise does, or rejects with the reason. One such wait at a time. */
-  race<T>(promise: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      this.#interrupt = reject;
-      promise.then(resolve, reject);
-      if (this.#end) reject(this.#end.reason);
-    });
-  }
-
-  throwIfReached(): void {
-    if (this.#end) throw this.#end.reason;
   }
 
   [Symbol.dispose](): void {
@@ -57,9 +44,7 @@ export class CallDeadline implements Disposable {
   }
 
   #reach(reason: unknown): void {
-    if (this.#end) return;
-    this.#end = { reason };
-    this.#interrupt?.(reason);
+    if (!this.reach(reason)) return;
     this.#controller?.abort(reason);
     this.#onReach?.(reason);
   }

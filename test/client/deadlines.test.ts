@@ -1,6 +1,7 @@
 import test from 'ava';
 import { Deadlines } from '../../src/api/deadlines.js';
 import { VirtualTime } from '../../src/lab/sim/virtual-time.js';
+import { Interruption } from '../../src/time/interruption.js';
 
 const never = new Promise(() => undefined);
 
@@ -10,8 +11,11 @@ function arrange() {
   const deadlines = new Deadlines(time, closing.signal);
   const ends: [limitMs: number, atMs: number][] = [];
   const timedOut = (limitMs: number) => `late ${ends.push([limitMs, time.nowMs()])}`;
-  const add = (timeoutMs: number, signal?: AbortSignal) =>
-    deadlines.add({ timeoutMs, signal }, { timedOut });
+  const add = (timeoutMs: number, signal?: AbortSignal) => {
+    const interruption = new Interruption();
+    const deadline = deadlines.add({ timeoutMs, signal }, interruption, { timedOut });
+    return Object.assign(interruption, { [Symbol.dispose]: () => deadline[Symbol.dispose]() });
+  };
   return { time, closing, ends, add };
 }
 
