@@ -31,7 +31,7 @@ export function keyBytes(key: unknown, options: KeyOptions = {}): Uint8Array {
 }
 
 /** A key as text, which stands for the same bytes. Throws as `keyBytes` does. */
-export function keyName(key: unknown, options: KeyOptions): string {
+export function checkedKeyText(key: unknown, options: KeyOptions): string {
   if (typeof key !== 'string') return keyText(keyBytes(key, options));
   // No character has more than three bytes.
   const isShort = key.length > 0 && 3 * key.length <= (options.keyBytesMax ?? keyBytesMaxDefault);

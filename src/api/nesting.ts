@@ -5,9 +5,10 @@
  * code runs in a function with a name of its own, and the name is looked for in the stack. An
  * `AsyncLocalStorage` would make every promise of the thread slower on Node.js 20.
  *
- * A stack costs more than a short transaction, so it is taken only if some code can be on it.
- * Microtasks run in their order. One that was queued before some code began is no part of that code.
- * So a mark is queued before the code begins, and the code is _fresh_ until the mark has run:
+ * A stack trace costs more than a short transaction, so it is taken only if some code can be on it.
+ * Microtasks run in the order of their queue. The microtasks of a piece of code come after all that
+ * were queued when it began. So a mark is queued just before the code begins. Until the mark has run,
+ * the code is _fresh_, and no microtask can belong to it:
  *
  *     caller 1, caller 2, caller 3 | mark | code 1 goes on, code 2 goes on, code 3 goes on
  */

@@ -19,7 +19,7 @@ import type { CheckedCall, MethodOptions, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
 import type { EngineBounds } from './engine-bounds.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
-import { isEmptySpan, keyBytes, keyName, keyText, spanOfKey } from './key-range.js';
+import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Page, PageQuery, RawEntry } from './operation.js';
 import { type Hold, type Holder, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
@@ -111,7 +111,7 @@ export class TransactionRun implements BalsaTransaction {
   get<T = Value>(key: Key): Promise<T | undefined> {
     try {
       this.#checkOpen();
-      const name = keyName(key, this.#engine);
+      const name = checkedKeyText(key, this.#engine);
       const written = this.writes.get(name);
       const { readBudget } = this.#engine;
       if (needsStore(written)) this.#hold ??= this.#engine.hold(0);

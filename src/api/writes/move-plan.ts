@@ -201,7 +201,10 @@ class MovePlan {
     );
   }
 
-  /** The revision at which it has first seen the present first key. Many keys share their own revision. */
+  /**
+   * A revision that grows whenever another key comes first: that of the read which found the key.
+   * The key's own revision would not do, because many keys may have the same one.
+   */
   async #look(): Promise<number> {
     const { entries, revision } = await this.#read({ what: 'keys' });
     const first = entries[0] && `${entries[0].revision} ${entries[0].key}`;

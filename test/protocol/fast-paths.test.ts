@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import test from 'ava';
 import fc from 'fast-check';
-import { keyBytes, keyName, keyText } from '../../src/api/key-range.js';
+import { checkedKeyText, keyBytes, keyText } from '../../src/api/key-range.js';
 import { codecs } from '../../src/protocol/codecs.js';
 import { printOf, storedRecord, storedSuccess } from '../../src/protocol/once-record.js';
 import { utf8Of } from '../../src/protocol/text.js';
@@ -49,14 +49,14 @@ test('a text has the same bytes on every way, as a value and as a key', (t) => {
       t.deepEqual(valueToBytes(one), room.subarray(0, encodeValue(one, room, 0)));
       if (one.isWellFormed()) t.deepEqual(utf8Of(one, 2).subarray(2), Buffer.from(one));
       t.is(
-        orError(() => keyName(one, limits)),
+        orError(() => checkedKeyText(one, limits)),
         orError(() => keyText(keyBytes(one, limits))),
       );
     }),
     runs,
   );
-  t.throws(() => keyName(''), { code: 'RAFT_INVALID_OPTION' });
-  t.throws(() => keyName('€'.repeat(7), limits), { code: 'RAFT_KEY_TOO_LONG' });
+  t.throws(() => checkedKeyText(''), { code: 'RAFT_INVALID_OPTION' });
+  t.throws(() => checkedKeyText('€'.repeat(7), limits), { code: 'RAFT_KEY_TOO_LONG' });
 });
 
 test('a print is the beginning of the SHA-256 hash of its parts, however long they are', (t) => {
