@@ -2,7 +2,7 @@
 
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
-import type { StoreEntry, Value } from '../api/store.js';
+import type { StoreEntry } from '../api/store.js';
 import type { StoreTraits } from '../api/write-limits.js';
 import { random } from './ambient.js';
 import { generatedId, type Place, pathsOf, placeOf, prefixOf } from './keys.js';
@@ -27,19 +27,12 @@ export interface PathRange {
 }
 
 /** A claim changes no counter, so an active job counts as waiting there. */
-export type CountedState = (typeof countedStates)[number];
-
-const countedStates = ['waiting', 'delayed', 'failed'] as const;
+export type CountedState = 'waiting' | 'delayed' | 'failed';
 
 export const workerPath = 'meta/worker/';
 
 /** etcd cannot add, so programs that share a counter have to take turns there. */
 const etcdShards = 8;
-
-/** With all shards, because a queue may have been migrated from etcd. */
-const enteredPaths = countedStates.flatMap((state) =>
-  Array.from({ length: etcdShards }, (_, shard) => `meta/entered/${state}-${shard}`),
-);
 
 export class Ledger {
   readonly name: string;
@@ -50,7 +43,6 @@ export class Ledger {
   readonly prefix: string;
   /** Which of the counters of a state this handle writes. */
   readonly shard: number;
-  #enteredKeys: readonly string[] | undefined;
 
   /** With a ledger as its `origin`, it is another view of that one. */
   constructor(
@@ -143,8 +135,8 @@ export class Ledger {
   /** Rises with each job that is added. No clock takes part, and a migration keeps it. */
   async position(): Promise<number> {
     let sum = 0;
-    for (const value of await this.#entered()) {
-      if (value !== undefined) sum += this.records.fromValue<number>(value);
+    for await (const { value } of this.entries({ prefix: 'meta/entered/' })) {
+      sum += this.records.fromValue<number>(value);
     }
     return sum;
   }
@@ -177,17 +169,6 @@ export class Ledger {
     // The two reads may see different revisions. The sum of the counts is that of the first.
     const active = Math.min(claimed, waiting);
     return { waiting: waiting - active, delayed, active, failed };
-  }
-
-  /** Single keys are read from memory, and a range from a node. On etcd each key is a request. */
-  async #entered(): Promise<Value[]> {
-    if (!this.traits.isEtcd) {
-      this.#enteredKeys ??= enteredPaths.map((path) => this.prefix + path);
-      return await this.store.getMany(this.#enteredKeys);
-    }
-    const values: Value[] = [];
-    for await (const { value } of this.entries({ prefix: 'meta/entered/' })) values.push(value);
-    return values;
   }
 
   /** The job at a path, or where a claim has moved it from there. */

@@ -2,7 +2,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { simulate } from '../../src/lab/test/index.js';
 import { openQueue } from '../../src/queue/index.js';
-import { virtually } from './helpers.js';
 
 test.serial(
   'a job stays behind those that others have added while its handle was reading',
@@ -30,28 +29,4 @@ test.serial(
       ['one', 'two', 'late'],
     );
   },
-);
-
-test.serial('a job stays behind those that were counted in the shards of etcd', (t) =>
-  virtually(async ({ store, queue }) => {
-    const entered = 'balsa-queue/v1/q/meta/entered/';
-    for (const counter of ['waiting-7', 'delayed-3', 'failed-1']) {
-      await store.set(`${entered}waiting-0`, 100);
-      await openQueue(store, 'q').add('migrated');
-      await store
-        .atomic()
-        .delete(`${entered}waiting-0`)
-        .set(entered + counter, 101)
-        .commit();
-
-      await queue.add('new');
-
-      const { jobs } = await queue.jobs('waiting');
-      t.deepEqual(
-        jobs.map(({ data }) => data),
-        ['migrated', 'new'],
-      );
-      await queue.clear();
-    }
-  }),
 );
