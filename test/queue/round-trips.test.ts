@@ -37,7 +37,7 @@ async function lastInTurn(store) {
   return spy;
 }
 
-test('from add to the handler, a job takes two commits and no read of a range', (t) =>
+test('from add to the handler, a job takes one read and two commits', (t) =>
   virtually(async ({ store }) => {
     const spy = noting(store);
     spy.queue.work(() => spy.calls.push('run'));
@@ -47,7 +47,7 @@ test('from add to the handler, a job takes two commits and no read of a range', 
     await spy.queue.add('job');
     await sleep(1_000);
 
-    t.deepEqual(spy.calls, ['getMany', 'atomic', 'atomic', 'run', 'atomic']);
+    t.deepEqual(spy.calls, ['entries', 'atomic', 'atomic', 'run', 'atomic']);
   }));
 
 test('a busy worker makes one commit for all its slots, and reads nothing', (t) =>
