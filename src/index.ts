@@ -14,6 +14,7 @@ export type {
   MoveRange,
   MoveResult,
   MovingAtomic,
+  StoreInfo,
   TransactionCode,
   TransactionRange,
   TransactionRangeOptions,

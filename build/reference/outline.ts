@@ -45,7 +45,11 @@ const store: PageOutline = {
     '[Outcomes](../guide/outcomes.md) says what a write that failed may have done.',
   entry: 'balsa',
   sections: [
-    section('The store', 'Store', 'Store .close BalsaStore BalsaStore.unref BalsaStore.ref'),
+    section(
+      'The store',
+      'Store',
+      'Store .close BalsaStore BalsaStore.unref BalsaStore.ref BalsaStore.info StoreInfo',
+    ),
     section('Reading', 'Store', '.get BalsaStore.has .peek .entry .getMany .entries .keys .count'),
     section('Writing', 'Store', '.set .setMany .delete BalsaStore.deleteMany .increment .cas'),
     section('Expiry', 'BalsaStore', '.ttl .expire .persist'),

@@ -8,20 +8,13 @@ import {
   refuseExtra,
   whole,
 } from '../options/options.js';
-import type { BalsaAtomic, MoveRange, MovingAtomic } from './balsa-store.js';
+import type { BalsaAtomic, MoveRange, MovingAtomic, StoreInfo } from './balsa-store.js';
 import type { MethodOptions } from './call-options.js';
 import { checkValue } from './codec.js';
 import { keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Move, StoreOperation } from './operation.js';
 import type { AtomicResult, ExpiryOptions, Key, SetOptions, Value, WriteOptions } from './store.js';
-import {
-  bytesOfWrite,
-  checkCount,
-  type SizeLimits,
-  type StoreTraits,
-  tooLarge,
-  type WriteLimits,
-} from './write-limits.js';
+import { bytesOfWrite, checkCount, tooLarge, type WriteLimits } from './write-limits.js';
 import { checkApart, moveOf } from './writes/move.js';
 import { setOf } from './writes/write.js';
 
@@ -29,8 +22,7 @@ import { setOf } from './writes/write.js';
 export interface AtomicEngine extends WriteLimits {
   readonly options: MethodOptions;
   readonly keyBytesMax: number;
-  /** Only etcd has none. */
-  readonly hasSessions?: boolean;
+  readonly info: StoreInfo;
 }
 
 /** What `increment` adds. */
@@ -63,16 +55,8 @@ export class AtomicWrite implements BalsaAtomic {
     this.#commit = commit;
   }
 
-  /** For `sizeLimitsOf`. */
-  get sizeLimits(): SizeLimits {
-    const { valueBytesMax, writeBytesMax } = this.#engine;
-    return { valueBytesMax, writeBytesMax };
-  }
-
-  /** For `traitsOf`. */
-  get traits(): StoreTraits {
-    const { codec, operationsMax, hasSessions, outstanding: client } = this.#engine;
-    return { ...this.sizeLimits, codec, operationsMax, isEtcd: !hasSessions, client };
+  info(): StoreInfo {
+    return this.#engine.info;
   }
 
   check(

@@ -1,4 +1,5 @@
 /** What the stores of balsa offer beside `Store`, which is all that an adapter needs. */
+import type { CodecName } from './codec.js';
 import type {
   Atomic,
   AtomicResult,
@@ -19,6 +20,22 @@ import type {
   WatchOptions,
   WriteOptions,
 } from './store.js';
+
+/** What `info` returns. It does not change while the store is open. */
+export interface StoreInfo {
+  /** What keeps the data: nodes of balsa, in this or another process, or a real etcd. */
+  readonly engine: 'balsa' | 'etcd';
+  /** How this client serializes values. */
+  readonly codec: CodecName;
+  /** The most encoded bytes of one value. */
+  readonly valueBytesMax: number;
+  /** The most bytes of one write. An etcd server may accept fewer. */
+  readonly writeBytesMax: number;
+  /** The most checks, and the most writes, of one atomic write. */
+  readonly operationsMax: number;
+  /** An object to compare with `===`. The handles of one client have the same. */
+  readonly client: object;
+}
 
 /** The changes of a key or a range. Close it with `await using`, or with `return`. */
 export interface Watch<T = Value>
@@ -61,6 +78,9 @@ export interface BalsaTransaction<V = Value> extends Transaction<V> {
    * value than a number, the transaction rejects with `RAFT_NOT_A_NUMBER`.
    */
   increment(key: Key, by?: number, options?: Pick<IncrementOptions, 'ttlMs'>): void;
+
+  /** The `info` of the store that runs the transaction. */
+  info?(): StoreInfo;
 }
 
 // The type of a method, within an intersection, is compared bivariantly even as a callback. So a
@@ -107,6 +127,9 @@ export interface BalsaAtomic<V = Value> extends Atomic<V> {
    * const { moved } = await write.move({ prefix: 'todo/', limit: 8 }, 'doing/').commit();
    */
   move<T = V>(range: MoveRange, to: Key): MovingAtomic<V, T>;
+
+  /** The `info` of the store that has begun the write. */
+  info?(): StoreInfo;
 }
 
 /** An atomic write that has a move. `T` is the type of the moved values. */
@@ -179,6 +202,14 @@ export interface BalsaStore<V = Value> extends Store<V> {
 
   /** Undoes `unref`: the open store keeps the process alive. */
   ref(): this;
+
+  /**
+   * Returns the engine, the codec and the limits of the store, without a request.
+   *
+   * Every store of balsa has it. It is optional only for mocks and wrappers. A wrapper should pass
+   * it on, because queues and adapters ask it.
+   */
+  info?(): StoreInfo;
 }
 
 /**

@@ -25,17 +25,19 @@ export interface MethodRow {
   readonly args: readonly Role[];
 }
 
+type Methods = Required<BalsaStore>;
+
 type Roles<Args> = { readonly [At in keyof Args]-?: Role };
 
 /** The row that fits the signature of a method. */
 type RowOf<Name extends MethodName> = MethodRow & {
   readonly on: Name extends Exclude<keyof LockedStore, 'withLock'> ? 'keys' : 'leases' | 'store';
-  readonly returns: ReturnType<BalsaStore[Name]> extends Promise<unknown>
+  readonly returns: ReturnType<Methods[Name]> extends Promise<unknown>
     ? 'promise'
-    : ReturnType<BalsaStore[Name]> extends AsyncIterable<unknown>
+    : ReturnType<Methods[Name]> extends AsyncIterable<unknown>
       ? 'iterator'
       : 'value';
-  readonly args: Roles<Parameters<BalsaStore[Name]>>;
+  readonly args: Roles<Parameters<Methods[Name]>>;
 };
 
 export type MethodName = keyof BalsaStore & string;
@@ -80,6 +82,7 @@ export const methodTable: { readonly [Name in MethodName]: RowOf<Name> } = {
   compact: { effect: 'request', on: 'store', returns: 'promise', args: ['other', 'options'] },
   close: { effect: 'none', on: 'store', returns: 'promise', args: [] },
   ref: { effect: 'none', on: 'store', returns: 'value', args: [] },
+  info: { effect: 'none', on: 'store', returns: 'value', args: [] },
   unref: { effect: 'none', on: 'store', returns: 'value', args: [] },
 };
 

@@ -18,6 +18,7 @@ import type {
   BalsaStore,
   BalsaTransaction,
   LockedCode,
+  StoreInfo,
   Watch,
 } from './balsa-store.js';
 import {
@@ -52,7 +53,7 @@ import type * as api from './store.js';
 import type { Key, KeyRange, Value } from './store.js';
 import { runTransaction, type TransactionEngine } from './transaction.js';
 import { withLock } from './with-lock.js';
-import type { WriteLimits } from './write-limits.js';
+import { newInfo, type WriteLimits } from './write-limits.js';
 import { HeadReader } from './writes/head-reader.js';
 import { type Decider, KeyWrites } from './writes/key-writes.js';
 import { isBasic } from './writes/plans.js';
@@ -79,6 +80,7 @@ export interface EngineOptions extends MethodSettings, WriteLimits {
 
 /** What all handles of one client share. */
 interface Common extends EngineOptions {
+  readonly info: StoreInfo;
   readonly bounds: EngineBounds;
   /** Checks the options of each method. */
   readonly options: MethodOptions;
@@ -112,6 +114,8 @@ export abstract class StoreMethods implements BalsaStore {
         ? origin.common
         : {
             ...origin,
+            // Only etcd has no sessions.
+            info: newInfo(origin.hasSessions ? 'balsa' : 'etcd', origin),
             bounds: origin.bounds ?? engineBounds,
             options: methodOptions(origin),
             keyLocks: new KeyLocks(origin.clock),
@@ -325,6 +329,10 @@ export abstract class StoreMethods implements BalsaStore {
 
   withLock<T>(name: string, code: LockedCode<T>, options?: api.LeaseOptions): Promise<T> {
     return withLock({ store: this, clock: this.#limitClock, locks: [] }, { name, code, options });
+  }
+
+  info(): StoreInfo {
+    return this.common.info;
   }
 
   ref(): this {

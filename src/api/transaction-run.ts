@@ -14,7 +14,12 @@
 import { isRaftError, type RaftError } from '../errors.js';
 import { anyList, checkOption, invalidOption, refuseExtra } from '../options/options.js';
 import { step } from './atomic.js';
-import type { BalsaTransaction, TransactionRange, TransactionRangeOptions } from './balsa-store.js';
+import type {
+  BalsaTransaction,
+  StoreInfo,
+  TransactionRange,
+  TransactionRangeOptions,
+} from './balsa-store.js';
 import type { CheckedCall, MethodOptions, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
 import type { EngineBounds } from './engine-bounds.js';
@@ -32,6 +37,7 @@ import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
 
 /** What a run needs of its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
+  readonly info: StoreInfo;
   readonly bounds: EngineBounds;
   readonly readBudget?: ReadBudget;
   readonly keyBytesMax: number;
@@ -103,9 +109,8 @@ export class TransactionRun implements BalsaTransaction {
     this.#from = known.from;
   }
 
-  /** See `StoreTraits`. */
-  get client(): object {
-    return this.#engine.outstanding;
+  info(): StoreInfo {
+    return this.#engine.info;
   }
 
   get<T = Value>(key: Key): Promise<T | undefined> {

@@ -100,6 +100,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   readonly locks: Client['locks'] = this.#method('locks');
   readonly breakLock: Client['breakLock'] = this.#method('breakLock');
   readonly compact: Client['compact'] = this.#method('compact');
+  readonly info: Required<Client>['info'] = () => this.#client.info();
   /**
    * A custom state machine, by its name in `createCluster({ machines })`. Throws
    * `RAFT_WRONG_MACHINE` if the cluster has none of that name.

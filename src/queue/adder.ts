@@ -3,6 +3,7 @@
 import type { BalsaTransaction } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import type { AtomicResult } from '../api/store.js';
+import { infoOf, toldBy } from '../api/write-limits.js';
 import { failureOf, settledBy } from '../api/write-outcome.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { invalidOption } from '../options/options.js';
@@ -94,8 +95,8 @@ export class Adder {
 
   /** The job would go to the store of the transaction, where no worker looks for it. */
   #checkOwn(tx: BalsaTransaction): void {
-    const { client } = this.#ledger.traits;
-    if (((tx as { client?: object }).client ?? client) === client) return;
+    const [own, other] = [infoOf(this.#ledger.store), toldBy(tx)];
+    if (!own || !other || own.client === other.client) return;
     const expected = 'a transaction of the store that was given to openQueue';
     throw invalidOption('tx', 'belongs to another store', expected);
   }

@@ -27,8 +27,15 @@ export function queueOf<T>(
   return queue;
 }
 
+/** Accepts any wrapper. One that hides `info` gets limits that hold on every engine. */
 export function checkStore(store: BalsaStore): StoreTraits {
-  const traits = typeof store?.lease === 'function' ? traitsOf(store) : undefined;
-  if (traits) return traits;
-  throw invalidValue('store', store, 'a store of balsa; await the result of openStore');
+  const has = (object: unknown, name: string): boolean =>
+    typeof Object(object)[name] === 'function';
+  if (has(store, 'lease') && has(store, 'atomic') && has(store.atomic(), 'commit')) {
+    return traitsOf(store);
+  }
+  const expected = has(store, 'then')
+    ? 'a store of balsa; await the result of openStore'
+    : 'a store of balsa, or a wrapper that passes on all its methods';
+  throw invalidValue('store', store, expected);
 }

@@ -42,8 +42,9 @@ const rows = tables.flatMap(([table, context]) => {
 
 /** The agents call these themselves, in every program or as a part of another call. */
 const implied = [...['BalsaAtomic.commit', 'Job.finish', 'Worker.on', 'Worker.once', 'Worker.off']];
+/** These do not change, and neither does `info`. */
 const fields =
-  /^(?:Queue\.name|Job\.(?!finish)\w+|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs))$/;
+  /^(?:Queue\.name|Job\.(?!finish)\w+|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs)|\w+\.info)$/;
 
 test('the generated programs draw every public method of a store and of a queue', (t) => {
   const types = [

@@ -7,7 +7,7 @@
 import { isAnyArrayBuffer } from 'node:util/types';
 import type { Call } from '../../api/bounds/bounded-call.js';
 import type { Value } from '../../api/store.js';
-import { traitsOf } from '../../api/write-limits.js';
+import { infoOf } from '../../api/write-limits.js';
 import { invalidValue } from '../../options/options.js';
 import { valueTooLarge } from '../../protocol/encoding/refusal.js';
 import { calendarMs } from '../../time/clock.js';
@@ -95,7 +95,7 @@ export class Items {
     const range = { prefix: this.prefix + base, revision };
     const hasPlainKeys = storableKey(base) === base;
     // A cluster hides a key when it expires, so there the values need not be read.
-    if (hasPlainKeys && traitsOf(store)?.isEtcd === false) {
+    if (hasPlainKeys && infoOf(store)?.engine === 'balsa') {
       for await (const key of store.keys(range)) {
         if (!this.isHashed(key)) yield key.slice(this.prefix.length);
       }

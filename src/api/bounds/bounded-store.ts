@@ -1,6 +1,7 @@
 /** A view of a store that adds the same options to each call. It uses only public methods. */
-import type { BalsaAtomic } from '../balsa-store.js';
+import type { BalsaAtomic, StoreInfo } from '../balsa-store.js';
 import type { CallOptions, Store } from '../store.js';
+import { infoOf } from '../write-limits.js';
 
 interface Writes {
   track<T>(write: Promise<T>): Promise<T>;
@@ -13,7 +14,7 @@ const reads = { get: 1, getMany: 1, entry: 1, count: 1, entries: 1, keys: 1 };
 const writes = { set: 2, setMany: 1, delete: 1, increment: 2, transaction: 1 };
 const operations = ['set', 'delete', 'increment', 'move'];
 
-/** It has only the methods above, and `atomic`. After an abort they throw, and send nothing. */
+/** It has only the methods above, `atomic` and `info`. After an abort they send nothing. */
 export function boundedStore<S extends Store>(store: S, options: CallOptions, call: Writes): S {
   return new BoundedStore({ store, options, call }) as unknown as S;
 }
@@ -31,6 +32,10 @@ class BoundedStore {
     this.parts = parts;
   }
 
+  info(): StoreInfo | undefined {
+    return infoOf(this.parts.store);
+  }
+
   atomic(): BoundedAtomic {
     return new BoundedAtomic(this.parts);
   }
@@ -45,11 +50,6 @@ class BoundedAtomic {
   constructor(parts: Parts) {
     this.write = parts.store.atomic() as BalsaAtomic;
     this.#parts = parts;
-  }
-
-  /** For `traitsOf`. */
-  get traits(): unknown {
-    return Reflect.get(this.write, 'traits');
   }
 
   check(condition: Parameters<BalsaAtomic['check']>[0]): this {

@@ -3,6 +3,20 @@ import type { Atomic, Store } from '../../../src/api/store.js';
 import { all, codeOf, type Fact, inShort, until } from './stage.js';
 
 export function testAtomic(fact: Fact): void {
+  fact('a store, its atomic writes and its transactions have one info', async (t, stage) => {
+    const { store, supports } = stage;
+    const info = store.info();
+
+    t.is(info.engine, supports.namedWrites ? 'balsa' : 'etcd');
+    t.is(info.operationsMax, supports.operationsMax);
+    t.is(store.atomic().info(), info);
+    t.is(await store.transaction((tx) => tx.info()), info);
+    t.is(
+      await codeOf(() => store.set('a', 'x'.repeat(info.valueBytesMax))),
+      'RAFT_VALUE_TOO_LARGE',
+    );
+  });
+
   fact('an atomic write does everything in one revision', async (t, { store }) => {
     await store.setMany([
       ['a', 1],

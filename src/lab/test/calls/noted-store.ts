@@ -136,7 +136,7 @@ class NotedStore {
       steps.length = 0;
       // The store makes calls of its own, such as for `once`. Those are not noted.
       const tx: Methods = {};
-      for (const name of stepCalls) if (own[name]) tx[name] = own[name].bind(own);
+      for (const name of [...stepCalls, 'info']) if (own[name]) tx[name] = own[name].bind(own);
       this.#noteSteps(tx, steps);
       return this.#as({ isInside: false }, () => code(tx));
     };
