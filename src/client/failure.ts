@@ -156,15 +156,18 @@ export function noSpace(
   });
 }
 
-/** The state machine has refused a command that adds data. `usage` is the value of its answer. */
-export function storeFull(usage: Buffer): RaftError {
+/**
+ * The state machine has refused a command that adds data. `usage` is the value of its answer, and
+ * `note` what the node has added to that.
+ */
+export function storeFull(usage: Buffer, note = ''): RaftError {
   const advice =
     usage.length < 32
       ? "delete keys, or raise storeBytesMax, whose default follows a container's memory limit"
       : adviceOnRecords(usage);
   return new RaftError(
     'RAFT_OVERLOADED',
-    `the store holds as much as it may (storeBytesMax, the number of keys, or its disk); ${advice}`,
+    `the store holds as much as it may (storeBytesMax, the number of keys, or its disk); ${advice}${note && `. ${note}`}`,
     { details: { outcome: 'rejected', resource: 'store' } },
   );
 }

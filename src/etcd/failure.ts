@@ -89,7 +89,8 @@ const answers: Readonly<Record<EtcdAnswer, Row>> = {
     advice:
       'reads, compact() and delete() without a condition still work: delete what can go (other ' +
       'ranges leave out the records of once, which are onceRange), compact to the newest ' +
-      'revision, run "etcdctl defrag --cluster", and then "etcdctl alarm disarm"',
+      'revision, run "etcdctl defrag --cluster", and then "etcdctl alarm disarm". If you use ' +
+      'queues, "balsa queue list" shows how many jobs they keep',
   },
   corrupt: {
     text: /^corrupt cluster$/,

@@ -13,6 +13,9 @@
  * the header. `index` is the log index of the batch; for reads, that of the state that they saw.
  * `revision` is the store's revision before the batch, or the revision that was read. Every write that
  * changes it takes the next one (`outcome.ts`).
+ *
+ * A note in UTF-8 may follow an answer with `outcome.full` (`store/room/room-note.ts`). `bytes` does
+ * not count it, so clients of earlier releases pass it over, and no session keeps it.
  */
 import { RaftError } from '../errors.js';
 import { type ByteRange, copyBytes, viewOf } from './bytes.js';
@@ -191,6 +194,7 @@ export class AnswerReader {
   #at = 0;
   #end = 0;
   #left = 0;
+  #noteEnd = 0;
 
   reset({ bytes, start, end }: ByteRange): void {
     if (bytes !== this.bytes) {
@@ -211,6 +215,7 @@ export class AnswerReader {
     this.hasValue = false;
     this.#at = start + headerBytes;
     this.#end = start + byteLength;
+    this.#noteEnd = end;
     this.#left = this.count;
   }
 
@@ -234,6 +239,11 @@ export class AnswerReader {
   /** Of the whole answer, before the first `next`. */
   get byteLength(): number {
     return this.#end - this.#at + headerBytes;
+  }
+
+  /** The text behind the answer. Mostly it is empty. */
+  get note(): string {
+    return this.bytes.toString('utf8', this.#end, this.#noteEnd);
   }
 
   /** Before the first `next`. */

@@ -148,7 +148,8 @@ export class Applier {
       this.#entryBytes = payload.end - payload.start;
       this.#isAwaited = waiting !== undefined;
       if (this.#takeConfiguration(index)) continue;
-      const answered = waiting && this.#replies.forBatches(waiting, limits.entryBytesMax);
+      const send = waiting && this.#replies.forBatches(waiting, limits.entryBytesMax);
+      const answered = send && ((answer: Uint8Array): void => send(machine.withNote(answer)));
       this.#note(this.#entryBytes > 0 ? machine.apply(payload, { index, term }, answered) : 0);
       if (machine.isBusy || machine.budget.left <= 0) return;
       bytesLeft -= this.#entryBytes;

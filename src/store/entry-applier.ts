@@ -140,6 +140,7 @@ export class EntryApplier {
     const state = this.#state;
     const { time } = state;
     entry.stage = 'open';
+    state.hasRefused = false;
     entry.commands += batch.count;
     batch.format = Math.max(state.settings.rules ?? 0, this.#replayFormat ?? 0) || presentRules;
     time.advance(batch.timeMs);

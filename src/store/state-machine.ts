@@ -39,6 +39,7 @@ import {
 import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
+import { RoomNote } from './room/room-note.js';
 import { SessionTable } from './sessions/session-table.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
 import { entriesInPiecesOf, type PieceBounds } from './snapshot/contents-snapshot.js';
@@ -74,6 +75,7 @@ export class StateMachine {
   readonly #publisher: Publisher;
   readonly #applier: EntryApplier;
   readonly #queries: Queries;
+  readonly #roomNote = new RoomNote();
   /** What is being restored, in the same memory. */
   #coming: Contents | undefined;
 
@@ -99,7 +101,17 @@ export class StateMachine {
     contents.records.publishAll();
     const time = new StoreTime();
     const { budget } = this;
-    this.#state = { settings, sessions, time, term: 0, contents, machines, budget, bounds };
+    this.#state = {
+      settings,
+      sessions,
+      time,
+      term: 0,
+      contents,
+      machines,
+      budget,
+      bounds,
+      hasRefused: false,
+    };
     this.#publisher = new Publisher(this.#state);
     this.#applier = new EntryApplier(this.#state, this.#publisher, replayFormat);
     this.#queries = new Queries(this.#state);
@@ -116,6 +128,12 @@ export class StateMachine {
    */
   apply(payload: ByteRange, at: EntryPosition, answered?: (answer: Uint8Array) => void): number {
     return this.#applier.apply(payload, at, answered);
+  }
+
+  /** Within `answered`: the answer as its client gets it. A full store adds what fills it. */
+  withNote(answer: Uint8Array): Uint8Array {
+    if (!this.#state.hasRefused) return answer;
+    return Buffer.concat([answer, this.#roomNote.of(this.#state, this.byteLength)]);
   }
 
   /** Goes on with the entry that has paused. Returns what `apply` does. */

@@ -29,6 +29,8 @@ export interface State {
   readonly bounds: StoreBounds;
   /** What is left of this turn. It is not replicated. */
   readonly budget: Budget;
+  /** Whether the present batch has got `outcome.full`. It is not replicated. */
+  hasRefused?: boolean;
   /** The run before that of `time`, if this node has applied its end. It is not replicated. */
   lastRun?: EndedRun | undefined;
 }

@@ -117,6 +117,7 @@ export const fixed = {
   'It only shortens what is shown to people.': [
     'api/nesting framesMax',
     'replica/log-tail',
+    'store/room/',
     'sharing/socket/presence',
     'store/queries/lock-survey',
     'store/queries/survey',

@@ -33,6 +33,8 @@ export class CommandAnswer implements Answer {
   readonly index: number;
   readonly revision: number;
   readonly bytes: Buffer;
+  /** What fills the store, if it is full. */
+  readonly note: string;
 
   /** The reader stands at the outcome. */
   constructor(reader: AnswerReader, revision: number) {
@@ -41,6 +43,7 @@ export class CommandAnswer implements Answer {
     this.index = reader.index;
     this.revision = revision;
     this.bytes = hasValue ? bufferCopyOf({ bytes, start, end }) : nothing;
+    this.note = reader.outcome === outcome.full ? reader.note : '';
   }
 }
 
@@ -219,7 +222,7 @@ function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
   const { outcome: code, bytes, revision } = answer;
   switch (code) {
     case outcome.full:
-      return storeFull(bytes);
+      return storeFull(bytes, answer.note);
     case outcome.answeredLongAgo:
     case outcome.sessionExpired:
       return sessionExpired(batch);

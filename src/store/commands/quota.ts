@@ -75,7 +75,9 @@ export function exceeds(command: BatchReader, { records, bytesMax }: Contents): 
  * Adds `outcome.full` to an answer, with the share of the records of `once` if they are a cause.
  * Sessions keep answers, so an entry of the rules before 5 must get the answer that it got then.
  */
-export function answerFull({ contents, settings }: State, answer: AnswerWriter): void {
+export function answerFull(state: State, answer: AnswerWriter): void {
+  const { contents, settings } = state;
+  state.hasRefused = true;
   const { once, size, byteLength } = contents.records;
   const isCause = isOnceShare(once.count, size) || isOnceShare(once.byteLength, byteLength);
   if (!isCause || (settings.rules ?? 0) < 5) answer.push(outcome.full);

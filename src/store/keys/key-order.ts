@@ -12,6 +12,13 @@ export interface KeyPosition {
   at: number;
 }
 
+/** The keys by their numbers in the order, from 0. It is good until a key is added or removed. */
+export interface NumberedKeys {
+  readonly count: number;
+  readonly numberOf: (position: KeyPosition) => number;
+  readonly keyAt: (number: number) => Address;
+}
+
 export class KeyOrder {
   readonly #ordering: Ordering;
   readonly #blockMax: number;
@@ -53,6 +60,26 @@ export class KeyOrder {
   /** The position after the last key. */
   get end(): KeyPosition {
     return { block: this.#blocks.length, at: 0 };
+  }
+
+  /** It looks at each block, and at no key. */
+  numbered(): NumberedKeys {
+    const blocks = this.#blocks;
+    const starts = new Int32Array(blocks.length + 1);
+    for (let at = 0; at < blocks.length; at += 1) {
+      starts[at + 1] = (starts[at] as number) + (blocks[at] as KeyBlock).count;
+    }
+    const numberOf = ({ block, at }: KeyPosition): number => (starts[block] as number) + at;
+    const keyAt = (number: number): Address => {
+      let low = 0;
+      for (let high = blocks.length; high - low > 1; ) {
+        const middle = (low + high) >>> 1;
+        if ((starts[middle] as number) <= number) low = middle;
+        else high = middle;
+      }
+      return (blocks[low] as KeyBlock).keyAt(number - (starts[low] as number));
+    };
+    return { count: numberOf(this.end), numberOf, keyAt };
   }
 
   /** Returns the key after a position and moves the position behind it; 0 at the end. */

@@ -281,6 +281,10 @@ export class Records extends KeyView<Pages> {
     return { start: this.#order.start, end: this.#order.end };
   }
 
+  get order(): Pick<KeyOrder, 'numbered'> {
+    return this.#order;
+  }
+
   /** Takes the first key; 0 if there is none. */
   next({ start, end }: KeyCursor): Address {
     return isBefore(start, end) ? this.#order.next(start) : 0;

@@ -297,3 +297,28 @@ soak('jobs and watch print values with shared parts one at a time, in a small he
     t.deepEqual([await exited, Math.floor(bytes / 2 ** 24)], [[0, null], 16]);
   }
 });
+
+test('the command in the error of a store that failed jobs fill frees it', async (t) => {
+  const dataDir = directoryOf(t);
+  const options = { dataDir, size: 1, threads: 0, requestTimeoutMs: 60_000, storeBytesMax: 65_536 };
+  {
+    await using before = await openStore(options);
+    const queue = openQueue(before, 'web/hooks');
+    await queue.addMany(Array(10).fill('x'.repeat(5_000)), { attemptsMax: 1 });
+    await failJobs(queue, 10);
+  }
+  await using store = await openStore(options);
+  const session = 'x'.repeat(20_000);
+  const refused = { code: 'RAFT_OVERLOADED', message: /failed jobs of the queue 'web\/hooks'/ };
+  const { message } = await t.throwsAsync(store.set('session/7', session), refused);
+  await t.throwsAsync(
+    store.transaction((tx) => tx.set('session/7', session)),
+    refused,
+  );
+
+  const words = /"balsa (.*?)"/.exec(message)[1].split(' ');
+  const { exitCode, stderr } = await balsaHere([...words, '--data-dir', dataDir, ...patient]);
+
+  t.is(exitCode, 0, stderr);
+  t.like(await store.set('session/7', session), { succeeded: true });
+});

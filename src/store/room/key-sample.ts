@@ -1,0 +1,101 @@
+/**
+ * Estimates what the groups of keys take, from a few thousand keys of a store of any size.
+ *
+ * It begins with keys at about equal distances, and each stands for those around it. Then it halves
+ * the gaps in which a group ends, so it also finds a group of a few large values among many keys.
+ */
+import type { NumberedKeys } from '../keys/key-order.js';
+import type { Records } from '../keys/records.js';
+import { valueBytesOf, versionBytes } from '../keys/version.js';
+import type { Address } from '../memory/memory.js';
+
+/** Keys at equal distances. As many again may be looked at between them. */
+const spreadKeys = 1_024;
+/** One key may stand for so much of a store. If it is more, its neighbours are looked at. */
+const trustedShare = 1 / 32;
+
+export interface KeyCount {
+  keys: number;
+  /** What they count against `storeBytesMax`. */
+  bytes: number;
+}
+
+/** The keys from one number up to another, and the prefix that they are counted under. */
+export interface SampledRange {
+  readonly keys: NumberedKeys;
+  readonly start: number;
+  readonly end: number;
+  readonly groupOf: (key: Address) => string;
+}
+
+interface Probe {
+  readonly at: number;
+  readonly group: string;
+  /** 0 for a key that is deleted. */
+  readonly bytes: number;
+}
+
+/** Adds the estimates for a range to `groups`. They are exact for up to `spreadKeys` keys. */
+export function sampleKeys(
+  records: Records,
+  range: SampledRange,
+  groups: Map<string, KeyCount>,
+): void {
+  const probes = probesOf(records, range).sort((a, b) => a.at - b.at);
+  for (const [index, { at, group, bytes }] of probes.entries()) {
+    if (bytes === 0) continue;
+    const keys = ((probes[index + 1]?.at ?? at + 1) - (probes[index - 1]?.at ?? at - 1)) / 2;
+    const count = groups.get(group) ?? { keys: 0, bytes: 0 };
+    count.keys += keys;
+    count.bytes += keys * bytes;
+    groups.set(group, count);
+  }
+}
+
+function probesOf(records: Records, { keys, start, end, groupOf }: SampledRange): Probe[] {
+  const probes: Probe[] = [];
+  const look = (at: number): Probe => {
+    const key = keys.keyAt(at);
+    const probe = { at, group: groupOf(key), bytes: bytesOf(records, key) };
+    probes.push(probe);
+    return probe;
+  };
+  const gaps: (readonly [Probe, Probe])[] = [];
+  const note = (low: Probe, high: Probe): void => {
+    const between = high.at - low.at - 1;
+    if (between * Math.abs(high.bytes - low.bytes) > trustedShare * records.byteLength) {
+      gaps.unshift([low, high]);
+    } else if (between > 0 && low.group !== high.group) gaps.push([low, high]);
+  };
+  let last: Probe | undefined;
+  for (const at of spread(start, end)) {
+    const probe = look(at);
+    if (last) note(last, probe);
+    last = probe;
+  }
+  for (let left = spreadKeys; left > 0 && gaps.length > 0; left -= 1) {
+    const [low, high] = gaps.shift() as [Probe, Probe];
+    const middle = look((low.at + high.at) >>> 1);
+    note(low, middle);
+    note(middle, high);
+  }
+  return probes;
+}
+
+/** Rising numbers, with the first and the last. They are uneven, as sizes may repeat in a cycle. */
+function spread(start: number, end: number): Iterable<number> {
+  const count = Math.min(spreadKeys, end - start);
+  const step = (end - start) / count;
+  const inner = Array.from({ length: count }, (_, at) => {
+    const offset = (Math.imul(at, at * 0x9e3779b1) >>> 8) / 2 ** 24;
+    return start + Math.floor(step * (at + offset));
+  });
+  return count === 0 ? [] : new Set([start, ...inner, end - 1]);
+}
+
+function bytesOf(records: Records, key: Address): number {
+  const version = records.newest(key);
+  if (version === 0) return 0;
+  const valueBytes = valueBytesOf(records.memory, version);
+  return records.keyBytes(key) + versionBytes(valueBytes, records.leaseOf(version));
+}

@@ -1,0 +1,74 @@
+/**
+ * The sentences that a node sends behind an answer with `outcome.full`: what fills the store, and
+ * how to free it. They are no part of the answer, and so none of the replicated state.
+ */
+import { keyText } from '../../protocol/key-text.js';
+import type { State } from '../state.js';
+import { type Occupant, occupantsOf, type StoredJobState } from './occupants.js';
+
+/** A store that changes a little keeps its note for so long, so a burst of refusals is cheap. */
+const keptMs = 100;
+const keptShareOfKeys = 1 / 16;
+const namedQueuesMax = 3;
+
+/** The words for the jobs of a state, and the advice. `queue` is a word of a command line. */
+const ofJobs: Record<StoredJobState, readonly [string, (queue: string) => string]> = {
+  failed: [
+    'failed jobs',
+    (queue) =>
+      `remove them with "balsa queue remove ${queue} --all-failed", and keep fewer with the ` +
+      'options failedMax, failedBytesMax or failedKeepMs of openQueue',
+  ],
+  completed: ['completed jobs', () => 'add jobs with a shorter keepMs'],
+  waiting: ['waiting jobs', () => 'start workers, or resume a queue that is paused'],
+  blocked: ['jobs that wait in groups', () => 'start workers; a group runs one job at a time'],
+  delayed: [
+    'delayed jobs',
+    (queue) => `they stay until they have run, or until "balsa queue remove ${queue} ID"`,
+  ],
+  active: ['active jobs', () => 'let them end, or start a worker if theirs has died'],
+};
+
+export class RoomNote {
+  #kept: { changes: number; atMs: number; text: Buffer } | undefined;
+
+  /** In UTF-8. Empty if nothing that has a name takes much of the room. */
+  of({ contents, time }: State, byteLength: number): Buffer {
+    const { records } = contents;
+    const kept = this.#kept;
+    if (kept && Math.abs(time.nowMs - kept.atMs) < keptMs) {
+      const changes = Math.abs(records.history.end - kept.changes);
+      if (changes <= keptShareOfKeys * records.size) return kept.text;
+    }
+    const text = Buffer.from(occupantsOf(contents, byteLength).flatMap(sentenceOf).join('. '));
+    this.#kept = { changes: records.history.end, atMs: time.nowMs, text };
+    return text;
+  }
+}
+
+function sentenceOf(occupant: Occupant): string[] {
+  const taken = `About ${Math.min(100, Math.round(100 * occupant.share))} % of its room is taken by`;
+  if (occupant.kind === 'prefix') {
+    const prefix = textOf(occupant.prefix);
+    return prefix === undefined ? [] : [`${taken} keys that begin with '${prefix}'`];
+  }
+  const [jobs, advice] = ofJobs[occupant.state];
+  const names = occupant.queues.slice(0, namedQueuesMax).flatMap((name) => nameOf(name) ?? []);
+  const isOne = occupant.queues.length === 1;
+  const others = occupant.queues.length > names.length ? ' and others' : '';
+  const list = `${names.map((name) => `'${name}'`).join(', ')}${others}`;
+  const queues = names.length === 0 ? '' : ` of the ${isOne ? 'queue' : 'queues'} ${list}`;
+  // Only a word that no shell changes is put into a command.
+  const word = isOne && /^\w[\w./:-]*$/.test(names[0] ?? '') ? (names[0] as string) : 'NAME';
+  return [`${taken} ${jobs}${queues}: ${advice(word)}`];
+}
+
+function nameOf(escaped: string): string | undefined {
+  return textOf(escaped)?.replace(/%25|%2F/g, decodeURIComponent);
+}
+
+/** `undefined` for bytes that are no UTF-8, or that would disturb a log or a terminal. */
+function textOf(latin1: string): string | undefined {
+  const text = keyText(Buffer.from(latin1, 'latin1'));
+  return text.length > 128 || /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/u.test(text) ? undefined : text;
+}
