@@ -28,6 +28,9 @@ export const smallQueueLimits: SmallValues<QueueLimits> = {
   pageJobs: [1, 2, 5],
   firstPages: [1, 2],
   turnsMax: [0, 1],
+  deltasMax: [1, 3],
+  pageNotices: [1, 2],
+  startTimesMax: [1, 3],
 };
 
 /** `openQueue` with the limits that `prng` draws. It forks `prng`, and draws nothing from it. */

@@ -252,18 +252,33 @@ const queue: PageOutline = {
   introduction: 'A job queue in a store. docs/guide/queues.md shows it at work.',
   entry: 'balsa/queue',
   sections: [
-    section('Opening', 'Queue', 'openQueue QueueOptions Queue .name listQueues'),
+    section('Opening', 'Queue', 'openQueue QueueOptions Queue BalsaQueue .name listQueues'),
     section('Adding jobs', 'Queue', '.add .addMany AddOptions AddManyOptions JobOptions AddResult'),
     section(
       'Working',
       'Queue',
       '.work WorkOptions JobHandler Job Worker WorkerEvents CloseOptions',
     ),
+    section(
+      'Results and progress',
+      'BalsaQueue',
+      '.result BalsaJob BalsaJobHandler PermanentError',
+    ),
+    section(
+      'Pause and limits',
+      'BalsaQueue',
+      '.pause .resume .isPaused .setLimits .limits WorkLimits',
+    ),
     section('Schedules', 'Queue', '.schedule .unschedule .schedules ScheduleOptions ScheduleInfo'),
     section('Looking at jobs', 'Queue', '.job .jobs PageOptions JobPage JobInfo JobState JobError'),
-    section('Retrying and removing', 'Queue', '.retry .remove .clear'),
+    section('Retrying and removing', 'Queue', '.retry .remove .clear ChangeOptions RemoveOptions'),
+    section('Cancelling', 'BalsaQueue', '.cancel'),
     section('Timeouts', 'Queue', 'QueueCallOptions AddCallOptions'),
-    section('Metrics', 'Queue', '.counts .metrics JobCounts QueueMetrics queuePrometheus'),
+    section(
+      'Metrics',
+      'Queue',
+      '.counts .metrics JobCounts QueueMetrics BalsaQueueMetrics queuePrometheus',
+    ),
   ],
 };
 

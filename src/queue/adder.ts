@@ -3,17 +3,18 @@
 import type { BalsaTransaction } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import type { AtomicResult } from '../api/store.js';
-import { infoOf, toldBy } from '../api/write-limits.js';
 import { failureOf, settledBy } from '../api/write-outcome.js';
 import { isRaftError, RaftError } from '../errors.js';
-import { invalidOption } from '../options/options.js';
 import { onAbort } from '../time/on-abort.js';
 import { newToken } from './ambient.js';
-import { JobWriter, Room } from './changes.js';
-import { generatedId, pathsOf, rankOf } from './keys.js';
-import type { Ledger } from './ledger.js';
+import { Room } from './changes.js';
+import { checkOwn, editWithin } from './edits.js';
+import { generatedId, nextPath, pathsOf, rankOf, suffixOf } from './keys.js';
+import type { Ledger, WorkerRecord } from './ledger.js';
 import type { JobRecord, SizedBody } from './records.js';
+import { ignoredBy, isOld } from './rules.js';
 import type { AddResult } from './types.js';
+import { JobWriter, lineOf } from './writer.js';
 
 /** A job that has no rank yet. */
 export interface NewJob extends SizedBody {
@@ -39,6 +40,12 @@ interface Pending extends Part {
   readonly reject: (reason: unknown) => void;
 }
 
+/** What is read before jobs are written. */
+interface Sight {
+  readonly position: number;
+  readonly oldWorker?: WorkerRecord | undefined;
+}
+
 /** What a new job takes beside its data: in a commit, and in the memory of a call that waits. */
 const jobBytes = 400;
 
@@ -55,10 +62,13 @@ export class Adder {
   #waitingBytes = 0;
   #isSending = false;
   #lastRead: Promise<unknown> = Promise.resolve();
-  #nextRead: Promise<number> | undefined;
+  #nextRead: Promise<Sight> | undefined;
   #begunReads = 0;
   /** `staleReads` of the newest call. */
   #lastStaleReads = 0;
+  /** The handle has added a job with a rule that a worker of 0.4.0 would ignore. */
+  #hasRules = false;
+  #lastGroup = { group: '', suffix: '' };
 
   constructor(ledger: Ledger) {
     this.#ledger = ledger;
@@ -71,18 +81,13 @@ export class Adder {
     call: Call,
   ): Promise<AddResult[]> {
     const id = jobs[0]?.fields.id;
-    if (tx) this.#checkOwn(tx);
+    const rule = jobs[0] && ruleOf(jobs[0]);
+    if (tx) return await this.#addWithin(tx, jobs, call);
     // A job with a generated id may have no key `id/ID`.
-    const found =
-      id !== undefined && pathsOf(id).length > 0
-        ? await this.#ledger.boundTo(call).find(id)
-        : undefined;
-    // Within its own `finish`, it is gone.
-    if (found && found.record.id === undefined) {
-      const isGone = tx && (await tx.get(found.key)) === undefined && found.state === 'active';
-      if (!isGone) return [{ id: found.id, added: false }];
+    if (id !== undefined && pathsOf(id).length > 0) {
+      if (await this.#ledger.boundTo(call).find(id)) return [{ id, added: false }];
     }
-    if (tx) return await this.#addWithin(tx, jobs, call.signal);
+    if (rule) this.#hasRules = true;
     call.signal?.throwIfAborted();
     const { waitingBytesMax } = this.#ledger.limits;
     if (this.#waitingBytes > waitingBytesMax) throw overloaded(waitingBytesMax);
@@ -93,52 +98,63 @@ export class Adder {
     return jobs.length === 1 ? (parts[0] as Promise<AddResult[]>) : joined(parts);
   }
 
-  /** The job would go to the store of the transaction, where no worker looks for it. */
-  #checkOwn(tx: BalsaTransaction): void {
-    const [own, other] = [infoOf(this.#ledger.store), toldBy(tx)];
-    if (!own || !other || own.client === other.client) return;
-    const expected = 'a transaction of the store that was given to openQueue';
-    throw invalidOption('tx', 'belongs to another store', expected);
+  /** Writes a job behind all that were added before `position` was read. Returns its id. */
+  write(writer: JobWriter, job: NewJob, position: number, isSuccessor = false): string {
+    const { body, fields, priority, isDelayed } = job;
+    const rank =
+      rankOf(priority, position, this.#serial++, this.#token) + this.#suffixOf(body.group);
+    const id = fields.id ?? generatedId(rank, fields.dueAt);
+    // With the key `id/ID`, `result` has one key to watch.
+    const record = body.keepMs ? { ...body, ...fields, id } : { ...body, ...fields };
+    if (isSuccessor) writer.add(rank, { state: 'blocked', record, isSuccessor });
+    else writer.add(rank, { state: isDelayed ? 'delayed' : lineOf(rank), record });
+    return id;
   }
 
-  /** Writes a job behind all that were added before `position` was read. Returns its id. */
-  write(writer: JobWriter, job: NewJob, position: number): string {
-    const { body, fields, priority, isDelayed } = job;
-    const rank = rankOf(priority, position, this.#serial++, this.#token);
-    const state = isDelayed ? 'delayed' : 'waiting';
-    writer.add(rank, { state, record: { ...body, ...fields } });
-    return fields.id ?? generatedId(rank, fields.dueAt);
+  /** Throws if a living worker would ignore the `rule`. */
+  async positionFor(rule: string | undefined): Promise<number> {
+    if (rule) this.#hasRules = true;
+    const { position, oldWorker } = await this.#look();
+    if (rule && oldWorker) throw ignoredBy(this.#ledger, oldWorker, rule);
+    return position;
+  }
+
+  #suffixOf(group: string | undefined): string {
+    if (group === undefined) return '';
+    if (group !== this.#lastGroup.group) this.#lastGroup = { group, suffix: suffixOf(group) };
+    return this.#lastGroup.suffix;
   }
 
   /** The position is read outside of the transaction, so two that add jobs do not conflict. */
   async #addWithin(
     tx: BalsaTransaction,
     jobs: readonly NewJob[],
-    signal: AbortSignal | undefined,
+    call: Call,
   ): Promise<AddResult[]> {
+    const { signal } = call;
     const id = jobs[0]?.fields.id;
-    const position = await this.#position();
+    checkOwn(this.#ledger, tx);
+    const position = await this.positionFor(jobs[0] && ruleOf(jobs[0]));
     // The caller has heard that nothing was added, and may go on with its transaction.
     signal?.throwIfAborted();
+    const add = (writer: JobWriter): AddResult[] =>
+      jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
     if (id !== undefined) {
-      const key = `${this.#ledger.prefix}id/${id}`;
-      const exists = (await tx.get(key)) !== undefined;
-      signal?.throwIfAborted();
-      // Another call in the same transaction may have taken the id during that read.
-      const taken = takenIn.get(tx) ?? new Set();
-      if (exists || taken.has(key)) return [{ id, added: false }];
-      takenIn.set(tx, taken.add(key));
+      const added = await editWithin({ tx, signal }, this.#ledger.boundTo(call), id, (found) =>
+        found.job || found.successor ? undefined : { changes: [], add },
+      );
+      return [{ id, added }];
     }
-    const writer = new JobWriter(this.#ledger, tx);
-    const results = jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
-    writer.count();
+    const writer = JobWriter.within(tx, this.#ledger);
+    const results = add(writer);
+    writer.flush();
     return results;
   }
 
   /** One read at a time, so later calls never get a lower position. */
-  #position(): Promise<number> {
+  #look(): Promise<Sight> {
     this.#nextRead ??= this.#lastRead.then(() => {
-      const read = this.#ledger.position();
+      const read = this.#read();
       this.#begunReads += 1;
       this.#nextRead = undefined;
       this.#lastRead = read.catch(() => {});
@@ -147,12 +163,19 @@ export class Adder {
     return this.#nextRead;
   }
 
+  async #read(): Promise<Sight> {
+    const reading = this.#ledger.counters.position();
+    if (!this.#hasRules) return { position: await reading };
+    const [position, workers] = await Promise.all([reading, this.#ledger.workers()]);
+    return { position, oldWorker: workers.find(isOld) };
+  }
+
   *#partsOf(jobs: readonly NewJob[]): Generator<Part> {
     for (let start = 0; start < jobs.length; ) {
       const room = new Room(this.#ledger);
       let [end, operations, bytes] = [start, 0, 0];
       for (let job = jobs[end]; job !== undefined; job = jobs[++end]) {
-        const keys = job.fields.id === undefined ? 1 : 2;
+        const keys = job.fields.id === undefined && !job.body.keepMs ? 1 : 2;
         if (!room.take(keys, job.bytes + jobBytes)) break;
         operations += keys;
         bytes += job.bytes + jobBytes;
@@ -204,14 +227,14 @@ export class Adder {
       let calls: Pending[] = [];
       try {
         let read = this.#begunReads + 1;
-        let position = await this.#position();
+        let sight = await this.#look();
         // Calls have come meanwhile. A second read costs less than a commit of their own.
         if (this.#lastStaleReads >= read) {
           read = this.#begunReads + 1;
-          position = await this.#position();
+          sight = await this.#look();
         }
-        calls = this.#takeCalls(read);
-        while (calls.length > 0) calls = await this.#commit(calls, position);
+        calls = this.#takeCalls(read, sight);
+        while (calls.length > 0) calls = await this.#commit(calls, sight.position);
       } catch (error) {
         for (const { reject } of calls) reject(error);
         // Each would wait for the same timeout, or overtake a write that may still be done.
@@ -226,13 +249,15 @@ export class Adder {
   }
 
   /** As many as fit into a commit, of those that came before this read of the position. */
-  #takeCalls(read: number): Pending[] {
+  #takeCalls(read: number, { oldWorker }: Sight): Pending[] {
     const room = new Room(this.#ledger);
     const calls: Pending[] = [];
     for (const part of this.#waiting) {
       if (part.staleReads >= read || !room.take(part.operations, part.bytes)) break;
       this.#leave(part);
-      calls.push(part);
+      const rule = oldWorker && ruleOf(part.jobs[0] as NewJob);
+      if (rule) part.reject(ignoredBy(this.#ledger, oldWorker, rule));
+      else calls.push(part);
     }
     return calls;
   }
@@ -250,14 +275,14 @@ export class Adder {
       if (id !== undefined && ids.has(id)) return [{ id, added: false }];
       if (id !== undefined) {
         ids.add(id);
-        write.check({ key: `${prefix}id/${id}` });
+        write.check({ key: `${prefix}id/${id}` }).check({ key: prefix + nextPath + id });
       }
       return jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
     });
-    writer.count();
+    writer.flush();
     this.#committing = write.commit();
     const { succeeded, entries = [] } = await this.#committing;
-    const taken = new Set([...ids].filter((_, at) => entries[at] !== undefined));
+    const taken = new Set([...ids].filter((_, at) => entries[2 * at] ?? entries[2 * at + 1]));
     return calls.filter(({ jobs, resolve }, at) => {
       const id = jobs[0]?.fields.id;
       if (succeeded) resolve(results[at] as AddResult[]);
@@ -268,8 +293,11 @@ export class Adder {
   }
 }
 
-/** The keys of the ids that the jobs of a run of a transaction have got. */
-const takenIn = new WeakMap<BalsaTransaction, Set<string>>();
+/** The option of a job that a worker of 0.4.0 would ignore. */
+export function ruleOf({ body }: Pick<NewJob, 'body'>): string | undefined {
+  if (body.group !== undefined) return 'group';
+  return body.keepMs ? 'keepMs' : undefined;
+}
 
 function overloaded(waitingBytesMax: number): RaftError {
   const message = `more than ${waitingBytesMax} bytes of jobs wait to be added; await some first`;

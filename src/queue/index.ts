@@ -6,31 +6,35 @@ import type { BalsaStore } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import { CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
+import type { BalsaQueue } from './balsa-queue.js';
 import { Ledger } from './ledger.js';
 import { queueLimits } from './limits.js';
 import { metricsOf, namesIn, prometheusOf } from './metrics.js';
 import { observedCall } from './observed.js';
 import { checkStore, queueOf } from './open.js';
 import { boundsOf } from './options.js';
-import type { Queue, QueueCallOptions, QueueOptions } from './types.js';
+import type { QueueCallOptions, QueueOptions } from './types.js';
 
+export type * from './balsa-queue.js';
+export { PermanentError } from './permanent-error.js';
 export type * from './types.js';
 
 /**
  * Opens the queue of this name, which has up to 128 bytes. It reads and writes nothing, and needs
- * no closing. All threads and processes of the store see the same jobs.
+ * no closing. All threads and processes of the store see the same jobs. `T` is the type of their
+ * data, and `R` that of their results.
  *
  * @example
  * const mails = openQueue<Mail>(store, 'mails');
  * await mails.add({ to: 'ann@example.com' });
  * const worker = mails.work((job) => send(job.data), { concurrency: 8 });
  */
-export function openQueue<T = Value>(
+export function openQueue<T = Value, R = unknown>(
   store: BalsaStore,
   name: string,
   options: QueueOptions = {},
-): Queue<T> {
-  return queueOf<T>(store, name, options, queueLimits);
+): BalsaQueue<T, R> {
+  return queueOf<T, R>(store, name, options, queueLimits);
 }
 
 /** The names of the queues that have had a job, a schedule or a worker since their last `clear`. */

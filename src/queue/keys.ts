@@ -2,30 +2,58 @@
  * The keys of a queue, below `balsa-queue/v1/NAME/`. They are stored data (docs/formats.md).
  *
  *     waiting/RANK                  the record of a job, which moves from state to state
+ *     blocked/GROUP/ORDER/RANK      it waits for its group
+ *     blocked/next/RANK             a successor: it waits for the running job that it replaces
  *     active/WORKER/CLAIM/RANK
  *     delayed/TIME/RANK
  *     failed/TIME/RANK
+ *     completed/TIME/RANK
  *     id/ID                         the key of a job that its id alone does not lead to
- *     meta/departed/STATE-SHARD     counters
- *     meta/entered/STATE-SHARD      ┐
- *     meta/schedule/NAME            │ what the workers watch
- *     meta/worker/WORKER            ┘ lives as long as its lease
+ *     busy/GROUP                    the id of the job whose turn it is
+ *     progress/WORKER/CLAIM/RANK    ┐ beside an active job
+ *     alone/WORKER/CLAIM/RANK       ┘
+ *     starts                        the latest claims of a queue with limits
+ *     meta/DIRECTION/STATE-SHARD    counters                                 ┐
+ *     meta/fence                    is written when a rule changes           │
+ *     meta/next/ID                  the key of a successor                   │ what the
+ *     meta/notice/TIME-TOKEN        groups that may have a job to admit      │ workers watch
+ *     meta/schedule/NAME                                                     │
+ *     meta/worker/WORKER            lives as long as its lease               ┘
  *
  * A job keeps its rank for life. Ranks sort by priority, and then by the order of adding.
  */
+import { createHash } from 'node:crypto';
 import type { JobState } from './types.js';
 
 export const rootPrefix = 'balsa-queue/v1/';
+
+/** Version 2 adds keys and fields to version 1, and shares its prefix, so both can have workers. */
+export const keysVersion = 2;
+
+export const workerPath = 'meta/worker/';
+export const schedulePath = 'meta/schedule/';
+export const noticePath = 'meta/notice/';
+export const nextPath = 'meta/next/';
+export const fencePath = 'meta/fence';
+
+/** In the place of a group, for a successor. */
+export const nextSection = 'next';
 
 export const priorityMax: number = 2 ** 31 - 1;
 
 const priorityDigits = 7;
 const timeDigits = 9;
-const generatedPattern = /^([\da-z]{7}-[\da-z]+-[\da-z]+-[\da-f]{12})(?:-([\da-z]{9}))?$/;
+const generatedPattern =
+  /^([\da-z]{7}-[\da-z]+-[\da-z]+-[\da-f]{12}(?:_[\da-f]{16})?)(?:-([\da-z]{9}))?$/;
 
 /** A slash is escaped, so no queue's prefix is the beginning of another one. */
 export function prefixOf(name: string): string {
   return `${rootPrefix}${name.replace(/[%/]/g, encodeURIComponent)}/`;
+}
+
+/** The pause and the limits are outside of the prefix, so `clear` leaves them. */
+export function rulesKeyOf(name: string): string {
+  return `balsa-queue/rules/${name}`;
 }
 
 /** The name of the queue that a key belongs to. */
@@ -39,6 +67,23 @@ export function rankOf(priority: number, position: number, serial: number, token
   return `${priorityPart(priority)}-${sortable(position)}-${sortable(serial)}-${token}`;
 }
 
+/** What the ranks of a group's jobs end with. So every key of a job tells its group. */
+export function suffixOf(group: string): string {
+  return `_${createHash('sha256').update(group).digest('hex').slice(0, 16)}`;
+}
+
+/** The group of a job, as keys name it. */
+export function groupIn(rank: string): string | undefined {
+  const at = rank.indexOf('_');
+  return at < 0 ? undefined : rank.slice(at + 1);
+}
+
+/** Within a group, the priority does not count. */
+export function blockedPathOf(rank: string): string {
+  const [, position, serial] = rank.split('-');
+  return `blocked/${groupIn(rank)}/${position}-${serial}/${rank}`;
+}
+
 /** The id of a job that is added without one says where that is. So it needs no key `id/ID` yet. */
 export function generatedId(rank: string, dueAt: number | undefined): string {
   return dueAt === undefined ? rank : `${rank}-${timePart(dueAt)}`;
@@ -48,7 +93,11 @@ export function generatedId(rank: string, dueAt: number | undefined): string {
 export function pathsOf(id: string): string[] {
   const [, rank, time] = generatedPattern.exec(id) ?? [];
   if (rank === undefined) return [];
-  return time ? [`delayed/${time}/${rank}`, `waiting/${rank}`] : [`waiting/${rank}`];
+  return [
+    ...(time ? [`delayed/${time}/${rank}`] : []),
+    ...(groupIn(rank) ? [blockedPathOf(rank)] : []),
+    `waiting/${rank}`,
+  ];
 }
 
 export function priorityPart(priority: number): string {
@@ -63,22 +112,34 @@ export function timePart(ms: number): string {
   return Math.floor(ms).toString(36).padStart(timeDigits, '0');
 }
 
+/** A blocked job waits for another job. Users see it as `waiting`. */
+export type StoredState = JobState | 'blocked' | 'completed';
+
 /** What the key of a job says. */
 export interface Place {
-  readonly state: JobState;
+  readonly state: StoredState;
   readonly rank: string;
-  /** The worker of an active job, or the time of a delayed or failed one. */
-  readonly group: string;
+  /** The worker of an active job, the group of a blocked one, and else a time. */
+  readonly section: string;
 }
 
 /** `path`: the key without the prefix of its queue. */
 export function placeOf(path: string): Place {
   const parts = path.split('/');
-  return { state: parts[0] as JobState, group: parts[1] ?? '', rank: parts.at(-1) ?? '' };
+  return { state: parts[0] as StoredState, section: parts[1] ?? '', rank: parts.at(-1) ?? '' };
 }
 
-export function timeIn({ group }: Place): number {
-  return Number.parseInt(group, 36);
+export function timeIn({ section }: Place): number {
+  return Number.parseInt(section, 36);
+}
+
+export function isSuccessor({ state, section }: Place): boolean {
+  return state === 'blocked' && section === nextSection;
+}
+
+/** Whether the job will not run again by itself. */
+export function hasEnded({ state }: Place): boolean {
+  return state === 'failed' || state === 'completed';
 }
 
 /** Its number of digits comes first, so a longer number sorts later. */

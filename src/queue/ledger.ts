@@ -1,19 +1,31 @@
-/** Reads the keys of one queue. `changes.ts` writes them. */
+/** Reads the keys of one queue. `writer.ts` writes them. */
 
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import type { StoreEntry } from '../api/store.js';
 import type { StoreTraits } from '../api/write-limits.js';
-import { random } from './ambient.js';
-import { generatedId, type Place, pathsOf, placeOf, prefixOf } from './keys.js';
+import { Counters } from './counters.js';
+import {
+  generatedId,
+  nextPath,
+  type Place,
+  pathsOf,
+  placeOf,
+  prefixOf,
+  workerPath,
+} from './keys.js';
 import { type QueueLimits, queueLimits } from './limits.js';
 import { type JobRecord, Records } from './records.js';
 import type { JobCounts } from './types.js';
 
-/** A job as it was read. A change of it commits only if its key still has this revision. */
-export interface StoredJob extends Place {
+/** A key as it was read, for the check of a commit. The revision of an absent key is 0. */
+export interface Check {
   readonly key: string;
   readonly revision: number;
+}
+
+/** A job as it was read. A change of it commits only if its key still has this revision. */
+export interface StoredJob extends Place, Check {
   readonly id: string;
   readonly record: JobRecord;
 }
@@ -22,17 +34,23 @@ export interface StoredJob extends Place {
 export interface PathRange {
   readonly prefix: string;
   readonly gt?: string | undefined;
+  readonly gte?: string | undefined;
   readonly lt?: string;
+  readonly lte?: string;
   readonly limit?: number;
 }
 
-/** A claim changes no counter, so an active job counts as waiting there. */
-export type CountedState = 'waiting' | 'delayed' | 'failed';
+export interface WorkerRecord {
+  readonly pid: number;
+  readonly startedAt: number;
+  /** Of the keys that it understands. A worker of 0.4.0 has none. */
+  readonly version?: number;
+}
 
-export const workerPath = 'meta/worker/';
-
-/** etcd cannot add, so programs that share a counter have to take turns there. */
-const etcdShards = 8;
+type Origin = Partial<Pick<Ledger, 'limits' | 'records' | 'counters'>> & {
+  /** All reads see the store as it was then. */
+  readonly revision?: number;
+};
 
 export class Ledger {
   readonly name: string;
@@ -41,23 +59,20 @@ export class Ledger {
   readonly limits: QueueLimits;
   readonly records: Records;
   readonly prefix: string;
-  /** Which of the counters of a state this handle writes. */
-  readonly shard: number;
+  readonly counters: Counters;
+  /** The last arguments of each read. */
+  readonly #past: [] | [{ readonly revision: number }];
 
   /** With a ledger as its `origin`, it is another view of that one. */
-  constructor(
-    store: BalsaStore,
-    name: string,
-    traits: StoreTraits,
-    origin?: Partial<Pick<Ledger, 'limits' | 'records' | 'shard'>>,
-  ) {
+  constructor(store: BalsaStore, name: string, traits: StoreTraits, origin?: Origin) {
     this.name = name;
     this.store = store;
     this.traits = traits;
     this.limits = origin?.limits ?? queueLimits;
     this.records = origin?.records ?? new Records(traits);
     this.prefix = prefixOf(name);
-    this.shard = origin?.shard ?? (traits.isEtcd ? Math.floor(random() * etcdShards) : 0);
+    this.counters = origin?.counters ?? new Counters(this);
+    this.#past = origin?.revision === undefined ? [] : [{ revision: origin.revision }];
   }
 
   /** The same queue, as one call must use it. */
@@ -65,26 +80,30 @@ export class Ledger {
     return call.signal ? new Ledger(call.bind(this.store), this.name, this.traits, this) : this;
   }
 
+  /** The same queue, as it was at a revision. */
+  asOf(revision: number): Ledger {
+    const { store, name, traits, limits, records, counters } = this;
+    return new Ledger(store, name, traits, { limits, records, counters, revision });
+  }
+
   pathOf(key: string): string {
     return key.slice(this.prefix.length);
   }
 
-  jobOf({ key, revision, value }: StoreEntry): StoredJob {
-    const { state, rank, group } = placeOf(this.pathOf(key));
+  /** The key of that name beside an active job. */
+  besideOf({ key }: StoredJob, name: 'progress' | 'alone'): string {
+    return this.prefix + name + key.slice(this.prefix.length + 'active'.length);
+  }
+
+  jobOf({ key, revision, value }: Pick<StoreEntry, 'key' | 'revision' | 'value'>): StoredJob {
+    const { state, rank, section } = placeOf(this.pathOf(key));
     const record = this.records.fromValue<JobRecord>(value);
-    return {
-      state,
-      rank,
-      group,
-      key,
-      revision,
-      id: record.id ?? generatedId(rank, record.dueAt),
-      record,
-    };
+    const id = record.id ?? generatedId(rank, record.dueAt);
+    return { state, rank, section, key, revision, id, record };
   }
 
   entries(range: PathRange): AsyncIterable<StoreEntry> {
-    return this.store.entries(this.#inQueue(range));
+    return this.store.entries(this.#inQueue(range), ...this.#past);
   }
 
   async jobs(range: PathRange): Promise<StoredJob[]> {
@@ -95,80 +114,85 @@ export class Ledger {
 
   async paths(range: PathRange): Promise<string[]> {
     const paths: string[] = [];
-    for await (const key of this.store.keys(this.#inQueue(range))) paths.push(this.pathOf(key));
+    for await (const key of this.store.keys(this.#inQueue(range), ...this.#past)) {
+      paths.push(this.pathOf(key));
+    }
     return paths;
   }
 
+  /** One key, with its revision. */
+  async read<T>(path: string): Promise<Check & { readonly value: T | undefined }> {
+    const key = this.prefix + path;
+    const entry = await this.store.entry(key, ...this.#past);
+    const value = entry && this.records.fromValue<T>(entry.value);
+    return { key, revision: entry?.revision ?? 0, value };
+  }
+
   async at(path: string): Promise<StoredJob | undefined> {
-    const entry = await this.store.entry(this.prefix + path);
+    const entry = await this.store.entry(this.prefix + path, ...this.#past);
     return entry && this.jobOf(entry);
   }
 
   /**
    * Looks in the order in which a job moves, so it misses none. A job gets to `waiting/` again only
-   * with a write of its `id/` key.
+   * with a write of its `id/` key. It does not look for a successor.
    */
   async find(id: string): Promise<StoredJob | undefined> {
-    for (const path of pathsOf(id)) {
-      const job = await this.#follow(path);
-      if (job?.id === id) return job;
-    }
+    const job = await this.#findGenerated(id);
+    if (job) return job;
     for (let seen = 0; ; ) {
-      const pointer = await this.store.entry(`${this.prefix}id/${id}`);
-      if (pointer === undefined || pointer.revision === seen) return undefined;
-      seen = pointer.revision;
-      const job = await this.#follow(this.records.fromValue<string>(pointer.value));
+      const { revision, value } = await this.read<string>(`id/${id}`);
+      if (value === undefined || revision === seen) return undefined;
+      seen = revision;
+      const job = await this.#follow(value);
       if (job) return job;
     }
   }
 
+  /** The job that an id stands for. Once a job no longer runs, that is its successor. */
+  async current(id: string): Promise<StoredJob | undefined> {
+    const keys = [`${this.prefix}id/${id}`, this.prefix + nextPath + id];
+    for (let seen: string | undefined; ; ) {
+      const values = await this.store.getMany(keys, ...this.#past);
+      const [path, next] = values.map((one) => one && this.records.fromValue<string>(one));
+      if (`${path} ${next}` === seen) return path ? await this.find(id) : undefined;
+      seen = `${path} ${next}`;
+      const job = await (path ? this.#follow(path as string) : this.#findGenerated(id));
+      const found = next && job?.state !== 'active' ? await this.at(next as string) : job;
+      if (found) return found;
+    }
+  }
+
   /** The living workers, sorted by name. */
-  async workers(): Promise<{ name: string; startedAt: number }[]> {
+  async workers(): Promise<(WorkerRecord & { readonly name: string })[]> {
     const workers = [];
     for await (const { key, value } of this.entries({ prefix: workerPath })) {
-      const { startedAt } = this.records.fromValue<{ startedAt: number }>(value);
-      workers.push({ name: this.pathOf(key).slice(workerPath.length), startedAt });
+      const name = this.pathOf(key).slice(workerPath.length);
+      workers.push({ ...this.records.fromValue<WorkerRecord>(value), name });
     }
     return workers;
   }
 
-  /** Rises with each job that is added. No clock takes part, and a migration keeps it. */
-  async position(): Promise<number> {
-    let sum = 0;
-    for await (const { value } of this.entries({ prefix: 'meta/entered/' })) {
-      sum += this.records.fromValue<number>(value);
-    }
-    return sum;
-  }
-
-  /** The counters, at one revision. */
-  async totals(): Promise<Record<CountedState, number>> {
-    const totals = { waiting: 0, delayed: 0, failed: 0 };
-    for await (const { key, value } of this.entries({ prefix: 'meta/', lt: 'meta/f' })) {
-      const [, direction, state] = this.pathOf(key).split(/[/-]/);
-      const sign = direction === 'entered' ? 1 : -1;
-      totals[state as CountedState] += sign * this.records.fromValue<number>(value);
-    }
-    return totals;
-  }
-
-  /** The counters that change when a failed job is retried or removed, as checks of a commit. */
-  departuresOfFailed(): Promise<Pick<StoredJob, 'key' | 'revision'>[]> {
-    const shards = Array.from({ length: this.traits.isEtcd ? etcdShards : 1 }, async (_, shard) => {
-      const key = `${this.prefix}meta/departed/failed-${shard}`;
-      return { key, revision: (await this.store.entry(key))?.revision ?? 0 };
-    });
-    return Promise.all(shards);
-  }
-
-  async counts(): Promise<JobCounts> {
-    const [{ waiting, delayed, failed }, claimed] = await Promise.all([
-      this.totals(),
-      this.store.count({ prefix: `${this.prefix}active/` }),
+  async counts(): Promise<JobCounts & { completedTotal: number; failedTotal: number }> {
+    const [{ waiting, blocked, delayed, failed, ...totals }, claimed] = await Promise.all([
+      this.counters.totals(this),
+      this.activeCount(),
     ]);
     // The two reads may see different revisions. The sum of the counts is that of the first.
     const active = Math.min(claimed, waiting);
-    return { waiting: waiting - active, delayed, active, failed };
+    return { waiting: waiting - active + blocked, delayed, active, failed, ...totals };
+  }
+
+  activeCount(): Promise<number> {
+    return this.store.count({ prefix: `${this.prefix}active/` });
+  }
+
+  async #findGenerated(id: string): Promise<StoredJob | undefined> {
+    for (const path of pathsOf(id)) {
+      const job = await this.#follow(path);
+      if (job?.id === id) return job;
+    }
+    return undefined;
   }
 
   /** The job at a path, or where a claim has moved it from there. */
@@ -181,8 +205,13 @@ export class Ledger {
     return claimed === undefined ? undefined : await this.at(claimed);
   }
 
-  #inQueue({ prefix, gt, lt, limit }: PathRange) {
+  #inQueue({ prefix, gt, gte, lt, lte, limit }: PathRange) {
     const key = (path: string | undefined): string | undefined => path && this.prefix + path;
-    return { prefix: this.prefix + prefix, gt: key(gt), lt: key(lt), ...(limit && { limit }) };
+    return {
+      prefix: this.prefix + prefix,
+      ...(gte ? { gte: key(gte) } : { gt: key(gt) }),
+      ...(lte ? { lte: key(lte) } : { lt: key(lt) }),
+      ...(limit && { limit }),
+    };
   }
 }

@@ -13,6 +13,12 @@ export interface QueueLimits {
   readonly firstPages: number;
   /** Beyond so many workers, the turns are shared. */
   readonly turnsMax: number;
+  /** So many parts of counters may lie apart on etcd before they are added up. */
+  readonly deltasMax: number;
+  /** The notices of groups that are read at once. One commit on etcd can delete so many. */
+  readonly pageNotices: number;
+  /** Beyond so many times in the record of the latest starts, the closest ones are merged. */
+  readonly startTimesMax: number;
 }
 
 export const queueLimits: QueueLimits = {
@@ -22,4 +28,7 @@ export const queueLimits: QueueLimits = {
   pageJobs: 250,
   firstPages: 20,
   turnsMax: 20,
+  deltasMax: 32,
+  pageNotices: 100,
+  startTimesMax: 128,
 };

@@ -3,17 +3,18 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import { familyOf, quoted } from '../status/prometheus-text.js';
 import { nowMs } from './ambient.js';
+import type { BalsaQueueMetrics } from './balsa-queue.js';
 import { nameIn, placeOf, prefixOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
-import type { Ledger } from './ledger.js';
-import type { QueueMetrics } from './types.js';
+import type { Ledger, StoredJob } from './ledger.js';
 
-/** The oldest due job is the first one of some priority. So many priorities are looked at. */
-const prioritiesMax = 100;
+/** The search for the oldest due job reads at most so much of each state. */
+const requestsMax = 200;
+const scannedBytesMax = 32 * 2 ** 20;
 
 /** It sorts behind every character of a rank. */
 const afterRanks = '~';
 
-export async function metricsOf(ledger: Ledger): Promise<QueueMetrics> {
+export async function metricsOf(ledger: Ledger): Promise<BalsaQueueMetrics> {
   const [counts, dueAt] = await Promise.all([ledger.counts(), oldestDueAt(ledger)]);
   return { ...counts, oldestDueMs: Math.max(0, nowMs() - dueAt) };
 }
@@ -35,7 +36,7 @@ export async function* namesFrom(store: BalsaStore, first?: string): AsyncGenera
   }
 }
 
-export function prometheusOf(queues: readonly (QueueMetrics & { name: string })[]): string {
+export function prometheusOf(queues: readonly (BalsaQueueMetrics & { name: string })[]): string {
   const measured = queues.map((subject) => ({
     labels: [`queue=${quoted(subject.name)}`],
     subject,
@@ -50,6 +51,16 @@ export function prometheusOf(queues: readonly (QueueMetrics & { name: string })[
     familyOf('balsa_queue_', ['jobs', 'Jobs in each state.', (count) => count], jobs),
     familyOf(
       'balsa_queue_',
+      ['completed_total', 'Jobs that were completed.', (one) => one.completedTotal],
+      measured,
+    ),
+    familyOf(
+      'balsa_queue_',
+      ['failed_total', 'Jobs that have failed for good.', (one) => one.failedTotal],
+      measured,
+    ),
+    familyOf(
+      'balsa_queue_',
       ['oldest_due_seconds', age, (one) => one.oldestDueMs / 1_000],
       measured,
     ),
@@ -58,14 +69,40 @@ export function prometheusOf(queues: readonly (QueueMetrics & { name: string })[
 
 /** A delayed job is due, too, if no worker has moved it yet. `Infinity` if there is no job. */
 async function oldestDueAt(ledger: Ledger): Promise<number> {
-  const [delayed] = await ledger.paths({ prefix: 'delayed/', limit: 1 });
-  let oldest = delayed === undefined ? Infinity : timeIn(placeOf(delayed));
+  const [[delayed], ...times] = await Promise.all([
+    ledger.paths({ prefix: 'delayed/', limit: 1 }),
+    oldestIn(ledger, 'waiting/'),
+    oldestIn(ledger, 'blocked/'),
+  ]);
+  return Math.min(delayed === undefined ? Infinity : timeIn(placeOf(delayed)), ...times);
+}
+
+/**
+ * The jobs of a priority, or of a group, are in the order of adding, and none is due before it was
+ * added. So the rest of them is skipped once a job was added after the oldest due time so far.
+ * Mostly that is the first job. Only delayed and retried jobs keep a place that is older than they.
+ */
+async function oldestIn(ledger: Ledger, prefix: string): Promise<number> {
+  let [oldest, bytes, limit] = [Infinity, 0, 1];
   let gt: string | undefined;
-  for (let count = 0; count < prioritiesMax; count += 1) {
-    const [first] = await ledger.jobs({ prefix: 'waiting/', gt, limit: 1 });
-    if (first === undefined) break;
-    oldest = Math.min(oldest, first.record.dueAt ?? first.record.addedAt);
-    gt = `waiting/${priorityPart(priorityIn(first.rank))}${afterRanks}`;
+  for (let requests = 0; requests < requestsMax && bytes < scannedBytesMax; requests += 1) {
+    const jobs = await ledger.jobs({ prefix, gt, limit });
+    for (const { record } of jobs) {
+      oldest = Math.min(oldest, record.dueAt ?? record.addedAt);
+      bytes += record.data?.length ?? 0;
+    }
+    const last = jobs[limit - 1];
+    if (last === undefined) break;
+    const isDone = last.record.addedAt >= oldest;
+    gt = isDone ? lineOf(last) + afterRanks : ledger.pathOf(last.key);
+    // A page of one long line was read in vain. Short lines, and unfinished ones, need longer pages.
+    const wasInVain = isDone && limit > 1 && lineOf(jobs[0] as StoredJob) === lineOf(last);
+    limit = wasInVain ? 1 : Math.min(2 * limit, ledger.limits.pageJobs);
   }
   return oldest;
+}
+
+/** What the paths of all jobs of its priority, or of its group, begin with. */
+function lineOf({ state, section, rank }: StoredJob): string {
+  return state === 'blocked' ? `blocked/${section}/` : `waiting/${priorityPart(priorityIn(rank))}`;
 }

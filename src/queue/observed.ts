@@ -3,15 +3,14 @@
 import { outcomeSaidBy } from '../api/write-outcome.js';
 import { orNothing } from '../errors.js';
 import { type FeatureObserver, simulatedObserver } from '../runtime/simulated.js';
-import { rootPrefix } from './keys.js';
+import { rootPrefix, type StoredState } from './keys.js';
 import type { Ledger, StoredJob } from './ledger.js';
 import type { JobRecord } from './records.js';
-import type { JobState } from './types.js';
 
 /** As much of a `Change` as is told. */
 interface Move {
   readonly job: StoredJob;
-  readonly to?: { readonly state: JobState; readonly record: JobRecord };
+  readonly to?: { readonly state: StoredState; readonly record: JobRecord } | undefined;
 }
 
 const feature = { name: 'the queue', prefix: rootPrefix };
@@ -38,24 +37,36 @@ export function unobserved<T>(run: () => Promise<T>): Promise<T> {
   return observer()?.hide(run) ?? run();
 }
 
+/** A watch from this revision on misses nothing that happens after the call. */
+export async function presentRevision({ store }: Ledger, signal?: AbortSignal): Promise<number> {
+  return (await unobserved(() => store.atomic().commit(signal && { signal }))).revision;
+}
+
 export function noteStart(ledger: Ledger, job: StoredJob): void {
   observer()?.event(`${attemptText(ledger, job)} starts`, valuesOf(ledger, job), 'ok');
 }
 
-/** `change`: what the worker is going to write. Without one, the job is finished or lost. */
-export function noteEnd(
-  ledger: Ledger,
-  job: StoredJob,
-  { change, isFinished }: { readonly change: Move | undefined; readonly isFinished: boolean },
-): void {
+/** How an attempt has ended, in the words of its line. */
+const endings = {
+  completed: 'ends',
+  snoozed: 'snoozes',
+  failed: 'fails',
+  lost: 'is aborted, its worker has lost the job',
+  cancelled: 'is aborted, the job is cancelled',
+} as const;
+
+export type Ending = keyof typeof endings;
+
+/** `change`: what the worker is going to write. Without one, the job is finished or gone. */
+export function noteEnd(ledger: Ledger, job: StoredJob, how: Ending, change?: Move): void {
   const seen = observer();
   if (seen === undefined) return;
-  const error = isFinished ? undefined : change?.to?.record.error;
-  const isDone = isFinished || (change !== undefined && error === undefined);
-  const how = isDone ? 'ends' : error ? 'fails' : 'is aborted, its worker has lost the job';
+  const error = how === 'failed' ? change?.to?.record.error : undefined;
   const values = [...valuesOf(ledger, job), ...(error ? [error.message] : [])];
-  seen.event(`${attemptText(ledger, job)} ${how}`, values, isDone ? 'ok' : 'fail');
-  if ((isFinished || !change) && hasOneAttemptLeft(job.record)) seen.release(idOf(ledger, job));
+  const outcome = how === 'completed' || how === 'snoozed' ? 'ok' : 'fail';
+  seen.event(`${attemptText(ledger, job)} ${endings[how]}`, values, outcome);
+  const isAway = !change || how === 'snoozed';
+  if (isAway && hasOneAttemptLeft(job.record)) seen.release(idOf(ledger, job));
 }
 
 /** Notes a commit that has the first `count` changes, and returns it. */
@@ -88,10 +99,12 @@ export function observedCommit<Result extends { readonly succeeded: boolean }>(
 function noteMove(seen: FeatureObserver, ledger: Ledger, { job, to }: Move): void {
   const note = (text: string): void => seen.event(text, valuesOf(ledger, job), 'fail');
   if ((to?.record.losses ?? 0) > (job.record.losses ?? 0)) {
-    note(`${attemptText(ledger, job)} counts as lost with its worker`);
+    const how = to?.record.isSpared && to.state === 'waiting' ? 'is repeated, it was' : 'counts as';
+    note(`${attemptText(ledger, job)} ${how} lost with its worker`);
   }
   if (to?.state === 'failed') note(`${ledger.name}: a job is failed, it has no attempt left`);
-  if (to === undefined || to.state === 'failed') seen.release(idOf(ledger, job));
+  if (to === undefined || to.state === 'failed' || to.state === 'completed')
+    seen.release(idOf(ledger, job));
 }
 
 /** For the record of a failed job. `undefined` if no fault can have had a part in that. */
@@ -122,5 +135,8 @@ function attemptText({ name }: Ledger, { record }: StoredJob): string {
 
 function valuesOf({ records }: Ledger, { id, record }: StoredJob): unknown[] {
   const { schedule } = record;
-  return [orNothing(() => records.dataOf(record)), schedule === undefined ? { id } : { schedule }];
+  return [
+    orNothing(() => records.unpack(record.data)),
+    schedule === undefined ? { id } : { schedule },
+  ];
 }

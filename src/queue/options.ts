@@ -5,7 +5,9 @@ import type { Value } from '../api/store.js';
 import {
   abortSignal,
   checkOption,
+  flag,
   group,
+  invalidOption,
   type Option,
   type OptionTable,
   oneOf,
@@ -13,6 +15,7 @@ import {
   text,
   whole,
 } from '../options/options.js';
+import type { WorkLimits } from './balsa-queue.js';
 import { priorityMax } from './keys.js';
 import type { JobState, QueueOptions } from './types.js';
 
@@ -21,6 +24,8 @@ export interface CheckedJob {
   readonly attemptsMax: number;
   readonly backoffMs: number;
   readonly timeoutMs: number | undefined;
+  readonly keepMs: number | undefined;
+  readonly group: string | undefined;
 }
 
 export interface CheckedAddCall {
@@ -33,9 +38,19 @@ export interface CheckedAddMany extends CheckedJob, CheckedAddCall {
   readonly delayMs: number;
 }
 
+export interface CheckedAdd extends CheckedAddMany {
+  readonly id: string | undefined;
+  readonly replace: boolean;
+}
+
+export interface CheckedChange extends Required<Bounds> {
+  readonly tx: BalsaTransaction | undefined;
+}
+
 export interface CheckedSchedule extends CheckedJob, CheckedAddCall {
   readonly timeZone: string;
   readonly data: Value;
+  readonly overlap: 'allow' | 'skip';
 }
 
 export interface CheckedWork {
@@ -58,7 +73,10 @@ function shortText(bytesMax: number): Option<string> {
 /** Of a queue or a schedule. */
 export const nameOption: Option<string> = shortText(128);
 export const idOption: Option<string> = shortText(256);
-export const stateOption: Option<JobState> = oneOf(['waiting', 'delayed', 'active', 'failed']);
+const states = ['waiting', 'delayed', 'active', 'failed'] as const;
+export const stateOption: Option<JobState> = oneOf(states);
+export const anyStateOption: Option<JobState | 'completed'> = oneOf([...states, 'completed']);
+export const delayOption: Option<number> = whole({ min: 0, max: centuryMs });
 
 export const timeZoneOption: Option<string> = {
   ...text('an IANA time zone, such as Europe/Berlin'),
@@ -75,6 +93,8 @@ const transaction: Option<BalsaTransaction> = {
 
 export const queueOptions: OptionTable<Required<QueueOptions>> = {
   failedMax: whole({ min: 0, default: 10_000 }),
+  failedBytesMax: optional(whole({ min: 0 })),
+  failedKeepMs: optional(delayOption),
   callTimeoutMs: callTimeout,
 };
 
@@ -87,7 +107,41 @@ const anyCall = group(callOptions);
 
 /** The options of a call that has no others. An index, as `map` adds it, is none. */
 export function boundsOf(options: unknown): Bounds {
-  return typeof options === 'object' && options !== null ? checkOption(anyCall, '', options) : {};
+  return isObject(options) ? checkOption(anyCall, '', options) : {};
+}
+
+export const changeOptions: OptionTable<CheckedChange> = {
+  tx: optional(transaction),
+  ...callOptions,
+};
+
+const anyChange = group(changeOptions, {});
+
+/** As `boundsOf`, with `tx`. */
+export function changeOf(options: unknown): CheckedChange {
+  return checkOption(anyChange, '', isObject(options) ? options : undefined);
+}
+
+function isObject(options: unknown): boolean {
+  return typeof options === 'object' && options !== null;
+}
+
+export const limitOptions: OptionTable<Required<WorkLimits>> = {
+  activeMax: optional(whole({ min: 1 })),
+  startsMax: optional(whole({ min: 1 })),
+  windowMs: optional(whole({ min: 1, max: 365 * dayMs })),
+};
+
+const anyLimits = group(limitOptions);
+
+/** Only those that are set. */
+export function limitsOf(limits: unknown): WorkLimits {
+  const { activeMax, startsMax, windowMs } = checkOption(anyLimits, 'limits', limits);
+  if ((startsMax === undefined) !== (windowMs === undefined)) {
+    const name = startsMax === undefined ? 'limits.startsMax' : 'limits.windowMs';
+    throw invalidOption(name, 'is missing', 'startsMax and windowMs together');
+  }
+  return { ...(activeMax && { activeMax }), ...(startsMax && { startsMax, windowMs }) };
 }
 
 export const addCallOptions: OptionTable<CheckedAddCall> = {
@@ -101,23 +155,27 @@ export const jobOptions: OptionTable<CheckedJob> = {
   backoffMs: whole({ min: 0, max: 365 * dayMs, default: 1_000 }),
   // One timer of Node.js lasts for 24.8 days at most.
   timeoutMs: optional(whole({ min: 1, max: 24 * dayMs })),
+  keepMs: optional(delayOption),
+  group: optional(idOption),
 };
 
 export const addManyOptions: OptionTable<CheckedAddMany> = {
   tx: optional(transaction),
-  delayMs: whole({ min: 0, max: centuryMs, default: 0 }),
+  delayMs: { ...delayOption, default: 0 },
   ...jobOptions,
   ...addCallOptions,
 };
 
-export const addOptions: OptionTable<CheckedAddMany & { readonly id: string | undefined }> = {
+export const addOptions: OptionTable<CheckedAdd> = {
   id: optional(idOption),
+  replace: flag(false),
   ...addManyOptions,
 };
 
 export const scheduleOptions: OptionTable<CheckedSchedule> = {
   timeZone: timeZoneOption,
   data: optional({ expected: 'a value', accept: (data) => data }),
+  overlap: { ...oneOf(['allow', 'skip']), default: 'allow' },
   ...jobOptions,
   ...addCallOptions,
 };
@@ -138,7 +196,9 @@ export const pageOptions: OptionTable<
   ...callOptions,
 };
 
-export const removeOptions: OptionTable<{ state: JobState | undefined } & Required<Bounds>> = {
-  state: optional(stateOption),
-  ...callOptions,
+export const removeOptions: OptionTable<
+  { state: JobState | 'completed' | undefined } & CheckedChange
+> = {
+  state: optional(anyStateOption),
+  ...changeOptions,
 };

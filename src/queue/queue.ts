@@ -1,17 +1,32 @@
 /** The methods of a queue. They check their arguments, and leave the rest to the other files. */
 
 import { type Bounds, CallLimit } from '../api/bounds/call-limit.js';
-import { isRaftError, orNothing, RaftError } from '../errors.js';
-import { anyList, callback, checkOption, group, invalidValue } from '../options/options.js';
+import type { Value } from '../api/store.js';
+import { isRaftError, RaftError } from '../errors.js';
+import {
+  anyList,
+  callback,
+  checkOption,
+  group,
+  invalidOption,
+  invalidValue,
+} from '../options/options.js';
 import { Adder, type NewJob } from './adder.js';
 import { nowMs } from './ambient.js';
-import { type Change, commitAll, moved } from './changes.js';
-import { priorityIn, timeIn } from './keys.js';
-import type { Ledger, StoredJob } from './ledger.js';
+import type { BalsaJobHandler, BalsaQueue, BalsaQueueMetrics, WorkLimits } from './balsa-queue.js';
+import { retried } from './changes.js';
+import { type Decide, edit, editWithin, removalsOf } from './edits.js';
+import { checkCursor, jobInfo, jobPage, stateOf } from './infos.js';
+import { hasEnded, workerPath } from './keys.js';
+import type { Ledger, StoredJob, WorkerRecord } from './ledger.js';
 import { metricsOf } from './metrics.js';
 import * as tables from './options.js';
+import { Replacer } from './replacer.js';
+import { resultOf } from './results.js';
+import { changeRules, ignoredBy, isOld, readRules, refuseOldWorkers } from './rules.js';
 import { declare, readSchedules, undeclare } from './schedules.js';
 import type * as api from './types.js';
+import type { FailedBounds } from './upkeep/trimming.js';
 import { QueueWorker } from './worker/worker.js';
 
 const known = {
@@ -23,18 +38,23 @@ const known = {
   page: group(tables.pageOptions, {}),
 };
 
-export class StoreQueue<T> implements api.Queue<T> {
+/** A wait for a result takes as long as the job, so the queue's timeout is not for it. */
+const noLimit = new CallLimit(undefined);
+
+export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   readonly name: string;
   readonly #ledger: Ledger;
   readonly #adder: Adder;
-  readonly #failedMax: number;
+  readonly #replacer: Replacer;
+  readonly #failed: FailedBounds;
   readonly #limit: CallLimit;
 
-  constructor(ledger: Ledger, { failedMax, callTimeoutMs }: Required<api.QueueOptions>) {
+  constructor(ledger: Ledger, { callTimeoutMs, ...failed }: Required<api.QueueOptions>) {
     this.name = ledger.name;
     this.#ledger = ledger;
     this.#adder = new Adder(ledger);
-    this.#failedMax = failedMax;
+    this.#replacer = new Replacer(ledger, this.#adder);
+    this.#failed = failed;
     this.#limit = new CallLimit(callTimeoutMs);
   }
 
@@ -42,7 +62,13 @@ export class StoreQueue<T> implements api.Queue<T> {
     // In other queues a name comes first. Its options must not be ignored.
     if (extra !== undefined) throw invalidValue('the third argument', extra, 'add(data, options)');
     const call = checkOption(known.add, '', options);
-    return this.#add(this.#newJobs([data], call, call.id), call).then(first);
+    const { id, replace, tx } = call;
+    if (!replace) return this.#add(this.#newJobs([data], call, id), call).then(first);
+    if (id === undefined)
+      throw invalidOption('id', 'is missing beside replace', 'the id to replace');
+    const job = this.#newJobs([data], call, id)[0] as NewJob;
+    await this.#limit.run((one) => this.#replacer.replace(id, job, tx, one), boundsOfAdd(call));
+    return { id, added: true };
   }
 
   async addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
@@ -51,17 +77,20 @@ export class StoreQueue<T> implements api.Queue<T> {
     return (await this.#add(this.#newJobs(all, call), call)).map(({ id }) => id);
   }
 
-  work(handler: api.JobHandler<T>, options?: api.WorkOptions): api.Worker<T> {
+  work(
+    handler: BalsaJobHandler<T, R> | api.JobHandler<T>,
+    options?: api.WorkOptions,
+  ): api.Worker<T> {
     checkOption(callback, 'handler', handler);
     const { concurrency, leaseTtlMs } = checkOption(known.work, '', options);
     return new QueueWorker<T>({
       ledger: this.#ledger,
       adder: this.#adder,
-      handler: handler as api.JobHandler,
+      handler: handler as BalsaJobHandler<Value>,
       concurrency,
       // Only etcd needs renewals. Elsewhere the time passes only for a worker that is dead or cut off.
       leaseTtlMs: leaseTtlMs ?? (this.#ledger.traits.isEtcd ? 10_000 : 1_000),
-      failedMax: this.#failedMax,
+      failed: this.#failed,
       callTimeoutMs: this.#limit.timeoutMs,
     });
   }
@@ -79,60 +108,112 @@ export class StoreQueue<T> implements api.Queue<T> {
 
   async schedules(options?: api.QueueCallOptions): Promise<api.ScheduleInfo[]> {
     return (await this.#run(tables.boundsOf(options), readSchedules)).map(({ name, record }) => {
-      return { name, cron: record.cron, timeZone: record.timeZone, nextAt: record.nextAt };
+      const { cron, timeZone, nextAt, overlap } = record;
+      return { name, cron, timeZone, nextAt, ...(overlap && { overlap }) };
     });
   }
 
   async counts(options?: api.QueueCallOptions): Promise<api.JobCounts> {
-    return await this.#run(tables.boundsOf(options), (ledger) => ledger.counts());
+    const counts = await this.#run(tables.boundsOf(options), (ledger) => ledger.counts());
+    const { waiting, delayed, active, failed } = counts;
+    return { waiting, delayed, active, failed };
   }
 
-  async metrics(options?: api.QueueCallOptions): Promise<api.QueueMetrics> {
+  async metrics(options?: api.QueueCallOptions): Promise<BalsaQueueMetrics> {
     return await this.#run(tables.boundsOf(options), metricsOf);
   }
 
-  async job(id: string, options?: api.QueueCallOptions): Promise<api.JobInfo<T> | undefined> {
+  async job(id: string, options?: api.QueueCallOptions): Promise<api.JobInfo<T, R> | undefined> {
     checkOption(tables.idOption, 'id', id);
-    const job = await this.#run(tables.boundsOf(options), (ledger) => ledger.find(id));
-    return job && this.#infoOf(job);
+    return await this.#run(tables.boundsOf(options), (ledger) => jobInfo<T, R>(ledger, id));
   }
 
-  async jobs(state: api.JobState, options?: api.PageOptions): Promise<api.JobPage<T>> {
-    const prefix = `${checkOption(tables.stateOption, 'state', state)}/`;
+  async jobs(
+    state: api.JobState | 'completed',
+    options?: api.PageOptions,
+  ): Promise<api.JobPage<T, R>> {
+    checkOption(tables.anyStateOption, 'state', state);
     const { limit, after, ...bounds } = checkOption(known.page, '', options);
-    if (after !== undefined && !after.startsWith(prefix)) {
-      throw invalidValue('after', after, `the next of a page of ${state} jobs`);
-    }
-    const found = await this.#run(bounds, (ledger) =>
-      ledger.jobs({ prefix, gt: after, limit: limit + 1 }),
-    );
-    const last = found.length > limit ? found[limit - 1] : undefined;
-    const jobs = found.slice(0, limit).map((job) => this.#infoOf(job));
-    return { jobs, next: last && this.#ledger.pathOf(last.key) };
+    checkCursor(state, after);
+    return await this.#run(bounds, (ledger) => jobPage<T, R>(ledger, state, { limit, after }));
   }
 
-  async retry(id: string, options?: api.QueueCallOptions): Promise<boolean> {
-    return await this.#change(id, tables.boundsOf(options), (job) => {
-      const dueAt = nowMs();
-      if (job.state === 'failed') return moved(job, 'waiting', { dueAt, attempts: 0, losses: 0 });
-      return job.state === 'delayed' ? moved(job, 'waiting', { dueAt }) : undefined;
+  async result(id: string, options?: api.QueueCallOptions): Promise<R> {
+    checkOption(tables.idOption, 'id', id);
+    const watches = this.#ledger;
+    return await noLimit.run(
+      (call) => resultOf<R>({ ledger: watches.boundTo(call), watches }, id, call.signal),
+      tables.boundsOf(options),
+    );
+  }
+
+  async retry(id: string, options?: api.ChangeOptions): Promise<boolean> {
+    return await this.#edit(id, tables.changeOf(options), () => ({ job, successor }) => {
+      const change = job && !successor ? retried(job) : undefined;
+      return change && { changes: [change] };
     });
   }
 
   async remove(id: string, options?: api.RemoveOptions): Promise<boolean> {
-    const { state, ...bounds } = checkOption(known.remove, '', options);
-    return await this.#change(id, bounds, async (job, ledger) => {
-      if (state !== undefined && job.state !== state) return undefined;
-      const workers = job.state === 'active' ? await ledger.workers() : [];
-      return workers.some(({ name }) => name === job.group) ? undefined : { job };
+    const { state, ...call } = checkOption(known.remove, '', options);
+    return await this.#edit(id, call, (ledger) => async ({ job, successor }) => {
+      const shown = job?.state === 'active' ? job : (successor ?? job);
+      if (shown === undefined || (state ?? stateOf(shown)) !== stateOf(shown)) return undefined;
+      return (await workerOf(ledger, job)) ? undefined : { changes: removalsOf(successor, job) };
     });
+  }
+
+  async cancel(id: string, options?: api.ChangeOptions): Promise<boolean> {
+    return await this.#edit(
+      id,
+      tables.changeOf(options),
+      (ledger) =>
+        async ({ job, successor }) => {
+          if (!successor && (!job || hasEnded(job))) return undefined;
+          const worker = await workerOf(ledger, job);
+          if (worker && isOld(worker)) throw ignoredBy(ledger, worker, 'cancel');
+          return {
+            changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled: true })),
+          };
+        },
+    );
+  }
+
+  async pause(options?: api.QueueCallOptions): Promise<void> {
+    await this.#run(tables.boundsOf(options), async (ledger) => {
+      await refuseOldWorkers(ledger, 'pause');
+      await changeRules(ledger, (rules) => ({ ...rules, isPaused: true }));
+    });
+  }
+
+  async resume(options?: api.QueueCallOptions): Promise<void> {
+    await this.#run(tables.boundsOf(options), (ledger) =>
+      changeRules(ledger, ({ isPaused: _, ...limits }) => limits),
+    );
+  }
+
+  async isPaused(options?: api.QueueCallOptions): Promise<boolean> {
+    return (await this.#run(tables.boundsOf(options), readRules)).isPaused === true;
+  }
+
+  async setLimits(limits: WorkLimits, options?: api.QueueCallOptions): Promise<void> {
+    const checked = tables.limitsOf(limits);
+    await this.#run(tables.boundsOf(options), async (ledger) => {
+      if (Object.keys(checked).length > 0) await refuseOldWorkers(ledger, 'setLimits');
+      await changeRules(ledger, ({ isPaused }) => ({ ...checked, ...(isPaused && { isPaused }) }));
+    });
+  }
+
+  async limits(options?: api.QueueCallOptions): Promise<WorkLimits> {
+    const { isPaused: _, ...limits } = await this.#run(tables.boundsOf(options), readRules);
+    return limits;
   }
 
   async clear(options?: api.QueueCallOptions): Promise<void> {
     await this.#run(tables.boundsOf(options), ({ store, prefix }) => store.delete({ prefix }));
   }
 
-  #run<R>(bounds: Bounds, work: (ledger: Ledger) => Promise<R>): Promise<R> {
+  #run<V>(bounds: Bounds, work: (ledger: Ledger) => Promise<V>): Promise<V> {
     return this.#limit.run((call) => work(this.#ledger.boundTo(call)), bounds);
   }
 
@@ -160,41 +241,24 @@ export class StoreQueue<T> implements api.Queue<T> {
     });
   }
 
-  /** Decides again if the job has moved meanwhile. */
-  async #change(
+  #edit(
     id: string,
-    bounds: Bounds,
-    decide: (job: StoredJob, ledger: Ledger) => Promise<Change | undefined> | Change | undefined,
+    { tx, ...bounds }: tables.CheckedChange,
+    decideIn: (ledger: Ledger) => Decide,
   ): Promise<boolean> {
     checkOption(tables.idOption, 'id', id);
-    return await this.#run(bounds, async (ledger) => {
-      for (;;) {
-        const job = await ledger.find(id);
-        const change = job && (await decide(job, ledger));
-        if (change === undefined) return false;
-        if (await commitAll(ledger, [change])) return true;
-      }
-    });
+    return this.#limit.run(async (call) => {
+      const ledger = this.#ledger.boundTo(call);
+      if (tx === undefined) return await edit(ledger, id, decideIn(ledger));
+      return await editWithin({ tx, signal: call.signal }, ledger, id, decideIn(ledger));
+    }, bounds);
   }
+}
 
-  #infoOf(job: StoredJob): api.JobInfo<T> {
-    const { id, state, rank, record } = job;
-    const { attempts = 0, attemptsMax, addedAt, dueAt = addedAt, error, schedule } = record;
-    return {
-      id,
-      state,
-      // Data that this Node.js cannot create must not hide the other jobs.
-      data: orNothing(() => this.#ledger.records.dataOf<T>(record)) as T,
-      priority: priorityIn(rank),
-      attempts,
-      attemptsMax,
-      addedAt,
-      dueAt,
-      failedAt: state === 'failed' ? timeIn(job) : undefined,
-      error,
-      schedule,
-    };
-  }
+/** The living worker that runs the job, if one does. */
+async function workerOf(ledger: Ledger, job?: StoredJob): Promise<WorkerRecord | undefined> {
+  if (job?.state !== 'active') return undefined;
+  return (await ledger.read<WorkerRecord>(workerPath + job.section)).value;
 }
 
 function boundsOfAdd({ callTimeoutMs, signal }: tables.CheckedAddCall): Bounds {

@@ -8,13 +8,17 @@ import { jsonToBytes } from '../protocol/encoding/json-writer.js';
 import type { CheckedJob } from './options.js';
 import type { JobError } from './types.js';
 
+/** A value of the user, encoded by itself. Only its reader pays for it, or fails if it cannot. */
+export type Packed = Uint8Array | string;
+
 /** What all attempts of a job, and all jobs of a schedule, have in common. */
 export interface JobBody {
-  /** Encoded by itself: only the handler pays for reading it, or fails if it cannot. */
-  readonly data?: Uint8Array | string;
+  readonly data?: Packed;
   readonly attemptsMax: number;
   readonly backoffMs: number;
   readonly timeoutMs?: number;
+  readonly keepMs?: number;
+  readonly group?: string;
 }
 
 /** A field that is absent is 0, or has the value that its comment names. */
@@ -26,10 +30,18 @@ export interface JobRecord extends JobBody {
   readonly dueAt?: number;
   /** Those that have failed. */
   readonly attempts?: number;
-  /** Those among them whose worker was lost. */
+  /** How often its worker was lost. */
   readonly losses?: number;
+  /** Its last attempt is repeated, because another job may have killed the process. */
+  readonly isSpared?: true;
+  readonly snoozes?: number;
+  /** Of a completed job: why it has no result. */
   readonly error?: JobError;
   readonly schedule?: string;
+  readonly progress?: Packed;
+  readonly result?: Packed;
+  /** The job is completed by `finish`, and its handler on this worker has yet to return. */
+  readonly worker?: string;
 }
 
 /** A body, and a bound on the bytes of a new record with it. */
@@ -59,6 +71,8 @@ const thrownLimits = {
 export class Records {
   /** Of one record. A commit needs room for the keys, too. */
   readonly bytesMax: number;
+  /** What a commit has room for beside the largest record and the keys. */
+  readonly spareBytes: number;
   readonly #codec: Codec;
   /** The codec `bytes` stores no objects, so the queue writes JSON. */
   readonly #isRaw: boolean;
@@ -67,6 +81,7 @@ export class Records {
   constructor({ codec, valueBytesMax, writeBytesMax, isEtcd }: StoreTraits) {
     const commitBytes = writeBytesMax - Math.min(16_384, writeBytesMax / 4);
     this.bytesMax = Math.min(valueBytesMax, commitBytes, isEtcd ? etcdBytesMax : Infinity);
+    this.spareBytes = commitBytes - this.bytesMax;
     this.#codec = codec;
     this.#isRaw = orNothing(() => codec.encode(0)) === undefined;
     this.#hasBytes = orNothing(() => codec.encode(0n)) !== undefined;
@@ -74,31 +89,44 @@ export class Records {
 
   /** Copies the data. Throws `RAFT_VALUE_TOO_LARGE` and `RAFT_VALUE_NOT_CLONEABLE`. */
   bodyOf(data: Value, job: CheckedJob, recordBytesMax: number = this.bytesMax): SizedBody {
-    const { attemptsMax, backoffMs, timeoutMs } = job;
-    const options = { attemptsMax, backoffMs, ...(timeoutMs !== undefined && { timeoutMs }) };
-    if (data === undefined) return { body: options, bytes: 0 };
+    const { attemptsMax, backoffMs, timeoutMs, keepMs, group } = job;
+    const options = {
+      attemptsMax,
+      backoffMs,
+      ...(timeoutMs !== undefined && { timeoutMs }),
+      ...(keepMs && { keepMs }),
+      ...(group !== undefined && { group }),
+    };
+    const groupBytes = group === undefined ? 0 : jsonToBytes(group).length;
+    if (data === undefined) return { body: options, bytes: groupBytes };
     const bytesMax = Math.floor(recordBytesMax - Math.min(headBytes, recordBytesMax / 4));
+    const { packed, bytes } = this.pack('data', data, bytesMax - groupBytes);
+    return { body: { data: packed, ...options }, bytes: bytes + groupBytes };
+  }
+
+  /** Copies a value, and tells its bytes within a record. Throws as `bodyOf` does. */
+  pack(what: string, value: Value, bytesMax: number): { packed: Packed; bytes: number } {
     try {
       if (this.#hasBytes) {
-        const encoded = this.#codec.encode(data, bytesMax);
-        return { body: { data: encoded, ...options }, bytes: encoded.length };
+        const packed = this.#codec.encode(value, bytesMax);
+        return { packed, bytes: packed.length };
       }
-      const json = jsonToBytes(data, bytesMax).toString();
-      return { body: { data: json, ...options }, bytes: jsonToBytes(json, bytesMax).length };
+      const packed = jsonToBytes(value, bytesMax).toString();
+      return { packed, bytes: jsonToBytes(packed, bytesMax).length };
     } catch (error) {
       if (!isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
       const advice = 'keep large data elsewhere, and give the job its name';
-      const message = `the data of this job may take ${bytesMax} bytes, and takes more; ${advice}`;
+      const message = `the ${what} of this job may take ${bytesMax} bytes, and takes more; ${advice}`;
       throw new RaftError(error.code, message, { details: error.details });
     }
   }
 
-  dataOf<T>({ data }: JobBody): T {
-    if (data === undefined) return data as T;
-    return typeof data === 'string' ? JSON.parse(data) : (this.#codec.decode(data) as T);
+  unpack<T>(packed: Packed | undefined): T {
+    if (packed === undefined) return packed as T;
+    return typeof packed === 'string' ? JSON.parse(packed) : (this.#codec.decode(packed) as T);
   }
 
-  toValue(record: object | string): Value {
+  toValue(record: object | string | number): Value {
     return this.#isRaw ? jsonToBytes(record) : record;
   }
 
@@ -151,6 +179,13 @@ export function brief({ stack: _, message, ...rest }: JobError): JobError {
 /** The reason for a job that its worker no longer has. */
 export function lost(why: string): RaftError {
   return new RaftError('RAFT_LEASE_ENDED', why, { details: { outcome: 'rejected' } });
+}
+
+/** The record without some fields. A field that is `undefined` would be stored. */
+export function without(record: JobRecord, ...names: (keyof JobRecord)[]): JobRecord {
+  if (!names.some((name) => name in record)) return record;
+  const kept = Object.entries(record).filter(([name]) => !names.includes(name as keyof JobRecord));
+  return Object.fromEntries(kept) as unknown as JobRecord;
 }
 
 function cut(text: string, lengthMax: number): string {

@@ -4,12 +4,15 @@ import { Cron } from 'croner';
 import type { StoreEntry } from '../api/store.js';
 import { orNothing } from '../errors.js';
 import { checkOption, describe, invalidOption, invalidValue, text } from '../options/options.js';
-import type { Adder } from './adder.js';
+import { type Adder, ruleOf } from './adder.js';
 import { nowMs } from './ambient.js';
-import { JobWriter, Room } from './changes.js';
+import { Room } from './changes.js';
+import { hasEnded, schedulePath } from './keys.js';
 import type { Ledger } from './ledger.js';
 import { type CheckedSchedule, timeZoneOption } from './options.js';
 import { headBytes, type JobBody } from './records.js';
+import { refuseOldWorkers } from './rules.js';
+import { JobWriter } from './writer.js';
 
 interface Pattern {
   readonly cron: string;
@@ -22,6 +25,9 @@ interface ScheduleRecord extends Pattern {
   readonly nextAt: number;
   /** The last due time that has got its job. */
   readonly lastAt: number;
+  readonly overlap?: 'skip';
+  /** The id of its last job. Only a schedule that skips keeps it. */
+  readonly lastId?: string;
 }
 
 export interface StoredSchedule extends Pick<StoreEntry, 'key' | 'revision'> {
@@ -29,7 +35,6 @@ export interface StoredSchedule extends Pick<StoreEntry, 'key' | 'revision'> {
   readonly record: ScheduleRecord;
 }
 
-const schedulePath = 'meta/schedule/';
 const patternLengthMax = 512;
 const cronOption = text(
   "a cron pattern of five fields, or of six with seconds first, such as '0 3 * * *'",
@@ -42,15 +47,18 @@ const lateMsMax = 60_000;
 const skewMsMax = 3_600_000;
 
 export async function declare(
-  { store, prefix, records }: Ledger,
+  ledger: Ledger,
   { name, cron }: { readonly name: string; readonly cron: string },
   options: CheckedSchedule,
 ): Promise<void> {
-  const { timeZone, priority, data } = options;
+  const { store, prefix, records } = ledger;
+  const { timeZone, priority, data, overlap } = options;
   const pattern = { cron: checkOption(cronOption, 'cron', cron).trim(), timeZone };
   checkPattern(pattern);
   // The commit of a due time has the data twice.
   const { body } = records.bodyOf(data, options, records.bytesMax / 2);
+  const rule = overlap === 'skip' ? "overlap: 'skip'" : ruleOf({ body });
+  if (rule) await refuseOldWorkers(ledger, rule);
   const key = prefix + schedulePath + name;
   await store.transaction(async (tx) => {
     const value = await tx.get(key);
@@ -60,7 +68,8 @@ export async function declare(
     // A restart declares it again, and must not skip a due time of the downtime.
     const isSame = trusted?.cron === pattern.cron && trusted.timeZone === timeZone;
     const nextAt = isSame ? trusted.nextAt : nextAfter(pattern, Math.max(nowMs(), lastAt));
-    const record = { ...pattern, priority, body, nextAt, lastAt };
+    const skips = overlap === 'skip' && { overlap, ...(old?.lastId && { lastId: old.lastId }) };
+    const record = { ...pattern, priority, body, nextAt, lastAt, ...skips };
     // Every process declares it, also in a full store.
     if (!old || !records.areEqual(record, old)) tx.set(key, records.toValue(record));
   });
@@ -72,11 +81,15 @@ export async function undeclare({ store, prefix }: Ledger, name: string): Promis
 
 export async function readSchedules(ledger: Ledger): Promise<StoredSchedule[]> {
   const schedules: StoredSchedule[] = [];
-  for await (const { key, revision, value } of ledger.entries({ prefix: schedulePath })) {
-    const name = ledger.pathOf(key).slice(schedulePath.length);
-    schedules.push({ key, revision, name, record: ledger.records.fromValue(value) });
+  for await (const entry of ledger.entries({ prefix: schedulePath })) {
+    schedules.push(scheduleOf(ledger, entry));
   }
   return schedules;
+}
+
+export function scheduleOf(ledger: Ledger, { key, revision, value }: StoreEntry): StoredSchedule {
+  const name = ledger.pathOf(key).slice(schedulePath.length);
+  return { key, revision, name, record: ledger.records.fromValue(value) };
 }
 
 /**
@@ -103,9 +116,10 @@ export async function fire(
       const nextAt = known.get(name) ?? nextAfter(record, Math.max(record.nextAt, mergedMs));
       known.set(name, nextAt);
       const bytes = 2 * ledger.records.sizeOf(record) + headBytes;
-      if (!room?.take(2, bytes)) {
+      const operations = record.body.keepMs ? 3 : 2;
+      if (!room?.take(operations, bytes)) {
         room = new Room(ledger);
-        room.take(2, bytes);
+        room.take(operations, bytes);
         batches.push([]);
       }
       batches.at(-1)?.push({ schedule, nextAt });
@@ -113,7 +127,7 @@ export async function fire(
       errors.push(error);
     }
   }
-  const position = await ledger.position();
+  const position = await ledger.counters.position();
   for (const batch of batches) {
     try {
       if (!(await commit(parts, batch, position))) return false;
@@ -135,17 +149,30 @@ async function commit(
   batch: readonly Firing[],
   position: number,
 ): Promise<boolean> {
+  const skipped = await Promise.all(
+    batch.map(({ schedule }) => isSkipped(ledger, schedule.record)),
+  );
   const write = ledger.store.atomic();
   const writer = new JobWriter(ledger, write);
-  for (const { schedule, nextAt } of batch) {
+  for (const [at, { schedule, nextAt }] of batch.entries()) {
     const { key, name, record } = schedule;
     const { body, priority, nextAt: dueAt } = record;
-    write.check(schedule).set(key, ledger.records.toValue({ ...record, nextAt, lastAt: dueAt }));
-    const fields = { addedAt: dueAt, schedule: name };
-    adder.write(writer, { body, bytes: 0, priority, fields, isDelayed: false }, position);
+    let next = { ...record, nextAt };
+    if (!skipped[at]) {
+      const fields = { addedAt: dueAt, schedule: name };
+      const job = { body, bytes: 0, priority, fields, isDelayed: false };
+      const lastId = adder.write(writer, job, position);
+      next = { ...next, lastAt: dueAt, ...(record.overlap && { lastId }) };
+    }
+    write.check(schedule).set(key, ledger.records.toValue(next));
   }
-  writer.count();
+  writer.flush();
   return (await write.commit()).succeeded;
+}
+
+async function isSkipped(ledger: Ledger, { lastId }: ScheduleRecord): Promise<boolean> {
+  const last = lastId === undefined ? undefined : await ledger.current(lastId);
+  return last !== undefined && !hasEnded(last);
 }
 
 /** A worker with a wrong clock has moved it on. It would be silent until that time. */

@@ -6,6 +6,10 @@ import type { Value } from '../api/store.js';
 export interface QueueOptions {
   /** How many failed jobs are kept. The workers remove the oldest ones beyond that. */
   readonly failedMax?: number;
+  /** How many bytes the failed jobs may take. The workers remove the oldest ones beyond that. */
+  readonly failedBytesMax?: number | undefined;
+  /** The workers remove a failed job after this time. */
+  readonly failedKeepMs?: number | undefined;
   /**
    * The timeout of each call of the queue, and of `job.finish`, that states none. Without it, only
    * the store limits its requests, and with `retry` it does not.
@@ -39,6 +43,10 @@ export interface JobOptions {
   readonly backoffMs?: number;
   /** An attempt fails with `RAFT_TIMEOUT` after this time. */
   readonly timeoutMs?: number;
+  /** The completed job stays for this time, with its result. Without it, the job is removed. */
+  readonly keepMs?: number | undefined;
+  /** The jobs of one group run one at a time, in the order of adding. Up to 256 bytes. */
+  readonly group?: string | undefined;
 }
 
 /** The options of `addMany`. They apply to each job. */
@@ -53,6 +61,11 @@ export interface AddManyOptions extends JobOptions, AddCallOptions {
 export interface AddOptions extends AddManyOptions {
   /** Deduplicates: no job is added while one with this id exists, in any state. Up to 256 bytes. */
   readonly id?: string;
+  /**
+   * Debounces: the new job replaces the one with this `id`. If that one is running, the new job
+   * runs after it.
+   */
+  readonly replace?: boolean;
 }
 
 /** What `add` resolves to. */
@@ -77,6 +90,8 @@ export interface ScheduleOptions<T = Value> extends JobOptions, AddCallOptions {
   readonly timeZone?: string;
   /** The data of each job. Without it, `job.data` is `undefined`. */
   readonly data?: T;
+  /** With `skip`, a due time adds no job while the schedule's last job waits or runs. */
+  readonly overlap?: 'allow' | 'skip';
 }
 
 /** Which page of jobs to read. */
@@ -87,10 +102,16 @@ export interface PageOptions extends QueueCallOptions {
   readonly after?: string | undefined;
 }
 
+/** The options of `retry` and `cancel`. */
+export interface ChangeOptions extends QueueCallOptions {
+  /** A running transaction of the queue's store. The job changes if and when that commits. */
+  readonly tx?: BalsaTransaction<never>;
+}
+
 /** The options of `remove`. */
-export interface RemoveOptions extends QueueCallOptions {
+export interface RemoveOptions extends ChangeOptions {
   /** Removes the job only if it is still in this state. */
-  readonly state?: JobState;
+  readonly state?: JobState | 'completed';
 }
 
 /** The options of `Worker.close`. */
@@ -115,7 +136,7 @@ export interface Job<T = Value> {
   readonly addedAt: number;
   /** The name of the schedule that has added the job, if one has. */
   readonly schedule: string | undefined;
-  /** Aborted when the job is lost or times out, or when `close` stops waiting for it. */
+  /** Aborted when the job is lost, cancelled or out of time, or when `close` stops waiting. */
   readonly signal: AbortSignal;
   /**
    * Runs a transaction that also completes the job, and resolves to what the code returns. It
@@ -135,8 +156,13 @@ export type JobHandler<T = Value> = (job: Job<T>) => unknown;
 export interface WorkerEvents<T = Value> {
   /** A call of the store has failed, or jobs were lost. Without a listener, it is a warning. */
   error: [error: Error & { readonly code?: string }];
-  /** An attempt has thrown or timed out. */
-  failed: [job: Job<T>, error: unknown];
+  /** The store has the job as completed. `result` is what the handler has returned. */
+  completed: [job: Job<T>, result: unknown];
+  /**
+   * The store has counted an attempt as failed: it has thrown or timed out, or its worker has died.
+   * `state` is where the job is then. It is `failed` if the job has failed for good.
+   */
+  failed: [job: Job<T>, error: unknown, state?: JobState];
   /** The worker has stopped: by `close`, or because its store was closed. */
   close: [];
 }
@@ -162,7 +188,7 @@ export interface Worker<T = Value> extends AsyncDisposable {
   close(options?: CloseOptions): Promise<void>;
 }
 
-/** Where a job is. A completed job is removed. */
+/** Where a job is until it is completed. Then it is removed, unless it has `keepMs`. */
 export type JobState = 'waiting' | 'delayed' | 'active' | 'failed';
 
 /** How many jobs a queue has in each state. */
@@ -186,12 +212,12 @@ export interface JobError {
   readonly stack?: string;
 }
 
-/** A job as it is stored. Times are in ms since 1970. */
-export interface JobInfo<T = Value> {
+/** A job as it is stored. `R` is the type of its result. Times are in ms since 1970. */
+export interface JobInfo<T = Value, R = unknown> {
   /** For `job`, `retry` and `remove`. */
   readonly id: string;
-  /** Where the job is. */
-  readonly state: JobState;
+  /** Where the job is. The type has `completed` if you give `openQueue` the type of the results. */
+  readonly state: unknown extends R ? JobState : JobState | 'completed';
   /** The data that was given to `add`. */
   readonly data: T;
   /** A higher one starts first. */
@@ -210,12 +236,23 @@ export interface JobInfo<T = Value> {
   readonly error: JobError | undefined;
   /** The name of the schedule that has added it. */
   readonly schedule: string | undefined;
+  /** Its group, if it has one. */
+  readonly group?: string;
+  /** The last value that its newest attempt has given to `job.progress`. */
+  readonly progress?: Value;
+  /** When it was completed, if it is. */
+  readonly completedAt?: number;
+  /** What its handler has returned, if it is completed. */
+  readonly result?: R;
 }
 
 /** A page of jobs. */
-export interface JobPage<T = Value> {
-  /** Waiting jobs in the order of their start, delayed and failed ones by time. */
-  readonly jobs: readonly JobInfo<T>[];
+export interface JobPage<T = Value, R = unknown> {
+  /**
+   * Waiting jobs in the order of their start, and then those that wait for another job. Delayed,
+   * failed and completed ones by time.
+   */
+  readonly jobs: readonly JobInfo<T, R>[];
   /** The cursor to pass as `after` for the next page. `undefined` on the last one. */
   readonly next: string | undefined;
 }
@@ -230,10 +267,15 @@ export interface ScheduleInfo {
   readonly timeZone: string;
   /** Its next due time, in ms since 1970. It is in the past if no worker has run since then. */
   readonly nextAt: number;
+  /** Present if it skips due times while its last job is not done. */
+  readonly overlap?: 'skip';
 }
 
-/** A job queue in a store. `T` is the type of the jobs' data, which only the compiler checks. */
-export interface Queue<T = Value> {
+/**
+ * A job queue in a store. `T` is the type of the jobs' data, and `R` that of their results. Only
+ * the compiler checks them. `BalsaQueue` has more methods.
+ */
+export interface Queue<T = Value, R = unknown> {
   /** The name of the queue. */
   readonly name: string;
 
@@ -278,23 +320,26 @@ export interface Queue<T = Value> {
   /** The counts, and the age of the oldest due job. */
   metrics(options?: QueueCallOptions): Promise<QueueMetrics>;
 
-  /** Reads a job. Resolves to `undefined` if it is completed, removed or unknown. */
-  job(id: string, options?: QueueCallOptions): Promise<JobInfo<T> | undefined>;
-  job(id: string): Promise<JobInfo<T> | undefined>;
+  /** Reads a job. Resolves to `undefined` if it is unknown, removed, or completed and not kept. */
+  job(id: string, options?: QueueCallOptions): Promise<JobInfo<T, R> | undefined>;
+  job(id: string): Promise<JobInfo<T, R> | undefined>;
 
   /** Reads a page of the jobs in one state. */
-  jobs(state: JobState, options?: PageOptions): Promise<JobPage<T>>;
+  jobs(state: JobState, options?: PageOptions): Promise<JobPage<T, R>>;
 
   /**
    * Makes a failed or delayed job due now. A failed one gets all its attempts again. Resolves to
    * false for any other job.
    */
-  retry(id: string, options?: QueueCallOptions): Promise<boolean>;
+  retry(id: string, options?: ChangeOptions): Promise<boolean>;
   retry(id: string): Promise<boolean>;
 
   /** Removes a job. Resolves to false if there is none, or if a living worker runs it. */
   remove(id: string, options?: RemoveOptions): Promise<boolean>;
 
-  /** Deletes all jobs and schedules. The workers lose their running jobs, and continue. */
+  /**
+   * Deletes all jobs and schedules. The workers lose their running jobs, and continue. A pause and
+   * the limits stay.
+   */
   clear(options?: QueueCallOptions): Promise<void>;
 }

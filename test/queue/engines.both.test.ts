@@ -27,7 +27,7 @@ onEachStore('jobs start by priority and order, and leave only counters', async (
   t.deepEqual(await queue.counts(), none);
   const keys = await listOf(store.keys());
   t.deepEqual(
-    keys.filter((key) => !/meta\/(entered|departed)/.test(key)),
+    keys.filter((key) => !/meta\/(entered|completed)/.test(key)),
     [],
   );
 });
@@ -151,7 +151,12 @@ onEachStore('queues are listed, paged, measured and cleared one by one', async (
   await until(async () => (await queue.counts()).active === 1);
   const [[error]] = await Promise.all([once(worker, 'error'), queue.clear()]);
   t.is(error.code, 'RAFT_LEASE_ENDED');
-  t.deepEqual(await queue.metrics(), { ...none, oldestDueMs: 0 });
+  t.deepEqual(await queue.metrics(), {
+    ...none,
+    oldestDueMs: 0,
+    completedTotal: 0,
+    failedTotal: 0,
+  });
   await queue.add(5);
   await until(async () => (await queue.counts()).active === 1);
   await worker.close({ signal: AbortSignal.abort() });

@@ -10,7 +10,7 @@ import { soak, test } from '../soak.js';
 import { until } from '../until.js';
 import { etcdOf } from './fixtures/etcd.js';
 import * as stored from './fixtures/stored.js';
-import { none } from './helpers.js';
+import { drained, none } from './helpers.js';
 
 const { name, startMs, dayMs } = stored;
 const patient = { requestTimeoutMs: 60_000 };
@@ -85,24 +85,54 @@ async function withJobs(t, options) {
 for (const codec of stored.codecs) {
   const register = codec === 'balsa' ? test.serial : soak;
 
-  soak(`the keys of version 1 open and run (${codec})`, async (t) => {
-    await using store = await openStore({ ...small, codec });
-    for (const [key, value] of Object.entries(stored.readFixture(codec))) {
-      // That one has ended with its lease.
-      if (!key.startsWith(workerPrefix)) await store.set(key, stored.decoded(store, codec, value));
+  /** A store with the keys of a fixture, without those that have ended with a lease. */
+  async function opened(t, version: number, prefix: RegExp) {
+    const store = await openStore({ ...small, codec });
+    t.teardown(() => store.close());
+    for (const [key, value] of Object.entries(stored.readFixture(codec, version))) {
+      if (!prefix.test(key) || /meta\/worker|progress/.test(key)) continue;
+      await store.set(key, stored.decoded(store, codec, value));
     }
+    return store;
+  }
 
-    await checkQueue(t, store, stored.calendarOf(t));
+  for (const version of [1, 2]) {
+    soak(`the keys of version ${version} open and run (${codec})`, async (t) => {
+      await checkQueue(t, await opened(t, version, /mails/), stored.calendarOf(t));
+    });
+  }
+
+  soak(`the results, groups and rules of version 2 open and hold (${codec})`, async (t) => {
+    const queue = openQueue(await opened(t, 2, /exports/), 'exports');
+    stored.calendarOf(t)(startMs + 3 * dayMs);
+    t.deepEqual(
+      await Promise.all([queue.result('done'), queue.isPaused(), queue.limits(), queue.counts()]),
+      ['a url', true, { activeMax: 2 }, { waiting: 2, delayed: 1, active: 1, failed: 0 }],
+    );
+    t.like(await queue.schedules(), [{ name: 'nightly', overlap: 'skip' }]);
+    await queue.unschedule('nightly');
+
+    const started = [];
+    const worker = queue.work(({ data }) => void started.push(data));
+    await until(async () => (await queue.job('page'))?.data === 'successor');
+    await queue.resume();
+    await drained(queue);
+    await worker.close();
+
+    t.deepEqual(started.toSorted(), ['behind', 'snoozed', 'successor']);
+    t.true(started.indexOf('snoozed') < started.indexOf('behind'));
   });
 
   // If this fails after a release, keep the fixture, and follow docs/formats.md.
-  register(`the queue writes the keys and records of version 1 (${codec})`, async (t) => {
+  register(`the queue writes the keys and records of version 2 (${codec})`, async (t) => {
     const { store } = await withJobs(t, { codec });
+    const worker = await stored.writeExports(store);
+    t.teardown(() => worker.close({ signal: AbortSignal.abort() }));
     const linesOf = (keys: stored.Keys): string[] =>
       Object.entries(keys).map(([key, value]) => {
         const record = codec === 'balsa' ? stored.decoded(store, codec, value) : value;
         return `${key} ${inspect(record, { sorted: true, depth: 9, breakLength: Infinity })}`
-          .replaceAll(/\b[\da-f]{12}\b/g, 'TOKEN')
+          .replaceAll(/\b[\da-f]{12}(?![\da-z])/g, 'TOKEN')
           .replace(/pid: \d+/, 'pid');
       });
 

@@ -1,46 +1,71 @@
 /** One run of the handler, from its claim to what becomes of the job. */
 
-import type { BalsaTransaction } from '../../api/balsa-store.js';
+import type { Value } from '../../api/store.js';
 import { RaftError } from '../../errors.js';
 import { callback, checkOption, invalidOption } from '../../options/options.js';
 import { after, type Cancel } from '../ambient.js';
-import { afterFailure, backoffOf, type Change, JobWriter } from '../changes.js';
+import type { BalsaJobHandler } from '../balsa-queue.js';
+import { afterFailure, afterSnooze, backoffOf, moved, reserve } from '../changes.js';
+import { stateOf } from '../infos.js';
 import type { Ledger, StoredJob } from '../ledger.js';
-import { noteEnd, noteStart, observedCall } from '../observed.js';
-import { boundsOf } from '../options.js';
-import { jobErrorOf, lost } from '../records.js';
-import type { Job, JobHandler } from '../types.js';
+import { type Ending, noteEnd, noteStart } from '../observed.js';
+import { boundsOf, delayOption } from '../options.js';
+import { isPermanent } from '../permanent-error.js';
+import { type JobRecord, jobErrorOf, without } from '../records.js';
+import { withResult } from '../results.js';
+import type { WorkerEvents } from '../types.js';
+import type { Change } from '../writer.js';
+import { Finish, type FinishOwner } from './finish.js';
+import type { Entrant } from './isolation.js';
+import { type FinishCode, type JobControls, RunningJob } from './job.js';
+import type { Presence } from './presence.js';
+import { Progress } from './progress.js';
+
+/** Emits an event of the worker. */
+export type Tell = (event: 'completed' | 'failed', ...args: unknown[]) => void;
+
+/** A change that a worker has yet to write. */
+export interface Outcome extends Change {
+  /** Its job is gone, and its own commit has not succeeded. `wasSent`: that is not certain. */
+  readonly onGone?: (wasSent: boolean) => Promise<void>;
+}
 
 export interface AttemptParts {
   readonly ledger: Ledger;
-  readonly handler: JobHandler;
+  readonly presence: Presence;
+  readonly handler: BalsaJobHandler;
   /** Of a `finish` that states no timeout. */
   readonly callTimeoutMs: number | undefined;
-  readonly onFailure: (job: Job, error: unknown) => void;
+  readonly tell: Tell;
   readonly report: (error: unknown) => void;
-  /** The slot is free. Without a change, the store has nothing left to hear. */
-  readonly onEnd: (attempt: Attempt, change: Change | undefined) => void;
+  /** The slot is free. Without an outcome, the store has nothing left to hear. */
+  readonly onEnd: (attempt: Attempt, outcome: Outcome | undefined) => void;
 }
 
-type FinishCode<R> = (tx: BalsaTransaction) => Promise<R> | R;
+/** How a handler has ended. */
+type Exit = { readonly value: unknown } | { readonly error: unknown };
 
-export class Attempt {
+const ignore = (): void => {};
+
+export class Attempt implements Entrant, JobControls, FinishOwner {
   readonly stored: StoredJob;
-  /** The key may be gone because of this attempt's own `finish`. */
-  hasCalledFinish = false;
+  hasBegun = false;
   readonly #parts: AttemptParts;
-  readonly #job: Job;
-  /** Made when somebody asks for it: it costs more than all the rest. */
+  readonly #job: RunningJob;
+  /** These are made when somebody asks for them. The first costs more than all the rest. */
   #controller: AbortController | undefined;
+  #finish: Finish | undefined;
+  #progress: Progress | undefined;
   #cancelTimeout: Cancel | undefined;
-  #finishing: Promise<unknown> | undefined;
-  #isFinished = false;
+  #snoozeMs: number | undefined;
+  /** The key was gone while `finish` was committing. */
+  #isMissed = false;
   #isOver = false;
 
   constructor(stored: StoredJob, parts: AttemptParts) {
     this.stored = stored;
     this.#parts = parts;
-    this.#job = new RunningJob(this);
+    this.#job = new RunningJob(stored, this);
   }
 
   get signal(): AbortSignal {
@@ -48,37 +73,58 @@ export class Attempt {
     return this.#controller.signal;
   }
 
-  /** Never rejects. */
-  async run(): Promise<void> {
-    const { ledger, handler } = this.#parts;
-    const { record } = this.stored;
-    const { timeoutMs } = record;
-    if (timeoutMs !== undefined)
-      this.#cancelTimeout = after(timeoutMs, () => this.#timeOut(timeoutMs));
-    noteStart(ledger, this.stored);
+  get record(): JobRecord {
+    const progress = this.#progress?.value;
+    return progress ? { ...this.stored.record, progress } : without(this.stored.record, 'progress');
+  }
+
+  get hasProgress(): boolean {
+    return this.#progress?.isWritten === true;
+  }
+
+  begin(): void {
+    this.hasBegun = true;
+    void this.#run();
+  }
+
+  async mark(isAlone: boolean): Promise<void> {
+    const { ledger, presence } = this.#parts;
+    const key = ledger.besideOf(this.stored, 'alone');
     try {
-      await handler(Object.assign(this.#job, { data: ledger.records.dataOf(record) }));
-      // Without this wait, a handler that forgets an `await` would complete its job with no effect.
-      if (this.#finishing) await this.#finishing;
+      const write = ledger.store.atomic();
+      if (isAlone) write.check(this.stored).set(key, ledger.records.toValue(''));
+      else write.delete(key);
+      if (!(await write.commit(reserve)).succeeded) await this.missing();
     } catch (error) {
-      if (this.#finishing) await this.#finishing.catch(() => {});
-      return this.#fail(error, 'threw');
+      if (!presence.signal.aborted) presence.report(error);
     }
-    this.#end({ job: this.stored, isOwned: !this.hasCalledFinish });
   }
 
   /** Somebody else decides about the job now. */
   lose(reason: Error): void {
-    if (this.#isOver || this.#isFinished) return;
-    this.#end(undefined);
+    if (this.#isOver || this.#finish?.isDone) return;
+    this.#end(Object(reason).code === 'RAFT_JOB_CANCELLED' ? 'cancelled' : 'lost');
     this.#abort(reason);
+  }
+
+  /** The key of the job is gone. Unless that is the work of `finish`, the job is lost. */
+  async missing(): Promise<void> {
+    this.#isMissed = true;
+    if (this.#isOver || this.#finish?.mayBeDone) return;
+    this.lose(await this.#parts.presence.whyMissing(this.stored));
+  }
+
+  /** For an attempt that has not begun. */
+  giveBack(): void {
+    this.#isOver = true;
+    this.#parts.onEnd(this, moved(this.stored, 'waiting'));
   }
 
   /** The worker waits no longer. */
   interrupt(reason: Error): void {
     if (this.#isOver) return;
-    if (this.#isFinished) this.#end(undefined);
-    else this.#fail(reason, 'interrupted');
+    if (this.#finish?.isDone) this.#finished(undefined);
+    else this.#fail(reason, 0);
     this.#abort(reason);
   }
 
@@ -86,72 +132,174 @@ export class Attempt {
     checkOption(callback, 'finish', code);
     const { timeoutMs = this.#parts.callTimeoutMs, signal } = boundsOf(options);
     const bounds = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
-    if (this.#finishing || this.#isFinished) {
+    if (this.#finish?.running || this.#finish?.isDone) {
       throw invalidOption('finish', 'is called twice', 'one call with all the writes of the job');
     }
-    this.#checkOwned();
-    this.hasCalledFinish = true;
-    // A full store accepts it if the code adds less than the job has taken.
-    const { store } = this.#parts.ledger;
-    const finishing = observedCall('job.finish', () =>
-      store.transaction((tx) => this.#complete(tx, code), { reserveBytes: 0, ...bounds }),
-    ).then((result) => {
-      this.#isFinished = true;
-      return result;
-    });
-    this.#finishing = finishing;
+    this.checkOwned();
+    if (this.#snoozeMs !== undefined) throw bothCalled('finish');
+    this.#finish ??= new Finish(this.#parts.ledger, this.#parts.presence, this);
     try {
-      return await finishing;
-    } finally {
-      this.#finishing = undefined;
+      return await this.#finish.run(code, bounds);
+    } catch (error) {
+      if (this.#isMissed) await this.missing().catch(ignore);
+      throw error;
     }
   }
 
-  /** No later claim has the key of this one. So it commits only if nobody has taken the job away. */
-  async #complete<R>(tx: BalsaTransaction, code: FinishCode<R>): Promise<R> {
-    if ((await tx.get(this.stored.key)) === undefined) this.lose(takenOver(this.stored));
-    this.#checkOwned();
-    const writer = new JobWriter(this.#parts.ledger, tx);
-    writer.change({ job: this.stored });
-    writer.count();
-    const result = await code(tx);
-    this.#checkOwned();
-    return result;
+  /** A call that nobody awaits must not end the process if the job is lost. */
+  progress(value: Value): Promise<void> {
+    let done: Promise<void>;
+    try {
+      this.checkOwned('progress');
+      const written = this.#progressOf().report(value);
+      if (written === undefined) return Promise.resolve();
+      done = written.then(() => this.#controller?.signal.throwIfAborted());
+    } catch (error) {
+      done = Promise.reject(error);
+    }
+    done.catch(ignore);
+    return done;
   }
 
-  #checkOwned(): void {
+  snooze(ms: number): void {
+    checkOption(delayOption, 'snooze', ms);
+    this.checkOwned('snooze');
+    if (this.#finish?.running || this.#finish?.isDone) throw bothCalled('snooze');
+    this.#snoozeMs = ms;
+  }
+
+  checkOwned(method = 'finish'): void {
     if (!this.#isOver) return;
     this.signal.throwIfAborted();
-    throw invalidOption('finish', 'is called after its handler', 'a call that the handler awaits');
+    throw invalidOption(method, 'is called after its handler', 'a call that the handler awaits');
+  }
+
+  /** Never rejects. */
+  async #run(): Promise<void> {
+    const { ledger, handler } = this.#parts;
+    const { timeoutMs, data } = this.stored.record;
+    if (timeoutMs !== undefined)
+      this.#cancelTimeout = after(timeoutMs, () => this.#timeOut(timeoutMs));
+    noteStart(ledger, this.stored);
+    let value: unknown;
+    try {
+      value = await handler(Object.assign(this.#job, { data: ledger.records.unpack(data) }));
+      // Without this wait, a handler that forgets an `await` would complete its job with no effect.
+      if (this.#finish?.running) await this.#finish.running;
+    } catch (error) {
+      if (this.#finish?.running) await this.#finish.running.catch(ignore);
+      return this.#fail(error, isPermanent(error) ? Infinity : undefined);
+    }
+    this.#complete(value);
+  }
+
+  #progressOf(): Progress {
+    const { ledger, presence } = this.#parts;
+    this.#progress ??= new Progress({
+      ledger,
+      presence,
+      job: this.stored,
+      mayWrite: () => !this.#isOver && !this.#finish?.running && !this.#finish?.isDone,
+      onMissing: () => this.missing(),
+    });
+    return this.#progress;
   }
 
   #timeOut(timeoutMs: number): void {
     const message = `the job ${this.stored.id} has not ended within ${timeoutMs} ms`;
     const reason = new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } });
-    this.#fail(reason, 'threw');
+    this.#fail(reason);
     this.#abort(reason);
   }
 
-  #fail(error: unknown, how: 'threw' | 'interrupted'): void {
+  #complete(value: unknown): void {
     if (this.#isOver) return;
-    this.#end(
-      afterFailure(
-        this.stored,
-        jobErrorOf(error),
-        how === 'threw' ? backoffOf(this.stored.record) : 0,
-      ),
-    );
-    // The job stays completed, so no stored error will tell of this one.
-    if (this.#isFinished) this.#parts.report(error);
-    else this.#parts.onFailure(this.#job, error);
+    const { stored: job, record } = this;
+    const { ledger, report, tell } = this.#parts;
+    if (this.#finish?.isDone) this.#finished({ value });
+    else if (this.#snoozeMs !== undefined) {
+      const change = afterSnooze(job, record, this.#snoozeMs);
+      this.#end('snoozed', this.#outcomeOf(change, ignore, { value }));
+    } else {
+      const kept = record.keepMs ? withResult(ledger, record, value) : undefined;
+      const to = kept && moved(job, 'completed', kept.record).to;
+      const onCommit = (): void => {
+        if (kept?.refusal) report(kept.refusal);
+        tell('completed', this.#job, value);
+      };
+      this.#end('completed', this.#outcomeOf({ job, to, isCompleted: true }, onCommit, { value }));
+    }
   }
 
-  #end(change: Change | undefined): void {
+  /** `pauseMs`: before the next attempt, if that is not the backoff. */
+  #fail(error: unknown, pauseMs?: number): void {
     if (this.#isOver) return;
+    const { tell, report } = this.#parts;
+    if (this.#finish?.isDone) {
+      this.#finished(undefined);
+      // The job stays completed, so no stored error will tell of this one.
+      report(error);
+      return;
+    }
+    const { stored, record } = this;
+    const change = afterFailure(stored, record, jobErrorOf(error), pauseMs ?? backoffOf(record));
+    const state = change.to && (stateOf(change.to) as WorkerEvents['failed'][2]);
+    const onCommit = (): void => tell('failed', this.#job, error, state);
+    this.#end('failed', this.#outcomeOf(change, onCommit, { error }));
+  }
+
+  #outcomeOf({ job, to, isCompleted = false }: Change, onCommit: () => void, exit: Exit): Outcome {
+    const isOwned = this.#finish === undefined;
+    const onGone = (wasSent: boolean): Promise<void> => this.#gone(wasSent && onCommit, exit);
+    return { job, to, isCompleted, isOwned, hasProgress: this.hasProgress, onCommit, onGone };
+  }
+
+  /** Three things end a job of a living worker: `cancel`, its `finish`, and its own commit. */
+  async #gone(onCommit: (() => void) | false, exit: Exit): Promise<void> {
+    const { ledger, presence, report } = this.#parts;
+    const mayBeFinished = this.#finish?.mayBeDone;
+    const returned = 'value' in exit ? exit : undefined;
+    const [job, reason] = await Promise.all([
+      ledger.find(this.stored.id),
+      presence.whyMissing(this.stored),
+    ]);
+    const own = job?.rank === this.stored.rank ? job : undefined;
+    const mayBeCancelled = !own && !this.#finish?.isDone && reason.code === 'RAFT_JOB_CANCELLED';
+    if (mayBeCancelled) return;
+    if (mayBeFinished && (!own || own.state === 'completed')) {
+      void this.#tellFinished(returned);
+      if ('error' in exit) report(exit.error);
+    } else if (onCommit) onCommit();
+  }
+
+  /** The slot stays taken until the result is stored, so `close` waits for that. */
+  #finished(returned: { readonly value: unknown } | undefined): void {
+    this.#stop('completed');
+    const { onEnd } = this.#parts;
+    if (this.stored.record.keepMs) {
+      void this.#tellFinished(returned).then(() => onEnd(this, undefined));
+    } else {
+      onEnd(this, undefined);
+      void this.#tellFinished(returned);
+    }
+  }
+
+  async #tellFinished(returned: { readonly value: unknown } | undefined): Promise<void> {
+    const finish = this.#finish as Finish;
+    if (this.stored.record.keepMs) await finish.storeResult(returned);
+    this.#parts.tell('completed', this.#job, (returned ?? finish).value);
+  }
+
+  #end(how: Ending, outcome?: Outcome): void {
+    this.#stop(how, outcome);
+    this.#parts.onEnd(this, outcome);
+  }
+
+  #stop(how: Ending, outcome?: Outcome): void {
     this.#isOver = true;
     this.#cancelTimeout?.();
-    noteEnd(this.#parts.ledger, this.stored, { change, isFinished: this.#isFinished });
-    this.#parts.onEnd(this, this.#isFinished ? undefined : change);
+    this.#progress?.stop();
+    if (this.hasBegun) noteEnd(this.#parts.ledger, this.stored, how, outcome);
   }
 
   #abort(reason: Error): void {
@@ -160,35 +308,7 @@ export class Attempt {
   }
 }
 
-export function takenOver({ id }: StoredJob): RaftError {
-  return lost(`this worker no longer has the job ${id}`);
-}
-
-/** The handler may take it apart, so `finish` needs no `this`. */
-class RunningJob implements Job {
-  readonly id: string;
-  readonly data: unknown;
-  readonly attempt: number;
-  readonly attemptsMax: number;
-  readonly addedAt: number;
-  readonly schedule: string | undefined;
-  readonly #attempt: Attempt;
-
-  constructor(attempt: Attempt) {
-    const { id, record } = attempt.stored;
-    this.id = id;
-    this.attempt = (record.attempts ?? 0) + 1;
-    this.attemptsMax = record.attemptsMax;
-    this.addedAt = record.addedAt;
-    this.schedule = record.schedule;
-    this.#attempt = attempt;
-  }
-
-  get signal(): AbortSignal {
-    return this.#attempt.signal;
-  }
-
-  get finish(): Job['finish'] {
-    return (code, options) => this.#attempt.finish(code as unknown as FinishCode<never>, options);
-  }
+function bothCalled(method: string): RaftError {
+  const other = method === 'finish' ? 'snooze' : 'finish';
+  return invalidOption(method, `is called after ${other}`, 'only one of the two in an attempt');
 }

@@ -4,11 +4,13 @@
  */
 
 import { setMaxListeners } from 'node:events';
-import type { Lease } from '../../api/store.js';
+import type { Lease, LeaseId } from '../../api/store.js';
+import { RaftError } from '../../errors.js';
 import { onAbort } from '../../time/on-abort.js';
 import { newToken } from '../ambient.js';
 import { reserve } from '../changes.js';
-import { type Ledger, workerPath } from '../ledger.js';
+import { fencePath, keysVersion, workerPath } from '../keys.js';
+import type { Ledger, StoredJob } from '../ledger.js';
 import { lost } from '../records.js';
 import type { Scope } from './task.js';
 
@@ -39,11 +41,19 @@ export class Presence implements Scope {
     onAbort(lease.signal, () => this.lose());
   }
 
+  get leaseId(): LeaseId {
+    return this.#lease.id;
+  }
+
   /** Writes the key: for the first time, or again. Throws if it is gone, because then it stays so. */
   async renew(): Promise<void> {
     const { store, records } = this.#ledger;
     const { key, signal } = this;
-    const value = records.toValue({ pid: process.pid, startedAt: this.#startedAt });
+    const value = records.toValue({
+      pid: process.pid,
+      startedAt: this.#startedAt,
+      version: keysVersion,
+    });
     for (let revision = this.revision; ; ) {
       const write = store.atomic().check({ key, revision });
       write.set(key, value, { leaseId: this.#lease.id });
@@ -57,6 +67,15 @@ export class Presence implements Scope {
       if (revision === 0) this.lose();
       signal.throwIfAborted();
     }
+  }
+
+  /** For a job whose key is gone. Only `cancel` takes a job from a living worker. */
+  async whyMissing(job: StoredJob): Promise<RaftError> {
+    const paths = [this.#ledger.pathOf(this.key), fencePath];
+    const [own, fence] = await Promise.all(paths.map((path) => this.#ledger.read(path)));
+    if (!own?.revision || (fence?.revision ?? 0) < job.revision) return takenOver(job);
+    const details = { outcome: 'rejected' } as const;
+    return new RaftError('RAFT_JOB_CANCELLED', `the job ${job.id} is cancelled`, { details });
   }
 
   /** The lease has ended, or the key was deleted. */
@@ -75,4 +94,8 @@ export class Presence implements Scope {
     this.end(lost('the worker is closed'));
     await this.#lease.close().catch(() => {});
   }
+}
+
+export function takenOver({ id }: StoredJob): RaftError {
+  return lost(`this worker no longer has the job ${id}`);
 }

@@ -3,7 +3,7 @@
 import { ExponentialBackoff } from '../../time/backoff.js';
 import { after, afterReal, type Cancel, nowMs, pause } from '../ambient.js';
 
-/** So often a long wait looks at the wall clock, which may jump. It calls no store for that. */
+/** A long wait checks the wall clock at this interval, because that may jump. It calls no store. */
 const glanceMs = 60_000;
 
 export const pauses = { min: 50, max: 5_000 } as const;

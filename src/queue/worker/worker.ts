@@ -10,19 +10,28 @@ import { CallDeadline } from '../../time/call-deadline.js';
 import { onAbort } from '../../time/on-abort.js';
 import { throwLater } from '../../time/real-timers.js';
 import { timedOut } from '../../time/waiting.js';
+import type { Adder } from '../adder.js';
 import { keepAlive, nowMs, pause } from '../ambient.js';
+import type { BalsaJobHandler } from '../balsa-queue.js';
 import { reserve } from '../changes.js';
+import type { Ledger } from '../ledger.js';
 import { observer, unobserved } from '../observed.js';
 import { callOptions } from '../options.js';
 import { jobErrorOf } from '../records.js';
-import type { CloseOptions, JobHandler, Worker } from '../types.js';
+import type { CloseOptions, Worker } from '../types.js';
+import type { FailedBounds } from '../upkeep/trimming.js';
+import { Upkeep } from '../upkeep/upkeep.js';
+import type { Tell } from './attempt.js';
 import { Claims } from './claims.js';
 import { Presence } from './presence.js';
 import { pauses } from './task.js';
-import { Upkeep, type UpkeepParts } from './upkeep.js';
+import { Turns } from './turns.js';
 
-export interface WorkerParts extends UpkeepParts {
-  readonly handler: JobHandler;
+export interface WorkerParts {
+  readonly ledger: Ledger;
+  readonly adder: Adder;
+  readonly failed: FailedBounds;
+  readonly handler: BalsaJobHandler;
   readonly concurrency: number;
   readonly leaseTtlMs: number;
   readonly callTimeoutMs: number | undefined;
@@ -94,15 +103,14 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
 
   /** Returns when the worker is closed, or has lost its lease. */
   async #serve(presence: Presence): Promise<void> {
-    const { ledger, handler, concurrency, callTimeoutMs } = this.#parts;
+    const { ledger } = this.#parts;
     const report = (error: unknown): void => this.#report(error);
-    const onFailure = (job: unknown, error: unknown): void => this.#tell('failed', job, error);
+    const tell: Tell = (event, ...args) => this.#tell(event, ...args);
     const closing = this.#closing.signal;
-    const claims = new Claims(
-      { ledger, handler, concurrency, callTimeoutMs, closing, report, onFailure },
-      presence,
-    );
-    void new Upkeep(this.#parts, presence, claims).start();
+    const parts = { ...this.#parts, presence, tell, turns: new Turns(ledger.limits.turnsMax) };
+    const claims = new Claims({ ...parts, closing, report, onLeave: (job) => upkeep.hearEnd(job) });
+    const upkeep: Upkeep = new Upkeep({ ...parts, claims });
+    void upkeep.start();
     const isLost = aborted(presence.signal);
     await aborted(presence.signal, closing);
     const drained = Promise.race([claims.drain(), isLost]);
@@ -167,7 +175,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
  * Each job begins with the `AsyncLocalStorage` of the call of `work`. It would else inherit that of
  * the job before it, whose end has caused its claim.
  */
-function inOwnContext(handler: JobHandler): JobHandler {
+function inOwnContext(handler: BalsaJobHandler): BalsaJobHandler {
   const origin = new AsyncResource('BalsaWorker');
   return (job) =>
     origin.runInAsyncScope(() =>

@@ -1,0 +1,121 @@
+/**
+ * Changes the jobs of one id: it reads them, lets the caller decide, and commits if they are still
+ * the same. It works by itself, or within a transaction of the user.
+ */
+import type { BalsaAtomic, BalsaTransaction } from '../api/balsa-store.js';
+import { toldBy } from '../api/write-limits.js';
+import { invalidOption } from '../options/options.js';
+import { fitted, reserve, writeChange } from './changes.js';
+import { nextPath, pathsOf } from './keys.js';
+import type { Ledger, StoredJob } from './ledger.js';
+import { observedCommit } from './observed.js';
+import { type Change, JobWriter } from './writer.js';
+
+export interface Found {
+  readonly job: StoredJob | undefined;
+  /** The job that takes the place of `job` as soon as that no longer runs. */
+  readonly successor: StoredJob | undefined;
+}
+
+export interface Edit {
+  readonly changes: readonly Change[];
+  /** Writes a new job, after the changes. */
+  readonly add?: (writer: JobWriter) => void;
+}
+
+/** Without an edit, nothing is written. It may be called several times. */
+export type Decide = (found: Found) => Promise<Edit | undefined> | Edit | undefined;
+
+/** Removes those that exist. */
+export function removalsOf(...jobs: (StoredJob | undefined)[]): Change[] {
+  return jobs.filter((job) => job !== undefined).map((job) => ({ job }));
+}
+
+/** Resolves to whether it has written. */
+export async function edit(ledger: Ledger, id: string, decide: Decide): Promise<boolean> {
+  for (;;) {
+    const checks = await Promise.all([`id/${id}`, nextPath + id].map((one) => ledger.read(one)));
+    const next = checks[1] as (typeof checks)[number];
+    const job = await ledger.find(id);
+    const successor = next.value ? await ledger.at(next.value as string) : undefined;
+    const decided = await decide({ job, successor });
+    if (decided === undefined) {
+      if ((await ledger.read(nextPath + id)).revision === next.revision) return false;
+      continue;
+    }
+    const { changes, add } = decided;
+    const write = ledger.store.atomic<BalsaAtomic>();
+    const writer = new JobWriter(ledger, write, true);
+    for (const one of [...checks, job, successor]) if (one) write.check(one);
+    for (const wanted of changes) {
+      const { change, size } = fitted(ledger, wanted);
+      writeChange({ ledger, write, writer }, change, size);
+    }
+    add?.(writer);
+    writer.flush();
+    const commit = write.commit(add ? undefined : reserve);
+    const { succeeded } = await observedCommit(ledger, { changes, count: changes.length }, commit);
+    if (succeeded) return true;
+  }
+}
+
+/** The last edit of each id in a run of a transaction. Those of one id come one after the other. */
+const lastIn = new WeakMap<BalsaTransaction, Map<string, Promise<unknown>>>();
+
+/** After an abort of `signal`, it writes nothing: the caller may go on with its transaction. */
+export function editWithin(
+  { tx, signal }: { readonly tx: BalsaTransaction; readonly signal: AbortSignal | undefined },
+  ledger: Ledger,
+  id: string,
+  decide: Decide,
+): Promise<boolean> {
+  checkOwn(ledger, tx);
+  const run = async (): Promise<boolean> => {
+    const decided = await decide(await foundWithin(tx, ledger, id));
+    if (decided === undefined) return false;
+    signal?.throwIfAborted();
+    const writer = JobWriter.within(tx, ledger);
+    for (const change of decided.changes) writer.change(fitted(ledger, change).change);
+    decided.add?.(writer);
+    writer.flush();
+    return true;
+  };
+  const last = lastIn.get(tx) ?? new Map<string, Promise<unknown>>();
+  const done = last.get(ledger.prefix + id)?.then(run, run) ?? run();
+  lastIn.set(tx, last.set(ledger.prefix + id, done));
+  return done;
+}
+
+/** A job would go to the store of the transaction, where no worker looks for it. */
+export function checkOwn({ traits }: Ledger, tx: BalsaTransaction): void {
+  const client = toldBy(tx)?.client;
+  // A wrapper that hides `info` stands for itself, and cannot tell.
+  if (client === undefined || client === traits.client || 'atomic' in traits.client) return;
+  const expected = 'a transaction of the store that was given to openQueue';
+  throw invalidOption('tx', 'belongs to another store', expected);
+}
+
+/** It reads single keys, so the transaction conflicts with no other job. */
+async function foundWithin(tx: BalsaTransaction, ledger: Ledger, id: string): Promise<Found> {
+  const { prefix, records } = ledger;
+  const at = async (path: string): Promise<StoredJob | undefined> => {
+    const value = await tx.get(prefix + path);
+    return value === undefined
+      ? undefined
+      : ledger.jobOf({ key: prefix + path, revision: 0, value });
+  };
+  const values = await tx.getMany([`${prefix}id/${id}`, prefix + nextPath + id]);
+  const [path, next] = values.map((one) => (one ? records.fromValue<string>(one) : undefined));
+  const successor = next === undefined ? undefined : await at(next);
+  const paths = path === undefined ? pathsOf(id) : [path];
+  for (const one of paths) {
+    const job = await at(one);
+    if (job?.id === id) return { job, successor };
+  }
+  // Only a range tells the key of an active job, so that is read outside.
+  const outside = paths.length > 0 ? await ledger.find(id) : undefined;
+  const job = outside && (await at(ledger.pathOf(outside.key)));
+  // The job has moved since the run began. Only a run that writes is checked, and runs again.
+  if (outside && !job) tx.delete(`${prefix}id/`);
+  return { job, successor };
+}

@@ -1,0 +1,123 @@
+/**
+ * Gives each group's first job its turn.
+ *
+ * The jobs of a group are blocked until one is _admitted_: it becomes `waiting`, and `busy/GROUP`
+ * names it. The commit that ends the job deletes that key. Each commit that blocks a job, or frees
+ * a group, also writes a _notice_ with the names of those groups. Nobody reads for that, so adds do
+ * not conflict, and only the groups in the notices are ever looked at.
+ *
+ * A notice is deleted after reads that began when it existed. If a group was busy then, the end of
+ * its job writes another notice.
+ */
+import type { StoreEntry } from '../../api/store.js';
+import { type Batch, commitAll, passed, reserve } from '../changes.js';
+import { departureOf } from '../counters.js';
+import { groupIn, noticePath } from '../keys.js';
+import type { Check } from '../ledger.js';
+import { Task } from '../worker/task.js';
+import { hasTurn, JobWriter } from '../writer.js';
+import type { UpkeepScope } from './scope.js';
+
+/** While a worker of 0.4.0 runs, the busy groups are checked at most so often. */
+const repairMs = 250;
+
+export class Groups {
+  readonly admission: Task;
+  readonly repair: Task;
+  readonly #scope: UpkeepScope;
+  /** Somebody has deleted a notice since the last step. */
+  #isInHand = false;
+
+  constructor(scope: UpkeepScope) {
+    this.#scope = scope;
+    this.admission = new Task(scope.presence, () => this.admit());
+    this.repair = new Task(scope.presence, () => this.#repair());
+  }
+
+  hearNotice(isDeleted: boolean): void {
+    if (isDeleted) this.#isInHand = true;
+    else this.admission.wake(this.#scope.turns.waitMs);
+  }
+
+  hearOldRelease(): void {
+    this.repair.wake(this.#scope.turns.waitMs + repairMs);
+  }
+
+  async admit(): Promise<void> {
+    const { ledger, presence, turns } = this.#scope;
+    // As long as another worker is at it, a second one would only make its commits fail.
+    const isInHand = this.#isInHand && turns.waitMs > 0;
+    this.#isInHand = false;
+    if (isInHand) return this.admission.wake(turns.waitMs);
+    const { notices, groups, hasMore } = await this.#readNotices();
+    if (notices.length === 0) return;
+    const busy = await ledger.store.getMany(groups.map((one) => `${ledger.prefix}busy/${one}`));
+    const free = groups.filter((_, at) => busy[at] === undefined);
+    const heads = await Promise.all(
+      free.map((group) => ledger.jobs({ prefix: `blocked/${group}/`, limit: 1 })),
+    );
+    presence.signal.throwIfAborted();
+    const changes = heads.flat().map((job) => passed(job, 'waiting'));
+    const deleteNotices = ({ write, operationsLeft }: Batch, isLast: boolean): void => {
+      if (isLast && notices.length <= operationsLeft)
+        for (const key of notices.splice(0)) write.delete(key);
+    };
+    const hasWon = await commitAll(ledger, changes, deleteNotices);
+    if (hasWon && notices.length > 0) {
+      await notices.reduce((write, key) => write.delete(key), ledger.store.atomic()).commit();
+    }
+    if (!hasWon || hasMore) this.admission.wake(turns.againMs(hasWon));
+  }
+
+  async #readNotices(): Promise<{ notices: string[]; groups: string[]; hasMore: boolean }> {
+    const { ledger } = this.#scope;
+    const { pageNotices: limit, pageJobs } = ledger.limits;
+    const [notices, groups] = [[] as string[], new Set<string>()];
+    const isFull = (): boolean => notices.length === limit || groups.size >= pageJobs;
+    for await (const { key, value } of ledger.entries({ prefix: noticePath, limit })) {
+      notices.push(key);
+      for (const group of ledger.records.fromValue<string[]>(value)) groups.add(group);
+      if (isFull()) break;
+    }
+    return { notices, groups: [...groups], hasMore: isFull() };
+  }
+
+  /**
+   * Release 0.4.0 ends a job without freeing its group. Only that release writes the counters
+   * `departed` of waiting and delayed jobs. So if one exists, all busy groups are checked, and then
+   * its number moves to the counter of this release.
+   */
+  async #repair(): Promise<void> {
+    const { ledger } = this.#scope;
+    const counters: StoreEntry[] = [];
+    for await (const entry of ledger.entries({ prefix: 'meta/departed/' })) {
+      if (/\/(?:waiting|delayed)-\d$/.test(entry.key)) counters.push(entry);
+    }
+    if (counters.length === 0) return;
+    const { pageJobs: limit } = ledger.limits;
+    for (let gt: string | undefined; ; ) {
+      const page: StoreEntry[] = [];
+      for await (const entry of ledger.entries({ prefix: 'busy/', gt, limit })) page.push(entry);
+      // Without groups, the counters of that release are left alone.
+      if (page.length === 0 && gt === undefined) return;
+      await Promise.all(page.map((entry) => this.#freeIfEnded(entry)));
+      if (page.length < limit) break;
+      gt = ledger.pathOf((page.at(-1) as Check).key);
+    }
+    await ledger.counters.sum(counters, (key) =>
+      departureOf(/waiting-\d$/.test(key) ? 'waiting' : 'delayed'),
+    );
+  }
+
+  async #freeIfEnded(busy: StoreEntry): Promise<void> {
+    const { ledger } = this.#scope;
+    const group = ledger.pathOf(busy.key).slice('busy/'.length);
+    const job = await ledger.find(ledger.records.fromValue<string>(busy.value));
+    if (job && groupIn(job.rank) === group && hasTurn(job)) return;
+    const write = ledger.store.atomic().check(busy);
+    const writer = new JobWriter(ledger, write);
+    writer.release(group);
+    writer.flush();
+    await write.commit(reserve);
+  }
+}

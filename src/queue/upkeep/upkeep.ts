@@ -1,0 +1,160 @@
+/**
+ * What a queue needs beside its handlers: jobs that become due, the other steps of this directory,
+ * and one watch that says when to look.
+ *
+ * Every worker may do all of it, because each write checks what it has read. To spare commits they
+ * take turns (`worker/turns.ts`).
+ */
+
+import type { Change as KeyChange } from '../../api/store.js';
+import { isRaftError } from '../../errors.js';
+import { nowMs } from '../ambient.js';
+import { commitAll, dueStateOf, passed } from '../changes.js';
+import { isDelta } from '../counters.js';
+import * as keys from '../keys.js';
+import type { StoredJob } from '../ledger.js';
+import { presentRevision } from '../observed.js';
+import type { Tell } from '../worker/attempt.js';
+import type { Claims } from '../worker/claims.js';
+import { Task } from '../worker/task.js';
+import { turnMs } from '../worker/turns.js';
+import { Groups } from './groups.js';
+import { Recovery } from './recovery.js';
+import type { UpkeepScope } from './scope.js';
+import { Successors } from './successors.js';
+import { Timetable } from './timetable.js';
+import { type FailedBounds, Trimming } from './trimming.js';
+
+export interface UpkeepParts extends UpkeepScope {
+  readonly claims: Claims;
+  readonly failed: FailedBounds;
+  readonly tell: Tell;
+}
+
+export class Upkeep {
+  readonly #parts: UpkeepParts;
+  readonly #following: Task;
+  readonly #promotion: Task;
+  readonly #recovery: Recovery;
+  readonly #groups: Groups;
+  readonly #successors: Successors;
+  readonly #timetable: Timetable;
+  readonly #trimming: Trimming;
+  /** The last value of each counter of waiting jobs that the watch has told. */
+  readonly #entered = new Map<string, number>();
+  /** Where the first watch begins. */
+  #firstRevision: number | undefined;
+
+  constructor(parts: UpkeepParts) {
+    this.#parts = parts;
+    this.#following = new Task(parts.presence, () => this.#follow());
+    this.#promotion = new Task(parts.presence, () => this.#promote(1));
+    this.#recovery = new Recovery(parts, parts.tell, () => this.#successors.checkAll());
+    this.#groups = new Groups(parts);
+    this.#successors = new Successors(parts);
+    this.#timetable = new Timetable(parts, () => this.#recovery.sinceMs);
+    this.#trimming = new Trimming(parts, parts.failed);
+  }
+
+  /** The tasks begin when the first steps have ended. A late one would cancel their timers. */
+  async start(): Promise<void> {
+    const { report, revision, signal } = this.#parts.presence;
+    const steps = await Promise.allSettled([
+      this.#recovery.step(),
+      this.#promote(this.#parts.ledger.limits.firstPages),
+      this.#groups.admit(),
+    ]);
+    const failure = steps.find((step) => step.status === 'rejected');
+    if (failure && !signal.aborted) report(failure.reason);
+    this.#firstRevision = revision;
+    this.#following.wake();
+  }
+
+  /** A job of this worker is no longer active. */
+  hearEnd({ id }: StoredJob): void {
+    this.#successors.check(id);
+  }
+
+  /** Looks at everything once, and then at what the watch names. */
+  async #follow(): Promise<void> {
+    const { ledger, claims, presence } = this.#parts;
+    const { store, prefix } = ledger;
+    const { signal } = presence;
+    const since = this.#firstRevision ?? (await presentRevision(ledger, signal));
+    // A watch also ends if the store is restored. Jobs that have ended may then be active again.
+    if (this.#firstRevision === undefined) claims.invalidate();
+    else claims.wake();
+    this.#firstRevision = undefined;
+    await Promise.all([this.#timetable.read(), this.#successors.read()]);
+    const { admission, repair } = this.#groups;
+    const owners = [this.#recovery, this.#timetable, this.#trimming];
+    for (const task of [this.#promotion, admission, repair, ...owners.map((one) => one.task)]) {
+      task.wake();
+    }
+    const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/departed/` };
+    try {
+      for await (const { changes } of store.watch(range, { since, signal })) {
+        for (const change of changes) this.#hear(change);
+      }
+    } catch (error) {
+      if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
+      this.#following.wake();
+    }
+  }
+
+  #hear(change: KeyChange): void {
+    const { ledger, claims, presence, turns } = this.#parts;
+    const path = ledger.pathOf(change.key);
+    const isDeleted = change.type === 'delete';
+    if (path.startsWith('meta/entered/waiting')) this.#hearJobs(change);
+    else if (path.startsWith(keys.noticePath)) this.#groups.hearNotice(isDeleted);
+    else if (path.startsWith('meta/entered/delayed')) this.#promotion.wake(turns.waitMs);
+    else if (path.startsWith('meta/entered/failed')) this.#trimming.hearFailure();
+    else if (path.startsWith(keys.schedulePath)) this.#timetable.hear(change);
+    else if (path.startsWith(keys.nextPath)) {
+      this.#successors.hear(path.slice(keys.nextPath.length), isDeleted);
+    } else if (path === keys.fencePath) claims.hearFence(change.revision);
+    else if (change.key === presence.key && isDeleted) presence.lose();
+    else if (path.startsWith(keys.workerPath)) this.#recovery.task.wake(turns.waitMs);
+    else if (/^meta\/departed\/(?!failed)/.test(path) && !isDeleted) {
+      this.#groups.hearOldRelease();
+      this.#successors.checkAll();
+    }
+  }
+
+  /** The counter gives each job a number, and the numbers go round among the workers. */
+  #hearJobs(change: KeyChange): void {
+    const { ledger, claims, turns } = this.#parts;
+    if (change.type === 'delete') return;
+    const { key, version } = change;
+    const value = ledger.records.fromValue<number>(change.value);
+    const before = version === 1 ? 0 : (this.#entered.get(key) ?? value - 1);
+    // Each delta counts from 0. Its token is as good as a number that goes on.
+    const offset = isDelta(key) ? Number.parseInt(key.slice(-6), 16) : 0;
+    if (!isDelta(key)) this.#entered.set(key, value);
+    const count = value - before;
+    const share = turns.shareOf(offset + before, offset + value);
+    const delayMs = turns.claimMs(offset + value);
+    if (share >= count) claims.wake();
+    else claims.wake(Math.max(delayMs, turnMs.claim), share);
+  }
+
+  async #promote(pages: number): Promise<void> {
+    const { ledger, presence, turns } = this.#parts;
+    const task = this.#promotion;
+    for (let page = 0; page < pages; page += 1) {
+      const [first] = await ledger.paths({ prefix: 'delayed/', limit: 1 });
+      const dueAt = first === undefined ? Infinity : keys.timeIn(keys.placeOf(first));
+      if (dueAt > nowMs()) return task.wakeAt(dueAt + turns.waitMs);
+      const lt = `delayed/${keys.timePart(nowMs() + 1)}`;
+      const jobs = await ledger.jobs({ prefix: 'delayed/', lt, limit: ledger.limits.pageJobs });
+      presence.signal.throwIfAborted();
+      const hasWon = await commitAll(
+        ledger,
+        jobs.map((job) => passed(job, dueStateOf(job))),
+      );
+      if (!hasWon) return task.wake(turns.againMs(false));
+    }
+    task.wake();
+  }
+}
