@@ -271,7 +271,11 @@ const queue: PageOutline = {
     ),
     section('Schedules', 'Queue', '.schedule .unschedule .schedules ScheduleOptions ScheduleInfo'),
     section('Looking at jobs', 'Queue', '.job .jobs PageOptions JobPage JobInfo JobState JobError'),
-    section('Retrying and removing', 'Queue', '.retry .remove .clear ChangeOptions RemoveOptions'),
+    section(
+      'Retrying and removing',
+      'Queue',
+      '.retry .remove .clear JobChangeOptions RemoveOptions',
+    ),
     section('Cancelling', 'BalsaQueue', '.cancel'),
     section('Timeouts', 'Queue', 'QueueCallOptions AddCallOptions'),
     section(

@@ -1,8 +1,8 @@
 /** What the queues of balsa offer beside `Queue` and `Job`, which a mock may implement alone. */
 import type { Value } from '../api/store.js';
 import type {
-  ChangeOptions,
   Job,
+  JobChangeOptions,
   JobPage,
   JobState,
   PageOptions,
@@ -88,7 +88,7 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
    * Removes a waiting, delayed or running job. The signal of a running one aborts with
    * `RAFT_JOB_CANCELLED`, and its `finish` is refused. Resolves to false for any other job.
    */
-  cancel(id: string, options?: ChangeOptions): Promise<boolean>;
+  cancel(id: string, options?: JobChangeOptions): Promise<boolean>;
   cancel(id: string): Promise<boolean>;
 
   /** No worker claims a job until `resume`. Running jobs go on, and jobs can still be added. */

@@ -147,7 +147,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     );
   }
 
-  async retry(id: string, options?: api.ChangeOptions): Promise<boolean> {
+  async retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
     return await this.#edit(id, tables.changeOf(options), () => ({ job, successor }) => {
       const change = job && !successor ? retried(job) : undefined;
       return change && { changes: [change] };
@@ -163,7 +163,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     });
   }
 
-  async cancel(id: string, options?: api.ChangeOptions): Promise<boolean> {
+  async cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
     return await this.#edit(
       id,
       tables.changeOf(options),

@@ -103,13 +103,13 @@ export interface PageOptions extends QueueCallOptions {
 }
 
 /** The options of `retry` and `cancel`. */
-export interface ChangeOptions extends QueueCallOptions {
+export interface JobChangeOptions extends QueueCallOptions {
   /** A running transaction of the queue's store. The job changes if and when that commits. */
   readonly tx?: BalsaTransaction<never>;
 }
 
 /** The options of `remove`. */
-export interface RemoveOptions extends ChangeOptions {
+export interface RemoveOptions extends JobChangeOptions {
   /** Removes the job only if it is still in this state. */
   readonly state?: JobState | 'completed';
 }
@@ -331,7 +331,7 @@ export interface Queue<T = Value, R = unknown> {
    * Makes a failed or delayed job due now. A failed one gets all its attempts again. Resolves to
    * false for any other job.
    */
-  retry(id: string, options?: ChangeOptions): Promise<boolean>;
+  retry(id: string, options?: JobChangeOptions): Promise<boolean>;
   retry(id: string): Promise<boolean>;
 
   /** Removes a job. Resolves to false if there is none, or if a living worker runs it. */

@@ -45,7 +45,7 @@ test('a wrong argument is refused by its name, and stores nothing', async (t) =>
       ...['2099-01-01T00:00:00', '@reboot', 'every day', 5, undefined],
     ].map((cron) => () => queue.schedule('s', cron)),
     timeZone: [() => queue.schedule('s', '* * * * *', { timeZone: 'Europe/Berlim' })],
-    state: [() => queue.jobs('completed')],
+    state: [() => queue.jobs('done')],
     limit: [() => queue.jobs('failed', { limit: 1_001 })],
     after: [() => queue.jobs('failed', { after: 'waiting/a' })],
   };

@@ -94,7 +94,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   WorkOptions: limitsOf(queue.workOptions),
   ScheduleOptions: limitsOf(queue.scheduleOptions),
   PageOptions: limitsOf(queue.pageOptions),
-  ChangeOptions: limitsOf(queue.changeOptions),
+  JobChangeOptions: limitsOf(queue.changeOptions),
   WorkLimits: limitsOf(queue.limitOptions),
   RemoveOptions: limitsOf(queue.removeOptions),
   CloseOptions: limitsOf(queue.callOptions),
