@@ -3,10 +3,9 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue } from '../../src/queue/index.js';
 import { test } from '../soak.js';
-import { drainedSoon, gate, none, untilAbort, virtually } from './helpers.js';
+import { codeOf, drainedSoon, gate, none, untilAbort, virtually } from './helpers.js';
 
 const ignore = () => {};
-const codeOf = (promise: Promise<unknown>) => promise.then(ignore, (error) => error.code);
 
 test('the pauses between attempts double, with jitter, and block no other job', (t) =>
   virtually(async ({ queue }) => {

@@ -183,3 +183,28 @@ onEachStore('the largest data goes through all states, with a long error', async
   const kept = jobs.map((job) => [job.data === data, job.attempts, job.error.message[0]]);
   t.deepEqual(kept, Array(2).fill([true, 2, 'é']));
 });
+
+onEachStore('results, progress, groups, replace and limits work together', async (t, store) => {
+  const queue = openQueue(store, 'q');
+  const options = { group: 'é/ann', keepMs: hourMs };
+  await queue.setLimits({ activeMax: 2, startsMax: 100, windowMs: 1_000 });
+  const ids = await store.transaction((tx) => queue.addMany([1, 2], { ...options, tx }));
+  for (const data of [0, 3]) await queue.add(data, { ...options, id: 'last', replace: true });
+  const results = Promise.all([...ids, 'last'].map((id) => queue.result(id)));
+  const started = [];
+  const handler = async (job) => {
+    await job.progress({ step: started.push(job.data) });
+    if (job.data === 2) await job.finish(() => {});
+    return [job.data];
+  };
+  await using _ = queue.work(handler, { concurrency: 4 });
+
+  t.deepEqual(await results, [[1], [2], [3]]);
+  const { jobs } = await queue.jobs('completed');
+  t.deepEqual(jobs.map(({ data, progress }) => [data, progress.step]).sort(), [
+    [1, 1],
+    [2, 2],
+    [3, 3],
+  ]);
+  t.like(await queue.metrics(), { ...none, completedTotal: 3 });
+});

@@ -112,3 +112,33 @@ withEtcd('workers report a full etcd, and continue when it is cured', async (t) 
   const sent = await store.getMany(numbers.map((number) => `sent/${number}`));
   t.deepEqual([sent, await queue.counts()], [numbers.map(() => 1), none]);
 });
+
+withEtcd('transactions that add or finish jobs share no key, and leave few counters', async (t) => {
+  await using store = await openStore(urlOf(await etcdOf(t)), { requestTimeoutMs: 60_000 });
+  const queue = openQueue(store, 'q');
+  const prefix = 'balsa-queue/v1/q/meta/';
+  const count = 300;
+  const { revision: since } = await store.atomic().commit();
+  const add = (data) => store.transaction((tx) => queue.add(data, { tx }));
+  await Promise.all(Array.from({ length: count }, (_, data) => add(data)));
+  // One transaction shares its counters among its calls, or it would have too many writes.
+  await store.transaction((tx) =>
+    Promise.all(Array.from({ length: 100 }, () => queue.add(0, { tx }))),
+  );
+  t.deepEqual(await queue.counts(), { ...none, waiting: count + 100 });
+  const finish = (job) => job.finish((tx) => tx.set(`done/${job.id}`, true));
+  await using _ = queue.work(finish, { concurrency: 100 });
+  await drained(queue);
+
+  const written = new Set();
+  let commits = 0;
+  for await (const { changes } of store.watch({ prefix: '' }, { since })) {
+    const keys = changes.filter(({ type }) => type === 'set').map(({ key }) => key);
+    if (!keys.some((key) => /^done|q\/waiting/.test(key))) continue;
+    for (const key of keys) if (key.startsWith(prefix)) written.add(key);
+    if (++commits === 2 * count + 101) break;
+  }
+  t.is(written.size, commits);
+  t.like(await queue.metrics(), { completedTotal: count + 100 });
+  await until(async () => (await add(0)) && (await store.count({ prefix })) < 100);
+});

@@ -247,3 +247,23 @@ soak('addMany that runs into the limit says how many jobs it has added', async (
   await workOff(queue, ({ data: [at] }) => started.push(at), { concurrency: 100 });
   t.deepEqual(started, [...list.keys()].slice(0, addedCount));
 });
+
+soak('a full store completes jobs without their results, and runs none twice', async (t) => {
+  const { store, queue } = await open(t, { storeBytesMax });
+  const ids = await queue.addMany([0, 1], { keepMs: hourMs, group: 'a' });
+  await fill(store);
+  const [runs, reported] = [[], []];
+  await queue.pause();
+  await queue.resume();
+  await using worker = queue.work(async (job) => {
+    await job.progress(runs.push(job.data));
+    if (job.data === 1) await job.finish(() => {});
+    return 'x'.repeat(200_000);
+  });
+  worker.on('error', ({ code }) => reported.push(code));
+
+  for (const id of ids) await t.throwsAsync(queue.result(id), overloaded);
+  await worker.close();
+  t.deepEqual([runs, await queue.counts()], [[0, 1], none]);
+  t.deepEqual(reported, [overloaded.code, overloaded.code]);
+});

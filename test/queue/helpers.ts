@@ -47,3 +47,38 @@ export async function virtually(run, options = {}): Promise<void> {
 export function untilAbort({ signal }): Promise<never> {
   return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
 }
+
+/** The code of its error, or `undefined` if it resolves. */
+export function codeOf(promise: Promise<unknown>): Promise<string | undefined> {
+  return promise.then(
+    () => undefined,
+    (error) => error.code,
+  );
+}
+
+/** All keys but those that a queue without jobs keeps. */
+export async function otherKeysOf(store): Promise<string[]> {
+  const keys = [];
+  for await (const key of store.keys()) keys.push(key);
+  return keys.filter((key) => !/\/meta\/(?!next|notice)/.test(key));
+}
+
+/** A handle that notes its calls of the store. `beforeKeys` holds each read of keys up. */
+export function noting(store, options = {}) {
+  const spy = { calls: [] as string[], beforeKeys: async () => {} };
+  const noted = { lease: (call) => store.lease(call) };
+  const names = ['atomic', 'count', 'entries', 'entry', 'get', 'getMany', 'has', 'keys', 'watch'];
+  async function* keys(range) {
+    await spy.beforeKeys();
+    yield* store.keys(range);
+  }
+  for (const name of names) {
+    noted[name] = (...args) => {
+      spy.calls.push(name);
+      return name === 'keys' ? keys(args[0]) : store[name](...args);
+    };
+  }
+  const queue = openQueue(noted, 'q', options);
+  spy.calls = [];
+  return Object.assign(spy, { queue });
+}

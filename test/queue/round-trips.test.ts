@@ -1,30 +1,9 @@
 /** Which calls of the store a job costs. Under virtual time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { openQueue } from '../../src/queue/index.js';
-import { virtually } from './helpers.js';
+import { noting, virtually } from './helpers.js';
 
 const prefix = 'balsa-queue/v1/q/';
-
-/** A handle that notes its calls of the store. `beforeKeys` holds each read of keys up. */
-function noting(store) {
-  const spy = { calls: [] as string[], beforeKeys: async () => {} };
-  const noted = { lease: (options) => store.lease(options) };
-  const names = ['atomic', 'count', 'entries', 'entry', 'get', 'getMany', 'has', 'keys', 'watch'];
-  async function* keys(range) {
-    await spy.beforeKeys();
-    yield* store.keys(range);
-  }
-  for (const name of names) {
-    noted[name] = (...args) => {
-      spy.calls.push(name);
-      return name === 'keys' ? keys(args[0]) : store[name](...args);
-    };
-  }
-  const queue = openQueue(noted, 'q');
-  spy.calls = [];
-  return Object.assign(spy, { queue });
-}
 
 /** An idle worker. The first nine jobs come in the turns of others, which do nothing. */
 async function lastInTurn(store) {
