@@ -162,7 +162,7 @@ export interface WorkerEvents<T = Value> {
    * The store has counted an attempt as failed: it has thrown or timed out, or its worker has died.
    * `state` is where the job is then. It is `failed` if the job has failed for good.
    */
-  failed: [job: Job<T>, error: unknown, state?: JobState];
+  failed: [job: Job<T>, error: unknown, state?: Exclude<JobState, 'active'>];
   /** The worker has stopped: by `close`, or because its store was closed. */
   close: [];
 }
