@@ -1,6 +1,9 @@
 /** The internal bounds of a store on etcd. Stores of one etcd may have different ones. */
 
 export interface EtcdLimits {
+  /** Requests that are under way, without watches and renewals (`connection/request-line.ts`). */
+  readonly requestsMax: number;
+
   // ── reads ──
   /** Bytes of a page of entries, as far as the last page tells how long entries are. */
   readonly pageBytesMax: number;
@@ -90,6 +93,7 @@ export interface EtcdLimits {
 }
 
 export const etcdLimits: EtcdLimits = {
+  requestsMax: 256,
   pageBytesMax: 4 * 2 ** 20,
   pageKeys: 1_000,
   scanPagesMax: 16,

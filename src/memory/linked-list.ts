@@ -33,6 +33,14 @@ export class LinkedList<Item extends Link> implements Iterable<Item> {
     return !this.#ends.isListed;
   }
 
+  get first(): Item | undefined {
+    return this.isEmpty ? undefined : (this.#ends.after as Item);
+  }
+
+  get last(): Item | undefined {
+    return this.isEmpty ? undefined : (this.#ends.before as Item);
+  }
+
   push(item: Item): void {
     const ends = this.#ends;
     item.before = ends.before;

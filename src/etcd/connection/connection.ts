@@ -1,10 +1,10 @@
 /**
  * Calls to etcd: sent to the right member, repeated where that does no harm, and always settled.
  *
- *     call ── a member? ── send ──> answer
- *                │          ├─────> a final failure
- *                │          ├─────> a write that is in doubt and cannot be repeated
- *                │          └─────> any other failure: again, until the time limit
+ *     call ── a member, and a place in the line? ── send ──> answer
+ *                │                                   ├─────> a final failure
+ *                │                                   ├─────> a write in doubt that cannot be repeated
+ *                │                                   └─────> any other failure: again, until the limit
  *                └── none until the time limit
  *
  * Its errors are those of a read: `rejected`. A write gets its outcome from its `WriteAttempts`.
@@ -33,6 +33,7 @@ import { responsesOf, type WatchAttempts } from '../watches/watch-attempt.js';
 import type { WriteAttempts } from '../writes/attempts.js';
 import { EtcdMember } from './member.js';
 import { Members } from './members.js';
+import { RequestLine } from './request-line.js';
 
 /**
  * After this time a request that may be repeated goes to another member. Each repeat gets twice the
@@ -55,6 +56,7 @@ export class Connection {
   readonly #requestTimeoutMs: number;
   readonly #newest: Newest;
   readonly #members: Members;
+  readonly #line: RequestLine;
   #raftTerm = 0;
   #isStopped = false;
   #isClosed = false;
@@ -73,6 +75,7 @@ export class Connection {
     const { key } = new KeySpace(options).nothing;
     this.#newest = Newest.of(addresses, environment.seen);
     this.#members = new Members(clock, all, key);
+    this.#line = new RequestLine(clock, limits.requestsMax);
     this.restores = new RestoreCheck(environment, this.#newest, key, (request) => {
       return this.call('range', request, checkCall);
     });
@@ -103,7 +106,13 @@ export class Connection {
     const isRepeatable = write?.isRepeatable ?? true;
     let last: RaftError | undefined;
     for (let attempts = 0; ; attempts += 1) {
-      const member = await this.#memberFor(method, call, endMs);
+      let member = await this.#memberFor(method, call, endMs);
+      // A renewal must be in time, and a call for one member must not wait for another.
+      const isInLine = member && method !== 'leaseKeepAlive' && call.node === undefined;
+      let place = isInLine ? this.#line.enter() : undefined;
+      const waits = isInLine && !place;
+      if (waits) [member, place] = await this.#waitInLine(method, call, endMs, last);
+      using _ = place;
       // A call without an end must not wait for one member for ever.
       const leftMs = endMs < Infinity ? endMs - this.clock.nowMs() : this.#requestTimeoutMs;
       if (member === undefined || leftMs <= 0) throw this.#nobody(call, attempts, last);
@@ -126,7 +135,8 @@ export class Connection {
         const { effect, isFinal, error } = member.explain(failure);
         if (isSent) write?.ended(effect);
         if (isFinal) throw error;
-        this.#members.leave(member);
+        // The member is not to blame if the line has taken the time.
+        if (!waits || leftMs >= attemptTimeoutMs) this.#members.leave(member);
         if (!isRepeatable && write?.isInDoubt) throw error;
         last = error;
       }
@@ -247,6 +257,35 @@ export class Connection {
       this.#checkOpen(method, call);
       if (this.#members.isHopeless) return undefined;
     }
+  }
+
+  /** Another member may be chosen meanwhile, or none. Nobody keeps a place while there is none. */
+  async #waitInLine(
+    method: MethodName,
+    call: CheckedCall,
+    endMs: number,
+    last: RaftError | undefined,
+  ): Promise<[EtcdMember | undefined, Disposable | undefined]> {
+    do {
+      this.#checkOpen(method, call);
+      const place = this.#line.enter() ?? (await this.#line.wait(endMs, call.signal));
+      if (place === undefined || this.clock.nowMs() >= endMs) {
+        place?.[Symbol.dispose]();
+        this.#checkOpen(method, call);
+        throw this.#crowded(call, last);
+      }
+      if (this.#members.chosen) return [this.#members.chosen, place];
+      place[Symbol.dispose]();
+    } while (await this.#memberFor(method, call, endMs));
+    return [undefined, undefined];
+  }
+
+  #crowded({ timeoutMs }: CheckedCall, last: RaftError | undefined): RaftError {
+    const why = `it has waited behind ${this.limits.requestsMax} requests; make fewer calls at once`;
+    return new RaftError('RAFT_TIMEOUT', `no answer within ${timeoutMs} ms; ${why}`, {
+      ...(last && { cause: last }),
+      details: { outcome: 'rejected', timeoutMs },
+    });
   }
 
   /** The time is over, or no member will ever serve. `last`: why the last attempt has failed. */

@@ -36,6 +36,7 @@ export const smallEtcdLimits: SmallValues<EtcdLimits> = {
   openingsPerTick: [1, 2],
   singleReadsMax: [0, 1],
   filterReadsMax: [1, 2],
+  requestsMax: [2, 8],
   enteringMax: [1, 2],
   keysForWaiter: [1, 2],
   lineChecksMax: [0, 1],

@@ -1,0 +1,87 @@
+/** A store has a limited number of requests under way. The others wait. */
+import test from 'ava';
+import { DrivenEtcd } from './simulated/driven.js';
+
+/** A store with two places. The answers to its puts take `putMs`. */
+async function open(putMs: number) {
+  const etcd = new DrivenEtcd();
+  const client = etcd.client({}, { requestsMax: 2 });
+  const store = await etcd.until(client.open());
+  client.hazards.add((way, method) => (way === 'reply' && method === 'put' ? putMs : 0));
+  const startMs = etcd.clock.nowMs();
+  /** Resolves to the time of the end, or to the error. */
+  const set = (key: unknown, options?) =>
+    store.set(`${key}`, 1, options).then(
+      () => Math.round(etcd.clock.nowMs() - startMs),
+      (error) => error,
+    );
+  const burst = (count: number, options?) =>
+    Promise.all(Array.from({ length: count }, (_, at) => set(at, options)));
+  return { etcd, store, set, burst };
+}
+
+test.serial('a burst of requests is sent a few at a time, in its order', async (t) => {
+  const { etcd, burst } = await open(100);
+
+  t.deepEqual(await etcd.until(burst(5)), [100, 100, 200, 200, 300]);
+});
+
+test.serial('a write that ends while it waits in line is rejected, and never sent', async (t) => {
+  const { etcd, store, set, burst } = await open(500);
+  const controller = new AbortController();
+  const ahead = burst(2);
+  const ended = [set('late', { timeoutMs: 100 }), set('aborted', { signal: controller.signal })];
+  await etcd.pass(10);
+  controller.abort();
+
+  const [late, aborted] = await etcd.until(Promise.all(ended));
+
+  t.like(late, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected' } });
+  t.regex(late.message, /waited behind 2 requests/);
+  t.is(aborted.name, 'AbortError');
+  await etcd.until(ahead);
+  t.is(await etcd.until(store.count()), 2);
+});
+
+test.serial('requests that hang keep their places for a second', async (t) => {
+  const { etcd, store, burst } = await open(Infinity);
+  void burst(2, { timeoutMs: 60_000 });
+  await etcd.pass(1);
+
+  t.false(await etcd.until(store.has('other', { timeoutMs: 1_200 })));
+});
+
+test.serial('a lease is renewed while the line is longer than its time', async (t) => {
+  const { etcd, store, burst } = await open(500);
+  const lease = await etcd.until(store.lease({ ttlMs: 3_000 }));
+
+  const ends = await etcd.until(burst(40, { timeoutMs: 60_000 }));
+
+  t.is(ends.at(-1), 10_000);
+  t.false(lease.signal.aborted);
+});
+
+test.serial('under a lasting overload, the store still does as much as it can', async (t) => {
+  const { etcd, set } = await open(200);
+  const calls = [];
+
+  // It can do 10 writes a second, and gets 20.
+  for (let at = 0; at < 200; at += 1) {
+    calls.push(set(at, { timeoutMs: 2_000 }));
+    await etcd.pass(50);
+  }
+
+  const ends = await etcd.until(Promise.all(calls));
+  t.true(ends.filter(Number.isFinite).length >= 100);
+});
+
+test.serial('closing the store rejects the calls that wait in line', async (t) => {
+  const { etcd, store, burst } = await open(Infinity);
+  const calls = burst(8, { timeoutMs: 60_000 });
+  await etcd.pass(1);
+
+  await etcd.until(store.close());
+
+  const ends = (await etcd.until(calls)).map(({ code, details }) => `${code} ${details.outcome}`);
+  t.deepEqual(ends.slice(2), Array(6).fill('RAFT_STOPPED rejected'));
+});
