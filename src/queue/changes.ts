@@ -3,7 +3,7 @@
 import type { BalsaAtomic } from '../api/balsa-store.js';
 import { nowMs, random } from './ambient.js';
 import { departureOf } from './counters.js';
-import { groupIn } from './keys.js';
+import { groupIn, nextPath } from './keys.js';
 import type { Check, Ledger, StoredJob } from './ledger.js';
 import { observedCommit } from './observed.js';
 import { brief, headBytes, type JobRecord, without } from './records.js';
@@ -68,7 +68,29 @@ export interface Batch {
   readonly bytes: number;
 }
 
-/** It fails as a whole if one of its jobs has changed since it was read, or one of the `fences`. */
+function runsAgain({ job, to }: Change): boolean {
+  return job.state === 'active' && (to?.state === 'waiting' || to?.state === 'delayed');
+}
+
+/**
+ * A job with a successor must not run again: a claim might be faster than the succession. Resolves
+ * to a function that makes such a change remove its job.
+ */
+export async function readReplaced(
+  { store, prefix }: Ledger,
+  changes: readonly Change[],
+): Promise<<C extends Change>(change: C) => C> {
+  const again = changes.filter(runsAgain);
+  const keys = again.map(({ job }) => prefix + nextPath + job.id);
+  const successors = keys.length > 0 ? await store.getMany(keys) : [];
+  const replaced = new Set(again.filter((_, at) => successors[at] !== undefined));
+  return (change) => (replaced.has(change) ? { ...change, to: undefined } : change);
+}
+
+/**
+ * It fails as a whole if one of its jobs has changed since it was read, or one of the `fences`, or
+ * if a job with a successor would run again.
+ */
 export function batchOf(ledger: Ledger, changes: readonly Change[], fences?: Check[]): Batch {
   const write = ledger.store.atomic<BalsaAtomic>();
   const writer = new JobWriter(ledger, write);
@@ -82,6 +104,7 @@ export function batchOf(ledger: Ledger, changes: readonly Change[], fences?: Che
     count += 1;
     bytes += size;
     if (!fences || !change.isOwned) write.check(change.job);
+    if (runsAgain(change)) write.check({ key: ledger.prefix + nextPath + change.job.id });
     writeChange({ ledger, write, writer }, change, size);
   }
   writer.flush();

@@ -1,7 +1,7 @@
 /** Reads the list of workers, and takes over the jobs of those that are dead. */
 
 import { outcomeSaidBy } from '../../api/write-outcome.js';
-import { afterLoss, commitAll, workerLost } from '../changes.js';
+import { afterLoss, commitAll, readReplaced, workerLost } from '../changes.js';
 import { stateOf } from '../infos.js';
 import { placeOf } from '../keys.js';
 import type { StoredJob } from '../ledger.js';
@@ -58,12 +58,14 @@ export class Recovery {
     ]);
     const alone = jobs.find((job) => marks.includes(ledger.pathOf(ledger.besideOf(job, 'alone'))));
     const open = new Set<Change>();
-    for (const change of afterLoss(jobs, alone)) {
+    const changes = afterLoss(jobs, alone);
+    const dropReplaced = await readReplaced(ledger, changes);
+    for (const change of changes) {
       const onCommit = (): void => {
         open.delete(told);
         this.#tellFailure(change);
       };
-      const told = { ...change, onCommit };
+      const told = { ...dropReplaced(change), onCommit };
       open.add(told);
     }
     presence.signal.throwIfAborted();

@@ -1,5 +1,5 @@
 /**
- * Lets a successor replace its job, once that no longer runs. The end of a job knows nothing of
+ * Lets a successor replace its job, once that no longer runs. The end of a job does not do
  * this, so it costs other jobs nothing. Instead, the workers watch the keys `meta/next/ID`.
  */
 import { nowMs } from '../ambient.js';

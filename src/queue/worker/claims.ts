@@ -8,7 +8,7 @@
 
 import type { MoveResult } from '../../api/balsa-store.js';
 import { outcomeSaidBy } from '../../api/write-outcome.js';
-import { type Batch, batchOf, commitAll, moved, reserve } from '../changes.js';
+import { type Batch, batchOf, commitAll, moved, readReplaced, reserve } from '../changes.js';
 import { fencePath } from '../keys.js';
 import type { Check, Ledger, StoredJob } from '../ledger.js';
 import { observedCommit } from '../observed.js';
@@ -118,7 +118,8 @@ export class Claims {
   /** The worker counts as dead. What has ended is still written, unless others were faster. */
   async abandon(reason: Error): Promise<void> {
     for (const attempt of [...this.#running.values()]) attempt.lose(reason);
-    await commitAll(this.#ledger, this.#endings.splice(0));
+    const endings = this.#endings.splice(0);
+    await commitAll(this.#ledger, endings.map(await readReplaced(this.#ledger, endings)));
   }
 
   async #step(): Promise<void> {
@@ -279,6 +280,7 @@ export class Claims {
     this.#isUnsure = false;
     await this.#presence.renew();
     await this.#readRules();
+    const dropReplaced = await readReplaced(this.#ledger, this.#endings);
     // A job that finishes during the read is in its result, and must not start again.
     const known = new Set(this.#running.keys());
     for (const { job } of this.#endings) known.add(job.key);
@@ -288,7 +290,7 @@ export class Claims {
     await Promise.all(missing.map((attempt) => attempt.missing()));
     const gone = this.#endings.filter(({ job }) => !owned.has(job.key));
     const sent = new Set(this.#endings.slice(0, this.#sentCount));
-    this.#endings = this.#endings.filter(({ job }) => owned.has(job.key));
+    this.#endings = this.#endings.filter(({ job }) => owned.has(job.key)).map(dropReplaced);
     this.#sentCount = 0;
     this.#take(jobs.filter(({ key }) => !known.has(key)));
     for (const { job } of gone) this.#parts.onLeave(job);
