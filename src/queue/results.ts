@@ -29,10 +29,11 @@ export function withResult(
     );
     return { record: { ...record, result: packed } };
   } catch (refusal) {
-    return { record: withoutResult(record, refusal), refusal };
+    return { record: { ...record, error: brief(jobErrorOf(refusal)) }, refusal };
   }
 }
 
+/** For a full store, which has no room for the progress either. */
 export function withoutResult(record: JobRecord, refusal: unknown): JobRecord {
   return { ...without(record, 'result', 'progress'), error: brief(jobErrorOf(refusal)) };
 }

@@ -25,6 +25,9 @@ const progressBytesMax = 16_384;
 /** So many writes may come at once, and then one in each interval. */
 const bucket = { tokens: 10, intervalMs: 100 } as const;
 
+/** A write that has failed is repeated after this time: the handler may make no further call. */
+const againMs = 1_000;
+
 export class Progress {
   /** The newest one. */
   value: Packed | undefined;
@@ -84,7 +87,10 @@ export class Progress {
       if (!(await write.commit(reserve)).succeeded) await onMissing();
     } catch (error) {
       if (isRaftError(error, 'RAFT_LEASE_ENDED')) presence.lose();
-      else if (mayWrite()) presence.report(error);
+      else if (mayWrite()) {
+        presence.report(error);
+        this.#later ??= afterReal(againMs, () => void this.#flush());
+      }
     }
   }
 }
