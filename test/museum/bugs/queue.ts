@@ -6,7 +6,9 @@ const editOf =
   (find: string, replace: string): Edit => ({ file: `queue/${file}.js`, find, replace });
 const attempt = editOf('worker/attempt');
 const claims = editOf('worker/claims');
-const upkeep = editOf('worker/upkeep');
+const finish = editOf('worker/finish');
+const recovery = editOf('upkeep/recovery');
+const changes = editOf('changes');
 const schedules = editOf('schedules');
 const committed = '(await write.commit()).succeeded';
 const danger = 'a danger of this design';
@@ -16,13 +18,13 @@ const bugs: readonly Exhibit[] = [
     id: 'job-outside-transaction',
     title: 'a job is added beside the transaction of its data',
     seen: 'every queue in a second store (dual write)',
-    edits: [editOf('adder')('return await this.#addWithin(tx, jobs, call.signal);', ';')],
+    edits: [editOf('adder')('return await this.#addWithin(tx, jobs, call);', ';')],
   },
   {
     id: 'claim-not-fenced',
     title: 'a claim that has timed out can still commit after its worker has looked',
     seen: danger,
-    edits: [claims('this.#endings, this.#presence)', 'this.#endings)')],
+    edits: [claims('[this.#presence, this.#fence]', '[this.#fence]')],
   },
   {
     id: 'claim-not-reconciled',
@@ -40,35 +42,36 @@ const bugs: readonly Exhibit[] = [
     id: 'dead-worker-keeps-jobs',
     title: 'nobody takes over the jobs of a dead worker',
     seen: 'the queue recipe of balsa 0.3.0',
-    edits: [upkeep('for (const worker of dead)', 'for (const worker of [])')],
+    edits: [recovery('for (const worker of dead)', 'for (const worker of [])')],
   },
   {
     id: 'living-worker-loses-jobs',
     title: 'a takeover also takes the jobs of living workers',
     seen: danger,
-    edits: [
-      upkeep('dead.delete(worker);', 'worker === this.#presence.name && dead.delete(worker);'),
-    ],
+    edits: [recovery('dead.delete(worker);', 'worker === presence.name && dead.delete(worker);')],
   },
   {
     id: 'job-moved-unchecked',
     title: 'a job is moved although another worker has moved it since it was read',
     seen: danger,
-    edits: [editOf('changes')('!owner || !isOwned', 'false')],
+    edits: [changes('!fences || !change.isOwned', 'false')],
   },
   {
     id: 'finish-not-fenced',
     title: '`finish` commits although the job was taken over',
     seen: danger,
-    edits: [attempt('(await tx.get(this.stored.key)) === undefined', 'false')],
+    edits: [finish('(await tx.get(job.key)) === undefined', 'false')],
   },
   {
     id: 'finish-in-two-commits',
     title: '`finish` commits its effect, and a later commit ends the job',
     seen: 'every queue in a second store (dual write)',
     edits: [
-      attempt('writer.change({ job: this.stored });', ''),
-      attempt('this.#isFinished ? undefined : change', 'change'),
+      finish('writer.change({ job, isCompleted: true, hasProgress });', ''),
+      attempt(
+        'onEnd(this, undefined);\n',
+        'onEnd(this, { job: this.stored, isCompleted: true });\n',
+      ),
     ],
   },
   {
@@ -119,19 +122,19 @@ const bugs: readonly Exhibit[] = [
     id: 'attempt-after-the-last',
     title: 'a job gets one attempt more than `attemptsMax`',
     seen: danger,
-    edits: [editOf('changes')('counted.attempts >= job', 'counted.attempts > job')],
+    edits: [changes('counted.attempts >= record', 'counted.attempts > record')],
   },
   {
     id: 'retry-keeps-attempts',
     title: '`retry` gives a failed job only one attempt',
     seen: danger,
-    edits: [editOf('queue')('{ dueAt, attempts: 0, losses: 0 }', '{ dueAt }')],
+    edits: [changes('dueAt, attempts: 0, losses: 0 }', 'dueAt }')],
   },
   {
     id: 'running-job-removed',
     title: '`remove` takes a job that a living worker runs',
     seen: danger,
-    edits: [editOf('queue')('name === job.group', 'false')],
+    edits: [editOf('queue')('(await workerOf(ledger, job)) ?', 'false ?')],
   },
 ];
 
