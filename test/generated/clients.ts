@@ -14,7 +14,8 @@ export interface Listeners {
   onCrash(name: string): void;
 }
 
-export interface Clients extends Pick<Stage, 'hurt' | 'crash' | 'nodes' | 'isEtcd' | 'isRealTime'> {
+export interface Clients
+  extends Pick<Stage, 'hurt' | 'crash' | 'nodes' | 'isEtcd' | 'isRealTime' | 'openQueue'> {
   /** Some are of an earlier release. Then a move may take no key (docs/upgrading.md). */
   readonly isMixed?: boolean;
   /** Never settles if the client crashes first. */

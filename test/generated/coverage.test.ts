@@ -23,6 +23,7 @@ const storeContext = {
 };
 const queueContext = {
   ids: [['x', 'x']],
+  isPaused: true,
   workers: ['one'],
   running: handles,
   cursors: [['failed', 'a']],
@@ -41,10 +42,13 @@ const rows = tables.flatMap(([table, context]) => {
 });
 
 /** The agents call these themselves, in every program or as a part of another call. */
-const implied = [...['BalsaAtomic.commit', 'Job.finish', 'Worker.on', 'Worker.once', 'Worker.off']];
+const implied = [
+  ...['BalsaAtomic.commit', 'Job.finish', 'BalsaJob.snooze', 'PermanentError'],
+  ...['Worker.on', 'Worker.once', 'Worker.off'],
+];
 /** These do not change, and neither does `info`. */
 const fields =
-  /^(?:Queue\.name|Job\.(?!finish)\w+|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs)|\w+\.info)$/;
+  /^(?:Queue\.name|Job\.(?!finish)\w+|BalsaJob\.group|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs)|\w+\.info)$/;
 
 test('the generated programs draw every public method of a store and of a queue', (t) => {
   const types = [
@@ -57,7 +61,15 @@ test('the generated programs draw every public method of a store and of a queue'
     'Worker',
     'Job',
   ];
-  const members = types.flatMap((type) => membersOf(type).map((name) => `${type}.${name}`));
+  const added = ['Queue', 'Job'].flatMap((type) =>
+    membersOf(`Balsa${type}`)
+      .filter((name) => !membersOf(type).includes(name))
+      .map((name) => `Balsa${type}.${name}`),
+  );
+  const members = [
+    ...types.flatMap((type) => membersOf(type).map((name) => `${type}.${name}`)),
+    ...added,
+  ];
   const methods = members.filter((name) => /^\w+\.\w+$/.test(name) && !fields.test(name));
   const drawn = rows.filter(({ calls }) => calls.length > 0).map(({ member }) => member);
 

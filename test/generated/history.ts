@@ -19,6 +19,8 @@ export interface Round {
   endMs: number;
   /** A fault has begun in it. */
   wasHurt?: boolean;
+  /** It has a fault other than the end of a client. */
+  hasOutages?: boolean;
   /** The effects of a fault may show in it. */
   hasFaults: boolean;
   readonly calls: Made[];

@@ -131,6 +131,7 @@ async function playRound(run: Run, program: Program, place: number): Promise<voi
     if (clients.hurt && hasFaults && (dice.chance(0.3) || (left === 1 && faults.length === 0))) {
       history.noteFault();
       const fault = clients.crash && !mustHurt && dice.chance(0.15) ? clients.crash : clients.hurt;
+      round.hasOutages ||= fault === clients.hurt;
       faults.push(fault(dice.pick(names)));
     }
     const name = dice.pick(names);

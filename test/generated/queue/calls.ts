@@ -8,7 +8,7 @@ export interface Data {
   readonly token: string;
   /** Jobs with one id follow each other under one key. Else it is the token. */
   readonly key: string;
-  readonly options: Record<string, number>;
+  readonly options: Record<string, number | string>;
   /** Without it, the handler runs until the call `job.end`. */
   readonly ending?: Ending & { readonly afterMs: number };
   readonly padding?: string;
@@ -18,7 +18,16 @@ export interface Data {
 export interface Ending {
   /** It calls `job.finish` first. `next` is a job that it adds there, under its own id. */
   readonly finish?: { readonly options: object; readonly throws?: true; readonly next?: Data };
+  /** It works for so long after `finish`. */
+  readonly lingerMs?: number;
+  /** So many calls of `job.progress` come first. It awaits none. */
+  readonly progress?: number;
   readonly throws: boolean;
+  /** What it throws is a `PermanentError`. */
+  readonly isPermanent?: true;
+  readonly snoozeMs?: number;
+  /** Default: the name of its run. */
+  readonly returns?: 'nothing' | 'too large' | 'no value';
 }
 
 /** What the program knows when a client draws a call. */
@@ -29,6 +38,8 @@ export interface Context {
   readonly backlog: number;
   /** The open workers of all clients. */
   readonly workerCount: number;
+  /** At the last rest. */
+  readonly isPaused: boolean;
   /** Of this client. */
   readonly workers: readonly string[];
   readonly running: readonly string[];
@@ -37,16 +48,44 @@ export interface Context {
 }
 
 export const states = ['waiting', 'delayed', 'active', 'failed'];
+export const paddingMax = 20_000;
 export const scheduleNames = ['s', 't'];
 export const periodsMs = { '*/4 * * * * *': 4_000, '*/20 * * * * *': 20_000, '@hourly': 3_600_000 };
 
+/** A third of the seeds have none of the features that are asked for here, and most have a few. */
+export function has(dice: Dice, feature: string): boolean {
+  const share = dice.taste('features', [0, 0, 2, 2, 3, 6]);
+  return dice.taste(`has ${feature}`, [1, 2, 3, 4, 5, 6]) <= share;
+}
+
+/** As `dice.some`. Each option is a feature, and a seed that has one uses it often. */
+function featured(dice: Dice, options: Record<string, () => unknown>): Record<string, unknown> {
+  const drawn = Object.entries(options).filter(
+    ([name]) => has(dice, name) && dice.chance(dice.taste(name, [0.2, 0.5, 0.9])),
+  );
+  return Object.fromEntries(drawn.map(([name, draw]) => [name, draw()]));
+}
+
+function ofFeature(feature: string, row: Row<Context>): Row<Context> {
+  const draw = (dice: Dice, context: Context) =>
+    has(dice, feature) ? row.draw(dice, context) : undefined;
+  return { ...row, isVital: true, draw };
+}
+
+export const statesOf = (dice: Dice) => (has(dice, 'keepMs') ? [...states, 'completed'] : states);
+
 function jobOptions(dice: Dice) {
-  return dice.some({
+  const rules = featured(dice, {
+    keepMs: () => dice.pick([50, 3_000, 3_600_000, 3_600_000]),
+    group: () => dice.pick(['g', 'g', 'g', 'g/h', 'i']),
+  });
+  const plain = dice.some({
     priority: () => dice.pick([-1, 1, 1, 2 ** 31 - 1]),
     attemptsMax: () => dice.pick([1, 1, 1, 2, 5]),
     backoffMs: () => dice.pick([0, 20, 20, 60_000]),
     timeoutMs: () => dice.pick([1, 50, 400, 60_000]),
   });
+  return { ...plain, ...rules };
 }
 
 const delayOption = (dice: Dice) =>
@@ -54,27 +93,38 @@ const delayOption = (dice: Dice) =>
 
 function endingOf(dice: Dice, hasNext = true): Ending {
   const throws = dice.chance(dice.taste('throws', [0.1, 0.4, 0.8]));
-  if (dice.chance(0.6)) return { throws };
+  const { keepMs: result, ...others } = featured(dice, {
+    progress: () => dice.pick([1, 1, 2, 30]),
+    isPermanent: () => true,
+    snoozeMs: () => dice.pick([undefined, undefined, 0, 30, 3_000]),
+    keepMs: () => ({
+      returns: dice.pick([undefined, undefined, 'nothing', 'too large', 'no value']),
+      lingerMs: dice.pick([undefined, 20, 300]),
+    }),
+  });
+  if (dice.chance(0.6)) return { ...result, ...others, throws };
   const more = dice.one({
     throws: () => true,
     next: () =>
       hasNext ? dataOf(dice, { ...jobOptions(dice), ...delayOption(dice) }, false) : undefined,
   });
-  return { finish: { options: dice.bounds(), ...more }, throws: throws && dice.chance(0.3) };
+  const finish = { options: dice.bounds(), ...more };
+  return { ...result, ...others, finish, throws: throws && dice.chance(0.3) };
 }
 
 function dataOf(dice: Dice, options, hasNext = true): Data {
   const token = `job-${dice.serial()}`;
   const endsByItself = dice.chance(dice.taste('ends', [0, 0.2, 0.5, 0.9]));
   const ending = { ...endingOf(dice, hasNext), afterMs: dice.pick([0, 0, 2, 50, 500]) };
-  const padding = dice.some({ padding: () => ' '.repeat(dice.pick([300, 300, 20_000])) });
+  const padding = dice.some({ padding: () => ' '.repeat(dice.pick([300, 300, paddingMax])) });
   return { token, key: token, options, ...(endsByItself && { ending }), ...padding };
 }
 
 /** `tx` says how the transaction ends. */
+const txOption = (dice: Dice) => ({ tx: () => dice.pick(['commits', 'commits', 'throws']) });
+
 function addCallOptions(dice: Dice) {
-  const tx = () => dice.pick(['commits', 'commits', 'throws']);
-  return { ...dice.bounds('callTimeoutMs'), ...dice.some({ tx }) };
+  return { ...dice.bounds('callTimeoutMs'), ...dice.some(txOption(dice)) };
 }
 
 function bounded(
@@ -90,6 +140,22 @@ function bounded(
 }
 
 const idOf = (dice: Dice, { ids }: Context) => [dice.any(ids)?.[0] ?? 'x'];
+
+/** A call that changes one job. Its handle names the key that its transaction writes. */
+function change(member: string, weight: number, more = (_dice: Dice) => ({})): Row<Context> {
+  const draw = (dice: Dice, context: Context) => ({
+    args: idOf(dice, context),
+    options: { ...dice.bounds(), ...featured(dice, txOption(dice)), ...more(dice) },
+    handle: `change-${dice.serial()}`,
+  });
+  return { member, types: ['JobChangeOptions', 'QueueCallOptions'], weight, draw };
+}
+
+function limitsOf(dice: Dice) {
+  const active = { activeMax: dice.pick([1, 1, 2, 3]) };
+  const starts = { startsMax: dice.pick([1, 2, 4]), windowMs: dice.pick([400, 2_000, 5_000]) };
+  return dice.pick([{}, active, active, active, starts, starts, { ...active, ...starts }]);
+}
 
 function withWorker(member: string, weight: number, draw: Row<Context>['draw']): Row<Context> {
   return {
@@ -115,11 +181,12 @@ export const queueCalls: Table<Context> = {
     draw(dice, { ids, backlog }) {
       if (isEnough(dice, backlog)) return undefined;
       const options = { ...jobOptions(dice), ...delayOption(dice) };
-      const { id: [id, key] = [] } = dice.some({
-        id: () => dice.pick([['x', 'x'], ['x', 'x'], ['y/z', 'y/z'], dice.any(ids)]),
-      });
+      const named = () => dice.pick([['x', 'x'], ['x', 'x'], ['y/z', 'y/z'], dice.any(ids)]);
+      const replace = featured(dice, { replace: () => dice.chance(0.9) });
+      const [id, key] = (replace.replace ? named() : dice.some({ id: named }).id) ?? [];
       const data = { ...dataOf(dice, options), ...(key && { key }) };
-      return { args: [data], options: { ...options, ...addCallOptions(dice), ...(id && { id }) } };
+      const own = { ...addCallOptions(dice), ...(id && { id, ...replace }) };
+      return { args: [data], options: { ...options, ...own } };
     },
   },
   'queue.addMany': {
@@ -144,7 +211,9 @@ export const queueCalls: Table<Context> = {
         concurrency: () => dice.pick([1, 2, 2, 8]),
         leaseTtlMs: () => dice.pick([2_000, 5_000]),
       });
-      return { args: [], options, handle: `worker-${dice.serial()}` };
+      // Its listeners may read the job of each event.
+      const args = [{ isReading: dice.taste('listeners', [0, 1]) === 1 }];
+      return { args, options, handle: `worker-${dice.serial()}` };
     },
   },
   'worker.close': {
@@ -159,15 +228,34 @@ export const queueCalls: Table<Context> = {
       return handle && { args: [endingOf(dice)], handle };
     },
   },
-  'queue.retry': bounded('Queue.retry', 1, idOf),
+  'job.progress': ofFeature('progress', {
+    member: 'BalsaJob.progress',
+    weight: 5,
+    draw(dice, { running }) {
+      const handle = dice.any(running);
+      return handle && { args: [dice.pick([1, 1, 1, 2, 30])], handle };
+    },
+  }),
+  'queue.retry': change('Queue.retry', 1),
   'queue.remove': {
-    member: 'Queue.remove',
+    ...change('Queue.remove', 1, (dice) => dice.some({ state: () => dice.pick(statesOf(dice)) })),
     types: ['RemoveOptions'],
-    draw: (dice, context) => ({
-      args: idOf(dice, context),
-      options: { ...dice.bounds(), ...dice.some({ state: () => dice.pick(states) }) },
-    }),
   },
+  'queue.cancel': ofFeature('cancel', change('BalsaQueue.cancel', 2)),
+  'queue.result': ofFeature('keepMs', bounded('BalsaQueue.result', 2, idOf)),
+  'queue.pause': ofFeature('pause', bounded('BalsaQueue.pause', 0.6)),
+  'queue.resume': ofFeature('pause', {
+    ...bounded('BalsaQueue.resume', 4),
+    // Most rounds should see jobs run.
+    draw: (dice, { isPaused }) =>
+      isPaused || dice.chance(0.1) ? { args: [], options: dice.bounds() } : undefined,
+  }),
+  'queue.isPaused': ofFeature('pause', bounded('BalsaQueue.isPaused', 0.2)),
+  'queue.setLimits': ofFeature(
+    'limits',
+    bounded('BalsaQueue.setLimits', 0.8, (dice) => [limitsOf(dice)]),
+  ),
+  'queue.limits': ofFeature('limits', bounded('BalsaQueue.limits', 0.2)),
   close: storeCalls.close,
   'queue.clear': bounded('Queue.clear', 0.08),
   'queue.job': bounded('Queue.job', 1, idOf),
@@ -176,7 +264,7 @@ export const queueCalls: Table<Context> = {
     types: ['PageOptions'],
     weight: 0.6,
     draw(dice, { cursors }) {
-      const { after: [state = dice.pick(states), after] = [] } = dice.some({
+      const { after: [state = dice.pick(statesOf(dice)), after] = [] } = dice.some({
         after: () => dice.any(cursors),
       });
       const page = { ...dice.some({ limit: () => dice.int(1, 2) }), ...(after && { after }) };
@@ -193,8 +281,11 @@ export const queueCalls: Table<Context> = {
     types: ['ScheduleOptions'],
     weight: 0.3,
     draw(dice) {
-      const own = jobOptions(dice);
-      const ending = { throws: dice.chance(0.2), afterMs: 0 };
+      const overlap = () => dice.pick(['skip', 'skip', 'skip', 'allow']);
+      const own = { ...jobOptions(dice), ...featured(dice, { overlap }) };
+      // Jobs that take long would pile up, unless the schedule skips.
+      const isLong = own.overlap === 'skip' && dice.chance(0.7);
+      const ending = isLong ? undefined : { throws: dice.chance(0.2), afterMs: 0 };
       const zone = dice.some({ timeZone: () => dice.pick(['UTC', 'Europe/Berlin']) });
       // Only its data tells the options of a job.
       const job = dice.chance(0.8) && { ...own, data: { ...dataOf(dice, own), ending } };
@@ -216,6 +307,10 @@ export const openCalls: Table<undefined> = {
       options: {
         ...(dice.chance(0.5) && { failedMax: dice.pick([0, 2]) }),
         ...(dice.chance(0.3) && { callTimeoutMs: 6_000 }),
+        ...featured(dice, {
+          failedBytesMax: () => dice.pick([100, 15_000, 50_000]),
+          failedKeepMs: () => dice.pick([50, 3_000]),
+        }),
       },
     }),
   },

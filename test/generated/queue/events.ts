@@ -1,14 +1,58 @@
 /** What must hold for each event of a worker, and for results that the model does not see. */
 import { type History, lineOf, type Made, type Round, shown } from '../history.js';
 import { isExcused } from '../rounds.js';
-import { queueName } from './methods.js';
-import type { Runs } from './operations.js';
-import { hasCalled } from './rests.js';
+import { queueName, resultOfFinish } from './handlers.js';
+import { codesOfResults } from './model.js';
+import type { Attempt, Runs } from './operations.js';
+import { hasCalled, type Sight, tokenOf } from './rests.js';
 
 /** After `finish`, a handler may still throw, run out of time, or be interrupted. */
-const codesOfHandlers = ['thrown', 'RAFT_TIMEOUT', 'RAFT_STOPPED'];
+const codesOfHandlers = ['thrown', 'permanent', 'RAFT_TIMEOUT', 'RAFT_STOPPED'];
 
 const mayLose = (round: Round) => round.hasFaults || hasCalled(round, /clear/);
+
+/** The job may have been taken from its run before that could commit its end. */
+function mayBeTaken({ start }: Attempt, { rounds }: History): boolean {
+  const isCancel = ({ call }: Made) => call.method === 'queue.cancel' && call.args[0] === start.id;
+  return (
+    rounds.slice(-3).some((round) => round.calls.some(isCancel)) || rounds.slice(-2).some(mayLose)
+  );
+}
+
+/** The store refuses a call of a run that is over, for the reason of its signal. */
+const isOver = ({ stop }: Attempt, { code, endMs }) => stop?.atMs <= endMs && code === stop.how;
+
+function faultOfEnd(run: Attempt, history: History): string | false {
+  const { start, stop, failed, completed, finishing, finished, worker } = run;
+  const { how, result } = stop;
+  const isFinished = finished?.outcome.kind === 'ok';
+  if (failed && completed) return 'has both events';
+  if (failed)
+    return (isFinished || failed.code !== how) && `has an event failed with ${failed.code}`;
+  if (completed) {
+    const hasReturned = how === 'returned';
+    if (!hasReturned && !finishing) return 'has an event completed';
+    const expected = hasReturned ? result : resultOfFinish(start.handle);
+    if (completed.result !== expected) return 'has an event completed with another result';
+    const isTold = ({ type, code }) => type === 'error' && code === codesOfResults[result];
+    const isLost =
+      codesOfResults[result] &&
+      start.options?.keepMs &&
+      !finishing?.next &&
+      !history.calls.some(({ call }) => call.options?.replace);
+    return (
+      isLost &&
+      !mayBeTaken(run, history) &&
+      !history.events.some(isTold) &&
+      'loses its result in silence'
+    );
+  }
+  const isUnsure =
+    finished?.outcome.kind === 'unknown' || (finishing && !(finished?.atMs <= stop.atMs));
+  if (isUnsure || mayBeTaken(run, history)) return false;
+  if (how === 'returned' || isFinished) return !worker.isOld && 'has no event completed';
+  return how !== 'snoozed' && 'has no event failed';
+}
 
 /** By the type of an event. Each returns what is wrong with the run of a handler. */
 const faults = {
@@ -16,20 +60,38 @@ const faults = {
     if (!worker) return 'starts after close';
     return beside >= worker.concurrency && 'exceeds the concurrency';
   },
-  finished({ stop, finishing, finished: { outcome, atMs } }, round: Round) {
-    const isOver = stop?.atMs <= atMs && outcome.code === stop.how;
+  finished(run, { round, event: { outcome } }) {
     const isExpected =
-      isOver || outcome.code === 'thrown' || isExcused(finishing.options, outcome, round);
+      isOver(run, outcome) ||
+      outcome.code === 'thrown' ||
+      isExcused(run.finishing.options, outcome, round);
     return !isExpected && `cannot finish: ${shown(outcome)}`;
   },
-  stop({ start, stop: { how, atMs }, failed, finishing, worker }, round: Round) {
+  progressed(run, { round, history, event: { serial, outcome } }) {
+    if (isOver(run, outcome)) return false;
+    if (run.progress[serial - 1].isLate) return `is not refused its late progress ${serial}`;
+    const isTaken = outcome.code === 'RAFT_JOB_CANCELLED' && mayBeTaken(run, history);
+    return (
+      !isTaken && !isExcused({}, outcome, round) && `cannot store its progress: ${shown(outcome)}`
+    );
+  },
+  stop(run, { round, history }) {
+    const {
+      start,
+      stop: { how, atMs },
+      worker,
+    } = run;
     if (how === 'RAFT_LEASE_ENDED') return !mayLose(round) && 'has lost its job without a fault';
+    if (how === 'RAFT_JOB_CANCELLED') {
+      const isCause = ({ call }: Made) =>
+        call.method === 'queue.cancel' && call.args[0] === start.id;
+      return !history.calls.some(isCause) && 'is cancelled without a call';
+    }
     if (how === 'RAFT_STOPPED' && worker.slots > 0 && !round.hasFaults)
       return 'is interrupted without a close';
     const isLate = atMs + 2 + worker.lagMs >= start.atMs + start.options?.timeoutMs;
     if (how === 'RAFT_TIMEOUT' && !isLate) return 'times out early';
-    if (failed) return failed.code !== how && `has an event failed with ${failed.code}`;
-    return how !== 'returned' && !finishing && !round.hasFaults && 'has no event failed';
+    return faultOfEnd(run, history);
   },
 };
 
@@ -37,16 +99,50 @@ const faults = {
 export function faultOfRound(history: History, runs: Runs): string | undefined {
   const round = history.rounds.at(-2);
   const isInRound = ({ atMs }) => atMs >= round?.beginMs && atMs < round.endMs;
+  const unstored = [...runs.values()].map(
+    ({ start, stop }) => start.options?.keepMs && codesOfResults[stop?.result],
+  );
   for (const event of history.events.filter(isInRound)) {
     const { type, handle, code } = event;
-    if (type === 'error' && !mayLose(round) && !codesOfHandlers.includes(code)) {
+    if (
+      type === 'error' &&
+      !mayLose(round) &&
+      ![...codesOfHandlers, ...unstored.filter(Boolean)].includes(code)
+    ) {
       return `a worker reports an error without a fault: ${shown(event)}`;
     }
-    const fault = runs.has(handle) && faults[type]?.(runs.get(handle), round);
+    if (type === 'taken' && (event.event !== 'failed' || code !== 'RAFT_LEASE_ENDED')) {
+      return `a job that has not run here has this event: ${shown(event)}`;
+    }
+    const fault = runs.has(handle) && faults[type]?.(runs.get(handle), { round, history, event });
     if (fault) return `${handle} ${fault}: ${shown(runs.get(handle))}`;
   }
   const wrong = round?.calls.find((made) => made.outcome?.kind === 'ok' && !isPlausible(made));
   return wrong && `this result cannot be: ${lineOf(wrong)}`;
+}
+
+/**
+ * What is wrong with the takeover, if a crash was the only fault of this round. Each death is then
+ * an event, unless a last attempt is repeated. It is repeated if another job ran beside it.
+ */
+export function faultOfCrash(history: History, runs: Runs, { active }: Sight): string | undefined {
+  const { round, events } = history;
+  const own = events.filter(({ atMs }) => atMs >= round.beginMs);
+  const [crash, ...others] = own.filter(({ type }) => type === 'crash');
+  if (!crash || others.length > 0 || round.hasOutages) return undefined;
+  if (hasCalled(round, /clear|remove|cancel|replace/)) return undefined;
+  const dead = [...runs.values()].filter(
+    ({ crashMs, finishing }) => crashMs === crash.atMs && !finishing,
+  );
+  for (const { start } of dead) {
+    const event = own.find(({ type, token }) => type === 'taken' && token === start.token);
+    if (start.attempt >= Math.max(3, start.attemptsMax)) {
+      if (dead.length > 1 && event?.state === 'failed')
+        return `${start.handle} has failed for good, but did not die alone`;
+    } else if (!event && !active.some((info) => tokenOf(info) === start.token)) {
+      return `${start.handle} has died without an event failed`;
+    }
+  }
 }
 
 /** Reads of several jobs need not see one moment. At a rest, `stallsOf` compares them exactly. */

@@ -1,103 +1,63 @@
-/** How an agent makes the calls of `calls.ts`, and what its handlers do. */
-import { type Client, type Methods, outcomeOf, ownError } from '../agent.js';
+/** How an agent makes the calls of `calls.ts`. */
+import { type Client, type Methods, ownError } from '../agent.js';
 import type { Call } from '../dice.js';
-import type { Data, Ending } from './calls.js';
-
-/** A key below it is written together with an `add` or a `finish`. */
-export const markPrefix = 'marks/';
-export const queueName = 'q';
-
-const queueOf = ({ handles }: Client) => handles.get(queueName);
+import { markPrefix, queueName, queueOf, work } from './handlers.js';
 
 function plain(client: Client, { method, args, options }: Call) {
   return queueOf(client)[method.slice('queue.'.length)](...args, ...(options ? [options] : []));
 }
 
-function add(client: Client, call: Call) {
-  const { tx: ending, ...options } = call.options ?? {};
-  if (!ending) return plain(client, call);
-  return client.store.transaction(async (tx) => {
-    const result = await plain(client, { ...call, options: { ...options, tx } });
-    const added = result.added === false ? [] : call.args.flat();
-    for (const { token } of added) tx.increment(`${markPrefix}added/${token}`);
-    if (ending === 'throws') throw ownError('thrown');
-    return result;
-  });
-}
-
-/** A job of a schedule is known by its due time. */
-export function identityOf({ data, schedule, addedAt }): Pick<Data, 'key' | 'token'> {
-  const own = `${schedule}@${addedAt}`;
-  return schedule === undefined ? { key: data.key, token: data.token } : { key: own, token: own };
-}
-
-async function finish(client: Client, job, handle: string, { options, throws, next }) {
-  const { key, token } = identityOf(job);
-  const code = async (tx) => {
-    tx.increment(`${markPrefix}finished/${token}`);
-    if (throws) throw ownError('thrown');
-    return (
-      next && (await queueOf(client).add({ ...next, key }, { ...next.options, id: job.id, tx }))
-    );
+/** Makes a call that accepts `tx`. `marksOf` names the keys that commit together with its result. */
+function writing(marksOf: (call: Call, result) => string[]): Methods[string] {
+  return (client, call) => {
+    const { tx: ending, ...options } = call.options ?? {};
+    if (!ending) return plain(client, call);
+    return client.store.transaction(async (tx) => {
+      const result = await plain(client, { ...call, options: { ...options, tx } });
+      for (const mark of marksOf(call, result)) tx.increment(markPrefix + mark);
+      if (ending === 'throws') throw ownError('thrown');
+      return result;
+    });
   };
-  client.emit('finishing', handle, { options, next });
-  const outcome = await outcomeOf(client, options, (real) => job.finish(code, real));
-  client.emit('finished', handle, { outcome });
-  return outcome.kind === 'ok';
 }
 
-/** It tells how it has ended, or that its signal was aborted before that. */
-async function handle(client: Client, job, worker: string, run: string): Promise<void> {
-  const { handles, emit } = client;
-  const { id, data, attempt, attemptsMax, addedAt, schedule, signal } = job;
-  const fields = { id, attempt, attemptsMax, addedAt, schedule, options: data?.options };
-  emit('start', run, { worker, ...identityOf(job), ...fields });
-  const aborted = () => emit('stop', run, { how: signal.reason.code });
-  signal.addEventListener('abort', aborted);
-  const own = data ? data.ending : { throws: false, afterMs: 0 };
-  const ending: Ending =
-    own?.afterMs === 0
-      ? own
-      : await new Promise((end) => {
-          handles.set(run, { end });
-          if (own) setTimeout(end, own.afterMs, own);
-        });
-  // A handler that has lost its job calls `finish` all the same.
-  const isFinished = !ending.finish || (await finish(client, job, run, ending.finish));
-  const throws = ending.throws || !isFinished;
-  signal.removeEventListener('abort', aborted);
-  if (!signal.aborted) emit('stop', run, { how: throws ? 'thrown' : 'returned' });
-  if (throws) throw ownError('thrown');
-}
+const add = writing(({ args }, { added }) =>
+  added === false ? [] : args.flat().map(({ token }) => `added/${token}`),
+);
+const change = writing(({ handle }, isChanged) => (isChanged ? [`changed/${handle}`] : []));
 
-function work(client: Client, { options, handle: name }: Call): void {
-  const { handles, emit } = client;
-  const runs = new Map();
-  const handler = (job) =>
-    handle(client, job, name, runs.set(job, `${name}.${runs.size}`).get(job));
-  const unwanted = () => emit('error', name, { code: 'a removed listener was called' });
-  const worker = queueOf(client)
-    .work(handler, options)
-    .on('failed', (job, { code }) => emit('failed', runs.get(job), { code }))
-    .on('error', ({ code, message }) => emit('error', name, { code, message }))
-    .on('close', unwanted)
-    .off('close', unwanted)
-    .once('close', () => emit('close', name));
-  handles.set(name, worker);
+/** The call itself may fail with the same codes as a job. */
+const codesOfCalls = /^RAFT_(?!NO_JOB|VALUE_)|^aborted$/;
+const messagesOfJobs =
+  /has not ended within|worker of this attempt|closed before the job had ended/;
+
+/** The error of a job is an answer. */
+async function result(client: Client, call: Call) {
+  try {
+    return { value: await plain(client, call) };
+  } catch (error) {
+    if (codesOfCalls.test(error.code) && !messagesOfJobs.test(error.message)) throw error;
+    return { error: error.code };
+  }
 }
 
 const plainMethods = [
-  ...['retry', 'remove', 'clear', 'job', 'jobs', 'counts', 'metrics'],
-  ...['schedule', 'unschedule', 'schedules'],
+  ...['clear', 'job', 'jobs', 'counts', 'metrics', 'schedule', 'unschedule', 'schedules'],
+  ...['pause', 'resume', 'isPaused', 'setLimits', 'limits'],
 ];
 
 export const queueMethods: Methods = {
   ...Object.fromEntries(plainMethods.map((method) => [`queue.${method}`, plain])),
   'queue.add': add,
   'queue.addMany': add,
+  'queue.retry': change,
+  'queue.remove': change,
+  'queue.cancel': change,
+  'queue.result': result,
   'queue.work': work,
   'worker.close': ({ handles }, { handle, options }) => handles.get(handle).close(options),
   'job.end': ({ handles }, { handle, args }) => handles.get(handle)?.end(...args),
+  'job.progress': ({ handles }, { handle, args }) => handles.get(handle)?.progress(...args),
   openQueue: ({ store, queues, handles }, { options }) =>
     void handles.set(queueName, queues.openQueue(store, queueName, options)),
   listQueues: ({ store, queues }, { options }) => queues.listQueues(store, options),

@@ -1,27 +1,34 @@
 /**
- * What may happen to the jobs of one id, as docs/guide/queues.md says it. Jobs of different ids do
- * not affect each other's states, so each id is searched by itself.
+ * What may happen to the jobs of one id, as docs/guide/queues.md says it. Jobs of different ids
+ * only make each other wait (`rules.ts`), so each id is searched by itself.
  */
 import { isDeepStrictEqual as isSame } from 'node:util';
 import type { Model, Moment } from '../search.js';
+import { resultOfFinish } from './handlers.js';
 
 interface Job {
   readonly token: string;
-  readonly state: 'waiting' | 'delayed' | 'active' | 'failed';
-  readonly options: { priority; attemptsMax; backoffMs; timeoutMs? };
+  readonly state: 'waiting' | 'delayed' | 'active' | 'failed' | 'completed';
+  readonly options: { priority; attemptsMax; backoffMs; timeoutMs?; keepMs?; group? };
   /** Those that have failed. */
   readonly attempts: number;
-  /** The code of the last failure. */
+  /** The code of the last failure, or of the reason why a completed job has no result. */
   readonly error?: string;
   /** The earliest and the latest time at which it is due. */
   readonly dueMs: readonly [number, number];
-  /** Of an active job. Absent until its handler has begun. */
+  /** The earliest time at which it has failed for good, or was completed. */
+  readonly endedMs?: number;
+  /** Absent until the handler has begun. After `finish`, it stays until the handler has ended. */
   readonly run?: string;
+  readonly progress?: string;
+  readonly result?: string;
 }
 
 export interface State {
   readonly job?: Job;
-  /** The keys that have committed together with an `add` or a `finish`. Sorted. */
+  /** It has replaced a running job, and takes its place when that attempt has ended. */
+  readonly heir?: Job;
+  /** The keys that have committed together with a call or a `finish`. Sorted. */
   readonly marks: readonly string[];
 }
 
@@ -29,39 +36,97 @@ export interface State {
 export interface Facts {
   /** A worker may lose its jobs. */
   mayLose(moment: Moment): boolean;
-  /** There may be more failed jobs than are kept. */
-  mayTrim(moment: Moment): boolean;
+  /** A job that has failed at this time may be beyond what is kept. */
+  mayTrim(moment: Moment, failedMs: number): boolean;
 }
 
 /** The run of a job whose worker is lost. It stays active until another worker takes it over. */
 const orphan = 'lost';
 const defaults = { priority: 0, attemptsMax: 3, backoffMs: 1_000 };
 /** The times of a job are whole milliseconds of `Date`. */
-const roundingMs = 3;
+export const roundingMs = 3;
 /** Jobs that have lost two workers become due within this time. */
 const suspectMsMax = 10_000;
+/** Why a result cannot be stored. */
+export const codesOfResults = {
+  'too large': 'RAFT_VALUE_TOO_LARGE',
+  'no value': 'RAFT_VALUE_NOT_CLONEABLE',
+};
 
 const dueIn = ([fromMs, toMs]: number[], pauseMs: number, spreadMs = 0): Job['dueMs'] => [
   fromMs + pauseMs - roundingMs,
   Math.min(toMs + pauseMs + spreadMs + roundingMs, Number.MAX_SAFE_INTEGER),
 ];
 
+const stateAfter = (pauseMs: number) => (pauseMs > 0 ? 'delayed' : 'waiting');
+
 function added({ token, options: { delayMs = 0, ...own } = {} }, timesMs: number[]): Job {
-  const state = delayMs > 0 ? 'delayed' : 'waiting';
+  const options = { ...defaults, ...own };
   return {
     token,
-    state,
-    options: { ...defaults, ...own },
+    state: stateAfter(delayMs),
+    options,
     attempts: 0,
     dueMs: dueIn(timesMs, delayMs),
   };
 }
 
-function afterFailure({ run, ...job }: Job, error: string, state: Job['state'], dueMs): Job {
+/** `next` is how it goes on, unless the attempt was its last. */
+function afterFailure(job: Job, error: string, endedMs: number, next: Partial<Job>): Job {
   const attempts = job.attempts + 1;
-  if (attempts >= job.options.attemptsMax) return { ...job, attempts, error, state: 'failed' };
-  return { ...job, attempts, error, state, dueMs };
+  const isLast = attempts >= job.options.attemptsMax || error === 'permanent';
+  return {
+    ...job,
+    run: undefined,
+    attempts,
+    error,
+    ...(isLast ? { state: 'failed', endedMs } : next),
+  };
 }
+
+function completed(job: Job, endedMs: number, result?: string, run?: string): Job | undefined {
+  if (job.options.keepMs === undefined) return undefined;
+  const error = codesOfResults[result];
+  return { ...job, state: 'completed', endedMs, run, error, result: error ? undefined : result };
+}
+
+/** What a stop makes of a job that its run still has. */
+function afterStop(job: Job, { how, result, snoozeMs, beginMs, latestMs }): Job | undefined {
+  if (job.state === 'completed')
+    return completed(job, job.endedMs, how === 'returned' ? result : job.result);
+  if (how === 'returned') return completed(job, beginMs, result);
+  const timesMs = [beginMs, latestMs];
+  if (how === 'snoozed')
+    return { ...job, run: undefined, state: stateAfter(snoozeMs), dueMs: dueIn(timesMs, snoozeMs) };
+  // An attempt that `close` has interrupted has no backoff.
+  const pauseMs = how === 'RAFT_STOPPED' ? 0 : job.options.backoffMs * 2 ** job.attempts;
+  const next = { state: stateAfter(pauseMs), dueMs: dueIn(timesMs, pauseMs, pauseMs / 2) };
+  return afterFailure(job, how, beginMs, next);
+}
+
+/** What a takeover may make of the job of a dead worker, if it counts the attempt. */
+function afterLoss(job: Job, { sinceMs, untilMs }: Moment): Job[] {
+  const dueMs = [job.dueMs[0], dueIn([0, untilMs], 0, suspectMsMax)[1]];
+  return ['waiting', 'delayed'].map((state) =>
+    afterFailure(job, 'RAFT_LEASE_ENDED', Math.max(0, sinceMs), { state, dueMs }),
+  );
+}
+
+/** A last attempt is repeated if the job has not died alone. */
+function repeated(job: Job): Job[] {
+  const isLast = job.attempts >= 2 && job.attempts + 1 >= job.options.attemptsMax;
+  return isLast ? [{ ...job, run: undefined, state: 'waiting' }] : [];
+}
+
+/** An attempt has ended. A job with an heir does not run again. */
+function ended({ heir, marks }: State, job: Job | undefined): State {
+  const isOver = job?.state === 'failed' || job?.state === 'completed';
+  return { job: heir && !isOver ? undefined : job, heir, marks };
+}
+
+/** The job that the id stands for. An heir counts as waiting until a worker has put it in place. */
+const currentOf = ({ job, heir }: State): Job | undefined =>
+  heir && job?.state !== 'active' ? { ...heir, state: 'waiting' } : job;
 
 const marked = ({ marks }: State, mark: string | undefined) =>
   mark ? [...marks, mark].sort() : marks;
@@ -69,88 +134,153 @@ const marked = ({ marks }: State, mark: string | undefined) =>
 /** Without an answer, any result will do. */
 const gives = ({ isUnknown, result }, expected: unknown) => isUnknown || result === expected;
 
+/** When an attempt ends, the job keeps the last value of its progress. */
+const withProgress = (job: Job, { progress = job.progress }): Job => ({ ...job, progress });
+
+function shows(job: Job, { info: { dueAtMs, ...found }, isOld, isOfList }): boolean {
+  const { token, state, attempts, error, dueMs, options, progress, result } = job;
+  const { priority, attemptsMax, group } = options;
+  const expected = {
+    token,
+    state,
+    attempts,
+    error,
+    priority,
+    attemptsMax,
+    group,
+    progress,
+    result,
+  };
+  // A list may read the progress when the attempt has ended.
+  const isBlind = isOld || (isOfList && state === 'active' && found.progress === undefined);
+  const isDue = dueAtMs >= dueMs[0] && dueAtMs <= dueMs[1];
+  return isDue && isSame({ ...found, ...(isBlind && { progress }) }, expected);
+}
+
+/** What `result(id)` settles with, if it does. */
+function answerOf(job: Job | undefined): object | undefined {
+  if (!job) return { error: 'RAFT_NO_JOB' };
+  if (job.state !== 'failed' && (job.state !== 'completed' || job.run)) return undefined;
+  return job.error ? { error: job.error } : { value: job.result };
+}
+
 /** Each returns the states after one operation. */
 const steps = {
   add(state: State, add) {
-    if (state.job) return !add.isUnknown && add.result === false ? [state] : [];
+    if (currentOf(state) && !add.replace)
+      return !add.isUnknown && add.result === false ? [state] : [];
+    if (!gives(add, true)) return [];
     const job = added(add.data, [add.beginMs, add.latestMs ?? add.endMs]);
-    return gives(add, true) ? [{ job, marks: marked(state, add.mark) }] : [];
+    const marks = marked(state, add.mark);
+    return [state.job?.state === 'active' ? { job: state.job, heir: job, marks } : { job, marks }];
   },
-  start({ job, marks }: State, { token, attempt, attemptsMax, handle }) {
-    const isFree = job?.state === 'waiting' && job.token === token;
-    if (!isFree || attempt !== job.attempts + 1 || attemptsMax !== job.options.attemptsMax)
-      return [];
-    return [{ job: { ...job, state: 'active', run: handle }, marks }];
+  /** A job that was claimed before a `replace` still runs before its heir. */
+  start(state: State, { token, attempt, attemptsMax, group, handle }) {
+    const { job } = state;
+    const isFree = job?.state === 'waiting' || (job?.state === 'active' && !job.run);
+    if (!isFree || job.token !== token || attempt !== job.attempts + 1) return [];
+    if (attemptsMax !== job.options.attemptsMax || group !== job.options.group) return [];
+    return [{ ...state, job: { ...job, state: 'active', run: handle, progress: undefined } }];
   },
-  /** A worker that has lost the job changes nothing, so this operation need not happen. */
-  stop({ job, marks }: State, { handle, how, beginMs, latestMs }) {
-    if (job?.run !== handle) return [];
-    if (how === 'returned') return [{ marks }];
-    // An attempt that `close` has interrupted has no backoff.
-    const pauseMs = how === 'RAFT_STOPPED' ? 0 : job.options.backoffMs * 2 ** job.attempts;
-    const dueMs = dueIn([beginMs, latestMs], pauseMs, pauseMs / 2);
-    return [{ job: afterFailure(job, how, pauseMs > 0 ? 'delayed' : 'waiting', dueMs), marks }];
+  progress(state: State, { handle, value }) {
+    const { job } = state;
+    return job?.run === handle ? [{ ...state, job: { ...job, progress: value } }] : [];
+  },
+  /** A worker that has lost the job changes nothing. So without an event, this need not happen. */
+  stop(state: State, stop) {
+    if (state.job?.run !== stop.handle) return [];
+    const job = afterStop(withProgress(state.job, stop), stop);
+    return state.heir || !stop.state || job.state === stop.state ? [ended(state, job)] : [];
   },
   finish(state: State, finish) {
     const { handle, next, beginMs, endMs } = finish;
-    if (state.job?.run !== handle || (next && !gives(finish, true))) return [];
-    const marks = marked(state, `finished/${state.job.token}`);
-    return [{ ...(next && { job: added(next, [beginMs, endMs]) }), marks }];
+    const { job, heir } = state;
+    // The id is free within the code, unless an heir has it.
+    if (job?.run !== handle || (next && !gives(finish, !heir))) return [];
+    const marks = marked(state, `finished/${job.token}`);
+    const kept = completed(withProgress(job, finish), beginMs, resultOfFinish(handle), handle);
+    return [ended({ heir, marks }, next && !heir ? added(next, [beginMs, endMs]) : kept)];
   },
+  /** The event `failed` for the job of a dead worker. */
+  taken(state: State, { token, attempt, state: told }, moment: Moment) {
+    const { job, heir } = state;
+    if (job?.run !== orphan || job.token !== token || attempt !== job.attempts + 1) return [];
+    const jobs = afterLoss(job, moment).filter((one) => heir || one.state === told);
+    return jobs.map((one) => ended(state, one));
+  },
+  /** The signal of a run has said that its job is cancelled. */
+  cancelled: (state: State, { handle }) => (state.job?.run === handle ? [] : [state]),
   retry(state: State, retry) {
-    const { job } = state;
+    const job = currentOf(state);
     if (job?.state !== 'failed' && job?.state !== 'delayed')
       return retry.result === false ? [state] : [];
     const attempts = job.state === 'failed' ? 0 : job.attempts;
     const dueMs = dueIn([retry.beginMs, retry.endMs], 0);
-    return gives(retry, true)
-      ? [{ ...state, job: { ...job, state: 'waiting', attempts, dueMs } }]
-      : [];
+    const due = { ...job, state: 'waiting', attempts, dueMs, endedMs: undefined };
+    return gives(retry, true) ? [{ job: due, marks: marked(state, retry.mark) }] : [];
   },
   remove(state: State, remove) {
-    const { job, marks } = state;
+    const job = currentOf(state);
     const fits = job !== undefined && (remove.state ?? job.state) === job.state;
     if (remove.result === false) return !fits || job.state === 'active' ? [state] : [];
-    return fits && (job.state !== 'active' || job.run === orphan) ? [{ marks }] : [];
+    if (!fits || (job.state === 'active' && job.run !== orphan)) return [];
+    return [{ marks: marked(state, remove.mark) }];
   },
-  clear: ({ job, marks }: State, { endMs }) => (job || endMs < Infinity ? [{ marks }] : []),
-  read(state: State, { info }) {
-    const { job } = state;
-    if (!job || !info) return !job && !info ? [state] : [];
-    const { token, attempts, error, dueMs, options } = job;
-    const { priority, attemptsMax } = options;
-    const expected = { token, state: job.state, attempts, error, priority, attemptsMax };
-    const { dueAtMs, ...found } = info;
-    return isSame(found, expected) && dueAtMs >= dueMs[0] && dueAtMs <= dueMs[1] ? [state] : [];
+  cancel(state: State, cancel) {
+    const fits = ['waiting', 'delayed', 'active'].includes(currentOf(state)?.state);
+    if (cancel.result === false) return fits ? [] : [state];
+    return fits ? [{ marks: marked(state, cancel.mark) }] : [];
   },
+  clear: (state: State, { endMs }) =>
+    currentOf(state) || endMs < Infinity ? [{ marks: state.marks }] : [],
+  read(state: State, read) {
+    const { job, heir } = state;
+    if (!read.info) return currentOf(state) ? [] : [state];
+    const jobs = read.isOfList ? [job, heir && { ...heir, state: 'waiting' }] : [currentOf(state)];
+    return jobs.some((one) => one && shows(one, read)) ? [state] : [];
+  },
+  result: (state: State, { result }) => (isSame(result, answerOf(currentOf(state))) ? [state] : []),
   marks: (state: State, { marks }) => (isSame(marks, state.marks) ? [state] : []),
 };
 
-/** What the workers do between the runs of handlers. */
-function upkeep({ job }: State, moment: Moment, facts: Facts): (Job | undefined)[] {
-  if (job.state === 'waiting') return [{ ...job, state: 'active' }];
+/** What the workers and the store do between the runs of handlers. */
+function upkeep(state: State, moment: Moment, facts: Facts): State[] {
+  const { job, heir, marks } = state;
+  const as = (fields: Partial<Job>) => ({ ...state, job: { ...job, ...fields } });
+  const when = (is: boolean, next: State) => (is ? [next] : []);
+  const gone = { marks };
+  if (heir && job?.state !== 'active') return [{ job: heir, marks }];
+  if (!job) return [];
+  if (job.state === 'waiting') return [as({ state: 'active' })];
   if (job.state === 'delayed')
-    return job.dueMs[0] <= moment.untilMs ? [{ ...job, state: 'waiting' }] : [];
-  if (job.state === 'failed') return facts.mayTrim(moment) ? [undefined] : [];
-  // A job whose handler has not begun may be given back. `start` claims it again.
-  const returned = job.run === undefined ? [{ ...job, state: 'waiting' }] : [];
-  if (job.run !== orphan)
-    return [...returned, ...(facts.mayLose(moment) ? [{ ...job, run: orphan }] : [])];
-  const dueMs = dueIn([job.dueMs[0], moment.untilMs], 0, suspectMsMax);
-  const lost = (state) => afterFailure(job, 'RAFT_LEASE_ENDED', state, dueMs);
-  return [lost('waiting'), lost('delayed')];
+    return when(job.dueMs[0] <= moment.untilMs, as({ state: 'waiting' }));
+  if (job.state === 'failed') return when(facts.mayTrim(moment, job.endedMs), gone);
+  if (job.state === 'completed') {
+    const isOver = job.endedMs + job.options.keepMs - roundingMs <= moment.untilMs;
+    return [
+      ...when(isOver, gone),
+      ...when(job.run && facts.mayLose(moment), as({ run: undefined })),
+    ];
+  }
+  if (job.run === orphan)
+    return [...afterLoss(job, moment), ...repeated(job)].map((one) => ended(state, one));
+  // A job whose handler has not begun may be given back.
+  const unbegun = [ended(state, { ...job, state: 'waiting' }), as({ progress: undefined })];
+  return [
+    ...(job.run ? [] : unbegun),
+    ...when(facts.mayLose(moment), as({ run: orphan, progress: undefined })),
+  ];
 }
 
 export function jobModel(facts: Facts): Model<State> {
   return {
     initial: { marks: [] },
-    step: (state, operation) => steps[operation.type](state, operation),
-    meanwhile: (state, moment) =>
-      state.job ? upkeep(state, moment, facts).map((job) => ({ ...state, job })) : [],
+    step: (state, operation, moment) => steps[operation.type](state, operation, moment),
+    meanwhile: (state, moment) => upkeep(state, moment, facts),
   };
 }
 
-/** The schedule of one name: its pattern and its zone, or `null`. */
+/** The schedule of one name: its pattern, its zone and its `overlap`, or `null`. */
 export const scheduleModel: Model<object | null> = {
   initial: null,
   step(state, operation) {

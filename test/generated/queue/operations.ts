@@ -2,10 +2,14 @@
 import { type History, type Made, timesOf } from '../history.js';
 import type { Operation } from '../search.js';
 import { scheduleNames } from './calls.js';
-import { identityOf } from './methods.js';
+import { identityOf } from './handlers.js';
 
-/** One run of a handler: its events, by their type. */
-export type Runs = ReadonlyMap<string, Record<string, object>>;
+/** One run of a handler: its events by their type, its calls of `progress`, and its worker. */
+export type Attempt = Record<string, object>;
+export type Runs = ReadonlyMap<string, Attempt>;
+
+/** The calls that change one job. */
+export const changes = /^queue\.(?:retry|remove|cancel)$/;
 
 /** `keys`: the key of each id. `marks`: the values that the store has at the end. */
 export function jobOperations(history: History, { keys, runs, marks }): Map<string, Operation[]> {
@@ -18,17 +22,32 @@ export function jobOperations(history: History, { keys, runs, marks }): Map<stri
     tokens.set(job.token, job.key);
     if (job.schedule !== undefined) scheduled.set(job.key, { ...job, options });
   };
+  // A completed job is still listed if its `finish` has given its id to another job.
+  const givers = [...runs.values()].filter(({ finishing }) => finishing?.next);
+  const isFormer = ({ isOfList, info }) =>
+    isOfList &&
+    info.state === 'completed' &&
+    givers.some(({ start }) => start.token === info.token);
   const clears = [];
+  const shown = new Set(history.calls.flatMap(infosIn).map(({ progress }) => progress));
   for (const made of history.calls.filter(hasEffectOrResult)) {
     if (made.call.method === 'queue.clear') clears.push({ type: 'clear', ...commonOf(made) });
-    for (const [key, operation] of operationsOf(made, keys, history)) push(key, operation);
+    for (const [key, operation] of operationsOf(made, keys, history))
+      if (!isFormer(operation)) push(key, operation);
     for (const info of infosIn(made)) sees({ ...info, ...identityOf(info) }, info.data?.options);
     for (const data of addedBy(made)) sees(data);
+    const { method, handle, args } = made.call;
+    if (changes.test(method)) tokens.set(handle, keys.get(args[0]) ?? args[0]);
   }
   for (const run of runs.values()) {
     const { key, options } = run.start;
     for (const operation of operationsOfRun(run)) push(key, operation);
+    for (const operation of operationsOfProgress(run, shown)) push(key, operation);
     sees(run.start, options);
+  }
+  for (const event of history.events.filter(({ type }) => type === 'taken')) {
+    push(event.key, { ...event, beginMs: event.sinceMs, endMs: event.atMs });
+    sees(event, event.options);
   }
   for (const [key, { token, options, addedAt }] of scheduled) {
     // It may come at any later time, but only once.
@@ -45,7 +64,7 @@ export function jobOperations(history: History, { keys, runs, marks }): Map<stri
   return byKey;
 }
 
-function hasEffectOrResult({ outcome }: Made): boolean {
+export function hasEffectOrResult({ outcome }: Made): boolean {
   return outcome?.kind !== 'rejected' && outcome?.done !== false;
 }
 
@@ -66,42 +85,87 @@ export function infosIn({ call, outcome }: Made): object[] {
 }
 
 function* operationsOf(made: Made, keys, { dateToNowMs }: History) {
-  const { method, args, options = {} } = made.call;
+  const { method, args, options = {}, handle } = made.call;
   const common = commonOf(made);
   const key = keys.get(args[0]) ?? args[0];
-  for (const data of options.tx === 'throws' ? [] : addedBy(made)) {
+  if (options.tx === 'throws') return;
+  for (const data of addedBy(made)) {
     const mark = options.tx && `added/${data.token}`;
     const result = common.result?.added ?? true;
     // `settle()` tells of a commit, which may be that of other jobs, too.
     const times = common.isUnknown && { endMs: Infinity };
-    yield [data.key, { ...common, ...times, type: 'add', data, mark, result }];
+    const { replace } = options;
+    yield [data.key, { ...common, ...times, type: 'add', data, mark, result, replace }];
   }
-  if (method === 'queue.retry') yield [key, { ...common, type: 'retry' }];
-  if (method === 'queue.remove') yield [key, { ...common, type: 'remove', state: options.state }];
-  const read = { ...common, type: 'read', isRead: true };
-  if (method === 'queue.job' && !common.isUnknown && !common.result) yield [key, read];
+  if (changes.test(method)) {
+    const mark = options.tx && `changed/${handle}`;
+    yield [key, { ...common, type: method.slice('queue.'.length), state: options.state, mark }];
+  }
+  if (common.isUnknown) return;
+  const read = { ...common, type: 'read', isRead: true, isOld: made.isOld };
+  if (method === 'queue.result') yield [key, { ...read, type: 'result' }];
+  if (method === 'queue.job' && !common.result) yield [key, read];
   for (const one of infosIn(made)) {
-    const { state, attempts, error, priority, attemptsMax, dueAt } = one;
+    const { state, attempts, error, priority, attemptsMax, dueAt, group, progress, result } = one;
     const { key, token } = identityOf(one);
-    const info = { token, state, attempts, error: error?.code, priority, attemptsMax };
-    yield [key, { ...read, made: undefined, info: { ...info, dueAtMs: dueAt + dateToNowMs } }];
+    const info = {
+      ...{ token, state, attempts, error: error?.code, priority, attemptsMax },
+      ...{ group, progress, result, dueAtMs: dueAt + dateToNowMs },
+    };
+    yield [
+      key,
+      { ...read, made: undefined, result: undefined, info, isOfList: method === 'queue.jobs' },
+    ];
   }
 }
 
-function* operationsOfRun({ start, stop, finishing, finished, worker }) {
+/** So many calls of `job.progress` in one run surely resolve only when their value is stored. */
+const promptCalls = 10;
+
+/** `shown`: the values of progress that a read has shown. Any other can be left out of an order. */
+function* operationsOfProgress({ start, stop, finishing, progress }: Attempt, shown: Set<string>) {
   const { handle } = start;
+  const overMs = Math.min(stop?.atMs ?? Infinity, finishing?.atMs ?? Infinity);
+  for (const { serial, atMs, isLate, outcome, hasMetError } of progress) {
+    const value = `${handle}#${serial}`;
+    // The end of the attempt stores a value that is still under way. After an error, it comes later.
+    const isStored =
+      outcome?.kind === 'ok' && serial <= promptCalls && outcome.endMs < overMs && !hasMetError;
+    if (isLate || !(isStored || shown.has(value))) continue;
+    yield {
+      type: 'progress',
+      handle,
+      value,
+      beginMs: atMs,
+      endMs: isStored ? outcome.endMs : Infinity,
+    };
+  }
+}
+
+function* operationsOfRun(run: Attempt) {
+  const { start, stop, finishing, finished, failed, completed, worker } = run;
+  const { handle } = start;
+  const last = run.progress.findLast(({ isLate }) => !isLate);
+  const progress = last && `${handle}#${last.serial}`;
   // The claim comes at some time before the handler.
-  yield { ...start, beginMs: worker.beginMs, endMs: start.atMs };
-  if (stop && stop.how !== 'RAFT_LEASE_ENDED') {
+  const claim = { ...start, beginMs: run.claimMs, endMs: start.atMs };
+  yield claim;
+  if (stop?.how === 'RAFT_JOB_CANCELLED') {
+    const times = { beginMs: start.atMs, endMs: stop.atMs };
+    yield { type: 'cancelled', handle, isRead: true, after: [claim], ...times };
+  } else if (stop && stop.how !== 'RAFT_LEASE_ENDED') {
     // The worker decides a moment before it aborts the signal, and a moment after a handler's end.
     const times = { beginMs: stop.atMs - worker.lagMs, latestMs: stop.atMs + worker.lagMs };
-    yield { ...stop, ...times, endMs: Infinity };
+    // An event comes after its commit. That of `completed` may be the commit of `finish`.
+    const event = worker.isOld ? undefined : (failed ?? (finishing ? undefined : completed));
+    yield { ...stop, ...times, progress, state: event?.state, endMs: event?.atMs ?? Infinity };
   }
   const made = finishing && { sentMs: finishing.atMs, outcome: finished?.outcome };
   if (!made || !hasEffectOrResult(made)) return;
-  const { isUnknown, result, beginMs, endMs } = commonOf(made);
+  const { isUnknown, beginMs, endMs } = commonOf(made);
+  const times = { beginMs, endMs: Math.min(endMs, completed?.atMs ?? Infinity) };
   const { next } = finishing;
-  yield { type: 'finish', handle, next, isUnknown, result: result?.added, beginMs, endMs };
+  yield { type: 'finish', handle, next, progress, isUnknown, result: finished?.added, ...times };
 }
 
 export function scheduleOperations(history: History): Map<string, Operation[]> {
@@ -110,13 +174,21 @@ export function scheduleOperations(history: History): Map<string, Operation[]> {
     const { method, args, options = {} } = made.call;
     const common = { ...commonOf(made), type: method.slice('queue.'.length) };
     if (method === 'queue.schedules' && !common.isUnknown) {
-      const { cron, timeZone } = common.result.find((one) => one.name === name) ?? {};
-      return { ...common, type: 'read', isRead: true, pattern: cron ? { cron, timeZone } : null };
+      const {
+        cron,
+        timeZone,
+        overlap = 'allow',
+      } = common.result.find((one) => one.name === name) ?? {};
+      return {
+        ...common,
+        type: 'read',
+        isRead: true,
+        pattern: cron ? { cron, timeZone, overlap } : null,
+      };
     }
     const isOwn = method === 'queue.clear' || (/schedule$/.test(method) && args[0] === name);
-    return isOwn
-      ? { ...common, pattern: { cron: args[1], timeZone: options.timeZone ?? 'UTC' } }
-      : [];
+    const { timeZone = 'UTC', overlap = 'allow' } = options;
+    return isOwn ? { ...common, pattern: { cron: args[1], timeZone, overlap } } : [];
   };
   return new Map(
     scheduleNames.map((name) => [name, calls.flatMap((made) => operationOf(name, made))]),

@@ -5,19 +5,26 @@ import type { Call } from '../dice.js';
 import type { Made } from '../history.js';
 import type { Program, Run } from '../rounds.js';
 import { deadEndOf, type Moment } from '../search.js';
-import { type Context, openCalls, queueCalls, states } from './calls.js';
-import { faultOfRound } from './events.js';
-import { identityOf, markPrefix } from './methods.js';
-import { jobModel, scheduleModel } from './model.js';
+import { type Context, has, openCalls, paddingMax, queueCalls, states, statesOf } from './calls.js';
+import { faultOfCrash, faultOfRound } from './events.js';
+import { identityOf, markPrefix } from './handlers.js';
+import { jobModel, roundingMs, scheduleModel } from './model.js';
 import { addedBy, infosIn, jobOperations, scheduleOperations } from './operations.js';
-import { faultOf, hasCalled, type Sight, stallsOf } from './rests.js';
+import { faultOf, hasCalled, type Sight } from './rests.js';
+import { faultOfRules } from './rules.js';
+import { isSuspect, stallsOf } from './stalls.js';
+import { isDrawable, isRefused } from './upgrade.js';
+
+/** What a failed job takes at most beside its padding, with the stack of its error. */
+const failedBytes = 4_000;
+/** Without a fault, a handler begins so soon after its claim. */
+const momentMs = 150;
 
 export const queueProgram = (run: Run): Program => new QueueProgram(run);
 
 class QueueProgram implements Program {
   readonly #run: Run;
   readonly #open: Call;
-  readonly #failedMax: number;
   /** Those that have neither closed nor crashed, by handle. */
   readonly #workers = new Map();
   /** The runs of handlers, by handle. Each has its events by their type, and its worker. */
@@ -26,16 +33,17 @@ class QueueProgram implements Program {
   readonly #keys = new Map<string, string>();
   /** The ids that the observer has not found since they were last heard of. */
   readonly #gone = new Set<string>();
+  readonly #storedAt = new Map<string, number>();
   /** That of each rest. */
   readonly #sights: Sight[] = [];
   readonly #opened = new Set<string>();
   #sight: Sight | undefined;
   #marks: object | undefined;
+  #fault: string | undefined;
 
   constructor(run: Run) {
     this.#run = run;
     this.#open = run.dice.call(openCalls, undefined);
-    this.#failedMax = this.#open.options.failedMax ?? Infinity;
   }
 
   async begin(): Promise<void> {
@@ -43,97 +51,162 @@ class QueueProgram implements Program {
   }
 
   draw(name: string): Call | undefined {
-    const { dice, clients, send } = this.#run;
+    const { dice, clients, history, send } = this.#run;
     if (clients.knows?.(name, { method: 'openQueue' }) === false) return undefined;
     if (!this.#opened.has(name)) {
       const isKnown = clients.knows?.(name, this.#open) !== false;
-      const { callTimeoutMs, ...others } = this.#open.options;
-      send(name, isKnown ? this.#open : { ...this.#open, options: others });
+      const { failedMax } = this.#open.options;
+      send(name, isKnown ? this.#open : { ...this.#open, options: { failedMax } });
       this.#opened.add(name);
     }
     const call = dice.call(queueCalls, this.#contextOf(name));
     if (clients.knows?.(name, call) === false) return undefined;
+    const isOld = this.#isOld(name);
+    if (clients.isMixed && !isDrawable(call, isOld, history, [...this.#workers.values()]))
+      return undefined;
     const { method, handle, options } = call;
     if (method === 'queue.work') {
       const { concurrency = 1 } = options;
       const times = { beginMs: nowMs(), lagMs: clients.isRealTime ? 1_000 : 0 };
-      this.#workers.set(handle, { name, handle, concurrency, slots: concurrency, ...times });
+      this.#workers.set(handle, { name, handle, concurrency, slots: concurrency, isOld, ...times });
     }
     // In real time, an idle worker may hear of it only in the next round.
-    if (method === 'queue.clear' && clients.isRealTime) this.#run.history.noteFault();
+    if (method === 'queue.clear' && clients.isRealTime) history.noteFault();
     if (method === 'worker.close') this.#workers.get(handle).slots = 0;
     return call;
   }
 
-  onEvent(_name: string, event: Event): void {
-    const { type, handle, worker, id, key, atMs } = event;
+  onEvent(name: string, event: Event): void {
+    const { type, handle, worker, id, key, atMs, outcome } = event;
+    const { history } = this.#run;
+    const run = this.#runs.get(handle);
     if (type === 'close') this.#workers.delete(handle);
     else if (type === 'start') {
-      const dateMs = atMs - this.#run.history.dateToNowMs;
+      const dateMs = atMs - history.dateToNowMs;
       const own = this.#workers.get(worker);
       const beside = own && this.#runningOn(own).length;
-      this.#runs.set(handle, { start: { ...event, dateMs }, worker: own, beside });
+      const fields = {
+        worker: own,
+        beside,
+        progress: [],
+        isSuspect: isSuspect(event, [...this.#runs.values()]),
+      };
+      this.#runs.set(handle, { start: { ...event, dateMs }, ...fields });
+      if (own) own.hasRun = true;
       this.#learn(id, key);
-    } else if (type !== 'error') this.#runs.get(handle)[type] = event;
+    } else if (type === 'taken') {
+      event.sinceMs = this.#workers.get(handle)?.beginMs ?? 0;
+      this.#learn(id, key);
+    } else if (type === 'seen') {
+      // The read of a listener is a call like any other.
+      history.calls.push({
+        name,
+        call: { method: 'queue.job', args: [id] },
+        sentMs: outcome.beginMs,
+        outcome,
+      });
+    } else if (type === 'progress') run.progress.push({ ...event });
+    else if (type === 'progressed') run.progress[event.serial - 1].outcome = outcome;
+    else if (type === 'error') {
+      const calls = this.#runningOn({ handle }).flatMap(({ progress }) => progress);
+      for (const call of calls.filter((one) => !one.outcome)) call.hasMetError = true;
+    } else {
+      if (run[type]) this.#fault ??= `${handle} has the event ${type} twice`;
+      run[type] = event;
+      run.hasDied ||= event.how === 'RAFT_LEASE_ENDED';
+    }
   }
 
   onCrash(name: string): void {
     this.#opened.delete(name);
-    for (const worker of this.#workers.values())
-      if (worker.name === name) this.#workers.delete(worker.handle);
+    const crashMs = this.#run.history.events.at(-1).atMs;
+    for (const worker of [...this.#workers.values()].filter((one) => one.name === name)) {
+      for (const run of this.#runningOn(worker)) Object.assign(run, { crashMs, hasDied: true });
+      this.#workers.delete(worker.handle);
+    }
   }
 
-  isOfModel({ call, outcome }: Made): boolean {
-    return outcome.code === 'thrown' && call.options.tx === 'throws';
+  isOfModel(made: Made): boolean {
+    const {
+      call: { method, options },
+      outcome: { code, beginMs, endMs },
+    } = made;
+    if (isRefused(made))
+      return this.#run.history.calls.some(
+        ({ name, call }) => call.method === 'queue.work' && this.#isOld(name),
+      );
+    if (method === 'queue.result')
+      return code === 'RAFT_TIMEOUT' && endMs + roundingMs >= beginMs + options.timeoutMs;
+    return code === 'thrown' && options.tx === 'throws';
   }
 
   mayWait({ call }: Made): boolean {
     const { signal, timeoutMs = Infinity } = call.options ?? {};
-    return call.method === 'worker.close' && typeof signal !== 'number' && timeoutMs > 1_000;
+    return (
+      /^(?:worker.close|queue.result)$/.test(call.method) &&
+      typeof signal !== 'number' &&
+      timeoutMs > 1_000
+    );
   }
 
   async stalls(): Promise<string[]> {
-    const { look } = this.#run;
-    const times = { atMs: Date.now(), nowMs: nowMs() };
-    const [counts, schedules, ...pages] = await Promise.all([
-      this.#readCounts(),
-      look('queue.schedules'),
-      ...states.map((state) => this.#readJobs(state)),
-    ]);
-    const lists = Object.fromEntries(states.map((state, at) => [state, pages[at]]));
-    this.#sight = { ...lists, counts, schedules, ...times };
+    const {
+      clients: { isEtcd, isMixed, openQueue },
+      history,
+    } = this.#run;
+    const sight = await this.#readSight();
+    this.#sight = sight;
     const workers = [...this.#workers.values()].map((one) => ({
       ...one,
       running: this.#runningOn(one),
     }));
-    const stalls = stallsOf(this.#sight, workers, this.#failedMax);
-    const finishing = [...this.#runs.values()].filter((run) => this.#isFinishing(run));
-    if (stalls.length === 0) await this.#readUnlisted(pages.flat());
-    return [
-      ...stalls,
-      ...finishing.map(({ start }) => `no answer to the finish of ${start.handle}`),
-    ];
+    const runs = [...this.#runs.values()];
+    const { options } = this.#open;
+    this.#learnFromCalls();
+    const storedAt = this.#storedAt;
+    const stalls = stallsOf({
+      sight,
+      history,
+      workers,
+      runs,
+      storedAt,
+      options,
+      isEtcd,
+      isMixed,
+      hasSmallLimits: openQueue !== undefined,
+    });
+    const unanswered = runs.filter((run) => this.#awaitsAnswer(run));
+    if (stalls.length === 0)
+      await this.#readUnlisted([...states, 'completed'].flatMap((state) => sight[state]));
+    return [...stalls, ...unanswered.map(({ start }) => `no answer to a call of ${start.handle}`)];
   }
 
   rest(): boolean {
-    const { history } = this.#run;
+    const { history, clients } = this.#run;
+    const sight = this.#sight;
     const seen = new Set(this.#keys.values());
+    for (const run of [...this.#workers.values()].flatMap((worker) => this.#runningOn(worker)))
+      if (!run.finishing && run.start.atMs < sight.nowMs) run.restMs = sight.nowMs;
     const fault =
-      faultOf(history, [this.#sights.at(-1), this.#sight], seen) ??
-      faultOfRound(history, this.#runs);
+      this.#fault ??
+      faultOf(history, [this.#sights.at(-1), sight], seen) ??
+      faultOfRound(history, this.#runs) ??
+      (clients.isRealTime ? undefined : faultOfCrash(history, this.#runs, sight));
     if (fault) history.fail(fault);
-    this.#sights.push(this.#sight);
+    this.#sights.push(sight);
     return true;
   }
 
   async verify(): Promise<void> {
-    const { history } = this.#run;
+    const { history, clients } = this.#run;
     this.#marks ??= await this.#readMarks();
     const marks = this.#marks;
     this.#learnFromCalls();
+    for (const run of this.#runs.values()) run.claimMs = this.#earliestClaimOf(run);
+    for (const made of history.calls) made.isOld = clients.isMixed && this.#isOld(made.name);
     const model = jobModel({
       mayLose: (moment) => history.roundsAt(moment).some(({ hasFaults }) => hasFaults),
-      mayTrim: (moment) => this.#mayTrim(moment),
+      mayTrim: (moment, failedMs) => this.#mayTrim(moment, failedMs),
     });
     const searches = [
       [model, jobOperations(history, { keys: this.#keys, runs: this.#runs, marks })],
@@ -145,19 +218,51 @@ class QueueProgram implements Program {
         if (deadEnd) history.failAt(key, deadEnd);
       }
     }
+    const { isRealTime } = clients;
+    const fault = faultOfRules({ history, runs: this.#runs, sights: this.#sights, isRealTime });
+    if (fault) history.fail(fault.text, fault.atMs);
+  }
+
+  /** It leaves out what the seed does not draw. */
+  async #readSight(): Promise<Sight> {
+    const { dice, look } = this.#run;
+    const times = { atMs: Date.now(), nowMs: nowMs() };
+    const listed = statesOf(dice);
+    const [counts, schedules, isPaused, limits, ...pages] = await Promise.all([
+      this.#readCounts(),
+      look('queue.schedules'),
+      has(dice, 'pause') && look('queue.isPaused'),
+      has(dice, 'limits') ? look('queue.limits') : {},
+      ...listed.map((state) => this.#readJobs(state)),
+    ]);
+    const lists = Object.fromEntries(listed.map((state, at) => [state, pages[at]]));
+    return {
+      completed: [],
+      ...lists,
+      counts,
+      schedules,
+      isPaused,
+      limits,
+      ...times,
+      endMs: nowMs(),
+    };
   }
 
   /** Each seed has one of the three ways. */
   async #readCounts(): Promise<object> {
     const { dice, look } = this.#run;
     const method = ['queue.counts', 'queue.metrics', 'queuePrometheus'][
-      dice.taste('counts', [0, 0, 1, 2])
+      dice.taste('counts', [0, 1, 1, 2])
     ];
     const result = await look(method);
-    const countIn = (state: string) => Number(result.match(`state="${state}"} (\\d+)`)?.[1] ?? 0);
-    return typeof result === 'string'
-      ? Object.fromEntries(states.map((one) => [one, countIn(one)]))
-      : result;
+    if (typeof result !== 'string') return result;
+    const sample = (end: string) => Number(result.match(`${end}} (\\S+)`)?.[1] ?? 0);
+    const named = (name: string) => sample(`\nbalsa_queue_${name}\\{[^}]*`);
+    return {
+      ...Object.fromEntries(states.map((state) => [state, sample(`state="${state}"`)])),
+      ...{ completedTotal: named('completed_total'), failedTotal: named('failed_total') },
+      oldestDueMs: 1_000 * named('oldest_due_seconds'),
+    };
   }
 
   async #readJobs(state: string, after?: string): Promise<object[]> {
@@ -187,7 +292,10 @@ class QueueProgram implements Program {
   #learnFromCalls(): void {
     for (const made of this.#run.history.calls.filter((one) => one.outcome && !one.isLearnt)) {
       made.isLearnt = true;
-      const { result } = made.outcome;
+      const { result, endMs } = made.outcome;
+      const jobs = [...infosIn(made).map(identityOf), ...(result ? addedBy(made) : [])];
+      for (const { token } of jobs.filter((one) => !this.#storedAt.has(one.token)))
+        this.#storedAt.set(token, endMs - this.#run.history.dateToNowMs);
       for (const info of infosIn(made)) this.#learn(info.id, identityOf(info).key);
       for (const [at, { key }] of result ? addedBy(made).entries() : [])
         this.#learn(result.id ?? result[at], key);
@@ -196,7 +304,6 @@ class QueueProgram implements Program {
 
   /** A job that is lost is in no list. Only a read of its id tells the model. */
   async #readUnlisted(listed: readonly { id: string }[]): Promise<void> {
-    this.#learnFromCalls();
     const unlisted = [...this.#keys.keys()].filter(
       (id) => !this.#gone.has(id) && !listed.some((one) => one.id === id),
     );
@@ -208,21 +315,41 @@ class QueueProgram implements Program {
     return [...this.#runs.values()].filter(({ start, stop }) => start.worker === handle && !stop);
   }
 
-  #isFinishing({ start, finishing, finished }): boolean {
-    const isCrash = ({ type, name, atMs }) =>
-      type === 'crash' && name === start.name && atMs >= start.atMs;
-    return finishing && !finished && !this.#run.history.events.some(isCrash);
+  #earliestClaimOf({ start: { atMs }, worker, isSuspect }): number {
+    const { history, clients } = this.#run;
+    if (isSuspect || clients.isRealTime) return worker.beginMs;
+    const [round] = history.roundsAt({ sinceMs: atMs - momentMs, untilMs: atMs });
+    const isHurt = history
+      .roundsAt({ sinceMs: round.beginMs, untilMs: atMs })
+      .some((one) => one.hasFaults);
+    return Math.max(worker.beginMs, (isHurt ? round.beginMs : atMs) - momentMs);
   }
 
-  #mayTrim(moment: Moment): boolean {
+  #isOld(name: string): boolean {
+    return this.#run.clients.knows?.(name, { method: 'queue.pause' }) === false;
+  }
+
+  #awaitsAnswer({ start, finishing, finished, progress }): boolean {
+    const isCrash = ({ type, name, atMs }) =>
+      type === 'crash' && name === start.name && atMs >= start.atMs;
+    const isOpen = (finishing && !finished) || progress.some(({ outcome }) => !outcome);
+    return isOpen && !this.#run.history.events.some(isCrash);
+  }
+
+  #mayTrim(moment: Moment, failedMs: number): boolean {
     const { history } = this.#run;
+    const { failedMax = Infinity, failedBytesMax = Infinity, failedKeepMs } = this.#open.options;
+    if (failedMs + failedKeepMs - roundingMs <= moment.untilMs) return true;
+    if (failedMax === Infinity && failedBytesMax === Infinity) return false;
     return history.roundsAt(moment).some((round) => {
-      const { failed = [] } = this.#sights[history.rounds.indexOf(round)] ?? {};
-      const mayHaveLeft = this.#failedMax < Infinity && hasCalled(round, /clear|remove|retry/);
+      const index = history.rounds.indexOf(round);
+      if (round === history.round || hasCalled(round, /clear|remove|retry|replace/)) return true;
+      const { failed } = this.#sights[index];
+      // Those that stay have had no room for the largest job beside them.
+      const bytes = failed.map(({ data }) => failedBytes + (data?.padding?.length ?? 0));
       return (
-        failed.length >= this.#failedMax ||
-        mayHaveLeft ||
-        (round === history.round && this.#failedMax < Infinity)
+        failed.length >= failedMax ||
+        bytes.reduce((sum, own) => sum + own, failedBytes + paddingMax) > failedBytesMax
       );
     });
   }
@@ -238,6 +365,7 @@ class QueueProgram implements Program {
       (!stop || (stop.how.startsWith('RAFT_') && stop.atMs > nowMs() - 500));
     const pages = calls.filter(({ outcome }) => outcome?.result?.next).slice(-2);
     return {
+      isPaused: this.#sight?.isPaused ?? false,
       backlog: this.#sight?.waiting.length ?? 0,
       workerCount: [...this.#workers.values()].filter(({ slots }) => slots > 0).length,
       ids: [...this.#keys].slice(-8),

@@ -1,0 +1,133 @@
+/** The workers of an agent: what their handlers do, and what they tell. */
+import { type Client, outcomeOf, ownError } from '../agent.js';
+import type { Call } from '../dice.js';
+import type { Data, Ending } from './calls.js';
+
+/** A key below it is written together with a call that has `tx`, or with a `finish`. */
+export const markPrefix = 'marks/';
+export const queueName = 'q';
+
+export const queueOf = ({ handles }: Client) => handles.get(queueName);
+
+/** A job of a schedule is known by its due time. */
+export function identityOf({ data, schedule, addedAt }): Pick<Data, 'key' | 'token'> {
+  const own = `${schedule}@${addedAt}`;
+  return schedule === undefined ? { key: data.key, token: data.token } : { key: own, token: own };
+}
+
+/** What an event says of a job. All jobs of one call of `schedule` have the same `origin`. */
+function fieldsOf(job): object {
+  const { id, data, attempt, attemptsMax, addedAt, schedule, group } = job;
+  const fields = { id, attempt, attemptsMax, addedAt, schedule, group };
+  return { ...identityOf(job), ...fields, origin: data?.token, options: data?.options };
+}
+
+/** What a handler returns, by `Ending.returns`. */
+const results = { nothing: undefined, 'too large': 'x'.repeat(2 ** 21), 'no value': () => {} };
+
+/** An event carries the name of such a result. */
+const nameOf = (result: unknown) =>
+  result === undefined
+    ? result
+    : (Object.keys(results).find((one) => results[one] === result) ?? result);
+
+export const resultOfFinish = (run: string): string => `finish of ${run}`;
+
+async function finish(client: Client, job, run: string, { options, throws, next }) {
+  const { key, token } = identityOf(job);
+  let added: boolean | undefined;
+  const code = async (tx) => {
+    tx.increment(`${markPrefix}finished/${token}`);
+    if (throws) throw ownError('thrown');
+    const own = next && { ...next.options, id: job.id, tx };
+    added = own && (await queueOf(client).add({ ...next, key }, own)).added;
+    return resultOfFinish(run);
+  };
+  client.emit('finishing', run, { options, next });
+  const outcome = await outcomeOf(client, options, (real) => job.finish(code, real));
+  client.emit('finished', run, { outcome, added });
+  return outcome.kind === 'ok';
+}
+
+/** Returns a function that calls `job.progress` so often in a row. The values count up from 1. */
+function reporter(client: Client, job, run: string): (count: number) => void {
+  let last = 0;
+  return (count) => {
+    for (let left = job.progress ? count : 0; left > 0; left -= 1) {
+      const serial = ++last;
+      client.emit('progress', run, { serial, isLate: job.signal.aborted });
+      void outcomeOf(client, {}, () => job.progress(`${run}#${serial}`)).then((outcome) =>
+        client.emit('progressed', run, { serial, outcome }),
+      );
+    }
+  };
+}
+
+/** How a handler ends, as far as its release can. A job snoozes once in a client, or it might for ever. */
+function howOf({ handles, queues }: Client, job, ending: Ending, isFinished: boolean): string {
+  if (!isFinished) return 'thrown';
+  if (ending.throws) return ending.isPermanent && queues.PermanentError ? 'permanent' : 'thrown';
+  const snoozed = `snoozed ${identityOf(job).token}`;
+  const maySnooze = job.snooze && !ending.finish && !handles.has(snoozed);
+  if (ending.snoozeMs === undefined || !maySnooze) return 'returned';
+  handles.set(snoozed, true);
+  return 'snoozed';
+}
+
+/** It tells how it has ended, or that its signal was aborted before that. */
+async function handle(client: Client, job, worker: string, run: string): Promise<unknown> {
+  const { handles, emit, queues } = client;
+  const { data, signal } = job;
+  emit('start', run, { worker, ...fieldsOf(job) });
+  const aborted = () => emit('stop', run, { how: signal.reason.code });
+  signal.addEventListener('abort', aborted);
+  const progress = reporter(client, job, run);
+  const own = data ? data.ending : { throws: false, afterMs: 0 };
+  const ending: Ending =
+    own?.afterMs === 0
+      ? own
+      : await new Promise((end) => {
+          handles.set(run, { end, progress });
+          if (own) setTimeout(end, own.afterMs, own);
+        });
+  handles.delete(run);
+  // A handler that has lost its job calls `progress` and `finish` all the same.
+  progress(ending.progress ?? 0);
+  const isFinished = !ending.finish || (await finish(client, job, run, ending.finish));
+  if (ending.finish && ending.lingerMs)
+    await new Promise((end) => setTimeout(end, ending.lingerMs));
+  signal.removeEventListener('abort', aborted);
+  const how = howOf(client, job, ending, isFinished);
+  const { returns, snoozeMs } = ending;
+  const result = how !== 'returned' ? undefined : returns ? results[returns] : run;
+  if (!signal.aborted) emit('stop', run, { how, result: nameOf(result), snoozeMs });
+  if (how === 'thrown') throw ownError('thrown');
+  if (how === 'permanent') throw Object.assign(new queues.PermanentError(how), { code: how });
+  return how === 'snoozed' ? job.snooze(snoozeMs) : result;
+}
+
+export function work(client: Client, { args: [{ isReading }], options, handle: name }: Call): void {
+  const { handles, emit } = client;
+  const runs = new Map();
+  const handler = (job) =>
+    handle(client, job, name, runs.set(job, `${name}.${runs.size}`).get(job));
+  /** A job that has had no handler here is that of a dead worker. */
+  function tell(type: string, job, fields: object): void {
+    if (runs.has(job)) emit(type, runs.get(job), fields);
+    else emit('taken', name, { event: type, ...fieldsOf(job), ...fields });
+    if (!isReading) return;
+    void outcomeOf(client, {}, () => queueOf(client).job(job.id)).then((outcome) =>
+      emit('seen', name, { id: job.id, outcome }),
+    );
+  }
+  const unwanted = () => emit('error', name, { code: 'a removed listener was called' });
+  const worker = queueOf(client)
+    .work(handler, options)
+    .on('completed', (job, result) => tell('completed', job, { result: nameOf(result) }))
+    .on('failed', (job, { code }, state) => tell('failed', job, { code, state }))
+    .on('error', ({ code, message }) => emit('error', name, { code, message }))
+    .on('close', unwanted)
+    .off('close', unwanted)
+    .once('close', () => emit('close', name));
+  handles.set(name, worker);
+}

@@ -1,0 +1,201 @@
+/**
+ * What makes a job wait for others: a pause, the limits, its group, and a schedule that skips.
+ * Nobody sees a claim, so each check takes the times that are kindest to the queue.
+ */
+import { isDeepStrictEqual as isSame } from 'node:util';
+import { type History, lineOf, type Made, shown, timesOf } from '../history.js';
+import { roundingMs } from './model.js';
+import { type Attempt, hasEffectOrResult, type Runs } from './operations.js';
+import { orderOf, type Sight, tokenOf } from './rests.js';
+
+export interface Past {
+  readonly history: History;
+  readonly runs: Runs;
+  readonly sights: readonly Sight[];
+  readonly isRealTime: boolean;
+}
+
+/** A run whose worker has surely had the job from `startMs` to `heldMs`. */
+interface Hold {
+  readonly start: Attempt['start'];
+  /** Its claim has committed after this time. */
+  readonly claimMs: number;
+  readonly startMs: number;
+  readonly heldMs: number;
+}
+
+interface Fault {
+  readonly text: string;
+  readonly atMs: number;
+}
+
+export function faultOfRules(past: Past): Fault | undefined {
+  const holds = holdsOf(past);
+  const pause = new Setting(
+    past,
+    /^queue\.(?:pause|resume)$/,
+    ({ call }) => call.method === 'queue.pause',
+    false,
+  );
+  const limits = new Setting(past, /^queue\.setLimits$/, ({ call }) => call.args[0], {});
+  const paused = holds.find((one) =>
+    pause.within(one.claimMs, one.startMs).every(({ value }) => value),
+  );
+  if (paused) return { text: `${nameOf(paused)} in a pause`, atMs: paused.startMs };
+  const wrong = pause.wrongRead('queue.isPaused') ?? limits.wrongRead('queue.limits');
+  if (wrong) return { text: `the model cannot explain ${lineOf(wrong)}`, atMs: wrong.sentMs };
+  return (
+    faultOfActiveMax(holds, limits) ??
+    faultOfStartsMax(holds, limits, past.history) ??
+    faultOfTurns(holds, past)
+  );
+}
+
+const nameOf = ({ start }: Hold) =>
+  `${start.token} has started as ${start.handle} at ${start.atMs}`;
+
+/** What calls set for the whole queue. */
+class Setting {
+  readonly #calls: readonly Made[];
+  readonly #writes: { beginMs: number; endMs: number; isSure: boolean; value: unknown }[];
+
+  constructor({ history, isRealTime }: Past, methods: RegExp, valueIn, initial: unknown) {
+    this.#calls = history.calls;
+    const writeOf = (made: Made) => {
+      const { beginMs, endMs } = timesOf(made);
+      // In virtual time, no request outlasts the round after its end.
+      const index = history.rounds.findIndex((round) => round.endMs > made.outcome?.endMs);
+      const lastMs = isRealTime || index < 0 ? undefined : history.rounds[index + 1]?.endMs;
+      const isSure = made.outcome?.kind === 'ok';
+      return { beginMs, endMs: Math.min(endMs, lastMs ?? Infinity), isSure, value: valueIn(made) };
+    };
+    const own = history.calls.filter(
+      (made) => methods.test(made.call.method) && hasEffectOrResult(made),
+    );
+    this.#writes = [{ beginMs: -Infinity, endMs: -Infinity, value: initial }, ...own.map(writeOf)];
+  }
+
+  /** The writes that may be in force at some time between these. */
+  within(fromMs: number, toMs: number): { value: unknown }[] {
+    const done = this.#writes.filter(({ isSure, endMs }) => isSure && endMs < fromMs);
+    const newestMs = Math.max(...done.map(({ beginMs }) => beginMs));
+    return this.#writes.filter(({ beginMs, endMs }) => beginMs <= toMs && endMs >= newestMs);
+  }
+
+  wrongRead(method: string): Made | undefined {
+    const fits = ({ beginMs, endMs, result }) =>
+      this.within(beginMs, endMs).some(({ value }) => isSame(value, result));
+    return this.#calls.find(
+      ({ call, outcome }) => call.method === method && outcome?.kind === 'ok' && !fits(outcome),
+    );
+  }
+}
+
+/** In the order of their starts. A handler may also begin when its job is lost, and is left out. */
+function holdsOf({ history, runs, sights }: Past): Hold[] {
+  const { sentMsOf } = orderOf(history);
+  const lastOf = new Map<string, number>();
+  const ordered = [...runs.values()].sort((a, b) => a.start.atMs - b.start.atMs);
+  return ordered.flatMap((run) => {
+    const { start } = run;
+    const heldMs = heldMsOf(run);
+    if (heldMs === undefined) return [];
+    const isIdle = (info) => tokenOf(info) === start.token;
+    const idle = sights.findLast(
+      ({ endMs, waiting, delayed }) =>
+        endMs < start.atMs && (waiting.some(isIdle) || delayed.some(isIdle)),
+    );
+    const times = [run.claimMs, sentMsOf(start.token), lastOf.get(start.token), idle?.nowMs];
+    const claimMs = Math.max(...times.filter(Boolean));
+    lastOf.set(start.token, heldMs);
+    return [{ start, claimMs, startMs: start.atMs, heldMs }];
+  });
+}
+
+/** Only the owner of a job can commit its end. */
+function heldMsOf({ stop, finishing, finished, failed, completed, worker, restMs }: Attempt) {
+  if (finished?.outcome.kind === 'ok') return finishing.atMs;
+  if (worker.isOld || !(failed || completed)) return restMs;
+  return Math.min(stop?.atMs ?? Infinity, finishing?.atMs ?? Infinity);
+}
+
+/** Of the jobs that run at one time, the last one was claimed beside all the others. */
+function faultOfActiveMax(holds: readonly Hold[], limits: Setting): Fault | undefined {
+  for (const [at, hold] of holds.entries()) {
+    const running = [...holds.slice(0, at).filter(({ heldMs }) => heldMs > hold.startMs), hold];
+    const fromMs = Math.max(...running.map(({ claimMs }) => claimMs));
+    const fits = ({ value }) => running.length <= (value.activeMax ?? Infinity);
+    if (!limits.within(fromMs, hold.startMs).some(fits))
+      return {
+        text: `activeMax is exceeded: ${running.map(nameOf).join(', ')}`,
+        atMs: hold.startMs,
+      };
+  }
+}
+
+/** Nothing says whether `setLimits` and `clear` begin a new window. */
+function faultOfStartsMax(holds: readonly Hold[], limits: Setting, { calls }: History) {
+  const clears = calls.filter(({ call }) => call.method === 'queue.clear').map(timesOf);
+  for (const [at, { startMs }] of holds.entries()) {
+    const { startsMax, windowMs } = limits.within(startMs, startMs)[0].value;
+    if (startsMax === undefined || at < startsMax) continue;
+    const started = holds.slice(at - startsMax, at + 1);
+    const fromMs = Math.min(...started.map(({ claimMs }) => claimMs));
+    const isCleared = clears.some(({ beginMs, endMs }) => beginMs <= startMs && endMs >= fromMs);
+    if (isCleared || limits.within(fromMs, startMs).length > 1) continue;
+    if (startMs - fromMs + roundingMs < windowMs)
+      return {
+        text: `${shown({ startsMax, windowMs })} is exceeded: ${started.map(nameOf).join(', ')}`,
+        atMs: startMs,
+      };
+  }
+}
+
+/** The jobs of a group take turns. So do those of a schedule that skips. */
+export function linesOf({ group, overlap } = {}, origin: string): string[] {
+  return [group && `the group ${group}`, overlap === 'skip' && `the schedule of ${origin}`].filter(
+    Boolean,
+  );
+}
+
+/**
+ * A job has the turn from its first start until its end, and no later job of its group passes it.
+ * Only `retry` brings back a job that has ended.
+ */
+function faultOfTurns(holds: readonly Hold[], { history, sights }: Past): Fault | undefined {
+  const { isEarlier } = orderOf(history);
+  const retries = history.calls.filter(
+    (made) =>
+      made.call.method === 'queue.retry' &&
+      hasEffectOrResult(made) &&
+      made.outcome?.result !== false,
+  );
+  const held = holds.map(({ start, startMs, heldMs }) => ({ ...start, startMs, untilMs: heldMs }));
+  const listed = sights.flatMap(({ waiting, delayed, nowMs }) =>
+    [...waiting, ...delayed].map((info) => ({
+      ...{ id: info.id, token: tokenOf(info), origin: info.data?.token },
+      ...{ options: info.data?.options, untilMs: nowMs },
+    })),
+  );
+  const alive = [...held, ...listed].filter((job) => linesOf(job.options, job.origin).length > 0);
+  for (const hold of holds) {
+    const { token, options, origin } = hold.start;
+    for (const line of linesOf(options, origin)) {
+      const isFirst = (job) => {
+        if (job.token === token || job.untilMs <= hold.startMs) return false;
+        if (!linesOf(job.options, job.origin).includes(line)) return false;
+        if (job.startMs <= hold.startMs) return true;
+        if (retries.some(({ call, sentMs }) => call.args[0] === job.id && sentMs <= job.untilMs))
+          return false;
+        const hasBegun = held.some((one) => one.token === job.token && one.startMs < hold.startMs);
+        return hasBegun || (!job.options.delayMs && isEarlier(job.token, token));
+      };
+      const first = alive.find(isFirst);
+      if (first)
+        return {
+          text: `${nameOf(hold)}, but ${first.token} has the turn in ${line}`,
+          atMs: hold.startMs,
+        };
+    }
+  }
+}

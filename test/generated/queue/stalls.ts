@@ -1,0 +1,192 @@
+/**
+ * What is amiss in a sight of the queue. The observer's reads do not see one moment, and events come
+ * after their commits. So a finding counts only if it lasts, in the same words.
+ */
+import type { JobInfo, QueueOptions } from '../../../src/queue/index.js';
+import { type History, lineOf, shown, timesOf } from '../history.js';
+import { states } from './calls.js';
+import { roundingMs } from './model.js';
+import { type Attempt, hasEffectOrResult } from './operations.js';
+import { isHeir, pendingIn, type Sight, tokenOf } from './rests.js';
+import { linesOf } from './rules.js';
+
+export interface Scene {
+  readonly sight: Sight;
+  readonly history: History;
+  /** They have `slots`, which is 0 once they close, and their `running` runs. */
+  readonly workers: readonly object[];
+  readonly runs: readonly Attempt[];
+  /** By token: the first time of `Date` at which the job was known to exist. */
+  readonly storedAt: ReadonlyMap<string, number>;
+  readonly options: QueueOptions;
+  readonly isEtcd: boolean;
+  readonly hasSmallLimits: boolean;
+  /** An earlier release counts no totals, and does not know the rules. */
+  readonly isMixed: boolean;
+}
+
+/** A job that runs alone holds the other starts of its client back for so long, at first. */
+const aloneMs = 15_000;
+
+const attemptOf = (info: JobInfo) => `${tokenOf(info)} after ${info.attempts} attempts`;
+
+export function stallsOf(scene: Scene): string[] {
+  const isServed = scene.workers.some(({ slots }) => slots > 0);
+  const checks = [ofRuns, ofJobs, ofMetrics, ...(isServed ? [ofClaims, ofUpkeep] : [])];
+  return checks.flatMap((check) => [...check(scene)]);
+}
+
+function* ofRuns({ sight, workers }: Scene) {
+  for (const { handle, slots, running } of workers) {
+    if (slots + running.length === 0) yield `${handle} does not close`;
+    for (const { start, progress } of running.filter(({ finishing }) => !finishing)) {
+      const info = sight.active.find((one) => tokenOf(one) === start.token);
+      const newest = progress.at(-1);
+      if (!info) yield `${start.handle} runs, but its job is not active`;
+      else if (
+        newest?.outcome?.kind === 'ok' &&
+        info.progress !== `${start.handle}#${newest.serial}`
+      )
+        yield `the progress ${newest.serial} of ${start.handle} is not stored`;
+      if (start.dateMs + start.options?.timeoutMs < sight.atMs)
+        yield `${start.handle} outlasts its timeoutMs`;
+    }
+  }
+}
+
+function* ofJobs({ sight, history, isEtcd }: Scene) {
+  const { counts, active, completed, atMs } = sight;
+  const pending = pendingIn(sight);
+  for (const state of states.filter((one) => counts[one] !== sight[one].length))
+    yield `${counts[state]} jobs count as ${state}, and ${sight[state].length} are`;
+  const turns = [
+    ...active.flatMap(({ group }) => linesOf({ group })),
+    ...pending
+      .filter(
+        ({ id }) =>
+          !history.calls.some(({ call }) => call.method === 'queue.retry' && call.args[0] === id),
+      )
+      .flatMap(({ data }) => linesOf({ overlap: data?.options.overlap }, data?.token)),
+  ];
+  for (const line of turns.filter((one, at) => turns.indexOf(one) < at))
+    yield `two jobs have the turn in ${line}`;
+  // Each new leader of etcd restarts a TTL.
+  for (const info of isEtcd ? [] : completed)
+    if (info.completedAt + info.data.options.keepMs < atMs)
+      yield `${tokenOf(info)} outlasts its keepMs`;
+  for (const made of history.pending.filter(({ call }) => call.method === 'queue.result'))
+    if (!pending.some(({ id }) => id === made.call.args[0])) yield `no answer to ${lineOf(made)}`;
+}
+
+function* ofMetrics({ sight, history, runs, storedAt, isMixed }: Scene) {
+  const { counts, waiting, delayed, atMs, nowMs, endMs } = sight;
+  if (counts.oldestDueMs === undefined) return;
+  // A job may count from its call of `add`, or only from the commit of that.
+  const jobs = [...waiting, ...delayed];
+  const firstAt = Math.min(...jobs.map(({ dueAt }) => dueAt));
+  const lastAt = Math.min(...jobs.map((info) => Math.max(info.dueAt, storedAt.get(tokenOf(info)))));
+  const least = Math.max(0, atMs - roundingMs - lastAt);
+  const most = Math.max(0, atMs + endMs - nowMs + roundingMs - firstAt);
+  if (!(counts.oldestDueMs >= least && counts.oldestDueMs <= most))
+    yield `oldestDueMs is not the age of the job that is due at ${firstAt}`;
+  for (const [name, [least, most]] of isMixed ? [] : Object.entries(totalsOf(history, runs)))
+    if (!(counts[name] >= least && counts[name] <= most))
+      yield `${name} is ${counts[name]}, and not within ${least} and ${most}`;
+}
+
+/** The least and the most that each total can be. A fault may hide an event, and `clear` resets them. */
+function totalsOf({ calls, events, rounds }: History, runs: readonly Attempt[]) {
+  const clears = calls.filter(
+    (made) => made.call.method === 'queue.clear' && hasEffectOrResult(made),
+  );
+  const keptMs = Math.max(...clears.map((made) => timesOf(made).endMs));
+  const lostMs = Math.max(
+    ...clears.map(({ outcome }) => (outcome?.kind === 'ok' ? outcome.beginMs : -Infinity)),
+  );
+  const kept = runs.filter(({ start }) => start.atMs > keptMs);
+  const possible = runs.filter(({ completed, failed }) => !((completed ?? failed)?.atMs < lostMs));
+  const mayComplete = ({ stop, finishing, finished }) =>
+    stop?.how === 'returned' || (finishing && finished?.outcome.kind !== 'rejected');
+  const hasFailed = ({ failed }) => failed?.state === 'failed';
+  const taken = events.filter(({ type, state }) => type === 'taken' && state === 'failed');
+  const wasHurt = rounds.some(({ hasFaults, endMs }) => hasFaults && endMs > lostMs);
+  return {
+    completedTotal: [
+      kept.filter(({ completed }) => completed).length,
+      possible.filter(mayComplete).length,
+    ],
+    failedTotal: [
+      kept.filter(hasFailed).length + taken.filter(({ sinceMs }) => sinceMs > keptMs).length,
+      wasHurt ? Infinity : possible.filter(hasFailed).length + taken.length,
+    ],
+  };
+}
+
+/** Whether a job may have to run alone: its last attempt was repeated, after three deaths. */
+export function isSuspect({ token, attempt, attemptsMax }, runs: readonly Attempt[]): boolean {
+  const deaths = runs.filter(({ start, hasDied }) => start.token === token && hasDied);
+  return attemptsMax >= 3 && attempt === attemptsMax && deaths.length >= 3;
+}
+
+function* ofClaims(scene: Scene) {
+  const { sight, workers, runs } = scene;
+  const running = workers.flatMap((worker) => worker.running);
+  const unbegun = sight.active.filter(
+    (info) => !running.some(({ start }) => start.token === tokenOf(info)),
+  );
+  const waits = (info: JobInfo) =>
+    isSuspect({ ...info, token: tokenOf(info), attempt: info.attempts + 1 }, runs);
+  // Nobody sees which client has claimed it.
+  if (unbegun.some(waits)) return;
+  const alone = running.filter(
+    ({ start, isSuspect }) =>
+      isSuspect &&
+      start.atMs +
+        aloneMs *
+          2 ** (runs.filter((one) => one.hasDied && one.start.token === start.token).length - 3) >
+        sight.nowMs,
+  );
+  if (alone.length === 0)
+    yield* unbegun.map((info) => `${attemptOf(info)} is active, but does not run`);
+  const free = workers.find(
+    ({ name, slots, running }) =>
+      running.length < slots && !alone.some(({ start }) => start.name === name),
+  );
+  if (!free || isLimited(scene)) return;
+  for (const info of sight.waiting.filter((one) => !isBehindAnother(one, scene)))
+    yield `${attemptOf(info)} waits beside ${free.handle}`;
+}
+
+function isLimited({ sight, runs, history, hasSmallLimits }: Scene): boolean {
+  const { activeMax = Infinity, startsMax, windowMs } = sight.limits;
+  if (sight.isPaused || sight.active.length >= activeMax) return true;
+  const sinceMs = sight.nowMs - windowMs;
+  // A claim counts, even if its worker closes, or its job is taken away, before the handler begins.
+  const mayHaveClaimed = ({ call, sentMs, outcome }) =>
+    /close|cancel|clear/.test(call.method) && (outcome?.endMs ?? sentMs) > sinceMs;
+  const starts = runs.filter(({ start }) => start.atMs > sinceMs);
+  const count = starts.length + history.calls.filter(mayHaveClaimed).length;
+  // With few times in its log, the queue counts earlier starts at the time of a later one.
+  return count >= startsMax || (hasSmallLimits && count > 0);
+}
+
+/** A job has the turn of its group while it runs, and while it is delayed after it has begun. */
+function isBehindAnother(info: JobInfo, { sight, runs }: Scene): boolean {
+  const hasBegun = (one: JobInfo) =>
+    one.attempts > 0 || runs.some(({ start }) => start.token === tokenOf(one));
+  const turns = [...sight.active, ...sight.delayed.filter(hasBegun)];
+  return isHeir(info, sight) || (info.group && turns.some(({ group }) => group === info.group));
+}
+
+function* ofUpkeep({ sight, workers, options }: Scene) {
+  const { delayed, failed, schedules, atMs } = sight;
+  const { failedMax, failedBytesMax, failedKeepMs } = options;
+  for (const info of delayed) if (info.dueAt < atMs) yield `${attemptOf(info)} is due, but delayed`;
+  for (const one of schedules) if (one.nextAt < atMs) yield `${shown(one)} has no job`;
+  if (failed.length > failedMax) yield `${failed.length} failed jobs are kept`;
+  if (workers.some(({ isOld }) => isOld)) return;
+  const bytes = failed.reduce((sum, { data }) => sum + 50 + (data?.padding?.length ?? 0), 0);
+  if (bytes > failedBytesMax) yield `failed jobs of ${bytes} bytes are kept`;
+  for (const info of failed)
+    if (info.failedAt + failedKeepMs < atMs) yield `${tokenOf(info)} outlasts failedKeepMs`;
+}
