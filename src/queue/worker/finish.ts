@@ -103,7 +103,8 @@ export class Finish {
     const { stored: job, hasProgress } = owner;
     this.#isCommitting = false;
     const isGone = (await tx.get(job.key)) === undefined;
-    if (isGone) await owner.missing();
+    // A run may see the time before the claim. Then it throws below, and is repeated.
+    if (isGone && !(await ledger.store.has(job.key))) await owner.missing();
     owner.checkOwned();
     // An earlier call, whose outcome was unknown, may have completed it.
     if (isGone) throw takenOver(job);
