@@ -11,7 +11,8 @@
  *     id/ID                         the key of a job that its id alone does not lead to
  *     busy/GROUP                    the id of the job whose turn it is
  *     progress/WORKER/CLAIM/RANK    ┐ beside an active job
- *     alone/WORKER/CLAIM/RANK       ┘
+ *     alone/WORKER/CLAIM/RANK       │
+ *     cancelled/WORKER/CLAIM/RANK   ┘
  *     starts                        the latest claims of a queue with limits
  *     meta/DIRECTION/STATE-SHARD    counters                                 ┐
  *     meta/fence                    is written when a rule changes           │

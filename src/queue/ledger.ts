@@ -38,6 +38,7 @@ export interface PathRange {
   readonly lt?: string;
   readonly lte?: string;
   readonly limit?: number;
+  readonly reverse?: boolean;
 }
 
 export interface WorkerRecord {
@@ -91,7 +92,7 @@ export class Ledger {
   }
 
   /** The key of that name beside an active job. */
-  besideOf({ key }: StoredJob, name: 'progress' | 'alone'): string {
+  besideOf({ key }: StoredJob, name: 'progress' | 'alone' | 'cancelled'): string {
     return this.prefix + name + key.slice(this.prefix.length + 'active'.length);
   }
 
@@ -205,13 +206,14 @@ export class Ledger {
     return claimed === undefined ? undefined : await this.at(claimed);
   }
 
-  #inQueue({ prefix, gt, gte, lt, lte, limit }: PathRange) {
+  #inQueue({ prefix, gt, gte, lt, lte, limit, reverse }: PathRange) {
     const key = (path: string | undefined): string | undefined => path && this.prefix + path;
     return {
       prefix: this.prefix + prefix,
       ...(gte ? { gte: key(gte) } : { gt: key(gt) }),
       ...(lte ? { lte: key(lte) } : { lt: key(lt) }),
       ...(limit && { limit }),
+      ...(reverse && { reverse }),
     };
   }
 }

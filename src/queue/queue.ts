@@ -172,9 +172,8 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
           if (!successor && (!job || hasEnded(job))) return undefined;
           const worker = await workerOf(ledger, job);
           if (worker && isOld(worker)) throw ignoredBy(ledger, worker, 'cancel');
-          return {
-            changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled: true })),
-          };
+          const isCancelled = worker !== undefined;
+          return { changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled })) };
         },
     );
   }

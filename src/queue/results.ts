@@ -17,6 +17,7 @@ export function withResult(
   { records }: Ledger,
   job: JobRecord,
   value: unknown,
+  bytesMax: number = Infinity,
 ): { readonly record: JobRecord; readonly refusal?: unknown } {
   const record = without(job, 'error', 'result', 'worker', 'isSpared');
   if (value === undefined) return { record };
@@ -25,7 +26,7 @@ export function withResult(
     const { packed } = records.pack(
       'result',
       value as Value,
-      Math.max(0, records.bytesMax - taken),
+      Math.max(0, Math.min(bytesMax, records.bytesMax - taken)),
     );
     return { record: { ...record, result: packed } };
   } catch (refusal) {

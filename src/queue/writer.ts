@@ -26,6 +26,8 @@ export interface Target {
   readonly record: JobRecord;
   /** It is blocked by the running job with its id, and not by its group. */
   readonly isSuccessor?: boolean;
+  /** Of a completed job. Default: its `keepMs`. */
+  readonly ttlMs?: number;
 }
 
 /** Without a target, the job is removed. */
@@ -52,6 +54,9 @@ interface Writes {
 
 /** With fewer attempts, the user has asked for few runs, and a job gets no additional one. */
 const sparedAttemptsMin = 3;
+
+/** The worker deletes the key of a cancelled job. If it never does, the key ends after this time. */
+const cancelledMs = 3_600_000;
 
 /** The writers of a run of a transaction, by the prefix of their queue. */
 const writersIn = new WeakMap<BalsaTransaction, Map<string, JobWriter>>();
@@ -166,7 +171,7 @@ export class JobWriter {
     if (state === 'active') {
       if (hasProgress) this.#writes.delete(this.#ledger.besideOf(job, 'progress'));
       if (mayBeSpared(job.record)) this.#writes.delete(this.#ledger.besideOf(job, 'alone'));
-      if (isCancelled) this.#shared.set(fencePath, { value: '' });
+      if (isCancelled) this.#tellWorker(job);
     }
     if (isSuccessor(job)) this.#erase(nextPath + job.id);
     const group = groupIn(job.rank);
@@ -176,6 +181,14 @@ export class JobWriter {
     else if (state === 'blocked' && to?.state === 'waiting') {
       this.#shared.set(`busy/${group}`, { value: job.id });
     }
+  }
+
+  /** The fence makes the worker look at its jobs. The other key says why one is gone. */
+  #tellWorker(job: StoredJob): void {
+    const ledger = this.#ledger;
+    const path = ledger.pathOf(ledger.besideOf(job, 'cancelled'));
+    this.#shared.set(fencePath, { value: '' });
+    this.#shared.set(path, { value: '', expiry: { ttlMs: cancelledMs } });
   }
 
   #erase(path: string): void {
@@ -217,6 +230,6 @@ function pathOf(rank: string, { state, record, isSuccessor }: Target): string {
   return `${state}/${timePart(time)}/${rank}`;
 }
 
-function expiryOf({ record }: Target): ExpiryOptions {
-  return { ttlMs: record.keepMs as number };
+function expiryOf({ record, ttlMs = record.keepMs }: Target): ExpiryOptions {
+  return { ttlMs: ttlMs as number };
 }

@@ -123,6 +123,7 @@ soak('a successor runs after the death of its job, and goes with its cancel', (t
     await sleep(500);
     for (const id of ['dies', 'cancelled']) await queue.add(`new ${id}`, { id, replace: true });
     t.true(await queue.cancel('cancelled'));
+    await sleep(100);
     sim.crash('a');
     const runs = [];
     await queue.pause();
@@ -156,5 +157,20 @@ soak('a schedule skips its times while its last job is not done', (t) =>
       gaps[0] >= 6_000 && gaps.length > 2 && gaps.slice(1).every((ms) => ms === 1_000),
       `${gaps}`,
     );
+  }),
+);
+
+soak('a long backlog of adds to one group does not delay a newer group', (t) =>
+  virtually(async ({ queue, store }) => {
+    const add = (group) => store.transaction((tx) => queue.add(group, { group, tx }));
+    await Promise.all(Array.from({ length: 2_000 }, () => add('busy')));
+    await sleep(10);
+    await add('other');
+    const started = gate();
+    const notices = { prefix: 'balsa-queue/v1/q/meta/notice/' };
+    const handler = ({ data }) => (data === 'other' ? started.open(store.count(notices)) : gate());
+    queue.work(handler, { concurrency: 2 });
+
+    t.true((await started) > 1_000);
   }),
 );

@@ -2,7 +2,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue, PermanentError, queuePrometheus } from '../../src/queue/index.js';
 import { soak, test } from '../soak.js';
-import { codeOf, drainedSoon, gate, none, noting, untilAbort, virtually } from './helpers.js';
+import {
+  codeOf,
+  drainedSoon,
+  gate,
+  none,
+  noting,
+  otherKeysOf,
+  untilAbort,
+  virtually,
+} from './helpers.js';
 
 const keepMs = 60_000;
 
@@ -211,5 +220,57 @@ soak('finish and snooze exclude each other, and a snooze needs a time', (t) =>
     const refused = 'RAFT_INVALID_OPTION';
     t.deepEqual(said, [refused, refused, undefined, refused]);
     t.deepEqual(await queue.counts(), { ...none, delayed: 1 });
+  }),
+);
+
+soak('a value of finish that is too large for its transaction does not repeat the job', (t) =>
+  virtually(async ({ sim, on, queue }) => {
+    const large = 'x'.repeat(400_000);
+    const ids = await queue.addMany(['returns', 'dies'], { keepMs, attemptsMax: 1 });
+    const results = Promise.all(ids.map((id) => queue.result(id).catch(({ code }) => code)));
+    const code = (tx) => ['a', 'b'].map((key) => tx.set(key, large)) && large;
+    const handler = (job) =>
+      job.finish(code).then((value) => (job.data === 'dies' ? sim.crash('a') : value));
+    await on('a', (own) => void own.work(handler).on('error', () => {}));
+
+    t.true((await results)[0] === large);
+    t.is((await results)[1], 'RAFT_LEASE_ENDED');
+    t.like(await queue.metrics(), { completedTotal: 2, failedTotal: 0 });
+  }),
+);
+
+soak('a result comes although the handler goes on after finish for longer than keepMs', (t) =>
+  virtually(async ({ queue, store }) => {
+    const { id } = await queue.add(0, { keepMs: 200 });
+    const result = queue.result(id);
+    queue.work((job) => job.finish(() => {}).then(() => sleep(1_500, 'late')));
+
+    t.is(await result, 'late');
+    await sleep(1_000);
+    t.deepEqual(await otherKeysOf(store), []);
+  }),
+);
+
+soak('the answer to a finish is lost after a pause, and then a read fails', (t) =>
+  virtually(async ({ sim, queue }) => {
+    const { id } = await queue.add(0, { keepMs });
+    const completed = gate();
+    await sim.run('a', async (store) => {
+      const get = store.get.bind(store);
+      const handler = async (job) => {
+        await queue.pause();
+        await sleep(200);
+        sim.loseReply('a');
+        store.get = () => {
+          store.get = get;
+          return Promise.reject(new Error('no answer'));
+        };
+        await job.finish(() => 'of the code');
+      };
+      const worker = openQueue(store, 'q').work(handler);
+      worker.on('error', () => {}).on('completed', (_, result) => completed.open(result));
+    });
+
+    t.deepEqual([await queue.result(id), await completed], ['of the code', 'of the code']);
   }),
 );

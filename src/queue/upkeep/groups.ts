@@ -27,6 +27,8 @@ export class Groups {
   readonly #scope: UpkeepScope;
   /** Somebody has deleted a notice since the last step. */
   #isInHand = false;
+  /** A backlog of notices is read from both ends, so that it does not delay the groups of today. */
+  #isNewestNext = false;
 
   constructor(scope: UpkeepScope) {
     this.#scope = scope;
@@ -72,13 +74,15 @@ export class Groups {
   async #readNotices(): Promise<{ notices: string[]; groups: string[]; hasMore: boolean }> {
     const { ledger } = this.#scope;
     const { pageNotices: limit, pageJobs } = ledger.limits;
+    const reverse = this.#isNewestNext;
     const [notices, groups] = [[] as string[], new Set<string>()];
     const isFull = (): boolean => notices.length === limit || groups.size >= pageJobs;
-    for await (const { key, value } of ledger.entries({ prefix: noticePath, limit })) {
+    for await (const { key, value } of ledger.entries({ prefix: noticePath, limit, reverse })) {
       notices.push(key);
       for (const group of ledger.records.fromValue<string[]>(value)) groups.add(group);
       if (isFull()) break;
     }
+    this.#isNewestNext = isFull() && !reverse;
     return { notices, groups: [...groups], hasMore: isFull() };
   }
 

@@ -20,6 +20,7 @@ import type { Entrant } from './isolation.js';
 import { type FinishCode, type JobControls, RunningJob } from './job.js';
 import type { Presence } from './presence.js';
 import { Progress } from './progress.js';
+import { persist } from './task.js';
 
 /** Emits an event of the worker. */
 export type Tell = (event: 'completed' | 'failed', ...args: unknown[]) => void;
@@ -60,6 +61,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   #snoozeMs: number | undefined;
   /** The key was gone while `finish` was committing. */
   #isMissed = false;
+  #isCancelled = false;
   #isOver = false;
 
   constructor(stored: StoredJob, parts: AttemptParts) {
@@ -87,17 +89,16 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     void this.#run();
   }
 
-  async mark(isAlone: boolean): Promise<void> {
+  /** If the key stayed, the job could be blamed for the death that another one causes. */
+  mark(isAlone: boolean): Promise<void> {
     const { ledger, presence } = this.#parts;
     const key = ledger.besideOf(this.stored, 'alone');
-    try {
+    return persist(presence, async () => {
       const write = ledger.store.atomic();
       if (isAlone) write.check(this.stored).set(key, ledger.records.toValue(''));
       else write.delete(key);
       if (!(await write.commit(reserve)).succeeded) await this.missing();
-    } catch (error) {
-      if (!presence.signal.aborted) presence.report(error);
-    }
+    });
   }
 
   /** Somebody else decides about the job now. */
@@ -111,7 +112,9 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   async missing(): Promise<void> {
     this.#isMissed = true;
     if (this.#isOver || this.#finish?.mayBeDone) return;
-    this.lose(await this.#parts.presence.whyMissing(this.stored));
+    const reason = await this.#parts.presence.whyMissing(this.stored);
+    this.#isCancelled ||= reason.code === 'RAFT_JOB_CANCELLED';
+    this.lose(reason);
   }
 
   /** For an attempt that has not begun. */
@@ -250,7 +253,8 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   #outcomeOf({ job, to, isCompleted = false }: Change, onCommit: () => void, exit: Exit): Outcome {
     const isOwned = this.#finish === undefined;
-    const onGone = (wasSent: boolean): Promise<void> => this.#gone(wasSent && onCommit, exit);
+    const onGone = (wasSent: boolean): Promise<void> =>
+      persist(this.#parts.presence, () => this.#gone(wasSent && onCommit, exit));
     return { job, to, isCompleted, isOwned, hasProgress: this.hasProgress, onCommit, onGone };
   }
 
@@ -259,13 +263,10 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     const { ledger, presence, report } = this.#parts;
     const mayBeFinished = this.#finish?.mayBeDone;
     const returned = 'value' in exit ? exit : undefined;
-    const [job, reason] = await Promise.all([
-      ledger.find(this.stored.id),
-      presence.whyMissing(this.stored),
-    ]);
+    const job = mayBeFinished ? await ledger.find(this.stored.id) : undefined;
+    const { code } = await presence.whyMissing(this.stored);
+    if (this.#isCancelled || code === 'RAFT_JOB_CANCELLED') return;
     const own = job?.rank === this.stored.rank ? job : undefined;
-    const mayBeCancelled = !own && !this.#finish?.isDone && reason.code === 'RAFT_JOB_CANCELLED';
-    if (mayBeCancelled) return;
     if (mayBeFinished && (!own || own.state === 'completed')) {
       void this.#tellFinished(returned);
       if ('error' in exit) report(exit.error);
@@ -286,8 +287,9 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   async #tellFinished(returned: { readonly value: unknown } | undefined): Promise<void> {
     const finish = this.#finish as Finish;
-    if (this.stored.record.keepMs) await finish.storeResult(returned);
-    this.#parts.tell('completed', this.#job, (returned ?? finish).value);
+    const { value } = returned ?? finish;
+    if (this.stored.record.keepMs) await finish.storeResult(value);
+    this.#parts.tell('completed', this.#job, value);
   }
 
   #end(how: Ending, outcome?: Outcome): void {

@@ -3,17 +3,17 @@
 import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { Bounds } from '../../api/bounds/call-limit.js';
 import { outcomeSaidBy } from '../../api/write-outcome.js';
-import { ExponentialBackoff } from '../../time/backoff.js';
-import { pause } from '../ambient.js';
-import { fitted, moved } from '../changes.js';
+import { nowMs } from '../ambient.js';
+import { fitted, moved, reserve } from '../changes.js';
+import { timeIn } from '../keys.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import { observedCall } from '../observed.js';
-import { headBytes, type JobRecord, without } from '../records.js';
+import { brief, headBytes, type JobRecord, jobErrorOf, lost } from '../records.js';
 import { isStoreFull, withoutResult, withResult } from '../results.js';
 import { JobWriter, type Target } from '../writer.js';
 import type { FinishCode } from './job.js';
 import { type Presence, takenOver } from './presence.js';
-import { pauses } from './task.js';
+import { persist } from './task.js';
 
 /** As much of its attempt as it needs. */
 export interface FinishOwner {
@@ -26,6 +26,12 @@ export interface FinishOwner {
   /** The key of the job is gone. */
   missing(): Promise<void>;
 }
+
+/**
+ * The transaction has only a small result, so that no result can make it fail. The job stays at
+ * least so long while its handler goes on.
+ */
+const provisional = { resultBytes: 1_024, ttlMs: 60_000 } as const;
 
 export class Finish {
   /** The transaction that is under way. */
@@ -55,7 +61,10 @@ export class Finish {
   async run<R>(code: FinishCode<R>, bounds: Bounds): Promise<R> {
     const { keepMs, group } = this.#owner.stored.record;
     // A full store accepts it if the code adds less than the job has taken.
-    const options = { reserveBytes: keepMs || group ? headBytes : 0, ...bounds } as object;
+    const options = {
+      reserveBytes: keepMs || group ? headBytes + provisional.resultBytes : 0,
+      ...bounds,
+    } as object;
     const running = observedCall('job.finish', () =>
       this.#ledger.store.transaction((tx) => this.#complete(tx, code), options),
     ).then(
@@ -77,24 +86,9 @@ export class Finish {
     }
   }
 
-  /**
-   * Stores the result of a kept job, which `result` waits for as long as the worker lives. So it
-   * tries until it succeeds. Without `returned`, the value of the code stays.
-   */
-  async storeResult(returned: { readonly value: unknown } | undefined): Promise<void> {
-    const { signal, report } = this.#presence;
-    const backoff = new ExponentialBackoff(pauses);
-    for (const key of this.#keys) {
-      while (!signal.aborted) {
-        try {
-          await this.#storeAt(key, returned);
-          break;
-        } catch (error) {
-          if (!signal.aborted) report(error);
-          await pause(backoff.next(), signal);
-        }
-      }
-    }
+  /** For a kept job. `result` waits for this as long as the worker lives, so it does not give up. */
+  async storeResult(value: unknown): Promise<void> {
+    for (const key of this.#keys) await persist(this.#presence, () => this.#storeAt(key, value));
   }
 
   /** No later claim has the key of this one. So it commits only if nobody has taken the job away. */
@@ -115,12 +109,12 @@ export class Finish {
     if (job.record.keepMs) {
       // The code may have given the id to another job.
       const hasId = (await tx.get(`${ledger.prefix}id/${job.id}`)) === undefined;
-      const record = {
-        ...withResult(ledger, owner.record, value).record,
-        worker: this.#presence.name,
-      };
-      const { to } = fitted(ledger, moved(job, 'completed', record)).change;
-      this.#keys.add(writer.add(job.rank, to as Target, hasId));
+      const { record, refusal } = withResult(ledger, owner.record, value, provisional.resultBytes);
+      const why = 'the worker has died after finish, before it had stored the result';
+      const first = refusal ? { ...record, error: brief(jobErrorOf(lost(why))) } : record;
+      const to = this.#fitted(job, { ...first, worker: this.#presence.name });
+      const ttlMs = Math.max(job.record.keepMs, provisional.ttlMs);
+      this.#keys.add(writer.add(job.rank, { ...to, ttlMs }, hasId));
       writer.flush();
     }
     owner.checkOwned();
@@ -129,28 +123,33 @@ export class Finish {
     return value;
   }
 
-  async #storeAt(key: string, returned: { readonly value: unknown } | undefined): Promise<void> {
+  async #storeAt(key: string, value: unknown): Promise<void> {
     const ledger = this.#ledger;
-    const job = await ledger.at(ledger.pathOf(key));
+    const { store, records } = ledger;
+    const path = ledger.pathOf(key);
+    const { id, record: stored } = this.#owner.stored;
+    const [job, pointer] = await Promise.all([ledger.at(path), ledger.read<string>(`id/${id}`)]);
     if (job?.record.worker === undefined) return;
-    const { progress } = this.#owner.record;
-    const before = { ...without(job.record, 'worker'), ...(progress && { progress }) };
-    const { record, refusal } = returned
-      ? withResult(ledger, before, returned.value)
-      : { record: before };
-    const write = (next: JobRecord): Promise<unknown> => {
-      const { to } = fitted(ledger, moved(job, 'completed', next)).change;
-      const value = ledger.records.toValue((to as Target).record);
-      const atomic = ledger.store.atomic().check(job).set(key, value, { keepTtl: true });
-      return atomic.commit({ reserveBytes: headBytes });
+    const ttlMs = Math.max(1, timeIn(job) + (stored.keepMs as number) - nowMs());
+    const write = (record: JobRecord, options: typeof reserve): Promise<unknown> => {
+      const atomic = store.atomic().check(job);
+      atomic.set(key, records.toValue(this.#fitted(job, record).record), { ttlMs });
+      // Whatever takes the id from the job also removes the job.
+      if (pointer.value === path) atomic.set(pointer.key, records.toValue(path), { ttlMs });
+      return atomic.commit(options);
     };
+    const { record, refusal } = withResult(ledger, this.#owner.record, value);
     try {
-      await write(record);
+      await write(record, { reserveBytes: headBytes });
       if (refusal) this.#presence.report(refusal);
     } catch (error) {
       if (!isStoreFull(error)) throw error;
-      await write(withoutResult(record, error));
+      await write(withoutResult(record, error), reserve);
       this.#presence.report(error);
     }
+  }
+
+  #fitted(job: StoredJob, record: JobRecord): Target {
+    return fitted(this.#ledger, moved(job, 'completed', record)).change.to as Target;
   }
 }

@@ -9,7 +9,7 @@ import { RaftError } from '../../errors.js';
 import { onAbort } from '../../time/on-abort.js';
 import { newToken } from '../ambient.js';
 import { reserve } from '../changes.js';
-import { fencePath, keysVersion, workerPath } from '../keys.js';
+import { keysVersion, workerPath } from '../keys.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import { lost } from '../records.js';
 import type { Scope } from './task.js';
@@ -69,11 +69,17 @@ export class Presence implements Scope {
     }
   }
 
-  /** For a job whose key is gone. Only `cancel` takes a job from a living worker. */
+  /** For a job whose key is gone. Only the first call can tell of a `cancel`. */
   async whyMissing(job: StoredJob): Promise<RaftError> {
-    const paths = [this.#ledger.pathOf(this.key), fencePath];
-    const [own, fence] = await Promise.all(paths.map((path) => this.#ledger.read(path)));
-    if (!own?.revision || (fence?.revision ?? 0) < job.revision) return takenOver(job);
+    const { store } = this.#ledger;
+    const key = this.#ledger.besideOf(job, 'cancelled');
+    if ((await store.get(key)) === undefined) return takenOver(job);
+    // The key also ends by itself.
+    store
+      .atomic()
+      .delete(key)
+      .commit()
+      .catch(() => {});
     const details = { outcome: 'rejected' } as const;
     return new RaftError('RAFT_JOB_CANCELLED', `the job ${job.id} is cancelled`, { details });
   }

@@ -77,3 +77,20 @@ export class Task {
     this.#isRunning = false;
   }
 }
+
+/** Repeats a step until it has succeeded, or the scope has ended. Never rejects. */
+export async function persist(
+  { signal, report }: Scope,
+  step: () => Promise<unknown>,
+): Promise<void> {
+  const backoff = new ExponentialBackoff(pauses);
+  do {
+    try {
+      await step();
+      return;
+    } catch (error) {
+      if (!signal.aborted) report(error);
+      await pause(backoff.next(), signal);
+    }
+  } while (!signal.aborted);
+}
