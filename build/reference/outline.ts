@@ -257,7 +257,7 @@ const queue: PageOutline = {
     section(
       'Working',
       'Queue',
-      '.work WorkOptions JobHandler Job Worker WorkerEvents CloseOptions',
+      '.work WorkOptions JobHandler Job Worker WorkerEvents BalsaWorker BalsaWorkerEvents CloseOptions',
     ),
     section(
       'Results and progress',
@@ -274,7 +274,7 @@ const queue: PageOutline = {
     section(
       'Retrying and removing',
       'Queue',
-      '.retry .remove .clear JobChangeOptions RemoveOptions',
+      '.retry .remove .clear JobChangeOptions RemoveOptions BalsaRemoveOptions',
     ),
     section('Cancelling', 'BalsaQueue', '.cancel'),
     section('Timeouts', 'Queue', 'QueueCallOptions AddCallOptions'),

@@ -1,4 +1,4 @@
-/** What the queues of balsa offer beside `Queue` and `Job`, which a mock may implement alone. */
+/** What the queues of balsa offer beside `Queue`, `Job` and `Worker`, which a mock may implement alone. */
 import type { Value } from '../api/store.js';
 import type {
   Job,
@@ -10,6 +10,7 @@ import type {
   QueueCallOptions,
   QueueMetrics,
   Worker,
+  WorkerEvents,
   WorkOptions,
 } from './types.js';
 
@@ -42,6 +43,37 @@ export type BalsaJobHandler<T = Value, R = unknown> = (
   job: BalsaJob<T>,
 ) => Promise<R | undefined> | R | undefined;
 
+/** The arguments of the listeners of a `BalsaWorker`, by event. */
+export interface BalsaWorkerEvents<T = Value> extends WorkerEvents<T> {
+  /** The store has the job as completed. `result` is what the handler has returned. */
+  completed: [job: Job<T>, result: unknown];
+}
+
+/** What `work` returns. */
+export interface BalsaWorker<T = Value> extends Worker<T> {
+  /** Adds a listener. */
+  on<E extends keyof BalsaWorkerEvents>(
+    event: E,
+    listener: (...args: BalsaWorkerEvents<T>[E]) => void,
+  ): this;
+  /** Adds a listener for the next such event. */
+  once<E extends keyof BalsaWorkerEvents>(
+    event: E,
+    listener: (...args: BalsaWorkerEvents<T>[E]) => void,
+  ): this;
+  /** Removes a listener. */
+  off<E extends keyof BalsaWorkerEvents>(
+    event: E,
+    listener: (...args: BalsaWorkerEvents<T>[E]) => void,
+  ): this;
+}
+
+/** The options of `BalsaQueue.remove`. */
+export interface BalsaRemoveOptions extends JobChangeOptions {
+  /** Removes the job only if it is still in this state. */
+  readonly state?: JobState | 'completed';
+}
+
 /** The limits of a queue. They hold for all its workers together. */
 export interface WorkLimits {
   /** How many jobs may run at the same time. */
@@ -63,10 +95,13 @@ export interface BalsaQueueMetrics extends QueueMetrics {
 /** What `openQueue` returns. */
 export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   /** As `Queue.work`. The handler can also report progress, and snooze its job. */
-  work(handler: BalsaJobHandler<T, R>, options?: WorkOptions): Worker<T>;
+  work(handler: BalsaJobHandler<T, R>, options?: WorkOptions): BalsaWorker<T>;
 
   /** As `Queue.jobs`. It also lists the completed jobs that are kept. */
   jobs(state: JobState | 'completed', options?: PageOptions): Promise<JobPage<T, R>>;
+
+  /** As `Queue.remove`. Its `state` may also be `completed`. */
+  remove(id: string, options?: BalsaRemoveOptions): Promise<boolean>;
 
   /** As `Queue.metrics`, with the numbers of completed and failed jobs. */
   metrics(options?: QueueCallOptions): Promise<BalsaQueueMetrics>;

@@ -13,7 +13,14 @@ import {
 } from '../options/options.js';
 import { Adder, type NewJob } from './adder.js';
 import { nowMs } from './ambient.js';
-import type { BalsaJobHandler, BalsaQueue, BalsaQueueMetrics, WorkLimits } from './balsa-queue.js';
+import type {
+  BalsaJobHandler,
+  BalsaQueue,
+  BalsaQueueMetrics,
+  BalsaRemoveOptions,
+  BalsaWorker,
+  WorkLimits,
+} from './balsa-queue.js';
 import { retried } from './changes.js';
 import { type Decide, edit, editWithin, removalsOf } from './edits.js';
 import { checkCursor, jobInfo, jobPage, stateOf } from './infos.js';
@@ -80,7 +87,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   work(
     handler: BalsaJobHandler<T, R> | api.JobHandler<T>,
     options?: api.WorkOptions,
-  ): api.Worker<T> {
+  ): BalsaWorker<T> {
     checkOption(callback, 'handler', handler);
     const { concurrency, leaseTtlMs } = checkOption(known.work, '', options);
     return new QueueWorker<T>({
@@ -154,7 +161,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     });
   }
 
-  async remove(id: string, options?: api.RemoveOptions): Promise<boolean> {
+  async remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
     const { state, ...call } = checkOption(known.remove, '', options);
     return await this.#edit(id, call, (ledger) => async ({ job, successor }) => {
       const shown = job?.state === 'active' ? job : (successor ?? job);

@@ -111,7 +111,7 @@ export interface JobChangeOptions extends QueueCallOptions {
 /** The options of `remove`. */
 export interface RemoveOptions extends JobChangeOptions {
   /** Removes the job only if it is still in this state. */
-  readonly state?: JobState | 'completed';
+  readonly state?: JobState;
 }
 
 /** The options of `Worker.close`. */
@@ -156,8 +156,6 @@ export type JobHandler<T = Value> = (job: Job<T>) => unknown;
 export interface WorkerEvents<T = Value> {
   /** A call of the store has failed, or jobs were lost. Without a listener, it is a warning. */
   error: [error: Error & { readonly code?: string }];
-  /** The store has the job as completed. `result` is what the handler has returned. */
-  completed: [job: Job<T>, result: unknown];
   /**
    * The store has counted an attempt as failed: it has thrown or timed out, or its worker has died.
    * `state` is where the job is then. It is `failed` if the job has failed for good.
@@ -167,7 +165,7 @@ export interface WorkerEvents<T = Value> {
   close: [];
 }
 
-/** Runs the jobs of a queue until it is closed. */
+/** Runs the jobs of a queue until it is closed. `BalsaWorker` has one more event. */
 export interface Worker<T = Value> extends AsyncDisposable {
   /** Adds a listener. */
   on<E extends keyof WorkerEvents>(event: E, listener: (...args: WorkerEvents<T>[E]) => void): this;

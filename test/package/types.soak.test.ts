@@ -10,7 +10,7 @@ const program = `
   import { Supervisor } from 'balsa/actor';
   import { checkHistory } from 'balsa/chaos';
   import { dashboard } from 'balsa/dashboard';
-  import { openQueue } from 'balsa/queue';
+  import { openQueue, PermanentError } from 'balsa/queue';
   import { Raft } from 'balsa/raft';
   import { simulate } from 'balsa/test';
 
@@ -38,6 +38,27 @@ const program = `
     await mails.add({ to: 7 });
     mails.work((job) => job.finish((tx) => tx.increment(job.data.to)));
     return cluster;
+  }
+
+  export async function exportFor(user: string, url: string, signal: AbortSignal): Promise<string> {
+    const store = await createCluster();
+    const exports = openQueue<{ user: string }, string>(store, 'exports');
+    await exports.setLimits({ activeMax: 4, startsMax: 10, windowMs: 1_000 });
+    exports.work(async (job) => {
+      if (!(await store.has(job.data.user))) throw new PermanentError('no such user');
+      if (signal.aborted) return job.snooze(30_000);
+      await job.progress({ percent: 40 });
+      return url;
+    }, { concurrency: 8 }).on('completed', ({ data }) => data.user.length);
+    // @ts-expect-error
+    exports.work(() => 7);
+    const { id } = await exports.add({ user }, { group: user, keepMs: 3_600_000 });
+    const job = await exports.job(id);
+    if (job?.state === 'completed') job.result satisfies string | undefined;
+    await exports.remove(id, { state: 'completed' });
+    // Without the type of the results, a handler may return anything.
+    openQueue<{ user: string }>(store, 'exports').work((one) => (url ? url : one.snooze(1)));
+    return await exports.result(id, { signal });
   }
 `;
 

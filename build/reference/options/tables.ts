@@ -97,6 +97,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   JobChangeOptions: limitsOf(queue.changeOptions),
   WorkLimits: limitsOf(queue.limitOptions),
   RemoveOptions: limitsOf(queue.removeOptions),
+  BalsaRemoveOptions: limitsOf(queue.removeOptions),
   CloseOptions: limitsOf(queue.callOptions),
   QueueCallOptions: limitsOf(queue.callOptions),
   AddCallOptions: limitsOf(queue.addCallOptions),
