@@ -101,6 +101,45 @@ test.serial('the queues, jobs and schedules of a running program are tables', as
   t.true((await lines('metrics')).includes('balsa_queue_jobs{queue="mails",state="failed"} 3'));
 });
 
+soak('a completed job shows its group, progress and result, and can be removed', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const run = commandOn(['--data-dir', place.dataDir]);
+  const text = async (...words: Parameters<Run>): Promise<string> =>
+    (await run(...words)).stdout.replace(time, 'TIME').replace(/ +/g, ' ');
+  const json = async (id: string) => JSON.parse((await run('job', 'q', id, '--json')).stdout);
+  const queue = openQueue(cluster, 'q');
+  await queue.add('in', { id: 'c', group: 'a\u001b', keepMs: 3_600_000 });
+  await queue.add('in', { id: 'd', delayMs: 3_600_000 });
+  await using _ = queue.work((job) => job.progress(0).then(() => ['\u009b', 1n]));
+  await queue.result('c');
+
+  const result = '["\\u009b",{"$balsa":"BigInt","value":"1"}]';
+  t.deepEqual((await text('jobs', 'q', '--state', 'completed')).split('\n'), [
+    'id group attempts added completed progress result data',
+    `c "a\\u001b" 0/3 TIME TIME 0 ${result} "in"`,
+    '',
+  ]);
+  const lines = await text('job', 'q', 'c');
+  t.true(lines.startsWith('id c\nstate completed\ngroup "a\\u001b"\n'), lines);
+  t.true(lines.endsWith(`completed TIME\ndata "in"\nprogress 0\nresult ${result}\n`), lines);
+  const { completedAt } = await queue.job('c');
+  t.like(await json('c'), {
+    group: 'a\u001b',
+    progress: 0,
+    result: JSON.parse(result),
+    completedAt,
+  });
+  t.like(await json('d'), { group: null, progress: null, result: null, completedAt: null });
+  t.regex(await text('list'), /^q 0 1 0 0\b/m);
+  t.regex(await text('metrics'), /^balsa_queue_completed_total{queue="q"} 1$/m);
+  t.like(await run('retry', 'q', 'c'), {
+    exitCode: 4,
+    stderr: 'balsa: the job c is completed, so it was not retried\n',
+  });
+  t.deepEqual([await text('remove', 'q', 'c'), await queue.job('c')], ['1\n', undefined]);
+});
+
 test.serial('a command line of balsa queue that is wrong opens no store', async (t) => {
   const run = commandOn(['--data-dir', join(directoryOf(t), 'none')]);
   const cases = [

@@ -1,13 +1,14 @@
 /** Jobs as text. Programs have written their ids, data and errors, so all of it is escaped. */
 import { alignedLines, withoutEmpty } from '../../../format/table.js';
-import type { JobError, JobInfo } from '../../../queue/index.js';
+import type { JobError, JobInfo, JobState } from '../../../queue/index.js';
 import { printable } from '../../terminal/printable.js';
 import { wordOfKey } from '../store/key-word.js';
 import { jsonOfValue } from '../store/value-json.js';
 
-type Job = JobInfo<unknown>;
+/** In any state. */
+type Job = Omit<JobInfo<unknown>, 'state'> & { readonly state: JobState | 'completed' };
 
-/** Of an error or of data in a table. */
+/** Of an error or of a value in a table. */
 const cellCharsMax = 60;
 
 const units = [
@@ -28,23 +29,34 @@ export function ageText(ms: number): string {
   return `${Math.floor(ms / unitMs)} ${unit}`;
 }
 
-/** One line. An absent field is `null`, and the data is marked as `balsa get` does it. */
-export function jsonOfJob({ data, ...fields }: Job): string {
-  const others = JSON.stringify(fields, (_, value) => value ?? null);
-  return printable(`${others.slice(0, -1)},"data":${jsonOfValue(data)}}`);
+/** One line. An absent field is `null`, and values are marked as `balsa get` does it. */
+export function jsonOfJob({ data, progress = null, result = null, ...fields }: Job): string {
+  const { group, completedAt } = fields;
+  const others = JSON.stringify({ ...fields, group, completedAt }, (_, value) => value ?? null);
+  const values = Object.entries({ progress, result, data }).map(([name, value]) => {
+    return `"${name}":${jsonOfValue(value)}`;
+  });
+  return printable(`${others.slice(0, -1)},${values.join()}}`);
 }
 
 export function tableOfJobs(jobs: readonly Job[]): string[] {
-  const head = ['id', 'priority', 'attempts', 'added', 'due', 'failed', 'error', 'data'];
+  const head = [
+    ...['id', 'group', 'priority', 'attempts', 'added', 'due', 'failed', 'completed'],
+    ...['error', 'progress', 'result', 'data'],
+  ];
   const rows = jobs.map((job) => [
     wordOfKey(job.id),
+    nameText(job.group),
     job.priority === 0 ? '' : `${job.priority}`,
     `${job.attempts}/${job.attemptsMax}`,
     timeText(job.addedAt),
-    job.state === 'failed' ? '' : timeText(job.dueAt),
+    job.state === 'failed' || job.state === 'completed' ? '' : timeText(job.dueAt),
     timeText(job.failedAt),
+    timeText(job.completedAt),
     cell(errorText(job.error)),
-    cell(dataText(job.data, 2 * cellCharsMax + 2)),
+    ...[job.progress, job.result, job.data].map((one) =>
+      cell(valueText(one, 2 * cellCharsMax + 2)),
+    ),
   ]);
   return jobs.length === 0 ? [] : alignedLines(withoutEmpty({ head, rows }));
 }
@@ -54,13 +66,17 @@ export function linesOfJob(job: Job): string[] {
   const fields = {
     id: wordOfKey(job.id),
     state: job.state,
+    group: nameText(job.group),
     priority: `${job.priority}`,
     attempts: `${job.attempts}/${job.attemptsMax}`,
     added: timeText(job.addedAt),
     due: timeText(job.dueAt),
     failed: timeText(job.failedAt),
-    schedule: job.schedule === undefined ? '' : wordOfKey(job.schedule),
-    data: dataText(job.data),
+    completed: timeText(job.completedAt),
+    schedule: nameText(job.schedule),
+    data: valueText(job.data),
+    progress: valueText(job.progress),
+    result: valueText(job.result),
     error: errorText(job.error),
   };
   const named = Object.entries(fields).filter(([, text]) => text !== '');
@@ -68,8 +84,12 @@ export function linesOfJob(job: Job): string[] {
   return [...named.map(([name, text]) => `${name.padEnd(10)}${text}`), ...frames].map(printable);
 }
 
-function dataText(data: unknown, lengthMax?: number): string {
-  return data === undefined ? '' : jsonOfValue(data, lengthMax);
+function nameText(name: string | undefined): string {
+  return name === undefined ? '' : wordOfKey(name);
+}
+
+function valueText(value: unknown, lengthMax?: number): string {
+  return value === undefined ? '' : jsonOfValue(value, lengthMax);
 }
 
 function errorText(error: JobError | undefined): string {

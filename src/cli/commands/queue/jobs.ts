@@ -1,7 +1,7 @@
 /** `balsa queue jobs` and `job`. */
 import { invalidValue, type Option, optional, text } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
-import { pageOptions, stateOption } from '../../../queue/options.js';
+import { pageOptions, anyStateOption } from '../../../queue/options.js';
 import { untilAborted } from '../../../time/call-deadline.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -14,12 +14,13 @@ export const jobsCommand: CommandMaker = define({
   name: 'jobs',
   summary: 'list a page of the jobs in one state',
   description:
-    'Lists waiting jobs in the order of their start, and delayed and failed ones by time. The ' +
-    'table cuts long errors and data; --json has all of them. Attempts are those that have failed.',
+    'Lists waiting jobs in the order of their start, and delayed, failed and completed ones by ' +
+    'time. A completed job is there only if it has keepMs. The table cuts long errors and values; ' +
+    '--json has all of them. Attempts are those that have failed.',
   words: queueWord,
   options: {
     ...namingFlags,
-    state: setting('the state of the jobs', { ...stateOption, default: 'waiting' as const }),
+    state: setting('the state of the jobs', { ...anyStateOption, default: 'waiting' as const }),
     limit: setting('the page size', pageOptions.limit as Option<number>),
     after: setting(
       'the cursor of the next page',
@@ -55,7 +56,8 @@ export const jobsCommand: CommandMaker = define({
 export const jobCommand: CommandMaker = define({
   name: 'job',
   summary: 'show one job',
-  description: 'Prints a job with all its data, and with the stack trace if it is failed.',
+  description:
+    'Prints a job with all its data, progress and result, and with the stack trace if it is failed.',
   words: { ...queueWord, '<id>': 'the id of the job; put -- before one that begins with a dash' },
   options: namingFlags,
   run: async (flags, terminal, word: string, idWord: string) => {

@@ -2,7 +2,7 @@
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { checkOption, flag } from '../../../options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
-import { openQueue, type Queue } from '../../../queue/index.js';
+import { type BalsaQueue, openQueue } from '../../../queue/index.js';
 import { prefixOf, rootPrefix } from '../../../queue/keys.js';
 import { idOption, nameOption } from '../../../queue/options.js';
 import { untilAborted } from '../../../time/call-deadline.js';
@@ -45,7 +45,7 @@ export async function readQueues<T>(
 export async function withQueue(
   { word, use, flags }: { word: string; use: 'read' | 'write'; flags: NamingFlags },
   { stderr, signal }: Terminal,
-  code: (queue: Queue<unknown>) => Promise<number>,
+  code: (queue: BalsaQueue<unknown>) => Promise<number>,
 ): Promise<number> {
   const name = checkOption(nameOption, 'the queue', keyOfWord('the queue', word, flags));
   const prefix = prefixOf(name);
