@@ -11,19 +11,26 @@ import { type Benchmark, benchmark, type Context } from './harness/benchmark.js'
 import { loadInstalled } from './harness/installed-package.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
 import { PeerFailure } from './harness/peer-failure.js';
-import { beside, type RatioRow, ratioColumns, ratioRowsOf } from './harness/ratio-row.js';
+import {
+  beside,
+  type Figure,
+  type RatioRow,
+  ratioColumns,
+  ratioRowsOf,
+} from './harness/ratio-row.js';
 import { isRedisInstalled, startRedis } from './harness/redis-server.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
-import { batchJobs, pauseMs, pollMs, type Worked } from './jobs/queues.js';
+import { batchJobs, type JobKind, pauseMs, pollMs, type Worked } from './jobs/queues.js';
 
 const processCount = 4;
 const concurrencies = [2, 16] as const;
 const dayMs = 86_400_000;
+const groupsMax = 1_000;
 
 const options = {
   only: setting(
-    'measure only the rows beside BullMQ, or the long queues',
+    'measure only the rows beside BullMQ, or the others',
     optional(oneOf(['bullmq', 'backlog'])),
   ),
   nodes: settings.nodes,
@@ -55,6 +62,9 @@ export const queue: Benchmark = benchmark({
       'redis-server, and bullmq and ioredis in the working directory or in `NODE_PATH`.',
     'Commits for a job are the revisions of the store during a round, divided by its jobs. The ' +
       'references of the long queues are measured before the store has those.',
+    'Rounds of jobs with results and of jobs in groups take turns with rounds of plain ones. A ' +
+      'result is a short text, and is kept for a day. The jobs go to their groups in turn. In the ' +
+      'busy group, a fifth worker runs the first job all the time, and the rounds are of plain jobs.',
     `For the time from \`add\` to the handler, jobs are added one by one, with pauses of ` +
       `${pauseMs} ms. It includes the commits that add and claim the job.`,
   ].join('\n\n'),
@@ -93,10 +103,10 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
   const workers = await Promise.all(Array.from({ length: processCount }, open));
   const run = { ...size, ...context, host, workers, redis: server && socket };
   run.tell(0, 'warming up');
-  for (const redis of [undefined, run.redis, undefined]) await freshRound(run, 4, redis);
+  for (const redis of [undefined, run.redis, undefined]) await freshRound(run, 4, { redis });
   const ratios: RatioRow[] = [];
   if (size.only !== 'backlog') ratios.push(...(await speeds(run)), ...(await waits(run)));
-  if (size.only !== 'bullmq') ratios.push(...(await longQueues(run)));
+  if (size.only !== 'bullmq') ratios.push(...(await features(run)), ...(await longQueues(run)));
   return { ratios, disk: subject.disk };
 }
 
@@ -115,7 +125,7 @@ async function speeds(run: Run): Promise<RatioRow[]> {
     const [ours, theirs] = [[] as Round[], [] as Round[]];
     while (ours.length < run.rounds) {
       ours.push(await freshRound(run, concurrency));
-      if (run.redis) theirs.push(await freshRound(run, concurrency, run.redis));
+      if (run.redis) theirs.push(await freshRound(run, concurrency, { redis: run.redis }));
     }
     const [what, figure] = [`jobs a second, ${workers}`, medianOf(ours, 'perSecond')];
     const reference = run.redis ? medianOf(theirs, 'perSecond') : undefined;
@@ -151,37 +161,61 @@ async function waits(run: Run): Promise<RatioRow[]> {
   });
 }
 
+async function features(run: Run): Promise<RatioRow[]> {
+  run.tell(0.55, 'results and groups');
+  const groups = Math.min(groupsMax, run.jobs);
+  const entry = (name: string, kind: JobKind) => ({ name, kind, rounds: [] as Round[] });
+  const plain = entry('plain jobs', {});
+  const others = [
+    entry('with results', { keepMs: dayMs }),
+    entry(`in ${count(groups)} groups`, { groups }),
+  ];
+  // The first turn warms up the code of each kind.
+  for (let turn = 0; turn <= run.rounds; turn += 1) {
+    for (const { kind, rounds } of [plain, ...others]) {
+      const figures = await freshRound(run, concurrencies[1], { kind });
+      if (turn > 0) rounds.push(figures);
+    }
+  }
+  return others.map(({ name, rounds }) =>
+    beside(speedOf(name, rounds), plain.name, medianOf(plain.rounds, 'perSecond')),
+  );
+}
+
+function speedOf(name: string, rounds: readonly Round[]): Figure {
+  const what = `jobs a second, ${processCount} × ${concurrencies[1]}, ${name}`;
+  return { what, unit: 'perSecond', figure: medianOf(rounds, 'perSecond') };
+}
+
 async function longQueues(run: Run): Promise<RatioRow[]> {
   const { host, jobs, backlog } = run;
-  const withBacklog = async (waiting: number, delayed: number) => {
+  /** `behind`: a backlog that no round touches. */
+  const roundsWith = async (left: number, behind?: JobKind): Promise<Round[]> => {
     await useQueue(run);
-    await host.askQueue('fill', delayed, { delayMs: dayMs });
+    if (behind) await host.askQueue('fill', backlog, behind);
+    if (behind?.groups) await host.askQueue('hold');
     const rounds: Round[] = [];
-    while (rounds.length < run.rounds) rounds.push(await round(run, concurrencies[1], waiting));
+    while (rounds.length < run.rounds) rounds.push(await round(run, concurrencies[1], left));
+    if (behind?.groups) await host.askQueue('stop');
     await host.askQueue('clear');
-    return { perSecond: medianOf(rounds, 'perSecond'), countingMs: medianOf(rounds, 'countingMs') };
+    return rounds;
   };
-  run.tell(0.6, 'short queues');
-  // A reference from code that is still being compiled would flatter the long queues.
-  if (run.only === 'backlog') await withBacklog(jobs, 0);
-  const short = await withBacklog(jobs, 0);
+  run.tell(0.65, 'short queues');
+  const [short, reference] = [await roundsWith(jobs), `${count(jobs)} waiting`];
+  const backlogs = [
+    ['waiting', Math.max(jobs, backlog), undefined],
+    ['delayed', jobs, { delayMs: dayMs }],
+    ['in a busy group', jobs + backlog, { groups: 1 }],
+  ] as const;
   const rows: RatioRow[] = [];
-  for (const state of ['waiting', 'delayed'] as const) {
-    const jobsText = `${count(backlog)} ${state}`;
-    run.tell(state === 'waiting' ? 0.7 : 0.85, jobsText);
-    const long =
-      state === 'waiting'
-        ? await withBacklog(Math.max(jobs, backlog), 0)
-        : await withBacklog(jobs, backlog);
-    const speed = `jobs a second, ${processCount} × ${concurrencies[1]}, ${jobsText}`;
-    const [counts, reference] = [`counts(), ${jobsText}`, `${count(jobs)} waiting`];
+  for (const [at, [state, left, behind]] of backlogs.entries()) {
+    const name = `${count(backlog)} ${state}`;
+    run.tell(0.7 + 0.1 * at, name);
+    const long = await roundsWith(left, behind);
+    const [what, figure] = [`counts(), ${name}`, medianOf(long, 'countingMs')];
     rows.push(
-      beside(
-        { what: speed, unit: 'perSecond', figure: long.perSecond },
-        reference,
-        short.perSecond,
-      ),
-      beside({ what: counts, unit: 'ms', figure: long.countingMs }, reference, short.countingMs),
+      beside(speedOf(name, long), reference, medianOf(short, 'perSecond')),
+      beside({ what, unit: 'ms', figure }, reference, medianOf(short, 'countingMs')),
     );
   }
   return rows;
@@ -189,8 +223,13 @@ async function longQueues(run: Run): Promise<RatioRow[]> {
 
 type Round = Readonly<Record<'perSecond' | 'commits' | 'countingMs', number>>;
 
-async function freshRound(run: Run, concurrency: number, redis?: string): Promise<Round> {
+async function freshRound(
+  run: Run,
+  concurrency: number,
+  { redis, kind = {} }: { readonly redis?: string | undefined; readonly kind?: JobKind } = {},
+): Promise<Round> {
   await useQueue(run, redis);
+  await run.host.askQueue('fill', run.jobs, kind);
   const figures = await round(run, concurrency, run.jobs);
   await run.host.askQueue('clear');
   return figures;

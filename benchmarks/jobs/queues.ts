@@ -20,6 +20,15 @@ export interface Worked {
   readonly waitsMs: readonly number[];
 }
 
+/** How the jobs of `fill` differ from plain ones. Only balsa knows more than `delayMs`. */
+export interface JobKind {
+  readonly delayMs?: number;
+  /** Their handler then returns a short text. */
+  readonly keepMs?: number;
+  /** The jobs go to so many groups, in turn. */
+  readonly groups?: number;
+}
+
 export const batchJobs = 100;
 export const pollMs = 25;
 export const pauseMs = 5;
@@ -28,7 +37,7 @@ const countings = 21;
 /** The entry of this package, as a program gets it. A literal would put a copy into the bundle. */
 const queueEntry = 'balsa/queue';
 
-type JobData = { readonly order: number; readonly addedAtMs?: number };
+type JobData = { readonly order: number; readonly addedAtMs?: number; readonly isKept?: true };
 
 interface Closable {
   close(): Promise<void>;
@@ -37,10 +46,10 @@ interface Closable {
 /** What both products have. */
 interface Product {
   add(data: JobData): Promise<unknown>;
-  addMany(list: JobData[], delayMs: number): Promise<unknown>;
+  addMany(list: JobData[], kind: JobKind): Promise<unknown>;
   /** The jobs that are waiting or active. */
   left(): Promise<number>;
-  work(handler: (job: { data: JobData }) => Promise<void>, concurrency: number): Closable;
+  work(handler: (job: { data: JobData }) => Promise<unknown>, concurrency: number): Closable;
   clear(): Promise<void>;
 }
 
@@ -49,16 +58,18 @@ export class QueueDriver {
   readonly #product: Product;
   #worked = { count: 0, waitsMs: [] as number[] };
   #worker: Closable | undefined;
+  #letGo: (() => void) | undefined;
 
   constructor(product: Product) {
     this.#product = product;
   }
 
-  async fill(count: number, { delayMs = 0 }: { readonly delayMs?: number } = {}): Promise<void> {
+  async fill(count: number, kind: JobKind = {}): Promise<void> {
+    const mark = kind.keepMs === undefined ? {} : ({ isKept: true } as const);
     for (let added = 0; added < count; added += batchJobs) {
       const length = Math.min(batchJobs, count - added);
-      const list = Array.from({ length }, (_, at) => ({ order: added + at }));
-      await this.#product.addMany(list, delayMs);
+      const list = Array.from({ length }, (_, at) => ({ order: added + at, ...mark }));
+      await this.#product.addMany(list, kind);
     }
   }
 
@@ -92,13 +103,28 @@ export class QueueDriver {
 
   async work(concurrency: number): Promise<void> {
     this.#worked = { count: 0, waitsMs: [] };
-    this.#worker = this.#product.work(async ({ data: { addedAtMs } }) => {
+    this.#worker = this.#product.work(async ({ data: { order, addedAtMs, isKept } }) => {
       this.#worked.count += 1;
       if (addedAtMs !== undefined) this.#worked.waitsMs.push(machineMs() - addedAtMs);
+      return isKept && `/exports/${order}.zip`;
     }, concurrency);
   }
 
+  /** Starts the first job, and keeps it running until `stop`. */
+  hold(): Promise<void> {
+    const stopped = new Promise<void>((resolve) => {
+      this.#letGo = resolve;
+    });
+    return new Promise((onStart) => {
+      this.#worker = this.#product.work(() => {
+        onStart();
+        return stopped;
+      }, 1);
+    });
+  }
+
   async stop(): Promise<Worked> {
+    this.#letGo?.();
     await this.#worker?.close();
     return this.#worked;
   }
@@ -127,7 +153,11 @@ async function ownQueue(store: BalsaStore, name: string): Promise<Product> {
   const queue = entry.openQueue<JobData>(store, name);
   return {
     add: (data) => queue.add(data),
-    addMany: (list, delayMs) => queue.addMany(list, { delayMs }),
+    addMany: (list, { groups, ...options }) => {
+      if (groups === undefined) return queue.addMany(list, options);
+      const groupOf = ({ order }: JobData): string => `user/${order % groups}`;
+      return Promise.all(list.map((data) => queue.add(data, { ...options, group: groupOf(data) })));
+    },
     left: () => queue.counts().then(({ waiting, active }) => waiting + active),
     work: (handler, concurrency) => queue.work(handler, { concurrency }),
     clear: () => queue.clear(),
@@ -156,7 +186,7 @@ function bullQueue(path: string, name: string): Product {
   const queue = (): BullQueue => (opened ??= new bullmq.Queue(name, { connection }));
   return {
     add: (data) => queue().add(name, data),
-    addMany: (list, delay) =>
+    addMany: (list, { delayMs: delay = 0 }) =>
       queue().addBulk(list.map((data) => ({ name, data, opts: { delay } }))),
     left: () => queue().getJobCountByTypes('waiting', 'active'),
     work: (handler, concurrency) => {

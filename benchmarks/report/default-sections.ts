@@ -170,10 +170,11 @@ const jobs = excerptOf(queue, {
 });
 
 const backlog = excerptOf(queue, {
-  question: 'Does a long queue slow its workers down?',
+  question: 'Do results, groups or a long queue slow the workers down?',
   method:
     'Four processes each run a worker with a `concurrency` of 16, on a shared store on disk. ' +
-    '`ratio` divides their speed by that with 10,000 waiting jobs.',
+    '`ratio` divides their speed by that with 10,000 plain jobs. The last row is the speed of ' +
+    'other jobs, while the first job of that group runs.',
   examples: { '3 nodes': '--only backlog' },
   rows: ['what', /^jobs/],
   columns: ['what', 'ratio'],
