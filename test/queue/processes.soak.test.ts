@@ -29,12 +29,6 @@ function sharedFleet(t, work, options = {}) {
   return { fleet, open: () => openStore(shared) };
 }
 
-/** The host comes first. */
-async function byRole(fleet: Fleet, members: Member[]): Promise<Member[]> {
-  const roles = await Promise.all(members.map((member) => fleet.ask(member, 'isHost')));
-  return [true, false].flatMap((isHost) => members.filter((_, at) => roles[at] === isHost));
-}
-
 test('no job is lost, and each finish happens once, under SIGKILL and SIGSTOP', async (t) => {
   const { fleet } = sharedFleet(t, { concurrency: 4, leaseTtlMs }, { requestTimeoutMs: 1_000 });
   const start = () => fleet.start('work', 'declare', 'sell');
@@ -62,7 +56,7 @@ test('no job is lost, and each finish happens once, under SIGKILL and SIGSTOP', 
   for (let round = 0; round < trials(1, 20); round += 1) {
     for (const fault of faults) {
       await fleet.progress(members);
-      await fault(await byRole(fleet, members));
+      await fault(await fleet.byRole(members));
     }
   }
 
@@ -156,7 +150,7 @@ test('each due time of a schedule that three processes declare adds one job', as
   await fleet.until(() => fleet.ticks.length > 0);
   await askAll('declare');
   // The workers take turns. Behind a frozen host they all find the next two times due.
-  const [{ child: host }] = await byRole(fleet, members);
+  const [{ child: host }] = await fleet.byRole(members);
   const dueAt = fleet.ticks.at(-1) + 2_000;
   host.kill('SIGSTOP');
   await until(() => Date.now() > dueAt);

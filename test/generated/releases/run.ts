@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { programs } from '../programs.js';
 import { thisCheckout as newer, runMixed } from './mixed.js';
+import { checkOldWorkers } from './old-workers.js';
 import { offersOf } from './surface.js';
 
 /** An old host should log much before the takeover, because few calls mean something else to it. */
@@ -39,3 +40,7 @@ for (const [name, program] of Object.entries(programs)) {
     }
   }
 }
+
+const offers = offersOf(older);
+const has = (method: string): boolean => offers({ method, args: [] });
+if (has('openQueue') && !has('queue.pause')) await checkOldWorkers(older);
