@@ -4,7 +4,16 @@ import type { BalsaStore } from '../api/balsa-store.js';
 import { familyOf, quoted } from '../status/prometheus-text.js';
 import { nowMs } from './ambient.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
-import { nameIn, placeOf, prefixOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
+import {
+  isSuccessor,
+  nameIn,
+  placeOf,
+  prefixOf,
+  priorityIn,
+  priorityPart,
+  rootPrefix,
+  timeIn,
+} from './keys.js';
 import type { Ledger, StoredJob } from './ledger.js';
 
 /** The search for the oldest due job reads at most so much of each state. */
@@ -103,6 +112,8 @@ async function oldestIn(ledger: Ledger, prefix: string): Promise<number> {
 }
 
 /** What the paths of all jobs of its priority, or of its group, begin with. */
-function lineOf({ state, section, rank }: StoredJob): string {
-  return state === 'blocked' ? `blocked/${section}/` : `waiting/${priorityPart(priorityIn(rank))}`;
+function lineOf(job: StoredJob): string {
+  const priority = priorityPart(priorityIn(job.rank));
+  if (job.state === 'waiting') return `waiting/${priority}`;
+  return `blocked/${job.section}/${isSuccessor(job) ? priority : ''}`;
 }

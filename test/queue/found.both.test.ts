@@ -81,3 +81,17 @@ test('progress whose write has failed is stored later, without a further call', 
     t.like(await queue.job(id), { state: 'active', progress: 50 });
     t.is(failures, -1);
   }));
+
+test('`oldestDueMs` finds a job that waits to replace another, whatever its priority', (t) =>
+  virtually(async ({ queue }) => {
+    await Promise.all(['low', 'high'].map((id) => queue.add('old', { id })));
+    queue.work(untilAbort, { concurrency: 2 });
+    await sleep(200);
+    await queue.add('new', { id: 'low', replace: true });
+    await sleep(1_000);
+    await queue.add('new', { id: 'high', replace: true, priority: 1 });
+
+    const { oldestDueMs } = await queue.metrics();
+
+    t.true(oldestDueMs >= 1_000, `${oldestDueMs}`);
+  }));
