@@ -13,7 +13,7 @@ import { addedBy, infosIn, jobOperations, scheduleOperations } from './operation
 import { faultOf, hasCalled, type Sight } from './rests.js';
 import { faultOfRules } from './rules.js';
 import { isSuspect, stallsOf } from './stalls.js';
-import { isDrawable, isRefused } from './upgrade.js';
+import { Upgrade } from './upgrade.js';
 
 /** What a failed job takes at most beside its padding, with the stack of its error. */
 const failedBytes = 4_000;
@@ -25,6 +25,7 @@ export const queueProgram = (run: Run): Program => new QueueProgram(run);
 class QueueProgram implements Program {
   readonly #run: Run;
   readonly #open: Call;
+  readonly #upgrade: Upgrade;
   /** Those that have neither closed nor crashed, by handle. */
   readonly #workers = new Map();
   /** The runs of handlers, by handle. Each has its events by their type, and its worker. */
@@ -43,6 +44,7 @@ class QueueProgram implements Program {
 
   constructor(run: Run) {
     this.#run = run;
+    this.#upgrade = new Upgrade(run, this.#workers);
     this.#open = run.dice.call(openCalls, undefined);
   }
 
@@ -61,9 +63,8 @@ class QueueProgram implements Program {
     }
     const call = dice.call(queueCalls, this.#contextOf(name));
     if (clients.knows?.(name, call) === false) return undefined;
-    const isOld = this.#isOld(name);
-    if (clients.isMixed && !isDrawable(call, isOld, history, [...this.#workers.values()]))
-      return undefined;
+    if (!this.#upgrade.allows(name, call)) return undefined;
+    const isOld = this.#upgrade.isOld(name);
     const { method, handle, options } = call;
     if (method === 'queue.work') {
       const { concurrency = 1 } = options;
@@ -92,13 +93,14 @@ class QueueProgram implements Program {
         isSuspect: isSuspect(event, [...this.#runs.values()]),
       };
       this.#runs.set(handle, { start: { ...event, dateMs }, ...fields });
-      if (own) own.hasRun = true;
+      if (own) own.ranMs = atMs;
       this.#learn(id, key);
     } else if (type === 'taken') {
       event.sinceMs = this.#workers.get(handle)?.beginMs ?? 0;
       this.#learn(id, key);
     } else if (type === 'seen') {
-      // The read of a listener is a call like any other.
+      // The read of a listener is a call like any other. It is later than the event, even if the clock stands.
+      outcome.beginMs = Math.min(outcome.endMs, outcome.beginMs + 0.0001);
       history.calls.push({
         name,
         call: { method: 'queue.job', args: [id] },
@@ -131,10 +133,7 @@ class QueueProgram implements Program {
       call: { method, options },
       outcome: { code, beginMs, endMs },
     } = made;
-    if (isRefused(made))
-      return this.#run.history.calls.some(
-        ({ name, call }) => call.method === 'queue.work' && this.#isOld(name),
-      );
+    if (code === 'RAFT_OLD_WORKER') return this.#upgrade.mayRefuse(made);
     if (method === 'queue.result')
       return code === 'RAFT_TIMEOUT' && endMs + roundingMs >= beginMs + options.timeoutMs;
     return code === 'thrown' && options.tx === 'throws';
@@ -154,6 +153,7 @@ class QueueProgram implements Program {
       clients: { isEtcd, isMixed, openQueue },
       history,
     } = this.#run;
+    if (this.#upgrade.isBroken()) return [];
     const sight = await this.#readSight();
     this.#sight = sight;
     const workers = [...this.#workers.values()].map((one) => ({
@@ -183,6 +183,7 @@ class QueueProgram implements Program {
 
   rest(): boolean {
     const { history, clients } = this.#run;
+    if (this.#upgrade.isBroken()) return false;
     const sight = this.#sight;
     const seen = new Set(this.#keys.values());
     for (const run of [...this.#workers.values()].flatMap((worker) => this.#runningOn(worker)))
@@ -199,11 +200,13 @@ class QueueProgram implements Program {
 
   async verify(): Promise<void> {
     const { history, clients } = this.#run;
+    if (this.#upgrade.isBroken()) return;
     this.#marks ??= await this.#readMarks();
     const marks = this.#marks;
     this.#learnFromCalls();
     for (const run of this.#runs.values()) run.claimMs = this.#earliestClaimOf(run);
-    for (const made of history.calls) made.isOld = clients.isMixed && this.#isOld(made.name);
+    for (const made of history.calls)
+      made.isOld = clients.isMixed && this.#upgrade.isOld(made.name);
     const model = jobModel({
       mayLose: (moment) => history.roundsAt(moment).some(({ hasFaults }) => hasFaults),
       mayTrim: (moment, failedMs) => this.#mayTrim(moment, failedMs),
@@ -323,10 +326,6 @@ class QueueProgram implements Program {
       .roundsAt({ sinceMs: round.beginMs, untilMs: atMs })
       .some((one) => one.hasFaults);
     return Math.max(worker.beginMs, (isHurt ? round.beginMs : atMs) - momentMs);
-  }
-
-  #isOld(name: string): boolean {
-    return this.#run.clients.knows?.(name, { method: 'queue.pause' }) === false;
   }
 
   #awaitsAnswer({ start, finishing, finished, progress }): boolean {

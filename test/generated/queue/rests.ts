@@ -49,20 +49,25 @@ export function orderOf(history: History) {
     for (const [at, { token }] of addedBy(made).entries()) adds.set(token, { made, at });
   }
   const clears = history.calls.filter(({ call }) => call.method === 'queue.clear').map(timesOf);
-  const overlapsClear = ({ outcome }: Made) =>
-    clears.some(({ beginMs, endMs }) => beginMs <= outcome.endMs && endMs >= outcome.beginMs);
-  /** A job that replaces a running one may get its place only when that has ended. */
+  /** Such a job may get a later place than its turn. */
+  function overlapsClear(token: string): boolean {
+    const { beginMs, endMs } = adds.has(token) ? timesOf(adds.get(token).made) : {};
+    return clears.some((clear) => clear.beginMs <= endMs && clear.endMs >= beginMs);
+  }
+  /** It may still wait for the job that it replaces. */
+  const replaces = (token: string) => adds.get(token)?.made.call.options.replace;
   function isEarlier(token: string, other: string): boolean {
     const [a, b] = [adds.get(token), adds.get(other)];
-    if (a?.made.outcome?.kind !== 'ok' || !b) return false;
-    if (overlapsClear(a.made) || a.made.call.options.replace) return false;
+    if (a?.made.outcome?.kind !== 'ok' || !b || overlapsClear(token) || replaces(token))
+      return false;
     return a.made === b.made ? a.at < b.at : a.made.outcome.endMs < b.made.sentMs;
   }
-  const isAhead = (one, other): boolean =>
-    one.priority === other.priority
-      ? isEarlier(one.token, other.token)
-      : one.priority > other.priority;
-  return { isEarlier, isAhead, sentMsOf: (token: string) => adds.get(token)?.made.sentMs };
+  function isAhead(one, other): boolean {
+    if (one.priority === other.priority) return isEarlier(one.token, other.token);
+    return one.priority > other.priority && !replaces(one.token);
+  }
+  const sentMsOf = (token: string) => adds.get(token)?.made.sentMs;
+  return { isEarlier, isAhead, overlapsClear, sentMsOf };
 }
 
 /** What is wrong with the round that has led from one rest to the next. */
@@ -119,9 +124,9 @@ function scheduleFault(
   ) {
     return `the schedule ${name} has moved from ${nextAt} to ${now?.nextAt}`;
   }
-  // The job of the time before may have come between two reads of the observer.
+  // A job that has taken the id of the last one stands for it. The job of the time before may have come between two reads of the observer.
   const isBusy =
-    pendingIn(before).some(({ schedule }) => schedule === name) ||
+    pendingIn(before).some((info) => identityOf(info).key.startsWith(`${name}@`)) ||
     nextAt - periodsMs[cron] > before.atMs - 1_000;
   if (overlap && isBusy) return undefined;
   return now.nextAt > nextAt && !seen.has(`${name}@${nextAt}`)

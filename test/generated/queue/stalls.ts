@@ -7,7 +7,7 @@ import { type History, lineOf, shown, timesOf } from '../history.js';
 import { states } from './calls.js';
 import { roundingMs } from './model.js';
 import { type Attempt, hasEffectOrResult } from './operations.js';
-import { isHeir, pendingIn, type Sight, tokenOf } from './rests.js';
+import { isHeir, orderOf, pendingIn, type Sight, tokenOf } from './rests.js';
 import { linesOf } from './rules.js';
 
 export interface Scene {
@@ -27,6 +27,9 @@ export interface Scene {
 
 /** A job that runs alone holds the other starts of its client back for so long, at first. */
 const aloneMs = 15_000;
+
+/** A job whose worker dies between `finish` and the end of the handler stays at least so long. */
+const finishedMs = 60_000;
 
 const attemptOf = (info: JobInfo) => `${tokenOf(info)} after ${info.attempts} attempts`;
 
@@ -54,7 +57,7 @@ function* ofRuns({ sight, workers }: Scene) {
   }
 }
 
-function* ofJobs({ sight, history, isEtcd }: Scene) {
+function* ofJobs({ sight, history, runs, isEtcd }: Scene) {
   const { counts, active, completed, atMs } = sight;
   const pending = pendingIn(sight);
   for (const state of states.filter((one) => counts[one] !== sight[one].length))
@@ -70,10 +73,18 @@ function* ofJobs({ sight, history, isEtcd }: Scene) {
   ];
   for (const line of turns.filter((one, at) => turns.indexOf(one) < at))
     yield `two jobs have the turn in ${line}`;
+  const mayHaveDied = ({ finishing: { atMs: sinceMs }, completed: event }: Attempt) =>
+    history
+      .roundsAt({ sinceMs, untilMs: event?.atMs ?? Infinity })
+      .some(({ hasFaults }) => hasFaults);
   // Each new leader of etcd restarts a TTL.
-  for (const info of isEtcd ? [] : completed)
-    if (info.completedAt + info.data.options.keepMs < atMs)
-      yield `${tokenOf(info)} outlasts its keepMs`;
+  for (const info of isEtcd ? [] : completed) {
+    const finishes = runs.filter(
+      ({ start, finishing }) => start.token === tokenOf(info) && finishing,
+    );
+    const keepMs = Math.max(info.data.options.keepMs, finishes.some(mayHaveDied) ? finishedMs : 0);
+    if (info.completedAt + keepMs < atMs) yield `${tokenOf(info)} outlasts its keepMs`;
+  }
   for (const made of history.pending.filter(({ call }) => call.method === 'queue.result'))
     if (!pending.some(({ id }) => id === made.call.args[0])) yield `no answer to ${lineOf(made)}`;
 }
@@ -83,8 +94,12 @@ function* ofMetrics({ sight, history, runs, storedAt, isMixed }: Scene) {
   if (counts.oldestDueMs === undefined) return;
   // A job may count from its call of `add`, or only from the commit of that.
   const jobs = [...waiting, ...delayed];
+  const { overlapsClear } = orderOf(history);
+  const inPlace = jobs.filter((info) => !overlapsClear(tokenOf(info)));
   const firstAt = Math.min(...jobs.map(({ dueAt }) => dueAt));
-  const lastAt = Math.min(...jobs.map((info) => Math.max(info.dueAt, storedAt.get(tokenOf(info)))));
+  const lastAt = Math.min(
+    ...inPlace.map((info) => Math.max(info.dueAt, storedAt.get(tokenOf(info)))),
+  );
   const least = Math.max(0, atMs - roundingMs - lastAt);
   const most = Math.max(0, atMs + endMs - nowMs + roundingMs - firstAt);
   if (!(counts.oldestDueMs >= least && counts.oldestDueMs <= most))

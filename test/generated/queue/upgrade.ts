@@ -1,32 +1,75 @@
-/** Which calls may be made beside processes of 0.4.0, as "Beside workers of 0.4.0" in the guide says. */
+/** Calls beside processes of 0.4.0, as "Beside workers of 0.4.0" in the guide has them. */
 import type { Call } from '../dice.js';
-import type { History, Made } from '../history.js';
+import { lineOf, type Made } from '../history.js';
+import type { Run } from '../rounds.js';
 import { hasEffectOrResult } from './operations.js';
 
 const hasRule = ({ keepMs, group, replace, overlap } = {}) =>
   Boolean(keepMs || group || replace || overlap === 'skip');
 
-/** An old worker would ignore what it asks for. */
-export function isRule({ method, options }: Call): boolean {
-  return /^queue\.(?:pause|setLimits|cancel)$/.test(method) || hasRule(options);
+/** Any old worker would ignore what it asks for. `cancel` concerns only the worker of its job. */
+function isRule({ method, args, options }: Call): boolean {
+  if (method === 'queue.setLimits') return Object.keys(args[0]).length > 0;
+  if (method === 'queue.addMany' && args[0].length === 0) return false;
+  return method === 'queue.pause' || hasRule(options);
 }
 
-/** Such a call is refused while an old worker runs. */
-export const isRefused = ({ call, outcome }: Made): boolean =>
-  isRule(call) && outcome.kind === 'rejected' && outcome.code === 'RAFT_OLD_WORKER';
+const isTaken = (made: Made) => isRule(made.call) && hasEffectOrResult(made);
 
-/** Nothing is promised of the rules once an old worker starts after them, so that never happens here. */
-export function isDrawable(call: Call, isOld: boolean, history: History, workers): boolean {
-  // Any worker may get the job that adds this one.
-  const nexts = [...call.args.flat(), call.options?.data].map(
-    (data) => (data?.ending ?? data)?.finish?.next,
-  );
-  if (nexts.some((next) => hasRule(next?.options))) return false;
-  if (!isOld) {
-    const old = workers.filter((worker) => worker.isOld);
-    return !isRule(call) || old.every(({ hasRun }) => hasRun);
+export class Upgrade {
+  readonly #run: Run;
+  /** The open ones of all releases. One that has started a job has the time of that as `ranMs`. */
+  readonly #workers: ReadonlyMap<string, object>;
+  #hasOldWorked = false;
+
+  constructor(run: Run, workers: ReadonlyMap<string, object>) {
+    this.#run = run;
+    this.#workers = workers;
   }
-  if (call.args[0] === 'completed' || call.options?.state === 'completed') return false;
-  const hasRules = history.calls.some((made) => isRule(made.call) && hasEffectOrResult(made));
-  return !hasRules || /^(?:queue\.add|job\.end|worker\.close|close)/.test(call.method);
+
+  isOld(name: string): boolean {
+    return this.#run.clients.knows?.(name, { method: 'queue.pause' }) === false;
+  }
+
+  /** Little is promised once an old worker starts after a rule, so that never happens here. */
+  allows(name: string, call: Call): boolean {
+    const { clients, dice, history } = this.#run;
+    if (!clients.isMixed) return true;
+    // Any worker may get the job that adds such a job.
+    const endings = [...call.args.flat(), call.options?.data].map((data) => data?.ending ?? data);
+    if (endings.some((ending) => hasRule(ending?.finish?.next?.options))) return false;
+    if (this.isOld(name)) {
+      if (call.args[0] === 'completed' || call.options?.state === 'completed') return false;
+      const isAllowed =
+        !history.calls.some(isTaken) || /^queue\.add|^job\.end|close$/.test(call.method);
+      this.#hasOldWorked ||= isAllowed && call.method === 'queue.work';
+      return isAllowed;
+    }
+    if (!isRule(call)) return true;
+    // In most seeds the old workers come first, and meet the rules.
+    if (!this.#hasOldWorked) return dice.taste('rules first', [0, 0, 1]) === 1;
+    const hurtMs = history.rounds.findLast(({ hasFaults }) => hasFaults)?.endMs ?? 0;
+    return this.#oldWorkers.every(({ ranMs }) => ranMs > hurtMs);
+  }
+
+  mayRefuse({ call, outcome }: Made): boolean {
+    const isOfRule = hasRule(call.options) || isRule(call) || call.method === 'queue.cancel';
+    return this.#hasOldWorked && isOfRule && outcome.kind === 'rejected';
+  }
+
+  /**
+   * Whether a rule was taken beside an old worker. Only a fault can explain that, by hiding the
+   * worker for a moment, and then the program cannot go on.
+   */
+  isBroken(): boolean {
+    const { history } = this.#run;
+    const taken = history.calls.find((made) => isRule(made.call) && made.outcome?.kind === 'ok');
+    if (!taken || !this.#oldWorkers.some(({ slots }) => slots > 0)) return false;
+    if (!history.round.hasFaults) history.fail(`an old worker runs beside ${lineOf(taken)}`);
+    return true;
+  }
+
+  get #oldWorkers(): object[] {
+    return [...this.#workers.values()].filter(({ isOld }) => isOld);
+  }
 }
