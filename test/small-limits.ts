@@ -31,6 +31,7 @@ export const smallQueueLimits: SmallValues<QueueLimits> = {
   deltasMax: [1, 3],
   pageNotices: [1, 2],
   startTimesMax: [1, 3],
+  queuesAtOnce: [1, 2],
 };
 
 /** `openQueue` with the limits that `prng` draws. It forks `prng`, and draws nothing from it. */

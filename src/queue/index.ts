@@ -7,9 +7,8 @@ import type { Call } from '../api/bounds/bounded-call.js';
 import { CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
 import type { BalsaQueue } from './balsa-queue.js';
-import { Ledger } from './ledger.js';
 import { queueLimits } from './limits.js';
-import { metricsOf, namesIn, prometheusOf } from './metrics.js';
+import { allMetrics, namesIn, prometheusOf } from './metrics.js';
 import { observedCall } from './observed.js';
 import { checkStore, queueOf } from './open.js';
 import { boundsOf } from './options.js';
@@ -57,14 +56,8 @@ export async function queuePrometheus(
   options?: QueueCallOptions,
 ): Promise<string> {
   const traits = checkStore(store);
-  const collect = async (call: Call): Promise<string> => {
-    const bound = call.bind(store);
-    const queues = [];
-    for (const name of await namesIn(bound)) {
-      queues.push({ name, ...(await metricsOf(new Ledger(bound, name, traits))) });
-    }
-    return prometheusOf(queues);
-  };
+  const collect = async (call: Call): Promise<string> =>
+    prometheusOf(await allMetrics(call.bind(store), traits));
   return await observedCall('queuePrometheus', () =>
     new CallLimit(undefined).run(collect, boundsOf(options)),
   );

@@ -19,6 +19,8 @@ export interface QueueLimits {
   readonly pageNotices: number;
   /** Beyond so many times in the record of the latest starts, the closest ones are merged. */
   readonly startTimesMax: number;
+  /** So many workers of a store start at once, and so many queues are measured at once. */
+  readonly queuesAtOnce: number;
 }
 
 export const queueLimits: QueueLimits = {
@@ -31,4 +33,5 @@ export const queueLimits: QueueLimits = {
   deltasMax: 32,
   pageNotices: 100,
   startTimesMax: 128,
+  queuesAtOnce: 32,
 };

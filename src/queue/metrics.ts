@@ -1,6 +1,7 @@
 /** What an operator wants to know of the queues of a store. */
 
 import type { BalsaStore } from '../api/balsa-store.js';
+import type { StoreTraits } from '../api/write-limits.js';
 import { familyOf, quoted } from '../status/prometheus-text.js';
 import { nowMs } from './ambient.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
@@ -14,7 +15,8 @@ import {
   rootPrefix,
   timeIn,
 } from './keys.js';
-import type { Ledger, StoredJob } from './ledger.js';
+import { Ledger, type StoredJob } from './ledger.js';
+import { queueLimits } from './limits.js';
 
 /** The search for the oldest due job reads at most so much of each state. */
 const requestsMax = 200;
@@ -34,15 +36,39 @@ export async function namesIn(store: BalsaStore): Promise<string[]> {
   return names.sort();
 }
 
-/** In the order of their keys, from this queue on. It reads one key of each. */
+/** In the order of their keys, from this queue on. It reads at most one page of keys of each. */
 export async function* namesFrom(store: BalsaStore, first?: string): AsyncGenerator<string> {
+  let name: string | undefined;
   for (let gt = first && prefixOf(first); ; ) {
-    const { value: key } = await store.keys({ prefix: rootPrefix, gt, limit: 1 }).next();
-    if (key === undefined) return;
-    yield nameIn(key);
+    let last: string | undefined;
+    for await (const key of store.keys({ prefix: rootPrefix, gt, limit: queueLimits.pageJobs })) {
+      last = key;
+      if (nameIn(key) === name) continue;
+      name = nameIn(key);
+      yield name;
+    }
+    if (last === undefined) return;
     // Each path begins with a letter.
-    gt = [key, prefixOf(nameIn(key)) + afterRanks].sort()[1];
+    gt = [last, prefixOf(nameIn(last)) + afterRanks].sort()[1];
   }
+}
+
+/** The metrics of all queues, by name. */
+export async function allMetrics(
+  store: BalsaStore,
+  traits: StoreTraits,
+): Promise<(BalsaQueueMetrics & { name: string })[]> {
+  const names = await namesIn(store);
+  const { queuesAtOnce } = queueLimits;
+  const read = async (name: string) => ({
+    name,
+    ...(await metricsOf(new Ledger(store, name, traits))),
+  });
+  const queues = [];
+  for (let at = 0; at < names.length; at += queuesAtOnce) {
+    queues.push(...(await Promise.all(names.slice(at, at + queuesAtOnce).map(read))));
+  }
+  return queues;
 }
 
 export function prometheusOf(queues: readonly (BalsaQueueMetrics & { name: string })[]): string {

@@ -1,8 +1,8 @@
 /** How workers share work, what they read, and which failed jobs they keep. Under virtual time. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openQueue } from '../../src/queue/index.js';
+import { listQueues, openQueue, queuePrometheus } from '../../src/queue/index.js';
 import { soak, test } from '../soak.js';
-import { drainedSoon, untilAbort, virtually } from './helpers.js';
+import { drainedSoon, gate, untilAbort, virtually } from './helpers.js';
 
 const fail = () => sleep(5).then(() => Promise.reject(new Error('no')));
 const failedIn = async (queue) => (await queue.jobs('failed')).jobs.map(({ data }) => data[0]);
@@ -96,5 +96,25 @@ soak('a failed job is removed after failedKeepMs, without another failure', (t) 
     }
 
     t.deepEqual(seen, [[1], [1, 2], [2], []]);
+  }),
+);
+
+soak('many workers start a few at a time, and one that waits for its turn can close', (t) =>
+  virtually(async ({ store }) => {
+    const names = Array.from({ length: 100 }, (_, at) => `tenant ${at}`).sort();
+    await Promise.all(names.map((name) => openQueue(store, name).addMany([1, 2, 3])));
+    const lease = store.lease.bind(store);
+    const open = gate();
+    let leases = 0;
+    store.lease = (options) => open.then(() => lease(options), leases++);
+    const workers = names.map((name) => openQueue(store, name).work(() => {}));
+    await workers[99].close();
+    await sleep(100);
+    t.is(leases, 32);
+
+    open.open();
+    await sleep(3_000);
+    const done = (await queuePrometheus(store)).match(/completed_total.* 3$/gm);
+    t.deepEqual([done.length, await listQueues(store)], [99, names]);
   }),
 );

@@ -66,8 +66,14 @@ export class Upkeep {
     ]);
     const failure = steps.find((step) => step.status === 'rejected');
     if (failure && !signal.aborted) report(failure.reason);
+    if (failure) for (const task of this.#firstTasks) task.wake();
     this.#firstRevision = revision;
     this.#following.wake();
+  }
+
+  /** Those whose first step comes before the first claim. */
+  get #firstTasks(): Task[] {
+    return [this.#recovery.task, this.#promotion, this.#groups.admission];
   }
 
   /** A job of this worker is no longer active. */
@@ -81,16 +87,15 @@ export class Upkeep {
     const { store, prefix } = ledger;
     const { signal } = presence;
     const since = this.#firstRevision ?? (await presentRevision(ledger, signal));
-    // A watch also ends if the store is restored. Jobs that have ended may then be active again.
-    if (this.#firstRevision === undefined) claims.invalidate();
-    else claims.wake();
+    const isFirst = this.#firstRevision !== undefined;
     this.#firstRevision = undefined;
+    // A watch also ends if the store is restored. Jobs that have ended may then be active again.
+    if (isFirst) claims.wake();
+    else claims.invalidate();
     await Promise.all([this.#timetable.read(), this.#successors.read()]);
-    const { admission, repair } = this.#groups;
-    const owners = [this.#recovery, this.#timetable, this.#trimming];
-    for (const task of [this.#promotion, admission, repair, ...owners.map((one) => one.task)]) {
-      task.wake();
-    }
+    this.#successors.checkAll();
+    const others = [this.#groups.repair, this.#timetable.task, this.#trimming.task];
+    for (const task of isFirst ? others : [...this.#firstTasks, ...others]) task.wake();
     const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/departed/` };
     try {
       for await (const { changes } of store.watch(range, { since, signal })) {

@@ -24,6 +24,7 @@ import { Upkeep } from '../upkeep/upkeep.js';
 import type { Tell } from './attempt.js';
 import { Claims } from './claims.js';
 import { Presence } from './presence.js';
+import { turnToStart } from './start-line.js';
 import { pauses } from './task.js';
 import { Turns } from './turns.js';
 
@@ -85,16 +86,19 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     await undefined;
     while (!signal.aborted) {
       this.#presence = undefined;
+      let endTurn: (() => void) | undefined;
       try {
+        endTurn = await turnToStart(ledger, signal);
         const lease = await unobserved(() => ledger.store.lease({ ...reserve, ttlMs, signal }));
         const presence = new Presence(ledger, lease, { report, startedAt });
         this.#presence = presence;
         await Promise.race([presence.renew(), aborted(signal, presence.signal)]);
         backoff.reset();
-        if (!signal.aborted) await this.#serve(presence);
+        if (!signal.aborted) await this.#serve(presence, endTurn);
       } catch (error) {
         if (!signal.aborted) this.#storeFailed(error);
       }
+      endTurn?.();
       if (this.#presence) await briefly(this.#presence.close());
       await pause(backoff.next(), signal);
     }
@@ -102,7 +106,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   }
 
   /** Returns when the worker is closed, or has lost its lease. */
-  async #serve(presence: Presence): Promise<void> {
+  async #serve(presence: Presence, onStart: () => void): Promise<void> {
     const { ledger } = this.#parts;
     const report = (error: unknown): void => this.#report(error);
     const tell: Tell = (event, ...args) => this.#tell(event, ...args);
@@ -110,7 +114,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     const parts = { ...this.#parts, presence, tell, turns: new Turns(ledger.limits.turnsMax) };
     const claims = new Claims({ ...parts, closing, report, onLeave: (job) => upkeep.hearEnd(job) });
     const upkeep: Upkeep = new Upkeep({ ...parts, claims });
-    void upkeep.start();
+    void upkeep.start().then(onStart);
     const isLost = aborted(presence.signal);
     await aborted(presence.signal, closing);
     const drained = Promise.race([claims.drain(), isLost]);

@@ -1,7 +1,7 @@
 /** `balsa queue jobs` and `job`. */
 import { invalidValue, type Option, optional, text } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
-import { pageOptions, anyStateOption } from '../../../queue/options.js';
+import { anyStateOption, pageOptions } from '../../../queue/options.js';
 import { untilAborted } from '../../../time/call-deadline.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';

@@ -1,5 +1,5 @@
 /** Limits how many tasks run at once. A burst of requests would make all of them time out. */
-import { onAbort } from '../../time/on-abort.js';
+import { onAbort } from './on-abort.js';
 
 export class Semaphore {
   #free: number;
