@@ -132,6 +132,9 @@ test.serial('failed jobs are listed with their errors, retried and removed', asy
   t.true((await page.order({ order: 'remove-job', ...b, state: 'failed' })).isDone);
   const [key] = await allKeys(page, 'balsa-queue/v1/mails/waiting/');
   t.false((await page.order({ order: 'delete-key', key })).isDone);
+  // No worker would hear that the pause is over.
+  await queue.pause();
+  t.false((await page.order({ order: 'delete-key', key: 'balsa-queue/rules/mails' })).isDone);
 
   t.like(rows, [{ preview: "{ to: 'a' }", error: 'RangeError: no mailbox', attempts: 1 }]);
   t.like((await page.ask('queues', {})).rows, [{ name: 'mails', waiting: 1, failed: 0 }]);

@@ -3,7 +3,7 @@ import { anyKey, keyBytes, keyText } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
 import { isRaftError } from '../../../errors.js';
 import { inspectText } from '../../../print/inspect-text.js';
-import { nameIn, rootPrefix } from '../../../queue/keys.js';
+import { nameIn, rootPrefix, rulesKeyOf } from '../../../queue/keys.js';
 import type { Reports } from '../../../status/status.js';
 import { systemClock } from '../../../time/clock.js';
 import type { Answers, KeyRow, PrefixRow, Questions } from '../../recording/store-view.js';
@@ -109,7 +109,7 @@ export function textOf(value: unknown, lengthMax: number): string {
 
 export function kindOf(key: string): KeyRow['kind'] {
   if (key.startsWith(onceRange.prefix)) return 'once';
-  return key.startsWith(rootPrefix) ? 'queue' : 'key';
+  return key.startsWith(rootPrefix) || key.startsWith(rulesKeyOf('')) ? 'queue' : 'key';
 }
 
 /** A key as the reports of a node have it. */
@@ -125,6 +125,7 @@ function meaningOf(prefix: string): Pick<PrefixRow, 'kind' | 'prefix' | 'name'> 
   if (kindOf(prefix) === 'once') {
     return { kind: 'once', prefix, name: prefix.slice(onceRange.prefix.length) };
   }
-  const isQueue = kindOf(prefix) === 'queue' && /^[^/]+\/$/.test(prefix.slice(rootPrefix.length));
+  const isQueue =
+    prefix.startsWith(rootPrefix) && /^[^/]+\/$/.test(prefix.slice(rootPrefix.length));
   return isQueue ? { kind: 'queue', prefix, name: nameIn(prefix) } : { kind: 'prefix', prefix };
 }
