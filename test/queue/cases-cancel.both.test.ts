@@ -59,7 +59,10 @@ soak(
       even.map((_, at) => answers.filter((list) => list[at]).length),
       Array(10).fill(1),
     );
-    t.deepEqual(new Set(aborted), new Set(upTo(10).map((at) => 2 * at)));
+    t.deepEqual(
+      aborted.sort((a, b) => a - b),
+      upTo(10).map((at) => 2 * at),
+    );
     t.deepEqual(await queue.counts(), { ...none, active: 10 });
   }),
 );
@@ -115,10 +118,10 @@ soak(
     await settle();
     const seen = new Set();
 
-    for (const waitMs of upTo(40)) {
-      const key = `done/${waitMs}`;
-      const { id } = await queue.add(key, waitMs % 2 ? { ...kept, id: key } : {});
-      await sleep(waitMs);
+    for (const step of upTo(40)) {
+      const key = `done/${step}`;
+      const { id } = await queue.add(key, step % 2 ? { ...kept, id: key } : {});
+      await sleep(step ** 2 / 4);
       const isCancelled = await queue.cancel(id);
       await drained();
       t.not(await store.has(key), isCancelled, key);

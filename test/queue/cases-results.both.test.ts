@@ -88,7 +88,7 @@ soak(
     await work('a', ({ data }) => values[data], { concurrency: 4 });
 
     t.deepEqual(await Promise.all(ids.map(queue.result, queue)), values);
-    t.deepEqual(new Set((await queue.jobs('completed')).jobs.map(({ id }) => id)), new Set(ids));
+    t.deepEqual((await queue.jobs('completed')).jobs.map(({ id }) => id).sort(), ids.sort());
   }),
 );
 
