@@ -114,14 +114,14 @@ soak(
 soak(
   "at any moment of a job's life, either its cancel succeeds or its finish (BullMQ's tests)",
   staged(async (t, { queue, store, work, drained }) => {
-    await work('a', (job) => sleep(3).then(() => job.finish((tx) => tx.set(job.data, true))));
+    await work('a', (job) => sleep(100).then(() => job.finish((tx) => tx.set(job.data, true))));
     await settle();
     const seen = new Set();
 
     for (const step of upTo(40)) {
       const key = `done/${step}`;
       const { id } = await queue.add(key, step % 2 ? { ...kept, id: key } : {});
-      await sleep(step ** 2 / 4);
+      await sleep(5 * step);
       const isCancelled = await queue.cancel(id);
       await drained();
       t.not(await store.has(key), isCancelled, key);
