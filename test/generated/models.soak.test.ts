@@ -55,6 +55,9 @@ const lies = {
     'a job has more attempts': ['queue.job', changed('attempts', () => 9)],
     'a job has another priority': ['queue.job', changed('priority', () => 7)],
     'a job is due too early': ['queue.job', changed('dueAt', () => 0)],
+    'a job has other progress': ['queue.job', changed('progress', () => 'of nobody')],
+    'a job has another result': ['queue.result', changed('value', () => 'of nobody')],
+    'a queue has other limits': ['queue.limits', () => ({ result: { activeMax: 99 } })],
     'a schedule has another zone': [
       'queue.schedules',
       ({ result }) => result.length > 0 && { result: [{ ...result[0], timeZone: 'Asia/Tokyo' }] },

@@ -55,6 +55,8 @@ const restsMs = [100, 100, 100, 100, 100, 100, 1_500, 4_000];
 const recoveryMs = { embedded: 15_000, etcd: 30_000 };
 /** Shorter than the default backoff of a job, and than the interval of any poll. */
 const progressMsMax = 700;
+/** Tiny bounds may make each read slow. Then a wait may take as long as so many of the observer's looks. */
+const looksMax = 15;
 /** In real time, this is a hang. */
 const hangMs = 60_000;
 
@@ -148,11 +150,14 @@ async function playRound(run: Run, program: Program, place: number): Promise<voi
 }
 
 async function awaitProgress({ clients, history }: Run, program: Program): Promise<void> {
-  const boundMs = clients.isRealTime ? hangMs : progressMsMax;
   const beginMs = nowMs();
   for (let since = new Map<string, number>(); ; await sleep(clients.isRealTime ? 10 : 100)) {
     const pending = history.pending.filter((made) => !program.mayWait(made));
+    const lookMs = nowMs();
     const looked = await within(hangMs, program.stalls());
+    const boundMs = clients.isRealTime
+      ? hangMs
+      : Math.max(progressMsMax, looksMax * (nowMs() - lookMs));
     const stalls = [...pending.map((made) => `no answer to ${lineOf(made)}`), ...looked];
     if (stalls.length === 0) return;
     since = new Map(stalls.map((stall) => [stall, since.get(stall) ?? nowMs()]));

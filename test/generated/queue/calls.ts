@@ -54,7 +54,7 @@ export const periodsMs = { '*/4 * * * * *': 4_000, '*/20 * * * * *': 20_000, '@h
 
 /** A third of the seeds have none of the features that are asked for here, and most have a few. */
 export function has(dice: Dice, feature: string): boolean {
-  const share = dice.taste('features', [0, 0, 2, 2, 3, 6]);
+  const share = dice.taste('features', [6, 3, 2, 2, 0, 0]);
   return dice.taste(`has ${feature}`, [1, 2, 3, 4, 5, 6]) <= share;
 }
 

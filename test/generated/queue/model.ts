@@ -197,7 +197,7 @@ const steps = {
     const { job, heir } = state;
     // The id is free within the code, unless an heir has it.
     if (job?.run !== handle || (next && !gives(finish, !heir))) return [];
-    const marks = marked(state, `finished/${job.token}`);
+    const marks = marked(state, finish.mark);
     const kept = completed(withProgress(job, finish), beginMs, resultOfFinish(handle), handle);
     return [ended({ heir, marks }, next && !heir ? added(next, [beginMs, endMs]) : kept)];
   },

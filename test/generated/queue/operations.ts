@@ -57,7 +57,15 @@ export function jobOperations(history: History, { keys, runs, marks }): Map<stri
   }
   for (const [key, operations] of byKey) {
     const own = marks.list.filter((mark) => tokens.get(mark.split('/')[1]) === key);
-    operations.push(...clears, { type: 'marks', marks: own, isRead: true, ...marks.times });
+    // Without its mark, a call has not committed. The search would find that out only at its end.
+    const open = operations.filter(
+      ({ isUnknown, mark }) => !isUnknown || !mark || own.includes(mark),
+    );
+    byKey.set(key, [
+      ...open,
+      ...clears,
+      { type: 'marks', marks: own, isRead: true, ...marks.times },
+    ]);
   }
   const strange = marks.list.find((mark) => !tokens.has(mark.split('/')[1]));
   if (strange) history.fail(`${strange} was written, but its call was rejected`);
@@ -165,7 +173,17 @@ function* operationsOfRun(run: Attempt) {
   const { isUnknown, beginMs, endMs } = commonOf(made);
   const times = { beginMs, endMs: Math.min(endMs, completed?.atMs ?? Infinity) };
   const { next } = finishing;
-  yield { type: 'finish', handle, next, progress, isUnknown, result: finished?.added, ...times };
+  const mark = `finished/${start.token}`;
+  yield {
+    type: 'finish',
+    handle,
+    mark,
+    next,
+    progress,
+    isUnknown,
+    result: finished?.added,
+    ...times,
+  };
 }
 
 export function scheduleOperations(history: History): Map<string, Operation[]> {

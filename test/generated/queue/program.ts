@@ -12,7 +12,7 @@ import { jobModel, roundingMs, scheduleModel } from './model.js';
 import { addedBy, infosIn, jobOperations, scheduleOperations } from './operations.js';
 import { faultOf, hasCalled, type Sight } from './rests.js';
 import { faultOfRules } from './rules.js';
-import { isSuspect, stallsOf } from './stalls.js';
+import { holdMsOf, stallsOf } from './stalls.js';
 import { Upgrade } from './upgrade.js';
 
 /** What a failed job takes at most beside its padding, with the stack of its error. */
@@ -90,7 +90,7 @@ class QueueProgram implements Program {
         worker: own,
         beside,
         progress: [],
-        isSuspect: isSuspect(event, [...this.#runs.values()]),
+        holdMs: holdMsOf(event, this.#runs.values(), history),
       };
       this.#runs.set(handle, { start: { ...event, dateMs }, ...fields });
       if (own) own.ranMs = atMs;
@@ -115,7 +115,6 @@ class QueueProgram implements Program {
     } else {
       if (run[type]) this.#fault ??= `${handle} has the event ${type} twice`;
       run[type] = event;
-      run.hasDied ||= event.how === 'RAFT_LEASE_ENDED';
     }
   }
 
@@ -123,7 +122,7 @@ class QueueProgram implements Program {
     this.#opened.delete(name);
     const crashMs = this.#run.history.events.at(-1).atMs;
     for (const worker of [...this.#workers.values()].filter((one) => one.name === name)) {
-      for (const run of this.#runningOn(worker)) Object.assign(run, { crashMs, hasDied: true });
+      for (const run of this.#runningOn(worker)) run.crashMs = crashMs;
       this.#workers.delete(worker.handle);
     }
   }
@@ -318,9 +317,15 @@ class QueueProgram implements Program {
     return [...this.#runs.values()].filter(({ start, stop }) => start.worker === handle && !stop);
   }
 
-  #earliestClaimOf({ start: { atMs }, worker, isSuspect }): number {
+  #earliestClaimOf({ start: { atMs, name }, worker }): number {
     const { history, clients } = this.#run;
-    if (isSuspect || clients.isRealTime) return worker.beginMs;
+    // A job that was claimed beside one that must run alone waits, too.
+    const hasHeld = (run) =>
+      run.holdMs > 0 &&
+      run.start.name === name &&
+      run.start.atMs <= atMs &&
+      atMs <= run.start.atMs + run.holdMs + momentMs;
+    if (clients.isRealTime || [...this.#runs.values()].some(hasHeld)) return worker.beginMs;
     const [round] = history.roundsAt({ sinceMs: atMs - momentMs, untilMs: atMs });
     const isHurt = history
       .roundsAt({ sinceMs: round.beginMs, untilMs: atMs })

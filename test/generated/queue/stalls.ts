@@ -137,29 +137,45 @@ function totalsOf({ calls, events, rounds }: History, runs: readonly Attempt[]) 
   };
 }
 
-/** Whether a job may have to run alone: its last attempt was repeated, after three deaths. */
-export function isSuspect({ token, attempt, attemptsMax }, runs: readonly Attempt[]): boolean {
-  const deaths = runs.filter(({ start, hasDied }) => start.token === token && hasDied);
-  return attemptsMax >= 3 && attempt === attemptsMax && deaths.length >= 3;
+/**
+ * For how long a job may hold the other starts of its client back. It is 0 unless its last attempt
+ * was repeated, after three deaths.
+ */
+export function holdMsOf(
+  { token, attempt, attemptsMax },
+  runs: Iterable<Attempt>,
+  history: History,
+) {
+  if (attemptsMax < 3 || attempt < attemptsMax) return 0;
+  const lost = [...runs].filter(
+    ({ start, stop, failed }) => start.token === token && !failed && stop?.how !== 'snoozed',
+  );
+  const taken = history.events.filter((event) => event.type === 'taken' && event.token === token);
+  const unbegun = taken.filter(
+    (event) => !lost.some(({ start }) => start.attempt === event.attempt),
+  );
+  // Nobody sees a last attempt that is lost between its claim and its handler.
+  const sinceMs = Math.max(
+    ...lost.map(({ start }) => start.atMs),
+    ...taken.map(({ atMs }) => atMs),
+  );
+  const unseen = history.roundsAt({ sinceMs, untilMs: Infinity }).some((one) => one.hasOutages);
+  const deaths = lost.length + unbegun.length + Number(unseen);
+  return deaths < 3 ? 0 : aloneMs * 2 ** (deaths - 3);
 }
 
 function* ofClaims(scene: Scene) {
-  const { sight, workers, runs } = scene;
+  const { sight, workers, runs, history } = scene;
   const running = workers.flatMap((worker) => worker.running);
   const unbegun = sight.active.filter(
     (info) => !running.some(({ start }) => start.token === tokenOf(info)),
   );
   const waits = (info: JobInfo) =>
-    isSuspect({ ...info, token: tokenOf(info), attempt: info.attempts + 1 }, runs);
+    holdMsOf({ ...info, token: tokenOf(info), attempt: info.attempts + 1 }, runs, history) > 0;
   // Nobody sees which client has claimed it.
   if (unbegun.some(waits)) return;
   const alone = running.filter(
-    ({ start, isSuspect }) =>
-      isSuspect &&
-      start.atMs +
-        aloneMs *
-          2 ** (runs.filter((one) => one.hasDied && one.start.token === start.token).length - 3) >
-        sight.nowMs,
+    ({ start, holdMs }) => holdMs > 0 && start.atMs + holdMs > sight.nowMs,
   );
   if (alone.length === 0)
     yield* unbegun.map((info) => `${attemptOf(info)} is active, but does not run`);

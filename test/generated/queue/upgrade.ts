@@ -48,8 +48,7 @@ export class Upgrade {
     if (!isRule(call)) return true;
     // In most seeds the old workers come first, and meet the rules.
     if (!this.#hasOldWorked) return dice.taste('rules first', [0, 0, 1]) === 1;
-    const hurtMs = history.rounds.findLast(({ hasFaults }) => hasFaults)?.endMs ?? 0;
-    return this.#oldWorkers.every(({ ranMs }) => ranMs > hurtMs);
+    return this.#oldWorkers.every(({ beginMs }) => beginMs < history.rounds.at(-2)?.beginMs);
   }
 
   mayRefuse({ call, outcome }: Made): boolean {
@@ -58,14 +57,16 @@ export class Upgrade {
   }
 
   /**
-   * Whether a rule was taken beside an old worker. Only a fault can explain that, by hiding the
-   * worker for a moment, and then the program cannot go on.
+   * Whether a rule was taken beside an old worker. A slow start or a fault may have hidden that
+   * worker. Then the program cannot go on.
    */
   isBroken(): boolean {
     const { history } = this.#run;
     const taken = history.calls.find((made) => isRule(made.call) && made.outcome?.kind === 'ok');
     if (!taken || !this.#oldWorkers.some(({ slots }) => slots > 0)) return false;
-    if (!history.round.hasFaults) history.fail(`an old worker runs beside ${lineOf(taken)}`);
+    const hurtMs = history.rounds.findLast(({ hasFaults }) => hasFaults)?.endMs ?? 0;
+    const isKnown = ({ slots, ranMs }) => slots > 0 && ranMs > hurtMs && ranMs < taken.sentMs;
+    if (this.#oldWorkers.some(isKnown)) history.fail(`an old worker runs beside ${lineOf(taken)}`);
     return true;
   }
 
