@@ -1,4 +1,4 @@
-/** The job queue: claims, takeovers, `finish` and schedules. */
+/** The job queue: claims, takeovers, `finish`, schedules, and the rules that make jobs wait. */
 import type { Edit, Exhibit } from '../exhibit.js';
 
 const editOf =
@@ -10,6 +10,9 @@ const finish = editOf('worker/finish');
 const recovery = editOf('upkeep/recovery');
 const changes = editOf('changes');
 const schedules = editOf('schedules');
+const writer = editOf('writer');
+const limiter = editOf('worker/limiter');
+const progress = editOf('worker/progress');
 const committed = '(await write.commit()).succeeded';
 const danger = 'a danger of this design';
 
@@ -116,7 +119,7 @@ const bugs: readonly Exhibit[] = [
     id: 'worker-sleeps-after-failure',
     title: 'a worker whose job fails forgets the jobs that it has heard of in the turn of another',
     seen: 'balsa 0.4.0',
-    edits: [claims('if (delayMs !== Infinity)\n', 'if (delayMs === 0)\n')],
+    edits: [claims('if (isWaiting ||', 'if (true ||'), claims(': allowed > 0;', ': false;')],
   },
   {
     id: 'attempt-after-the-last',
@@ -135,6 +138,92 @@ const bugs: readonly Exhibit[] = [
     title: '`remove` takes a job that a living worker runs',
     seen: danger,
     edits: [editOf('queue')('(await workerOf(ledger, job)) ?', 'false ?')],
+  },
+  {
+    id: 'group-freed-by-retry',
+    title: 'the next job of a group starts while the one before it is in its backoff',
+    seen: danger,
+    edits: [
+      writer(
+        "staysInTurn = to?.state === 'waiting' || to?.state === 'delayed'",
+        "staysInTurn = to?.state === 'waiting'",
+      ),
+    ],
+  },
+  {
+    id: 'group-not-woken',
+    title: 'a group becomes free, and no worker hears of it',
+    seen: danger,
+    edits: [writer('this.#groups.add(group);', '')],
+  },
+  {
+    id: 'claim-ignores-pause',
+    title: 'a worker claims jobs of a paused queue',
+    seen: danger,
+    edits: [claims('|| this.#isPaused ||', '||')],
+  },
+  {
+    id: 'limit-not-fenced',
+    title: 'two workers count the same room under a limit, and both take it',
+    seen: danger,
+    edits: [limiter('write.check({ key, revision }).set(', 'write.set(')],
+  },
+  {
+    id: 'room-not-noticed',
+    title: 'under `activeMax`, a worker does not hear that the job of another has ended',
+    seen: danger,
+    edits: [limiter('meta/entered/`', 'meta/a`')],
+  },
+  {
+    id: 'window-ends-early',
+    title: 'a start leaves the window of `startsMax` after half of its time',
+    seen: danger,
+    edits: [limiter('time + windowMs > atMs', 'time + windowMs / 2 > atMs')],
+  },
+  {
+    id: 'progress-not-fenced',
+    title: '`progress` succeeds although the worker has lost the job',
+    seen: danger,
+    edits: [
+      progress('atomic().check(job)', 'atomic()'),
+      attempt("this.checkOwned('progress');", ''),
+      attempt('this.#controller?.signal.throwIfAborted()', '{}'),
+    ],
+  },
+  {
+    id: 'cancel-not-told',
+    title: '`cancel` removes a running job, and its worker does not hear of it',
+    seen: danger,
+    edits: [editOf('queue')('isCancelled = worker !== undefined', 'isCancelled = false')],
+  },
+  {
+    id: 'event-before-commit',
+    title: 'the event `failed` comes before its commit',
+    seen: 'balsa 0.4.0',
+    edits: [
+      attempt(
+        'this.#outcomeOf(change, onCommit, { error }));',
+        'this.#outcomeOf(change, ignore, { error })); onCommit();',
+      ),
+    ],
+  },
+  {
+    id: 'replaced-job-retried',
+    title: 'a job that was replaced while it ran gets another attempt',
+    seen: 'a generated program, before the release of `replace`',
+    edits: [changes("job.state === 'active' && (to?.state", 'false && (to?.state')],
+  },
+  {
+    id: 'result-before-handler-ends',
+    title: '`result` resolves after `finish`, before the handler has returned',
+    seen: danger,
+    edits: [editOf('results')('record.worker === undefined', 'true')],
+  },
+  {
+    id: 'snooze-uses-attempt',
+    title: '`snooze` uses up an attempt',
+    seen: danger,
+    edits: [changes('{ snoozes: (', '{ attempts: (record.attempts ?? 0) + 1, snoozes: (')],
   },
 ];
 
