@@ -26,9 +26,11 @@ function faultOfEnd(run: Attempt, history: History): string | false {
   const { start, stop, failed, completed, finishing, finished, worker } = run;
   const { how, result } = stop;
   const isFinished = finished?.outcome.kind === 'ok';
+  // An old worker tells of a failure before it knows what has become of its `finish`.
+  const isTooLate = isFinished && !worker.isOld;
   if (failed && completed) return 'has both events';
   if (failed)
-    return (isFinished || failed.code !== how) && `has an event failed with ${failed.code}`;
+    return (isTooLate || failed.code !== how) && `has an event failed with ${failed.code}`;
   if (completed) {
     const hasReturned = how === 'returned';
     if (!hasReturned && !finishing) return 'has an event completed';

@@ -14,7 +14,8 @@ function isRule({ method, args, options }: Call): boolean {
   return method === 'queue.pause' || hasRule(options);
 }
 
-const isTaken = (made: Made) => isRule(made.call) && hasEffectOrResult(made);
+const isTaken = (made: Made) =>
+  isRule(made.call) && hasEffectOrResult(made) && made.outcome?.result?.added !== false;
 
 export class Upgrade {
   readonly #run: Run;
@@ -62,7 +63,7 @@ export class Upgrade {
    */
   isBroken(): boolean {
     const { history } = this.#run;
-    const taken = history.calls.find((made) => isRule(made.call) && made.outcome?.kind === 'ok');
+    const taken = history.calls.find((made) => isTaken(made) && made.outcome?.kind === 'ok');
     if (!taken || !this.#oldWorkers.some(({ slots }) => slots > 0)) return false;
     const hurtMs = history.rounds.findLast(({ hasFaults }) => hasFaults)?.endMs ?? 0;
     const isKnown = ({ slots, ranMs }) => slots > 0 && ranMs > hurtMs && ranMs < taken.sentMs;
