@@ -1,7 +1,7 @@
 /** Bugs that the generated programs have found, each as a short story. Under virtual time. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
 import { openQueue } from '../../src/queue/index.js';
-import { test } from '../soak.js';
 import { gate, none, untilAbort, virtually } from './helpers.js';
 
 const ignore = () => {};
