@@ -8,6 +8,9 @@
  *
  * A notice is deleted after reads that began when it existed. If a group was busy then, the end of
  * its job writes another notice.
+ *
+ * Two workers that admit the same jobs make each other's commits fail. So one _leads_: the first
+ * in the list of workers, or whoever has last found notices that nobody took care of.
  */
 import type { StoreEntry } from '../../api/store.js';
 import { type Batch, commitAll, passed, reserve } from '../changes.js';
@@ -18,6 +21,9 @@ import { Task } from '../worker/task.js';
 import { hasTurn, JobWriter } from '../writer.js';
 import type { UpkeepScope } from './scope.js';
 
+/** The others wait so long for a sign of the one that leads. A step may take a while under load. */
+const patienceMs = 200;
+
 /** While a worker of 0.4.0 runs, the busy groups are checked at most so often. */
 const repairMs = 250;
 
@@ -27,6 +33,8 @@ export class Groups {
   readonly #scope: UpkeepScope;
   /** Somebody has deleted a notice since the last step. */
   #isInHand = false;
+  /** Absent as long as the list of workers decides. */
+  #leads: boolean | undefined;
   /** A backlog of notices is read from both ends, so that it does not delay the groups of today. */
   #isNewestNext = false;
 
@@ -38,7 +46,17 @@ export class Groups {
 
   hearNotice(isDeleted: boolean): void {
     if (isDeleted) this.#isInHand = true;
-    else this.admission.wake(this.#scope.turns.waitMs);
+    else this.admission.wake(this.#waitMs);
+  }
+
+  /** The one that has led may be gone. */
+  hearDeparture(): void {
+    this.#leads = undefined;
+  }
+
+  get #waitMs(): number {
+    const { index, waitMs } = this.#scope.turns;
+    return (this.#leads ?? index === 0) ? 0 : patienceMs + waitMs;
   }
 
   hearOldRelease(): void {
@@ -47,10 +65,9 @@ export class Groups {
 
   async admit(): Promise<void> {
     const { ledger, presence, turns } = this.#scope;
-    // As long as another worker is at it, a second one would only make its commits fail.
-    const isInHand = this.#isInHand && turns.waitMs > 0;
+    const isInHand = this.#isInHand && this.#waitMs > 0;
     this.#isInHand = false;
-    if (isInHand) return this.admission.wake(turns.waitMs);
+    if (isInHand) return this.admission.wake(this.#waitMs);
     const { notices, groups, hasMore } = await this.#readNotices();
     if (notices.length === 0) return;
     const busy = await ledger.store.getMany(groups.map((one) => `${ledger.prefix}busy/${one}`));
@@ -68,7 +85,9 @@ export class Groups {
     if (hasWon && notices.length > 0) {
       await notices.reduce((write, key) => write.delete(key), ledger.store.atomic()).commit();
     }
-    if (!hasWon || hasMore) this.admission.wake(turns.againMs(hasWon));
+    // A worker that is alone can lose, too: against `cancel` or `remove`.
+    if (changes.length > 0) this.#leads = hasWon || turns.count === 1;
+    if (!hasWon || hasMore) this.admission.wake(this.#waitMs);
   }
 
   async #readNotices(): Promise<{ notices: string[]; groups: string[]; hasMore: boolean }> {

@@ -120,8 +120,10 @@ export class Upkeep {
       this.#successors.hear(path.slice(keys.nextPath.length), isDeleted);
     } else if (path === keys.fencePath) claims.hearFence(change.revision);
     else if (change.key === presence.key && isDeleted) presence.lose();
-    else if (path.startsWith(keys.workerPath)) this.#recovery.task.wake(turns.waitMs);
-    else if (/^meta\/departed\/(?!failed)/.test(path) && !isDeleted) {
+    else if (path.startsWith(keys.workerPath)) {
+      if (isDeleted) this.#groups.hearDeparture();
+      this.#recovery.task.wake(turns.waitMs);
+    } else if (/^meta\/departed\/(?!failed)/.test(path) && !isDeleted) {
       this.#groups.hearOldRelease();
       this.#successors.checkAll();
     }
