@@ -10,7 +10,7 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { StoreEntry } from '../api/store.js';
 import type { StoreTraits } from '../api/write-limits.js';
-import { random } from './ambient.js';
+import { newToken, random } from './ambient.js';
 import type { QueueLimits } from './limits.js';
 import type { Records } from './records.js';
 
@@ -51,6 +51,8 @@ export class Counters {
   readonly #source: Source;
   /** Which of the shards this handle increments. */
   readonly #shard: number;
+  #token: string | undefined;
+  #serial = 0;
   #isSumming = false;
 
   constructor(source: Source) {
@@ -94,6 +96,12 @@ export class Counters {
       if (direction === 'entered' && state === 'failed') failedTotal += count;
     }
     return { ...totals, completedTotal, failedTotal };
+  }
+
+  /** For the deltas and the notice of one commit. Random bytes for each would cost too much. */
+  newName(): string {
+    this.#token ??= newToken();
+    return this.#token + (this.#serial++).toString(16);
   }
 
   /** Chance decides who adds the deltas up, so that processes which write only a few do it, too. */
@@ -141,7 +149,7 @@ export class Counters {
     key.slice(this.#source.prefix.length + 'meta/'.length, key.lastIndexOf('-'));
 }
 
-/** The shard of a delta is a token. */
+/** The shard of a delta is a long name. */
 export function isDelta(key: string): boolean {
   return key.at(-2) !== '-';
 }

@@ -5,7 +5,7 @@
 
 import type { BalsaTransaction } from '../api/balsa-store.js';
 import type { ExpiryOptions, Value } from '../api/store.js';
-import { newToken, nowMs } from './ambient.js';
+import { nowMs } from './ambient.js';
 import { type CountedState, departureOf } from './counters.js';
 import {
   blockedPathOf,
@@ -147,7 +147,7 @@ export class JobWriter {
 
   get #name(): string {
     if (this.#token === undefined && this.#usesDeltas) this.#ledger.counters.noteDelta();
-    this.#token ??= newToken();
+    this.#token ??= this.#ledger.counters.newName();
     return this.#token;
   }
 

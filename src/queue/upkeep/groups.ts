@@ -16,7 +16,7 @@ import type { StoreEntry } from '../../api/store.js';
 import { type Batch, commitAll, passed, reserve } from '../changes.js';
 import { departureOf } from '../counters.js';
 import { groupIn, noticePath } from '../keys.js';
-import type { Check } from '../ledger.js';
+import type { Check, StoredJob } from '../ledger.js';
 import { Task } from '../worker/task.js';
 import { hasTurn, JobWriter } from '../writer.js';
 import type { UpkeepScope } from './scope.js';
@@ -72,22 +72,37 @@ export class Groups {
     if (notices.length === 0) return;
     const busy = await ledger.store.getMany(groups.map((one) => `${ledger.prefix}busy/${one}`));
     const free = groups.filter((_, at) => busy[at] === undefined);
-    const heads = await Promise.all(
-      free.map((group) => ledger.jobs({ prefix: `blocked/${group}/`, limit: 1 })),
-    );
-    presence.signal.throwIfAborted();
-    const changes = heads.flat().map((job) => passed(job, 'waiting'));
     const deleteNotices = ({ write, operationsLeft }: Batch, isLast: boolean): void => {
-      if (isLast && notices.length <= operationsLeft)
-        for (const key of notices.splice(0)) write.delete(key);
+      if (!isLast || notices.length > operationsLeft) return;
+      for (const key of notices.splice(0)) write.delete(key);
     };
-    const hasWon = await commitAll(ledger, changes, deleteNotices);
+    let [hasWon, hasTried] = [true, false];
+    // The next groups are read while the commit of these is under way.
+    for (let reading = this.#takeHeads(free), isLast = false; hasWon && !isLast; ) {
+      const changes = (await reading).map((job) => passed(job, 'waiting'));
+      presence.signal.throwIfAborted();
+      isLast = free.length === 0;
+      reading = this.#takeHeads(free);
+      hasTried ||= changes.length > 0;
+      [hasWon] = await Promise.all([
+        commitAll(ledger, changes, isLast ? deleteNotices : undefined),
+        reading,
+      ]);
+    }
     if (hasWon && notices.length > 0) {
       await notices.reduce((write, key) => write.delete(key), ledger.store.atomic()).commit();
     }
     // A worker that is alone can lose, too: against `cancel` or `remove`.
-    if (changes.length > 0) this.#leads = hasWon || turns.count === 1;
+    if (hasTried) this.#leads = hasWon || turns.count === 1;
     if (!hasWon || hasMore) this.admission.wake(this.#waitMs);
+  }
+
+  /** Reads the first jobs of as many of these groups as fill a commit, and takes them off the list. */
+  async #takeHeads(groups: string[]): Promise<StoredJob[]> {
+    const { ledger } = this.#scope;
+    const some = groups.splice(0, Math.ceil(ledger.limits.pageJobs / 2));
+    const reads = some.map((group) => ledger.jobs({ prefix: `blocked/${group}/`, limit: 1 }));
+    return (await Promise.all(reads)).flat();
   }
 
   async #readNotices(): Promise<{ notices: string[]; groups: string[]; hasMore: boolean }> {
@@ -95,7 +110,7 @@ export class Groups {
     const { pageNotices: limit, pageJobs } = ledger.limits;
     const reverse = this.#isNewestNext;
     const [notices, groups] = [[] as string[], new Set<string>()];
-    const isFull = (): boolean => notices.length === limit || groups.size >= pageJobs;
+    const isFull = (): boolean => notices.length === limit || groups.size >= 4 * pageJobs;
     for await (const { key, value } of ledger.entries({ prefix: noticePath, limit, reverse })) {
       notices.push(key);
       for (const group of ledger.records.fromValue<string[]>(value)) groups.add(group);
