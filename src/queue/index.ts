@@ -55,9 +55,9 @@ export async function queuePrometheus(
   store: BalsaStore,
   options?: QueueCallOptions,
 ): Promise<string> {
-  const traits = checkStore(store);
+  checkStore(store);
   const collect = async (call: Call): Promise<string> =>
-    prometheusOf(await allMetrics(call.bind(store), traits));
+    prometheusOf(await allMetrics(call.bind(store)));
   return await observedCall('queuePrometheus', () =>
     new CallLimit(undefined).run(collect, boundsOf(options)),
   );

@@ -1,7 +1,7 @@
 /** What an operator wants to know of the queues of a store. */
 
 import type { BalsaStore } from '../api/balsa-store.js';
-import type { StoreTraits } from '../api/write-limits.js';
+import { traitsOf } from '../api/write-limits.js';
 import { familyOf, quoted } from '../status/prometheus-text.js';
 import { nowMs } from './ambient.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
@@ -56,9 +56,9 @@ export async function* namesFrom(store: BalsaStore, first?: string): AsyncGenera
 /** The metrics of all queues, by name. */
 export async function allMetrics(
   store: BalsaStore,
-  traits: StoreTraits,
 ): Promise<(BalsaQueueMetrics & { name: string })[]> {
   const names = await namesIn(store);
+  const traits = traitsOf(store);
   const { queuesAtOnce } = queueLimits;
   const read = async (name: string) => ({
     name,

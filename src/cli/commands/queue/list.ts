@@ -2,7 +2,8 @@
 import { count } from '../../../format/figures.js';
 import { alignedLines } from '../../../format/table.js';
 import type { ValuesOf } from '../../../options/setting.js';
-import { listQueues, openQueue, queuePrometheus } from '../../../queue/index.js';
+import { queuePrometheus } from '../../../queue/index.js';
+import { allMetrics } from '../../../queue/metrics.js';
 import { untilAborted } from '../../../time/call-deadline.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
@@ -29,13 +30,7 @@ export async function listQueuesOf(
   flags: ValuesOf<typeof queueFlags>,
   { stdout, signal }: Terminal,
 ): Promise<undefined> {
-  const queues = await readQueues(flags, signal, async (store) => {
-    const found = [];
-    for (const name of await listQueues(store)) {
-      found.push({ name, ...(await openQueue(store, name).metrics()) });
-    }
-    return found;
-  });
+  const queues = await readQueues(flags, signal, allMetrics);
   const rows = queues.map((queue) => [
     wordOfKey(queue.name),
     ...states.map((state) => count(queue[state])),
