@@ -6,6 +6,8 @@ export interface Operation {
   readonly endMs: number;
   /** For one without an end: if it has not taken effect by then, it never does. */
   readonly lastMs?: number;
+  /** Its caller has had no answer. Without an end, it has mostly not happened. */
+  readonly isUnknown?: boolean;
   /** It changes no state. So it can be taken as soon as the model allows it. */
   readonly isRead?: boolean;
   /** Operations that come before it, although their times overlap. */
@@ -54,7 +56,22 @@ export function deadEndOf<State>(
   const sorted = operations.toSorted((a, b) => a.beginMs - b.beginMs);
   const taken = new Set<Operation>();
   const seen = new Set<string>();
+  const awaited = new Set(sorted.flatMap(({ after = [] }) => after));
+  /** It need not happen, and no other one needs it. */
+  const isSpare = (one: Operation) => one.endMs === Infinity && one.isUnknown && !awaited.has(one);
+  const sparesSeen = new Map<string, { spares: Set<Operation>; sinceMs: number }[]>();
   let [deadEnd, fewest] = [undefined, Infinity];
+
+  /** The same place was reached no later, and with more spare operations left. */
+  function isCovered({ state, sinceMs }: Place<State>, begun: Operation[]): boolean {
+    const needed = begun.filter((one) => !isSpare(one)).map((one) => sorted.indexOf(one));
+    const name = `${needed} ${JSON.stringify(state)}`;
+    const [spares, before] = [begun.filter(isSpare), sparesSeen.get(name) ?? []];
+    if (before.some((one) => one.sinceMs <= sinceMs && spares.every((op) => one.spares.has(op))))
+      return true;
+    sparesSeen.set(name, [...before, { spares: new Set(spares), sinceMs }]);
+    return false;
+  }
 
   /** Yields each place that may follow. It goes on if that has led nowhere. */
   function* placesAfter(
@@ -66,6 +83,7 @@ export function deadEndOf<State>(
     const begun = left.filter(({ beginMs }) => beginMs <= untilMs);
     const name = `${begun.map((one) => sorted.indexOf(one))} ${JSON.stringify(state)}`;
     if (seen.has(name)) return;
+    if (isCovered({ state, sinceMs }, begun)) return;
     seen.add(name);
     const next = begun
       .filter(({ after = [] }) => after.every((one) => taken.has(one)))
@@ -78,16 +96,22 @@ export function deadEndOf<State>(
     const statesAfter = (one: Operation) =>
       model.step(state, one, { sinceMs: timeAfter(one), untilMs });
     const read = next.find((one) => one.isRead && statesAfter(one).length > 0);
-    for (const one of read ? [read] : next.filter(({ isRead }) => !isRead)) {
-      for (const after of read ? [state] : statesAfter(one)) {
-        taken.add(one);
-        yield { state: after, sinceMs: timeAfter(one) };
-        taken.delete(one);
+    function* placesBy(steps: Operation[]): Generator<Place<State>> {
+      for (const one of steps) {
+        for (const after of read ? [state] : statesAfter(one)) {
+          taken.add(one);
+          yield { state: after, sinceMs: timeAfter(one) };
+          taken.delete(one);
+        }
       }
     }
+    const writes = read ? [] : next.filter(({ isRead }) => !isRead);
+    yield* placesBy(read ? [read] : writes.filter((one) => !isSpare(one)));
     // Even a read lets time pass, and a worker can be lost only during a fault.
     for (const after of model.meanwhile(state, { sinceMs, untilMs }))
       yield { state: after, sinceMs };
+    // These come last, so that a place is first reached with most of them left.
+    yield* placesBy(writes.filter(isSpare));
   }
 
   // A long history would overflow the stack of a recursion.
