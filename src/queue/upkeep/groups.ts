@@ -100,7 +100,7 @@ export class Groups {
   /** Reads the first jobs of as many of these groups as fill a commit, and takes them off the list. */
   async #takeHeads(groups: string[]): Promise<StoredJob[]> {
     const { ledger } = this.#scope;
-    const some = groups.splice(0, Math.ceil(ledger.limits.pageJobs / 2));
+    const some = groups.splice(0, Math.ceil(0.8 * ledger.limits.pageJobs));
     const reads = some.map((group) => ledger.jobs({ prefix: `blocked/${group}/`, limit: 1 }));
     return (await Promise.all(reads)).flat();
   }

@@ -31,6 +31,9 @@ export interface UpkeepParts extends UpkeepScope {
   readonly tell: Tell;
 }
 
+/** Bulks that follow each other within this time go round whole: each share would cost a commit. */
+const streamMs = 20;
+
 export class Upkeep {
   readonly #parts: UpkeepParts;
   readonly #following: Task;
@@ -42,6 +45,7 @@ export class Upkeep {
   readonly #trimming: Trimming;
   /** The last value of each counter of waiting jobs that the watch has told. */
   readonly #entered = new Map<string, number>();
+  #heardAtMs = 0;
   /** Where the first watch begins. */
   #firstRevision: number | undefined;
 
@@ -142,7 +146,10 @@ export class Upkeep {
     const count = value - before;
     const share = turns.shareOf(offset + before, offset + value);
     const delayMs = turns.claimMs(offset + value);
-    if (share >= count) claims.wake();
+    const isInStream = nowMs() - this.#heardAtMs < streamMs;
+    this.#heardAtMs = nowMs();
+    if (isInStream && count > 1) claims.wake(turns.claimMs(offset + version));
+    else if (share >= count) claims.wake();
     else claims.wake(Math.max(delayMs, turnMs.claim), share);
   }
 
