@@ -26,6 +26,9 @@
 import { createHash } from 'node:crypto';
 import type { JobState } from './types.js';
 
+/** Of all keys of all queues. */
+export const featurePrefix = 'balsa-queue/';
+
 export const rootPrefix = 'balsa-queue/v1/';
 
 /** Version 2 adds keys and fields to version 1, and shares its prefix, so both can have workers. */

@@ -3,7 +3,7 @@
 import { outcomeSaidBy } from '../api/write-outcome.js';
 import { orNothing } from '../errors.js';
 import { type FeatureObserver, simulatedObserver } from '../runtime/simulated.js';
-import { rootPrefix, type StoredState } from './keys.js';
+import { featurePrefix, type StoredState } from './keys.js';
 import type { Ledger, StoredJob } from './ledger.js';
 import type { JobRecord } from './records.js';
 
@@ -13,7 +13,7 @@ interface Move {
   readonly to?: { readonly state: StoredState; readonly record: JobRecord } | undefined;
 }
 
-const feature = { name: 'the queue', prefix: rootPrefix };
+const feature = { name: 'the queue', prefix: featurePrefix };
 
 /** The errors with which a fault ends an attempt. */
 const faultCodes = [

@@ -128,6 +128,16 @@ export const queue: Subject = {
     retry: (jobs, bounds) => jobs.retry('a', bounds),
     remove: (jobs, bounds) => jobs.remove('a', bounds),
     clear: (jobs, bounds) => jobs.clear(bounds),
+    result: (jobs, bounds) =>
+      jobs
+        .result('a', bounds)
+        .catch((error) => error.code === 'RAFT_NO_JOB' || Promise.reject(error)),
+    cancel: (jobs, bounds) => jobs.cancel('a', bounds),
+    pause: (jobs, bounds) => jobs.pause(bounds),
+    resume: (jobs, bounds) => jobs.resume(bounds),
+    isPaused: (jobs, bounds) => jobs.isPaused(bounds),
+    setLimits: (jobs, bounds) => jobs.setLimits({ activeMax: 1 }, bounds),
+    limits: (jobs, bounds) => jobs.limits(bounds),
   },
   others: ['work'],
 };

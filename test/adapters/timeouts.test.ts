@@ -70,7 +70,10 @@ test.serial('the table of calls has each method of the adapters and the queue', 
     const unknown = methods.filter((method) => !known.includes(method));
     t.deepEqual(unknown, [], name);
   }
-  t.deepEqual(Object.keys(queueEntry).sort(), [...Object.keys(queueFunctions), 'openQueue'].sort());
+  t.deepEqual(
+    Object.keys(queueEntry).sort(),
+    [...Object.keys(queueFunctions), 'openQueue', 'PermanentError'].sort(),
+  );
 });
 
 test.serial('each call ends at its timeout if no node answers, and works afterwards', async (t) => {
@@ -90,12 +93,14 @@ test.serial('each call ends at its timeout if no node answers, and works afterwa
 test.serial('a queue has a default timeout, and each of its calls can be aborted', async (t) => {
   await withRetry(async (store, freeze) => {
     const jobs = queue.open(store, timeoutMs);
+    // The wait for a result has no default.
+    const { result: _, ...limited } = queue.calls;
     const stop = new AbortController();
     freeze();
 
     const aborted = callQueue(store, { signal: stop.signal });
     const timed = await Promise.all(
-      Object.entries(queue.calls).map(([name, call]) => endingOf(name, () => call(jobs))),
+      Object.entries(limited).map(([name, call]) => endingOf(name, () => call(jobs))),
     );
     stop.abort('enough');
     const endings = [...(await aborted), ...(await callQueue(store, { signal: stop.signal }))];

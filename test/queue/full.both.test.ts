@@ -258,7 +258,7 @@ soak('a full store completes jobs without their results, and runs none twice', a
   await using worker = queue.work(async (job) => {
     await job.progress(runs.push(job.data));
     if (job.data === 1) await job.finish(() => {});
-    return 'x'.repeat(200_000);
+    return 'x'.repeat(20_000);
   });
   worker.on('error', ({ code }) => reported.push(code));
 

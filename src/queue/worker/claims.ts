@@ -34,6 +34,9 @@ export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
 /** On etcd, a claimed job takes two writes of the commit. */
 const operationsOfClaim = 2;
 
+/** The key of a job gets longer by less than this when it is claimed. */
+const claimBytes = 32;
+
 /** `drain` gives up on a store that fails so often in a row. */
 const drainFailuresMax = 3;
 
@@ -215,7 +218,8 @@ export class Claims {
     const changes = this.#endings;
     // Results may not take a full store further beyond its limit.
     const hasResults = changes.slice(0, count).some(({ to }) => to?.record.result);
-    const reserveBytes = Math.min(reserve.reserveBytes, (count + 64) * headBytes);
+    const grownBytes = count * headBytes + this.#parts.concurrency * claimBytes;
+    const reserveBytes = Math.min(reserve.reserveBytes, grownBytes);
     let result: Partial<MoveResult>;
     try {
       const commit = write.commit(hasResults ? { reserveBytes } : reserve);
