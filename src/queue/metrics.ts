@@ -129,16 +129,17 @@ async function oldestIn(ledger: Ledger, prefix: string): Promise<number> {
     const last = jobs[limit - 1];
     if (last === undefined) break;
     const isDone = last.record.addedAt >= oldest;
-    gt = isDone ? lineOf(last) + afterRanks : ledger.pathOf(last.key);
+    gt = isDone ? sectionPrefixOf(last) + afterRanks : ledger.pathOf(last.key);
     // A page of one long line was read in vain. Short lines, and unfinished ones, need longer pages.
-    const wasInVain = isDone && limit > 1 && lineOf(jobs[0] as StoredJob) === lineOf(last);
+    const wasInVain =
+      isDone && limit > 1 && sectionPrefixOf(jobs[0] as StoredJob) === sectionPrefixOf(last);
     limit = wasInVain ? 1 : Math.min(2 * limit, ledger.limits.pageJobs);
   }
   return oldest;
 }
 
 /** What the paths of all jobs of its priority, or of its group, begin with. */
-function lineOf(job: StoredJob): string {
+function sectionPrefixOf(job: StoredJob): string {
   const priority = priorityPart(priorityIn(job.rank));
   if (job.state === 'waiting') return `waiting/${priority}`;
   return `blocked/${job.section}/${isSuccessor(job) ? priority : ''}`;

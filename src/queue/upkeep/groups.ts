@@ -9,8 +9,8 @@
  * A notice is deleted after reads that began when it existed. If a group was busy then, the end of
  * its job writes another notice.
  *
- * Two workers that admit the same jobs make each other's commits fail. So one _leads_: the first
- * in the list of workers, or whoever has last found notices that nobody took care of.
+ * Two workers that admit the same jobs make each other's commits fail. So one worker _leads_.
+ * That is the first in the list of workers. If it stalls, the worker that does its work leads.
  */
 import type { StoreEntry } from '../../api/store.js';
 import { type Batch, commitAll, passed, reserve } from '../changes.js';

@@ -233,7 +233,7 @@ export class Claims {
       for (const ending of this.#endings.splice(0, count)) this.#left(ending);
       return result;
     }
-    // The key of the limiter is the last one that is checked.
+    // The commit checks the limiter's key last, so the last entry belongs to that key.
     this.#hasLostRace =
       !!allowance && (result.entries?.at(-1)?.revision ?? 0) !== allowance.revision;
     if (this.#hasLostRace) this.wake(this.#parts.turns.claimMs(this.#serial));

@@ -124,8 +124,8 @@ export function faultOfRound(history: History, runs: Runs): string | undefined {
 }
 
 /**
- * What is wrong with the takeover, if a crash was the only fault of this round. Each death is then
- * an event, unless a last attempt is repeated. It is repeated if another job ran beside it.
+ * Checks the takeover of a round whose only fault was a crash. Each attempt that has died must
+ * cause an event. A last attempt that ran beside another job is repeated instead.
  */
 export function faultOfCrash(history: History, runs: Runs, { active }: Sight): string | undefined {
   const { round, events } = history;

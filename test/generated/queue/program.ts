@@ -319,7 +319,7 @@ class QueueProgram implements Program {
 
   #earliestClaimOf({ start: { atMs, name }, worker }): number {
     const { history, clients } = this.#run;
-    // A job that was claimed beside one that must run alone waits, too.
+    // A job that must run alone also holds back the other jobs of its claim.
     const hasHeld = (run) =>
       run.holdMs > 0 &&
       run.start.name === name &&

@@ -1,6 +1,6 @@
 /**
- * What is amiss in a sight of the queue. The observer's reads do not see one moment, and events come
- * after their commits. So a finding counts only if it lasts, in the same words.
+ * Finds what is wrong in the observer's reads of the queue. Those reads see different moments, and
+ * events come after their commits. So a finding counts only if later reads repeat it.
  */
 import type { JobInfo, QueueOptions } from '../../../src/queue/index.js';
 import { type History, lineOf, shown, timesOf } from '../history.js';
