@@ -67,6 +67,8 @@ export interface Gauges extends Readonly<typeof counts> {
   readonly onceBytes?: number;
   /** Writes that this incarnation has answered; a transaction is one. Absent as `onceRecords` is. */
   readonly writesServed?: number;
+  /** How far `storeBytes` may still grow. Absent if the host is of release 0.4.0 or earlier. */
+  readonly storeFreeBytes?: number;
 }
 
 const fields = Object.keys(counts) as readonly (keyof typeof counts)[];
@@ -78,7 +80,8 @@ const leaderAt = fields.length + 1;
 const votedForAt = fields.length + 2;
 const onceAt = fields.length + 3;
 const writesAt = fields.length + 5;
-const copyLength = fields.length + 6;
+const freeAt = fields.length + 6;
+const copyLength = fields.length + 7;
 
 export function allocateGauges(): SharedArrayBuffer {
   return new SharedArrayBuffer(sequenceBytes + 2 * copyLength * f64);
@@ -131,6 +134,7 @@ export class GaugeBoard {
     values[onceAt] = gauges.onceRecords ?? 0;
     values[onceAt + 1] = gauges.onceBytes ?? 0;
     values[writesAt] = gauges.writesServed ?? 0;
+    values[freeAt] = gauges.storeFreeBytes ?? 0;
     values[roleAt] = roles.indexOf(gauges.role);
     const leader = this.#numberOf(gauges.leaderId);
     values[leaderAt] = leader;
@@ -162,6 +166,7 @@ export class GaugeBoard {
       onceRecords: values[onceAt] ?? 0,
       onceBytes: values[onceAt + 1] ?? 0,
       writesServed: values[writesAt] ?? 0,
+      storeFreeBytes: values[freeAt] ?? 0,
       role: roles[values[roleAt] ?? 0] ?? 'follower',
       leaderId: this.#memberOf(values[leaderAt]),
       votedFor: this.#memberOf(values[votedForAt]),

@@ -273,6 +273,7 @@ export class Replica {
       replicatedByAll: this.#raft.replicatedByAll,
       logBytes: this.#storage.usage.logBytes,
       storeBytes: this.usage.storeBytes,
+      storeFreeBytes: this.usage.storeFreeBytes,
       onceRecords: this.usage.onceRecords,
       onceBytes: this.usage.onceBytes,
       usedRatio: this.usage.usedRatio,

@@ -44,6 +44,7 @@ export class UsageMonitor {
   /** The records of `once` at the same look. */
   onceRecords = 0;
   onceBytes = 0;
+  storeFreeBytes = 0;
   readonly limit: StoreLimit;
   readonly #options: ReplicaOptions;
   readonly #checkpoint: Checkpoint;
@@ -90,11 +91,10 @@ export class UsageMonitor {
     const { machine, storage } = this.#options;
     const { byteLength, size, settings } = machine;
     const { usedBytes, shared } = machine.records.memory;
-    const { ratio, fullBytes } = this.limit;
     const { neededBytes = 0, freeBytes = Infinity } = storage.disk ?? {};
     const disk = { used: neededBytes, max: neededBytes + freeBytes, ratio: this.#diskShare };
     return {
-      bytes: { used: byteLength, max: ratio > 0 ? this.storeBytes / ratio : fullBytes, ratio },
+      bytes: { used: byteLength, max: this.#bytesMax(), ratio: this.limit.ratio },
       keys: { used: size, max: settings.keysMax, ratio: size / settings.keysMax },
       memory: { used: usedBytes, max: shared.maxByteLength, ratio: this.#memoryRatio() },
       ...(freeBytes < Infinity && { disk }),
@@ -111,6 +111,7 @@ export class UsageMonitor {
     this.onceRecords = machine.records.once.count;
     this.onceBytes = machine.records.once.byteLength;
     const bytes = this.limit.measure();
+    this.storeFreeBytes = Math.max(0, Math.floor(this.#bytesMax() - this.storeBytes));
     const keys = machine.size / machine.settings.keysMax;
     this.usedRatio = Math.max(memory, disk, bytes, keys);
     this.#checkpoint.isShortOfDisk = disk >= 1;
@@ -125,6 +126,12 @@ export class UsageMonitor {
     }
     const isMeasuring = this.#checkpoint.measure(this.limit.fullBytes);
     return disk >= 1 || memory >= 1 || isMeasuring;
+  }
+
+  /** The bytes at which the store is full, if its keys stay of the same kind. */
+  #bytesMax(): number {
+    const { ratio, fullBytes } = this.limit;
+    return ratio > 0 ? this.storeBytes / ratio : fullBytes;
   }
 
   /**
