@@ -38,8 +38,9 @@ const smallEntries = {
   raft: 'raft/index.js',
 };
 
-/** The same for the adapters and the queue. They use a store, and contain none of its code. */
+/** The same for the adapters, the cache and the queue. They use a store, and contain none of its code. */
 const adapters = {
+  cache: 'cache/index.js',
   'express-rate-limit': 'adapters/express-rate-limit.js',
   'express-session': 'adapters/express-session.js',
   'fastify-session': 'adapters/fastify-session.js',

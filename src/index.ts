@@ -1,7 +1,8 @@
 /**
  * balsa: a whole Raft cluster inside one Node.js process. This is the main public entry. The others
- * are `balsa/actor`, `balsa/chaos`, `balsa/dashboard`, `balsa/queue`, `balsa/raft`, `balsa/test`,
- * and those of src/adapters/. `balsa/worker` is the code of the nodes, for the option `worker`.
+ * are `balsa/actor`, `balsa/cache`, `balsa/chaos`, `balsa/dashboard`, `balsa/queue`, `balsa/raft`,
+ * `balsa/test`, and those of src/adapters/. `balsa/worker` is the code of the nodes, for the option
+ * `worker`.
  */
 import './runtime/disposal.js';
 

@@ -10,7 +10,7 @@ import { importTable } from './tidy/tables.js';
 
 /** The one clock, the timer of a live node, and the trial of the timers that `simulate` takes. */
 const ownClocks = [
-  'src/queue/ambient.ts',
+  'src/feature/ambient.ts',
   'src/time/clock.ts',
   'src/time/real-timers.ts',
   'src/time/thread-time.ts',
@@ -26,7 +26,7 @@ const ownChance = [
   'src/cluster/options.ts',
   'src/cli/sim/sim.ts',
   'src/lab/live/gate.ts',
-  'src/queue/ambient.ts',
+  'src/feature/ambient.ts',
 ];
 
 /** Code that also runs under virtual time: it does all its work in the call. */

@@ -286,6 +286,24 @@ const queue: PageOutline = {
   ],
 };
 
+const cache: PageOutline = {
+  file: 'cache.md',
+  title: '`balsa/cache`',
+  summary: 'A cache with a bound of its own, tags, and one load for all processes',
+  introduction: 'A cache in a store. docs/guide/cache.md shows it at work.',
+  entry: 'balsa/cache',
+  sections: [
+    section('Opening', 'Cache', 'openCache CacheOptions Cache .name'),
+    section(
+      'Reading and writing',
+      'Cache',
+      '.get .set .getOrLoad CacheEntryOptions CacheSetOptions CacheLoadOptions CacheCallOptions',
+    ),
+    section('Invalidating', 'Cache', '.delete .invalidate .clear CacheChangeOptions'),
+    section('Statistics', 'Cache', '.stats CacheStats'),
+  ],
+};
+
 function adapter(name: string, summary: string, names: string): PageOutline {
   return {
     file: `${name}.md`,
@@ -304,6 +322,7 @@ export const outline: readonly PageOutline[] = [
   events,
   faults,
   queue,
+  cache,
   test,
   raft,
   actor,

@@ -5,10 +5,11 @@ import type { Call } from '../api/bounds/bounded-call.js';
 import type { AtomicResult } from '../api/store.js';
 import { failureOf, settledBy } from '../api/write-outcome.js';
 import { isRaftError, RaftError } from '../errors.js';
+import { newToken } from '../feature/ambient.js';
+import { checkOwn } from '../feature/arguments.js';
 import { onAbort } from '../time/on-abort.js';
-import { newToken } from './ambient.js';
 import { Room } from './changes.js';
-import { checkOwn, editWithin } from './edits.js';
+import { editWithin } from './edits.js';
 import { generatedId, nextPath, pathsOf, rankOf, suffixOf } from './keys.js';
 import type { Ledger, WorkerRecord } from './ledger.js';
 import type { JobRecord, SizedBody } from './records.js';
@@ -133,7 +134,7 @@ export class Adder {
   ): Promise<AddResult[]> {
     const { signal } = call;
     const id = jobs[0]?.fields.id;
-    checkOwn(this.#ledger, tx);
+    checkOwn(this.#ledger.traits, tx, 'openQueue');
     const position = await this.positionFor(jobs[0] && ruleOf(jobs[0]));
     // The caller has heard that nothing was added, and may go on with its transaction.
     signal?.throwIfAborted();

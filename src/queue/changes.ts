@@ -1,7 +1,7 @@
 /** What becomes of a job, and how such changes are divided into commits. */
 
 import type { BalsaAtomic } from '../api/balsa-store.js';
-import { nowMs, random } from './ambient.js';
+import { nowMs, random } from '../feature/ambient.js';
 import { departureOf } from './counters.js';
 import { groupIn, nextPath } from './keys.js';
 import type { Check, Ledger, StoredJob } from './ledger.js';

@@ -10,7 +10,7 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { StoreEntry } from '../api/store.js';
 import type { StoreTraits } from '../api/write-limits.js';
-import { newToken, random } from './ambient.js';
+import { newToken, random } from '../feature/ambient.js';
 import type { QueueLimits } from './limits.js';
 import type { Records } from './records.js';
 

@@ -3,8 +3,7 @@
  * the same. It works by itself, or within a transaction of the user.
  */
 import type { BalsaAtomic, BalsaTransaction } from '../api/balsa-store.js';
-import { toldBy } from '../api/write-limits.js';
-import { invalidOption } from '../options/options.js';
+import { checkOwn } from '../feature/arguments.js';
 import { fitted, reserve, writeChange } from './changes.js';
 import { nextPath, pathsOf } from './keys.js';
 import type { Ledger, StoredJob } from './ledger.js';
@@ -69,7 +68,7 @@ export function editWithin(
   id: string,
   decide: Decide,
 ): Promise<boolean> {
-  checkOwn(ledger, tx);
+  checkOwn(ledger.traits, tx, 'openQueue');
   const run = async (): Promise<boolean> => {
     const decided = await decide(await foundWithin(tx, ledger, id));
     if (decided === undefined) return false;
@@ -84,15 +83,6 @@ export function editWithin(
   const done = last.get(ledger.prefix + id)?.then(run, run) ?? run();
   lastIn.set(tx, last.set(ledger.prefix + id, done));
   return done;
-}
-
-/** A job would go to the store of the transaction, where no worker looks for it. */
-export function checkOwn({ traits }: Ledger, tx: BalsaTransaction): void {
-  const client = toldBy(tx)?.client;
-  // A wrapper that hides `info` stands for itself, and cannot tell.
-  if (client === undefined || client === traits.client || 'atomic' in traits.client) return;
-  const expected = 'a transaction of the store that was given to openQueue';
-  throw invalidOption('tx', 'belongs to another store', expected);
 }
 
 /** It reads single keys, so the transaction conflicts with no other job. */

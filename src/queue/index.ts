@@ -6,12 +6,12 @@ import type { BalsaStore } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import { CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
+import { boundsOf, checkStore } from '../feature/arguments.js';
 import type { BalsaQueue } from './balsa-queue.js';
 import { queueLimits } from './limits.js';
 import { allMetrics, namesIn, prometheusOf } from './metrics.js';
 import { observedCall } from './observed.js';
-import { checkStore, queueOf } from './open.js';
-import { boundsOf } from './options.js';
+import { queueOf } from './open.js';
 import type { QueueCallOptions, QueueOptions } from './types.js';
 
 export type * from './balsa-queue.js';

@@ -24,6 +24,7 @@
  * A job keeps its rank for life. Ranks sort by priority, and then by the order of adding.
  */
 import { createHash } from 'node:crypto';
+import { escapedName } from '../feature/arguments.js';
 import type { JobState } from './types.js';
 
 /** Of all keys of all queues. */
@@ -50,9 +51,8 @@ const timeDigits = 9;
 const generatedPattern =
   /^([\da-z]{7}-[\da-z]+-[\da-z]+-[\da-f]{12}(?:_[\da-f]{16})?)(?:-([\da-z]{9}))?$/;
 
-/** A slash is escaped, so no queue's prefix is the beginning of another one. */
 export function prefixOf(name: string): string {
-  return `${rootPrefix}${name.replace(/[%/]/g, encodeURIComponent)}/`;
+  return `${rootPrefix}${escapedName(name)}/`;
 }
 
 /** The pause and the limits are outside of the prefix, so `clear` leaves them. */

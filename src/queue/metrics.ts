@@ -2,8 +2,8 @@
 
 import type { BalsaStore } from '../api/balsa-store.js';
 import { traitsOf } from '../api/write-limits.js';
+import { nowMs } from '../feature/ambient.js';
 import { familyOf, quoted } from '../status/prometheus-text.js';
-import { nowMs } from './ambient.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
 import {
   isSuccessor,

@@ -1,12 +1,12 @@
 /** Checks the arguments of `openQueue`, and makes the handle. */
 import type { BalsaStore } from '../api/balsa-store.js';
-import { type StoreTraits, traitsOf } from '../api/write-limits.js';
-import { checkOption, checkOptions, invalidValue } from '../options/options.js';
+import { checkStore, nameOption } from '../feature/arguments.js';
+import { checkOption, checkOptions } from '../options/options.js';
 import type { BalsaQueue } from './balsa-queue.js';
 import { Ledger } from './ledger.js';
 import type { QueueLimits } from './limits.js';
 import { observer } from './observed.js';
-import { nameOption, queueOptions } from './options.js';
+import { queueOptions } from './options.js';
 import { StoreQueue } from './queue.js';
 import type { QueueOptions } from './types.js';
 
@@ -26,17 +26,4 @@ export function queueOf<T, R = unknown>(
   const queue = new StoreQueue<T, R>(ledger, checkOptions(queueOptions, options));
   observer()?.methods(queue, ledger.name, callNames);
   return queue;
-}
-
-/** Accepts any wrapper. One that hides `info` gets limits that hold on every engine. */
-export function checkStore(store: BalsaStore): StoreTraits {
-  const has = (object: unknown, name: string): boolean =>
-    typeof Object(object)[name] === 'function';
-  if (has(store, 'lease') && has(store, 'atomic') && has(store.atomic(), 'commit')) {
-    return traitsOf(store);
-  }
-  const expected = has(store, 'then')
-    ? 'a store of balsa; await the result of openStore'
-    : 'a store of balsa, or a wrapper that passes on all its methods';
-  throw invalidValue('store', store, expected);
 }

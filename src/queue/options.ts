@@ -3,6 +3,13 @@ import type { BalsaTransaction } from '../api/balsa-store.js';
 import { type Bounds, callTimeout } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
 import {
+  type CheckedChange,
+  callOptions,
+  changeOptions,
+  shortText,
+  transaction,
+} from '../feature/arguments.js';
+import {
   abortSignal,
   checkOption,
   flag,
@@ -43,10 +50,6 @@ export interface CheckedAdd extends CheckedAddMany {
   readonly replace: boolean;
 }
 
-export interface CheckedChange extends Required<Bounds> {
-  readonly tx: BalsaTransaction | undefined;
-}
-
 export interface CheckedSchedule extends CheckedJob, CheckedAddCall {
   readonly timeZone: string;
   readonly data: Value;
@@ -61,17 +64,6 @@ export interface CheckedWork {
 const dayMs = 86_400_000;
 const centuryMs = 36_500 * dayMs;
 
-function shortText(bytesMax: number): Option<string> {
-  const fits = (value: string): boolean =>
-    value !== '' && Buffer.byteLength(value) <= bytesMax && !/\p{Surrogate}/u.test(value);
-  return {
-    expected: `a well-formed string of 1 to ${bytesMax} bytes`,
-    accept: (value) => (typeof value === 'string' && fits(value) ? value : undefined),
-  };
-}
-
-/** Of a queue or a schedule. */
-export const nameOption: Option<string> = shortText(128);
 export const idOption: Option<string> = shortText(256);
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
 export const stateOption: Option<JobState> = oneOf(states);
@@ -83,48 +75,12 @@ export const timeZoneOption: Option<string> = {
   default: 'UTC',
 };
 
-const transaction: Option<BalsaTransaction> = {
-  expected: 'the tx of store.transaction or of job.finish',
-  accept: (tx) => {
-    const has = (method: string): boolean => typeof Object(tx)[method] === 'function';
-    return has('get') && has('increment') && !has('atomic') ? (tx as BalsaTransaction) : undefined;
-  },
-};
-
 export const queueOptions: OptionTable<Required<QueueOptions>> = {
   failedMax: whole({ min: 0, default: 10_000 }),
   failedBytesMax: optional(whole({ min: 0 })),
   failedKeepMs: optional(delayOption),
   callTimeoutMs: callTimeout,
 };
-
-export const callOptions: OptionTable<Required<Bounds>> = {
-  timeoutMs: callTimeout,
-  signal: optional(abortSignal),
-};
-
-const anyCall = group(callOptions);
-
-/** The options of a call that has no others. An index, as `map` adds it, is none. */
-export function boundsOf(options: unknown): Bounds {
-  return isObject(options) ? checkOption(anyCall, '', options) : {};
-}
-
-export const changeOptions: OptionTable<CheckedChange> = {
-  tx: optional(transaction),
-  ...callOptions,
-};
-
-const anyChange = group(changeOptions, {});
-
-/** As `boundsOf`, with `tx`. */
-export function changeOf(options: unknown): CheckedChange {
-  return checkOption(anyChange, '', isObject(options) ? options : undefined);
-}
-
-function isObject(options: unknown): boolean {
-  return typeof options === 'object' && options !== null;
-}
 
 export const limitOptions: OptionTable<Required<WorkLimits>> = {
   activeMax: optional(whole({ min: 1 })),

@@ -3,6 +3,8 @@
 import { type Bounds, CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
 import { isRaftError, RaftError } from '../errors.js';
+import { nowMs } from '../feature/ambient.js';
+import { boundsOf, type CheckedChange, changeOf, nameOption } from '../feature/arguments.js';
 import {
   anyList,
   callback,
@@ -12,7 +14,6 @@ import {
   invalidValue,
 } from '../options/options.js';
 import { Adder, type NewJob } from './adder.js';
-import { nowMs } from './ambient.js';
 import type {
   BalsaJobHandler,
   BalsaQueue,
@@ -103,36 +104,36 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async schedule(name: string, cron: string, options?: api.ScheduleOptions<T>): Promise<void> {
-    checkOption(tables.nameOption, 'name', name);
+    checkOption(nameOption, 'name', name);
     const call = checkOption(known.schedule, '', options);
     await this.#run(boundsOfAdd(call), (ledger) => declare(ledger, { name, cron }, call));
   }
 
   async unschedule(name: string, options?: api.QueueCallOptions): Promise<boolean> {
-    checkOption(tables.nameOption, 'name', name);
-    return await this.#run(tables.boundsOf(options), (ledger) => undeclare(ledger, name));
+    checkOption(nameOption, 'name', name);
+    return await this.#run(boundsOf(options), (ledger) => undeclare(ledger, name));
   }
 
   async schedules(options?: api.QueueCallOptions): Promise<api.ScheduleInfo[]> {
-    return (await this.#run(tables.boundsOf(options), readSchedules)).map(({ name, record }) => {
+    return (await this.#run(boundsOf(options), readSchedules)).map(({ name, record }) => {
       const { cron, timeZone, nextAt, overlap } = record;
       return { name, cron, timeZone, nextAt, ...(overlap && { overlap }) };
     });
   }
 
   async counts(options?: api.QueueCallOptions): Promise<api.JobCounts> {
-    const counts = await this.#run(tables.boundsOf(options), (ledger) => ledger.counts());
+    const counts = await this.#run(boundsOf(options), (ledger) => ledger.counts());
     const { waiting, delayed, active, failed } = counts;
     return { waiting, delayed, active, failed };
   }
 
   async metrics(options?: api.QueueCallOptions): Promise<BalsaQueueMetrics> {
-    return await this.#run(tables.boundsOf(options), metricsOf);
+    return await this.#run(boundsOf(options), metricsOf);
   }
 
   async job(id: string, options?: api.QueueCallOptions): Promise<api.JobInfo<T, R> | undefined> {
     checkOption(tables.idOption, 'id', id);
-    return await this.#run(tables.boundsOf(options), (ledger) => jobInfo<T, R>(ledger, id));
+    return await this.#run(boundsOf(options), (ledger) => jobInfo<T, R>(ledger, id));
   }
 
   async jobs(
@@ -150,12 +151,12 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     const watches = this.#ledger;
     return await noLimit.run(
       (call) => resultOf<R>({ ledger: watches.boundTo(call), watches }, id, call.signal),
-      tables.boundsOf(options),
+      boundsOf(options),
     );
   }
 
   async retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
-    return await this.#edit(id, tables.changeOf(options), () => ({ job, successor }) => {
+    return await this.#edit(id, changeOf(options), () => ({ job, successor }) => {
       const change = job && !successor ? retried(job) : undefined;
       return change && { changes: [change] };
     });
@@ -171,52 +172,47 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
-    return await this.#edit(
-      id,
-      tables.changeOf(options),
-      (ledger) =>
-        async ({ job, successor }) => {
-          if (!successor && (!job || hasEnded(job))) return undefined;
-          const worker = await workerOf(ledger, job);
-          if (worker && isOld(worker)) throw ignoredBy(ledger, worker, 'cancel');
-          const isCancelled = worker !== undefined;
-          return { changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled })) };
-        },
-    );
+    return await this.#edit(id, changeOf(options), (ledger) => async ({ job, successor }) => {
+      if (!successor && (!job || hasEnded(job))) return undefined;
+      const worker = await workerOf(ledger, job);
+      if (worker && isOld(worker)) throw ignoredBy(ledger, worker, 'cancel');
+      const isCancelled = worker !== undefined;
+      return { changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled })) };
+    });
   }
 
   async pause(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(tables.boundsOf(options), async (ledger) => {
+    await this.#run(boundsOf(options), async (ledger) => {
       await refuseOldWorkers(ledger, 'pause');
       await changeRules(ledger, (rules) => ({ ...rules, isPaused: true }));
     });
   }
 
   async resume(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(tables.boundsOf(options), (ledger) =>
+    await this.#run(boundsOf(options), (ledger) =>
       changeRules(ledger, ({ isPaused: _, ...limits }) => limits),
     );
   }
 
   async isPaused(options?: api.QueueCallOptions): Promise<boolean> {
-    return (await this.#run(tables.boundsOf(options), readRules)).isPaused === true;
+    return (await this.#run(boundsOf(options), readRules)).isPaused === true;
   }
 
   async setLimits(limits: WorkLimits, options?: api.QueueCallOptions): Promise<void> {
     const checked = tables.limitsOf(limits);
-    await this.#run(tables.boundsOf(options), async (ledger) => {
+    await this.#run(boundsOf(options), async (ledger) => {
       if (Object.keys(checked).length > 0) await refuseOldWorkers(ledger, 'setLimits');
       await changeRules(ledger, ({ isPaused }) => ({ ...checked, ...(isPaused && { isPaused }) }));
     });
   }
 
   async limits(options?: api.QueueCallOptions): Promise<WorkLimits> {
-    const { isPaused: _, ...limits } = await this.#run(tables.boundsOf(options), readRules);
+    const { isPaused: _, ...limits } = await this.#run(boundsOf(options), readRules);
     return limits;
   }
 
   async clear(options?: api.QueueCallOptions): Promise<void> {
-    await this.#run(tables.boundsOf(options), ({ store, prefix }) => store.delete({ prefix }));
+    await this.#run(boundsOf(options), ({ store, prefix }) => store.delete({ prefix }));
   }
 
   #run<V>(bounds: Bounds, work: (ledger: Ledger) => Promise<V>): Promise<V> {
@@ -249,7 +245,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
 
   #edit(
     id: string,
-    { tx, ...bounds }: tables.CheckedChange,
+    { tx, ...bounds }: CheckedChange,
     decideIn: (ledger: Ledger) => Decide,
   ): Promise<boolean> {
     checkOption(tables.idOption, 'id', id);

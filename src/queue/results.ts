@@ -2,7 +2,7 @@
 
 import type { Value } from '../api/store.js';
 import { isRaftError, RaftError } from '../errors.js';
-import { keepAlive } from './ambient.js';
+import { keepAlive } from '../feature/ambient.js';
 import { isSuccessor, nextPath, workerPath } from './keys.js';
 import type { Ledger, StoredJob } from './ledger.js';
 import { presentRevision } from './observed.js';

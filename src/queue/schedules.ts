@@ -3,9 +3,9 @@
 import { Cron } from 'croner';
 import type { StoreEntry } from '../api/store.js';
 import { orNothing } from '../errors.js';
+import { nowMs } from '../feature/ambient.js';
 import { checkOption, describe, invalidOption, invalidValue, text } from '../options/options.js';
 import { type Adder, ruleOf } from './adder.js';
-import { nowMs } from './ambient.js';
 import { Room } from './changes.js';
 import { hasEnded, schedulePath } from './keys.js';
 import type { Ledger } from './ledger.js';

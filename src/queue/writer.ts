@@ -5,7 +5,7 @@
 
 import type { BalsaTransaction } from '../api/balsa-store.js';
 import type { ExpiryOptions, Value } from '../api/store.js';
-import { nowMs } from './ambient.js';
+import { nowMs } from '../feature/ambient.js';
 import { type CountedState, departureOf } from './counters.js';
 import {
   blockedPathOf,

@@ -1,6 +1,6 @@
 /** A worker beside fake timers that come and go. */
 import test from 'ava';
-import { after } from '../../src/queue/ambient.js';
+import { after } from '../../src/feature/ambient.js';
 import { Task } from '../../src/queue/worker/task.js';
 import { gate } from './helpers.js';
 

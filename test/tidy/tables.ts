@@ -129,9 +129,23 @@ export const importTable: ImportTable = {
     'errors',
     'options',
   ],
-  // So does the queue. No module of the database knows of it.
+  // So do the queue and the cache. No module of the database knows of them.
+  feature: ['api (types)', 'api/bounds/call-limit', 'api/write-limits', 'options', 'time'],
+  cache: [
+    'api (types)',
+    'api/bounds/call-limit',
+    'api/write-outcome',
+    'feature',
+    'protocol/bytes',
+    'protocol/text',
+    'protocol/value',
+    'runtime/simulated',
+    'errors',
+    'options',
+  ],
   queue: [
     'api (types)',
+    'feature',
     'api/bounds/call-limit',
     'api/write-limits',
     'api/write-outcome',
@@ -213,6 +227,7 @@ export const importTable: ImportTable = {
   'lab/live': [
     'sharing/socket/operator-messages',
     'sharing/socket/presence',
+    'feature/arguments',
     'queue',
     'api/key-range',
     'api/once-records',

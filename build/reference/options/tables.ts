@@ -10,6 +10,7 @@ import {
 } from '../../../src/adapters/options.js';
 import { itemTtl, unstorageOptions } from '../../../src/adapters/unstorage/options.js';
 import { idempotencyKey, methodOptions, writeName } from '../../../src/api/call-options.js';
+import * as cache from '../../../src/cache/options.js';
 import { wantedOption } from '../../../src/client/open-clusters.js';
 import { exportOptions } from '../../../src/cluster/backups/backup.js';
 import { diskFaultOptions } from '../../../src/cluster/faults/disk-faults.js';
@@ -19,6 +20,7 @@ import { logLength } from '../../../src/cluster/observer.js';
 import { clusterOptions } from '../../../src/cluster/options.js';
 import { appliedOptions, leaderOptions } from '../../../src/cluster/waits.js';
 import { etcdOptions } from '../../../src/etcd/options.js';
+import { callOptions, changeOptions } from '../../../src/feature/arguments.js';
 import { bounds } from '../../../src/lab/check/call-check.js';
 import { historyCheckOptions } from '../../../src/lab/check/history-check.js';
 import { dashboardOptions } from '../../../src/lab/live/dashboard.js';
@@ -94,12 +96,18 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   WorkOptions: limitsOf(queue.workOptions),
   ScheduleOptions: limitsOf(queue.scheduleOptions),
   PageOptions: limitsOf(queue.pageOptions),
-  JobChangeOptions: limitsOf(queue.changeOptions),
+  JobChangeOptions: limitsOf(changeOptions),
   WorkLimits: limitsOf(queue.limitOptions),
   RemoveOptions: limitsOf(queue.removeOptions),
   BalsaRemoveOptions: limitsOf(queue.removeOptions),
-  CloseOptions: limitsOf(queue.callOptions),
-  QueueCallOptions: limitsOf(queue.callOptions),
+  CloseOptions: limitsOf(callOptions),
+  CacheOptions: limitsOf(cache.cacheOptions),
+  CacheCallOptions: limitsOf(callOptions),
+  CacheEntryOptions: limitsOf(cache.entryOptions),
+  CacheSetOptions: limitsOf(cache.setOptions),
+  CacheLoadOptions: limitsOf(cache.loadOptions),
+  CacheChangeOptions: limitsOf(changeOptions),
+  QueueCallOptions: limitsOf(callOptions),
   AddCallOptions: limitsOf(queue.addCallOptions),
 
   RaftOptions: raftLimits(),

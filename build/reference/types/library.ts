@@ -17,6 +17,7 @@ import { docOfFile, typeParametersOf } from './syntax.js';
 export const entryFiles: Readonly<Record<string, string>> = {
   balsa: 'src/index',
   'balsa/actor': 'src/actor/index',
+  'balsa/cache': 'src/cache/index',
   'balsa/chaos': 'src/lab/index',
   'balsa/dashboard': 'src/lab/live/index',
   'balsa/express-rate-limit': 'src/adapters/express-rate-limit',

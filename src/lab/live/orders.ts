@@ -1,4 +1,6 @@
 /** Checks what a person asks of a live cluster (`recording/live.ts`): it comes from outside. */
+
+import { nameOption } from '../../feature/arguments.js';
 import {
   checkOption,
   checkOptions,
@@ -11,7 +13,7 @@ import {
   text,
   whole,
 } from '../../options/options.js';
-import { idOption, nameOption, stateOption } from '../../queue/options.js';
+import { idOption, stateOption } from '../../queue/options.js';
 import type { Order } from '../recording/live.js';
 
 type Named<Name> = Extract<Order, { readonly order: Name }>;

@@ -2,7 +2,7 @@
  * Lets a successor replace its job, once that no longer runs. The end of a job does not do
  * this, so it costs other jobs nothing. Instead, the workers watch the keys `meta/next/ID`.
  */
-import { nowMs } from '../ambient.js';
+import { nowMs } from '../../feature/ambient.js';
 import { passed } from '../changes.js';
 import { type Edit, edit, type Found, removalsOf } from '../edits.js';
 import { nextPath } from '../keys.js';

@@ -1,7 +1,7 @@
 /** The next time of each schedule. The watch keeps it up to date, so only due ones are read. */
 
 import type { Change as KeyChange } from '../../api/store.js';
-import { nowMs } from '../ambient.js';
+import { nowMs } from '../../feature/ambient.js';
 import { fire, readSchedules, scheduleOf } from '../schedules.js';
 import { Task } from '../worker/task.js';
 import { turnMs } from '../worker/turns.js';

@@ -1,6 +1,6 @@
 /** Removes the oldest failed jobs beyond the bounds on their number, their bytes and their age. */
 
-import { nowMs } from '../ambient.js';
+import { nowMs } from '../../feature/ambient.js';
 import { trimFailed } from '../changes.js';
 import { placeOf, timeIn } from '../keys.js';
 import { Task } from '../worker/task.js';

@@ -8,7 +8,7 @@
 
 import type { Change as KeyChange } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
-import { nowMs } from '../ambient.js';
+import { nowMs } from '../../feature/ambient.js';
 import { commitAll, dueStateOf, passed } from '../changes.js';
 import { isDelta } from '../counters.js';
 import * as keys from '../keys.js';

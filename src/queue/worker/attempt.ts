@@ -2,14 +2,15 @@
 
 import type { Value } from '../../api/store.js';
 import { RaftError } from '../../errors.js';
+import { after, type Cancel } from '../../feature/ambient.js';
+import { boundsOf } from '../../feature/arguments.js';
 import { callback, checkOption, invalidOption } from '../../options/options.js';
-import { after, type Cancel } from '../ambient.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
 import { afterFailure, afterSnooze, backoffOf, moved, reserve } from '../changes.js';
 import { stateOf } from '../infos.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import { type Ending, noteEnd, noteStart } from '../observed.js';
-import { boundsOf, delayOption } from '../options.js';
+import { delayOption } from '../options.js';
 import { isPermanent } from '../permanent-error.js';
 import { type JobRecord, jobErrorOf, without } from '../records.js';
 import { withResult } from '../results.js';

@@ -3,7 +3,7 @@
 import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { Bounds } from '../../api/bounds/call-limit.js';
 import { outcomeSaidBy } from '../../api/write-outcome.js';
-import { nowMs } from '../ambient.js';
+import { nowMs } from '../../feature/ambient.js';
 import { fitted, moved, reserve } from '../changes.js';
 import { timeIn } from '../keys.js';
 import type { Ledger, StoredJob } from '../ledger.js';

@@ -8,7 +8,7 @@
  * waits until it is alone, and holds the others back. Both waits are bounded, because a job may run
  * for days, or wait for another one. The bound doubles with each death, so the search ends.
  */
-import { afterReal, type Cancel } from '../ambient.js';
+import { afterReal, type Cancel } from '../../feature/ambient.js';
 import type { Ledger } from '../ledger.js';
 import type { JobRecord } from '../records.js';
 import { mayBeSpared } from '../writer.js';

@@ -6,7 +6,7 @@
  */
 import type { BalsaAtomic } from '../../api/balsa-store.js';
 import { isRaftError } from '../../errors.js';
-import { nowMs } from '../ambient.js';
+import { nowMs } from '../../feature/ambient.js';
 import { reserve } from '../changes.js';
 import type { Check, Ledger } from '../ledger.js';
 import { presentRevision } from '../observed.js';

@@ -6,8 +6,8 @@
 import { setMaxListeners } from 'node:events';
 import type { Lease, LeaseId } from '../../api/store.js';
 import { RaftError } from '../../errors.js';
+import { newToken } from '../../feature/ambient.js';
 import { onAbort } from '../../time/on-abort.js';
-import { newToken } from '../ambient.js';
 import { reserve } from '../changes.js';
 import { keysVersion, workerPath } from '../keys.js';
 import type { Ledger, StoredJob } from '../ledger.js';

@@ -4,7 +4,7 @@
  */
 import type { Value } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
-import { afterReal, type Cancel, nowMs } from '../ambient.js';
+import { afterReal, type Cancel, nowMs } from '../../feature/ambient.js';
 import { reserve } from '../changes.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import type { Packed } from '../records.js';

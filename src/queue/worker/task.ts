@@ -1,7 +1,7 @@
 /** A step that runs when it is woken, one run at a time, and again after an error. */
 
+import { after, afterReal, type Cancel, nowMs, pause } from '../../feature/ambient.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
-import { after, afterReal, type Cancel, nowMs, pause } from '../ambient.js';
 
 /** A long wait checks the wall clock at this interval, because that may jump. It calls no store. */
 const glanceMs = 60_000;

@@ -1,10 +1,11 @@
 /** The flags and words that the commands of `balsa queue` share, and how they get at a queue. */
 import type { BalsaStore } from '../../../api/balsa-store.js';
+import { nameOption } from '../../../feature/arguments.js';
 import { checkOption, flag } from '../../../options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
 import { type BalsaQueue, openQueue } from '../../../queue/index.js';
 import { prefixOf, rootPrefix } from '../../../queue/keys.js';
-import { idOption, nameOption } from '../../../queue/options.js';
+import { idOption } from '../../../queue/options.js';
 import { untilAborted } from '../../../time/call-deadline.js';
 import { exitCode } from '../../command.js';
 import type { Terminal } from '../../terminal/terminal.js';

@@ -1,4 +1,6 @@
 /** Answers what the page asks about the data of a store (`recording/store-view.ts`). It only reads. */
+
+import { nameOption } from '../../../feature/arguments.js';
 import {
   checkOption,
   checkOptions,
@@ -6,7 +8,7 @@ import {
   oneOf,
   optional,
 } from '../../../options/options.js';
-import { nameOption, stateOption } from '../../../queue/options.js';
+import { stateOption } from '../../../queue/options.js';
 import type { Answers, Part, Questions, Reply } from '../../recording/store-view.js';
 import { ownReads } from '../calls.js';
 import type { LiveCluster } from '../live-cluster.js';

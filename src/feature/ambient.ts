@@ -1,6 +1,6 @@
 /**
- * The queue's clock, timers and random numbers. It uses the global ones, as the user's program does.
- * So `simulate` makes them follow the seed.
+ * The clock, timers and random numbers of a feature that stands on the public store. It uses the
+ * global ones, as the user's program does. So `simulate` makes them follow the seed.
  */
 import { randomBytes } from 'node:crypto';
 import timers from 'node:timers';
@@ -24,7 +24,7 @@ export function random(): number {
   return Math.random();
 }
 
-/** Names a worker, or whoever adds jobs. */
+/** A name that nobody else has, such as that of a worker. */
 export function newToken(): string {
   return randomBytes(6).toString('hex');
 }
@@ -36,9 +36,16 @@ export function after(ms: number, callback: () => void): Cancel {
   return () => clear(timer);
 }
 
-/** For a pause of the queue's own. Fake timers must not stall a worker. */
+/** For a pause of the feature's own. Fake timers must not stall it. */
 export function afterReal(ms: number, callback: () => void): Cancel {
   const timer = setRealTimeout(callback, ms);
+  return () => clearRealTimeout(timer);
+}
+
+/** As `afterReal`, but it does not keep the thread alive. */
+export function afterInBackground(ms: number, callback: () => void): Cancel {
+  const timer = setRealTimeout(callback, ms);
+  timer.unref();
   return () => clearRealTimeout(timer);
 }
 

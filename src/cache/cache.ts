@@ -1,0 +1,245 @@
+/** The handle of a cache: it checks arguments, and reads. docs/internals/cache.md has the design. */
+import type { BalsaStore } from '../api/balsa-store.js';
+import type { Call } from '../api/bounds/bounded-call.js';
+import { type Bounds, CallLimit } from '../api/bounds/call-limit.js';
+import type { Value } from '../api/store.js';
+import { orNothing } from '../errors.js';
+import {
+  boundsOf,
+  type CheckedChange,
+  changeOf,
+  checkOwn,
+  checkStore,
+  nameOption,
+} from '../feature/arguments.js';
+import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
+import { type CacheLimits, cacheLimits } from './limits.js';
+import { Loader, type LoaderParts, type Request } from './loader.js';
+import { Notes } from './notes.js';
+import {
+  type CheckedLoad,
+  cacheOptions,
+  checkKey,
+  checkLoad,
+  checkSet,
+  checkTags,
+} from './options.js';
+import { pack } from './payload.js';
+import { type Found, isExpired, Reader } from './reader.js';
+import { kindOf, pageOf, type StoredRecord } from './record.js';
+import { Reporter } from './reporter.js';
+import { CacheSpace } from './space.js';
+import { Bound } from './state.js';
+import { statsOf } from './stats.js';
+import { entryBytesMaxOf, fits, type Step, tagSteps, valueSteps } from './steps.js';
+import type * as api from './types.js';
+import { Writer, type Written } from './writer.js';
+
+const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', 'stats'];
+
+const unlimited = new CallLimit(undefined);
+
+export class StoreCache<T = Value> implements api.Cache<T> {
+  readonly name: string;
+  readonly #parts: LoaderParts;
+  readonly #space: CacheSpace;
+  readonly #limit: CallLimit;
+  readonly #loader: Loader;
+  readonly #reporter: Reporter;
+
+  constructor(
+    store: BalsaStore,
+    name: string,
+    given: api.CacheOptions,
+    limits: CacheLimits = cacheLimits,
+  ) {
+    const traits = checkStore(store);
+    this.name = checkOption(nameOption, 'name', name);
+    const options = checkOptions(cacheOptions, given ?? {});
+    const space = new CacheSpace(store, name, traits, limits);
+    const notes = new Notes(limits.notesMax);
+    const directory = { space, notes, bound: new Bound(options.bytesMax) };
+    const writer = new Writer(directory, () => notes.hasPages && this.#reporter.wake());
+    // A failing callback must not fail the call, which goes on without the store.
+    const onError = (error: unknown): void => void orNothing(() => options.onError?.(error));
+    this.#parts = { ...directory, writer, reader: new Reader(space, notes), options, onError };
+    this.#space = space;
+    this.#limit = new CallLimit(options.timeoutMs);
+    this.#loader = new Loader(this.#parts);
+    this.#reporter = new Reporter(notes, writer, onError);
+    space.observer?.methods(this, name, callNames);
+  }
+
+  get<V extends T = T>(key: string, options?: api.CacheCallOptions): Promise<V | undefined> {
+    try {
+      const storeKey = this.#space.keys.entry(checkKey(key));
+      const { store } = this.#space;
+      if (options === undefined && this.#limit.timeoutMs === undefined) {
+        return this.#get(storeKey, store);
+      }
+      return this.#limit.run((call) => this.#get(storeKey, call.bind(store)), boundsOf(options));
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async set(key: string, value: T, options?: api.CacheSetOptions): Promise<boolean> {
+    const space = this.#space;
+    const { bytesMax } = this.#parts.bound;
+    const storeKey = space.keys.entry(checkKey(key));
+    const checked = checkSet(options);
+    if (value === undefined) throw invalidValue('value', value, 'a value; `delete` removes a key');
+    const packed = pack(value, entryBytesMaxOf(bytesMax));
+    const tags = tagSteps(space, checked.tags);
+    const target = { key: storeKey, ttlMs: this.#ttlOf(checked), tags: tags.links };
+    const steps = packed && [...tags.steps, ...valueSteps(space, target, packed)];
+    const isCached = steps !== undefined && fits(space, steps, bytesMax);
+    const written = await this.#write(isCached ? steps : removalOf([storeKey]), checked);
+    return isCached && !written.isTooLarge;
+  }
+
+  getOrLoad<V extends T | undefined = T>(
+    key: string,
+    load: (key: string) => PromiseLike<V> | V,
+    options?: api.CacheLoadOptions,
+  ): Promise<V> {
+    try {
+      checkKey(key);
+      if (typeof load !== 'function') throw invalidValue('load', load, callback.expected);
+      const checked = checkLoad(options);
+      const { signal } = checked;
+      if (signal === undefined) return this.#getOrLoad(key, load, checked) as Promise<V>;
+      return unlimited.run(() => this.#getOrLoad(key, load, checked), { signal }) as Promise<V>;
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
+    const record = await this.#remove([this.#space.keys.entry(checkKey(key))], changeOf(options));
+    return record !== undefined && kindOf(record) !== 'l' && !isExpired(record);
+  }
+
+  async invalidate(
+    tags: string | readonly string[],
+    options?: api.CacheChangeOptions,
+  ): Promise<void> {
+    const keys = checkTags(tags).map((tag) => this.#space.keys.tag(tag));
+    const change = changeOf(options);
+    if (keys.length > 0) await this.#remove(keys, change);
+  }
+
+  async clear(options?: api.CacheCallOptions): Promise<void> {
+    const clear = (call: Call): Promise<unknown> =>
+      call.track(this.#parts.writer.clear(abandonedBy(call)));
+    await this.#limit.run(clear, boundsOf(options));
+  }
+
+  async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
+    const { space, notes, writer, onError } = this.#parts;
+    return await this.#limit.run(async (call) => {
+      // A full store may refuse the report, and still has figures.
+      if (notes.hasPages) await writer.report().catch(onError);
+      return await statsOf(this.#parts, call.bind(space.store));
+    }, boundsOf(options));
+  }
+
+  /** A hit has no async function: that would cost a third of the read. */
+  #get<V>(key: string, store: BalsaStore): Promise<V | undefined> {
+    return store.get(key).then((stored) => {
+      const { reader } = this.#parts;
+      const record = this.#space.fromValue(stored);
+      const value = reader.plainValue(key, record);
+      if (value !== undefined || record === undefined) return this.#count(value) as V | undefined;
+      return reader.follow(key, record, store).then((found) => this.#count(valueIn(found)) as V);
+    });
+  }
+
+  #getOrLoad(key: string, load: (key: string) => Value, options: CheckedLoad): Promise<Value> {
+    return new Promise((resolve) => {
+      const loader = this.#loader;
+      const storeKey = this.#space.keys.entry(key);
+      const miss = (first: Promise<Found | undefined> | undefined): void => {
+        const ttlMs = this.#ttlOf(options);
+        const request = { key: storeKey, load: () => load(key), ttlMs, tags: options.tags };
+        resolve(this.#load(request, first));
+      };
+      const fail = (error: unknown): void => {
+        this.#parts.onError(error);
+        miss(undefined);
+      };
+      const reading = this.#space.store.get(storeKey);
+      const wait = loader.storeWaits.begin(() => fail(loader.timeout()));
+      reading.then(
+        (stored) => {
+          if (!loader.storeWaits.end(wait)) return;
+          const { reader } = this.#parts;
+          try {
+            const record = this.#space.fromValue(stored);
+            const value = reader.plainValue(storeKey, record);
+            if (value !== undefined) resolve(this.#count(value));
+            else miss(loader.ask(reader.follow(storeKey, record)));
+          } catch (error) {
+            fail(error);
+          }
+        },
+        (error) => loader.storeWaits.end(wait) && fail(error),
+      );
+    });
+  }
+
+  async #load(request: Request, first: Promise<Found | undefined> | undefined): Promise<Value> {
+    const found = await first;
+    const value = this.#count(found && valueIn(found));
+    return value === undefined ? await this.#loader.load(request, found) : value;
+  }
+
+  #count(value: Value | undefined): Value | undefined {
+    const { counts } = this.#parts.notes;
+    if (value === undefined) counts.misses += 1;
+    else counts.hits += 1;
+    this.#reporter.wake();
+    return value;
+  }
+
+  #ttlOf({ ttlMs = this.#parts.options.ttlMs }: Pick<CheckedLoad, 'ttlMs'>): number | undefined {
+    return ttlMs === Infinity ? undefined : ttlMs;
+  }
+
+  #write(steps: readonly Step[], bounds: Bounds): Promise<Written> {
+    const { writer } = this.#parts;
+    return this.#limit.run((call) => call.track(writer.write(steps, abandonedBy(call))), bounds);
+  }
+
+  /** Resolves to what the last key had. */
+  async #remove(keys: readonly string[], change: CheckedChange): Promise<StoredRecord | undefined> {
+    const { tx } = change;
+    if (tx === undefined) return (await this.#write(removalOf(keys), change)).replaced;
+    const { space, notes } = this.#parts;
+    checkOwn(space.traits, tx, 'openCache');
+    change.signal?.throwIfAborted();
+    for (const key of keys) tx.delete(key);
+    // A read within the transaction would make it conflict with the cache.
+    const read = (call: Call): Promise<(StoredRecord | undefined)[]> =>
+      space.records(keys, call.bind(space.store));
+    const records = await this.#limit.run(read, change);
+    // The transaction may fail, so the chunks must stay.
+    for (const [at, record] of records.entries()) {
+      if (record) notes.garbage.add(pageOf(record), keys[at] as string);
+    }
+    this.#reporter.wake();
+    return records.at(-1);
+  }
+}
+
+function removalOf(keys: readonly string[]): Step[] {
+  return keys.map((key) => ({ kind: 'remove', key }));
+}
+
+function abandonedBy({ signal }: Call): (() => boolean) | undefined {
+  return signal && (() => signal.aborted);
+}
+
+function valueIn(found: Found): Value | undefined {
+  return found.kind === 'hit' ? found.value : undefined;
+}

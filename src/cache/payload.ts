@@ -1,0 +1,65 @@
+/** A user's value as text or bytes, and back. This does not depend on the codec of the store. */
+import type { Value } from '../api/store.js';
+import { isRaftError, orNothing } from '../errors.js';
+import { bufferOf } from '../protocol/bytes.js';
+import { isWellFormed } from '../protocol/text.js';
+import { decodeValue, valueToBytes } from '../protocol/value.js';
+
+/** `s`: a string. `j`: JSON. `b`: the bytes of a Buffer. `v`: any value, as the codec `balsa` has it. */
+export type ValueKind = 's' | 'j' | 'b' | 'v';
+
+export type Payload = string | Uint8Array;
+
+export interface Packed {
+  readonly kind: ValueKind;
+  readonly payload: Payload;
+}
+
+const jsonLevelsMax = 32;
+
+/** Copies the value. `undefined` if it is far too large. Throws `RAFT_VALUE_NOT_CLONEABLE`. */
+export function pack(value: Value, bytesMax: number): Packed | undefined {
+  if (typeof value === 'string' || Buffer.isBuffer(value)) {
+    if (value.length > bytesMax) return undefined;
+    if (typeof value !== 'string') return { kind: 'b', payload: Buffer.from(value) };
+    if (isWellFormed(value)) return { kind: 's', payload: value };
+  }
+  // JSON is parsed natively, which pays for all else that a hit does.
+  const json = orNothing(() => (isJson(value, new Set(), 0) ? JSON.stringify(value) : undefined));
+  if (json !== undefined) return json.length > bytesMax ? undefined : { kind: 'j', payload: json };
+  try {
+    return { kind: 'v', payload: valueToBytes(value, bytesMax) };
+  } catch (error) {
+    if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) return undefined;
+    throw error;
+  }
+}
+
+/** The payload of a text may have become bytes, as it does in chunks, and that of bytes Base64. */
+export function unpack(kind: string, payload: Payload): Value {
+  if (kind === 's' || kind === 'j') {
+    const text = typeof payload === 'string' ? payload : bufferOf(payload).toString();
+    return kind === 's' ? text : JSON.parse(text);
+  }
+  const bytes = bytesIn(payload);
+  return kind === 'b' ? bytes : decodeValue(bytes, 0, bytes.length);
+}
+
+/** Of a payload that was stored as bytes. */
+export function bytesIn(payload: Payload): Buffer {
+  return typeof payload === 'string' ? Buffer.from(payload, 'base64') : bufferOf(payload);
+}
+
+/** Whether JSON gives the same copy as `structuredClone`. */
+function isJson(value: unknown, seen: Set<object>, level: number): boolean {
+  if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
+  if (typeof value !== 'object' || level > jsonLevelsMax || seen.has(value)) return false;
+  seen.add(value);
+  const isArray = Array.isArray(value);
+  if (Object.getPrototypeOf(value) !== (isArray ? Array : Object).prototype) return false;
+  if ('toJSON' in value) return false;
+  const parts = Object.values(value);
+  if (isArray && (parts.length !== value.length || value.includes(undefined))) return false;
+  return parts.every((part) => isJson(part, seen, level + 1));
+}

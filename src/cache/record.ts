@@ -1,0 +1,86 @@
+/**
+ * What the key of an entry, a tag or a chunk holds: a header, and a payload after it.
+ *
+ *     PAGE  EXPIRY  KIND  LINKS  newline  payload
+ *     9     9       1     JSON
+ *
+ * The page has the item that pays for the record. An expiry of 0 means none. Most records have no
+ * links. A payload of bytes is the second element of a pair, whose first one is the header.
+ */
+import { digitsOf, numberAt, pageDigits, timeDigits } from './keys.js';
+import type { Payload, ValueKind } from './payload.js';
+
+export type StoredRecord = string | readonly [header: string, payload: Uint8Array];
+
+/** Beside those of values, `l`: the claim of a load. `t`: a tag. `c`: a chunk. */
+export type RecordKind = ValueKind | 'l' | 't' | 'c';
+
+/** The record is valid while the tag at this path has this token. */
+export type TagLink = readonly [path: string, token: string];
+
+/** The other records that a record needs. */
+export interface Links {
+  readonly tags?: readonly TagLink[];
+  /** The value is in chunks with this token. Each chunk has its page here. */
+  readonly chunks?: { readonly token: string; readonly pages: readonly number[] };
+  /** Names a claim. */
+  readonly claim?: string;
+}
+
+export interface Content {
+  readonly kind: RecordKind;
+  readonly expiresAt: number;
+  readonly links?: Links | undefined;
+  readonly payload: Payload;
+}
+
+const kindAt = pageDigits + timeDigits;
+const linksAt = kindAt + 1;
+const newline = 0x0a;
+
+/** Of a record without links. */
+export const headerBytes: number = linksAt + 1;
+
+const noLinks: Links = {};
+
+export function recordOf(page: number, { kind, expiresAt, links, payload }: Content): StoredRecord {
+  const fixed = digitsOf(page, pageDigits) + digitsOf(expiresAt, timeDigits) + kind;
+  const header = `${fixed}${links ? JSON.stringify(links) : ''}\n`;
+  return typeof payload === 'string' ? header + payload : [header, payload];
+}
+
+export function pageOf(record: StoredRecord): number {
+  return numberAt(textOf(record), 0, pageDigits);
+}
+
+export function expiryOf(record: StoredRecord): number {
+  return numberAt(textOf(record), pageDigits, timeDigits);
+}
+
+export function kindOf(record: StoredRecord): RecordKind {
+  return textOf(record)[kindAt] as RecordKind;
+}
+
+export function hasLinks(record: StoredRecord): boolean {
+  return textOf(record).charCodeAt(linksAt) !== newline;
+}
+
+export function linksOf(record: StoredRecord): Links {
+  return hasLinks(record) ? JSON.parse(headerOf(record).slice(linksAt)) : noLinks;
+}
+
+export function headerOf(record: StoredRecord): string {
+  return typeof record === 'string' ? record.slice(0, payloadStart(record)) : record[0];
+}
+
+export function payloadOf(record: StoredRecord): Payload {
+  return typeof record === 'string' ? record.slice(payloadStart(record)) : record[1];
+}
+
+function payloadStart(text: string): number {
+  return hasLinks(text) ? text.indexOf('\n', linksAt) + 1 : headerBytes;
+}
+
+function textOf(record: StoredRecord): string {
+  return typeof record === 'string' ? record : record[0];
+}
