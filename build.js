@@ -47,6 +47,7 @@ const adapters = {
   keyv: 'adapters/keyv.js',
   level: 'adapters/level/index.js',
   queue: 'queue/index.js',
+  'socket.io': 'adapters/socket-io/index.js',
   unstorage: 'adapters/unstorage/index.js',
 };
 

@@ -36,7 +36,7 @@ process.stdout.write(JSON.stringify(printed), () => process.exit());
 `;
 
 /** What the examples of the adapters import. */
-const frameworks = ['express', 'express-rate-limit', 'express-session', 'keyv'];
+const frameworks = ['express', 'express-rate-limit', 'express-session', 'keyv', 'socket.io'];
 
 const timeout = hangMs;
 /** Without `STORE_URL`, no example finds an etcd. */

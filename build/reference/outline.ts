@@ -346,6 +346,10 @@ export const outline: readonly PageOutline[] = [
     'balsaDriver UnstorageOptions UnstorageDriver ItemOptions ItemWrite',
   ),
   adapter('level', 'A database of abstract-level', 'BalsaLevel LevelOptions'),
+  {
+    ...adapter('socket.io', 'An adapter for socket.io', 'createAdapter SocketIoOptions'),
+    introduction: 'An adapter for socket.io. docs/guide/socket-io.md has examples and limits.',
+  },
 ];
 
 export const commandsOutline: PageHead = {

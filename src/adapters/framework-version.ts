@@ -15,6 +15,7 @@ export const frameworkMajors = {
   'express-rate-limit': { min: 6, max: 8 },
   'express-session': { min: 1, max: 1 },
   keyv: { min: 1, max: 6 },
+  'socket.io-adapter': { min: 2, max: 2 },
 } as const;
 
 type Framework = keyof typeof frameworkMajors;

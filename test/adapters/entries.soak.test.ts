@@ -12,6 +12,7 @@ const entries = [
   ['level', 'BalsaLevel', 'abstract-level'],
   ['fastify-session', 'FastifySessionStore', undefined],
   ['unstorage', 'balsaDriver', undefined],
+  ['socket.io', 'createAdapter', 'socket.io-adapter'],
 ] as const;
 
 function evaluate(cwd: string, code: string) {
@@ -50,7 +51,7 @@ test('an adapter of one kind of module works on a store of the other', async (t)
         try { new Adapter(7); } catch (error) { console.log(error instanceof RaftError); }
         made.push(new Adapter(entry === 'unstorage' ? { store } : store));
       }
-      const [limiter, sessions, keyv, db, fastify, driver] = made;
+      const [limiter, sessions, keyv, db, fastify, driver, adapter] = made;
       limiter.init({ windowMs: 60000 });
       await Promise.all([limiter.increment('k'), sessions.set('k', {}), keyv.set('k', 'v')]);
       await db.put('k', 'v');
@@ -58,11 +59,14 @@ test('an adapter of one kind of module works on a store of the other', async (t)
       console.log(await store.count() === 7);
       console.log(sessions instanceof require('express-session').Store);
       console.log(db instanceof require('abstract-level').AbstractLevel);
+      const { sockets } = new (await other('socket.io')).Server({ adapter });
+      console.log((await sockets.fetchSockets()).length === 0);
+      await sockets.adapter.close();
       await store.close();
     }`,
   );
 
-  t.is(stdout, 'true\n'.repeat(18));
+  t.is(stdout, 'true\n'.repeat(22));
 });
 
 test('no adapter contains the library', (t) => {
@@ -80,14 +84,20 @@ const program = `
   import { SessionStore } from 'balsa/express-session';
   import { KeyvStore } from 'balsa/keyv';
   import { BalsaLevel } from 'balsa/level';
+  import { createAdapter } from 'balsa/socket.io';
   import { rateLimit } from 'express-rate-limit';
   import session from 'express-session';
   import { Keyv } from 'keyv';
+  import { Server } from 'socket.io';
 
   const store = openStore();
   rateLimit({ store: new RateLimitStore(store) });
   session({ store: new SessionStore(store, { ttlMs: 1 }), secret: 's' });
   new Keyv(new KeyvStore(store), { namespace: 'n' });
+  new Server({ adapter: createAdapter(store) });
+  new Server().adapter(createAdapter(store, { onError: (error) => error.code }));
+  // @ts-expect-error
+  createAdapter(store, { key: 'n' });
   const db = new BalsaLevel<string, number>(store, { namespace: 'n', valueEncoding: 'json' });
   void db.sublevel('s').put('k', 'v');
   // @ts-expect-error
@@ -98,7 +108,14 @@ const program = `
 
 test('the frameworks accept the types of the adapters', async (t) => {
   const cwd = await unpacked(t, { 'app.cts': program, 'app.mts': program });
-  for (const name of ['@types', 'abstract-level', 'express-rate-limit', 'keyv']) link(cwd, name);
+  const frameworks = [
+    'abstract-level',
+    'express-rate-limit',
+    'keyv',
+    'socket.io',
+    'socket.io-adapter',
+  ];
+  for (const name of ['@types', ...frameworks]) link(cwd, name);
   const words = '--noEmit --strict --target es2022 --types node --module node16 app.cts app.mts';
   const compiler = join(root, 'node_modules/typescript/bin/tsc');
 

@@ -122,6 +122,7 @@ export const importTable: ImportTable = {
     'api/write-limits',
     'protocol/encoding/json-writer',
     'protocol/encoding/refusal',
+    'time/backoff',
     'time/call-deadline',
     'time/on-abort',
     'time/clock',

@@ -8,6 +8,7 @@ import {
   sessionStoreOptions,
   timeoutOptions,
 } from '../../../src/adapters/options.js';
+import { socketIoOptions } from '../../../src/adapters/socket-io/options.js';
 import { itemTtl, unstorageOptions } from '../../../src/adapters/unstorage/options.js';
 import { idempotencyKey, methodOptions, writeName } from '../../../src/api/call-options.js';
 import * as cache from '../../../src/cache/options.js';
@@ -126,6 +127,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   AdapterOptions: limitsOf(adapterOptions),
   LevelOptions: limitsOf(levelOptions),
   SessionStoreOptions: limitsOf(sessionStoreOptions),
+  SocketIoOptions: limitsOf(socketIoOptions),
   UnstorageOptions: limitsOf(unstorageOptions),
   ItemOptions: limitsOf({ ttl: itemTtl }),
 };

@@ -27,6 +27,7 @@ export const entryFiles: Readonly<Record<string, string>> = {
   'balsa/level': 'src/adapters/level/index',
   'balsa/queue': 'src/queue/index',
   'balsa/raft': 'src/raft/index',
+  'balsa/socket.io': 'src/adapters/socket-io/index',
   'balsa/test': 'src/lab/test/index',
   'balsa/unstorage': 'src/adapters/unstorage/index',
 };

@@ -1,0 +1,234 @@
+/**
+ * One socket.io server among those that share a store. All its namespaces use one watch, one lease
+ * and one row of frames, so its messages keep their order across them.
+ */
+import { MessageType } from 'socket.io-adapter';
+import { RaftError } from '../../errors.js';
+import { sleep, systemClock, type Timer, throwLater } from '../../time/clock.js';
+import type { OpenedStore } from '../namespace.js';
+import { joinParts, partsOf } from './frames.js';
+import type { ParserOwner } from './messages.js';
+import { decodeFields, encodeMessage, type Fields, type Head } from './messages.js';
+import type { CheckedOptions } from './options.js';
+import { Presence } from './presence.js';
+import { Reader } from './reader.js';
+import { Request, type RequestHandler } from './request.js';
+import { Scope } from './scope.js';
+import { Writer } from './writer.js';
+
+/** The adapter of a namespace. */
+export interface Receiver {
+  receive(from: string, head: Head, fields: Fields): void;
+}
+
+/** New clients wait for their server to join, but only so long after its start. */
+const joinWaitMs = 2_000;
+
+/** How long a close waits for its frames to be read, and then for its lease to end. */
+const cleanUpMs = 1_000;
+
+const dropping = 'drops messages for the other servers';
+
+const responseTypes: Partial<Record<MessageType, MessageType>> = {
+  [MessageType.BROADCAST]: MessageType.BROADCAST_CLIENT_COUNT,
+  [MessageType.FETCH_SOCKETS]: MessageType.FETCH_SOCKETS_RESPONSE,
+  [MessageType.SERVER_SIDE_EMIT]: MessageType.SERVER_SIDE_EMIT_RESPONSE,
+};
+
+export class Member {
+  readonly scope: Scope;
+  /** Resolves when it gets all later messages, or has waited too long for that. Then it is absent. */
+  joining: Promise<void> | undefined;
+  readonly #server: ParserOwner;
+  readonly #reader: Reader;
+  readonly #writer: Writer;
+  readonly #receivers = new Map<string, Receiver>();
+  readonly #requests = new Map<string, { request: Request; timer: Timer }>();
+  readonly #running: Promise<void>;
+  #requestCount = 0;
+  #closing: Promise<void> | undefined;
+
+  constructor(
+    id: string,
+    server: ParserOwner,
+    opening: Promise<OpenedStore>,
+    options: CheckedOptions,
+  ) {
+    this.scope = new Scope(id, options);
+    this.#server = server;
+    this.#reader = new Reader(this.scope, {
+      onMessage: (from, message, revision) => this.#read(from, message, revision),
+      onLeft: (left) => {
+        for (const key of this.#requests.keys()) this.#update(key, (one) => one.excuse(left));
+      },
+    });
+    this.#writer = new Writer(this.scope, this.#reader);
+    this.scope.signal.addEventListener('abort', () => this.#abandon());
+    this.#running = this.#run(opening);
+    this.joining = this.scope
+      .until(() => this.#reader.servers.has(id), joinWaitMs)
+      .then(() => {
+        this.joining = undefined;
+      });
+  }
+
+  /** Including this one. */
+  get serverCount(): number {
+    const { servers } = this.#reader;
+    if (this.scope.signal.aborted) return 1;
+    return servers.size + (servers.has(this.scope.id) ? 0 : 1);
+  }
+
+  /** The time that socket.io's `timeout()` has given a call, or else `timeoutMs`. */
+  timeoutOf(flags: { timeout?: number } | undefined): number {
+    const given = Number(flags?.timeout);
+    return given > 0 ? given : this.scope.options.timeoutMs;
+  }
+
+  attach(nsp: string, receiver: Receiver): void {
+    this.#receivers.set(nsp, receiver);
+  }
+
+  /** The server leaves with its last namespace. Never rejects. */
+  async detach(nsp: string, receiver: Receiver): Promise<void> {
+    if (this.#receivers.get(nsp) === receiver) this.#receivers.delete(nsp);
+    if (this.#receivers.size === 0) this.#closing ??= this.#close();
+    await this.#closing;
+  }
+
+  /** Throws if the message cannot be encoded. Returns the error for which it was dropped, if any. */
+  send(head: Head, fields: Fields): unknown {
+    const message = joinParts(encodeMessage(this.#server, head, fields));
+    const { signal, options } = this.scope;
+    if (!signal.aborted && this.#writer.add(message)) return undefined;
+    const limit = `more than ${options.waitingBytesMax} bytes (waitingBytesMax) would wait for the store`;
+    const error = signal.aborted
+      ? signal.reason
+      : new RaftError('RAFT_OVERLOADED', limit, { details: { outcome: 'rejected' } });
+    if (!this.#hasLeft) this.scope.reportCause(dropping, error);
+    return error;
+  }
+
+  /** Sends a request. Throws if it cannot be encoded. The handler is never called within this call. */
+  ask(head: Head, fields: Fields, handler: RequestHandler): void {
+    this.#requestCount += 1;
+    const requestId = String(this.#requestCount);
+    const error = this.send({ ...head, requestId }, fields);
+    const request = new Request(handler);
+    const end = (): void => {
+      this.#remove(requestId);
+      if (error === undefined) request.timeOut();
+      // A server that has left is alone.
+      else if (this.#hasLeft) request.start([]);
+      else request.fail(error);
+    };
+    const delayMs = error === undefined ? this.timeoutOf(fields.opts?.flags) : 0;
+    const timer = systemClock.setTimer(delayMs, end);
+    this.#requests.set(requestId, { request, timer });
+  }
+
+  get #hasLeft(): boolean {
+    return this.#closing !== undefined && this.scope.signal.aborted;
+  }
+
+  async #run(opening: Promise<OpenedStore>): Promise<void> {
+    try {
+      const opened = await opening;
+      const tasks = [this.#reader, this.#writer, new Presence(this.scope, this.#reader)];
+      await Promise.all(tasks.map((task) => task.run(opened)));
+    } catch (error) {
+      if (!this.scope.signal.aborted) this.scope.reportCause('has no store', error);
+      this.scope.stop(error);
+    }
+  }
+
+  #read(from: string, message: Buffer, revision: number): void {
+    const { id, signal } = this.scope;
+    if (signal.aborted) return;
+    let head: Head;
+    let fields: Fields;
+    try {
+      const parts = partsOf(message);
+      head = JSON.parse(parts.next().value as string);
+      const isWanted = from !== id && (head.to ? head.to === id : this.#receivers.has(head.nsp));
+      fields = isWanted ? decodeFields(this.#server, head, parts) : {};
+    } catch (error) {
+      this.scope.reportCause('has skipped a message', error, 'RAFT_VALUE_UNREADABLE');
+      return;
+    }
+    const { type, nsp, to, requestId } = head;
+    const receiver = this.#receivers.get(nsp);
+    if (to !== undefined) {
+      if (to === id) this.#update(requestId, (request) => request.respond(from, head, fields));
+    } else if (from === id) {
+      this.#update(requestId, (request) => request.start(this.#othersAt(revision)));
+    } else if (receiver) {
+      guarded(() => receiver.receive(from, head, fields));
+    } else if (requestId !== undefined) {
+      this.send(
+        { type: responseTypes[type] ?? type, nsp, to: from, requestId, isAbsent: true },
+        {},
+      );
+    }
+  }
+
+  *#othersAt(revision: number): Generator<string> {
+    for (const [id, { joinedAt }] of this.#reader.servers) {
+      if (id !== this.scope.id && joinedAt < revision) yield id;
+    }
+  }
+
+  #update(requestId: string | undefined, change: (request: Request) => void): void {
+    if (requestId === undefined) return;
+    const request = this.#requests.get(requestId)?.request;
+    if (request === undefined) return;
+    guarded(() => change(request));
+    if (request.isDone) this.#remove(requestId);
+  }
+
+  #remove(requestId: string): void {
+    this.#requests.get(requestId)?.timer[Symbol.dispose]();
+    this.#requests.delete(requestId);
+    this.scope.changed();
+  }
+
+  /** Handlers of `disconnect` have just run. Their messages and requests get their time. */
+  async #close(): Promise<void> {
+    const [scope, writer] = [this.scope, this.#writer];
+    const { timeoutMs } = scope.options;
+    const { added } = writer;
+    // A long backlog may take its time, as long as the store takes frames.
+    for (let moves = true; moves && writer.written < added; ) {
+      const { serial } = writer;
+      moves = await scope.until(() => writer.serial > serial, timeoutMs);
+    }
+    if (writer.written >= added) {
+      const isIdle = (): boolean => writer.written === writer.added && this.#requests.size === 0;
+      await scope.until(isIdle, timeoutMs);
+      await scope.until(() => isIdle() && !writer.keepsFrames, cleanUpMs);
+    }
+    const details = { outcome: 'unknown' } as const;
+    scope.stop(new RaftError('RAFT_STOPPED', 'the server is closed', { details }));
+    await sleep(systemClock, cleanUpMs, { until: this.#running });
+  }
+
+  #abandon(): void {
+    const { reason } = this.scope.signal;
+    const { added, written } = this.#writer;
+    this.#writer.clear();
+    if (added > written) this.scope.reportCause(dropping, reason);
+    for (const [requestId, { request }] of this.#requests) {
+      this.#remove(requestId);
+      guarded(() => request.fail(reason));
+    }
+  }
+}
+
+/** An error of the program's listener is uncaught, as anywhere. It does not stop the reader. */
+function guarded(run: () => void): void {
+  try {
+    run();
+  } catch (error) {
+    throwLater(error);
+  }
+}
