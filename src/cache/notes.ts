@@ -9,6 +9,8 @@ export class PageNotes {
   readonly #keys = new Map<number, Set<string>>();
   readonly #sizeMax: number;
   #size = 0;
+  /** Since the last report. A note costs a fifth of a hit, so a flood of hits is only sampled. */
+  #added = 0;
 
   constructor(sizeMax: number) {
     this.#sizeMax = sizeMax;
@@ -19,7 +21,8 @@ export class PageNotes {
   }
 
   add(page: number, key: string): void {
-    if (this.#size >= this.#sizeMax) return;
+    if (this.#added >= this.#sizeMax || this.#size >= this.#sizeMax) return;
+    this.#added += 1;
     let keys = this.#keys.get(page);
     if (keys === undefined) {
       keys = new Set();
@@ -42,6 +45,7 @@ export class PageNotes {
   }
 
   forget(pages: Iterable<number>): void {
+    this.#added = 0;
     for (const page of pages) {
       this.#size -= this.#keys.get(page)?.size ?? 0;
       this.#keys.delete(page);
@@ -51,6 +55,7 @@ export class PageNotes {
   clear(): void {
     this.#keys.clear();
     this.#size = 0;
+    this.#added = 0;
   }
 }
 

@@ -1,12 +1,13 @@
 /** A user's value as text or bytes, and back. This does not depend on the codec of the store. */
+import { isUint8Array } from 'node:util/types';
 import type { Value } from '../api/store.js';
 import { isRaftError, orNothing } from '../errors.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { isWellFormed } from '../protocol/text.js';
-import { decodeValue, valueToBytes } from '../protocol/value.js';
+import { attached, decodeValue, valueToBytes } from '../protocol/value.js';
 
-/** `s`: a string. `j`: JSON. `b`: the bytes of a Buffer. `v`: any value, as the codec `balsa` has it. */
-export type ValueKind = 's' | 'j' | 'b' | 'v';
+/** `s`: a string. `j`: JSON. `b`: a Buffer. `u`: a Uint8Array. `v`: any value, in the codec `balsa`. */
+export type ValueKind = 's' | 'j' | 'b' | 'u' | 'v';
 
 export type Payload = string | Uint8Array;
 
@@ -19,9 +20,11 @@ const jsonLevelsMax = 32;
 
 /** Copies the value. `undefined` if it is far too large. Throws `RAFT_VALUE_NOT_CLONEABLE`. */
 export function pack(value: Value, bytesMax: number): Packed | undefined {
-  if (typeof value === 'string' || Buffer.isBuffer(value)) {
+  if (typeof value === 'string' || isUint8Array(value)) {
     if (value.length > bytesMax) return undefined;
-    if (typeof value !== 'string') return { kind: 'b', payload: Buffer.from(value) };
+    if (typeof value !== 'string') {
+      return { kind: Buffer.isBuffer(value) ? 'b' : 'u', payload: Buffer.from(attached(value)) };
+    }
     if (isWellFormed(value)) return { kind: 's', payload: value };
   }
   // JSON is parsed natively, which pays for all else that a hit does.
@@ -41,6 +44,7 @@ export function unpack(kind: string, payload: Payload): Value {
     const text = typeof payload === 'string' ? payload : bufferOf(payload).toString();
     return kind === 's' ? text : JSON.parse(text);
   }
+  if (kind === 'u') return isPlainBytes(payload) ? payload : new Uint8Array(bytesIn(payload));
   const bytes = bytesIn(payload);
   return kind === 'b' ? bytes : decodeValue(bytes, 0, bytes.length);
 }
@@ -48,6 +52,10 @@ export function unpack(kind: string, payload: Payload): Value {
 /** Of a payload that was stored as bytes. */
 export function bytesIn(payload: Payload): Buffer {
   return typeof payload === 'string' ? Buffer.from(payload, 'base64') : bufferOf(payload);
+}
+
+function isPlainBytes(payload: Payload): boolean {
+  return typeof payload !== 'string' && !Buffer.isBuffer(payload);
 }
 
 /** Whether JSON gives the same copy as `structuredClone`. */
