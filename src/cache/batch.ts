@@ -12,7 +12,7 @@ import { claimPriority } from './policy.js';
 import { linksOf, pageOf, payloadOf, recordOf, type StoredRecord } from './record.js';
 import type { CacheSpace } from './space.js';
 import { type CacheState, parseState } from './state.js';
-import { lineBytesOf, type PutStep, type Step } from './steps.js';
+import type { PutStep, Step } from './steps.js';
 
 /** The steps of one call. */
 export interface Task {
@@ -32,6 +32,7 @@ interface Slot {
   isChecked?: true;
 }
 
+const noCost = { bytes: 0, lineBytes: 0 };
 const noExpiry: ExpiryOptions = {};
 
 /** A new page, and its keys in the indexes. */
@@ -144,8 +145,7 @@ export class Batch<T extends Task> {
   }
 
   #take(step: Step): boolean {
-    const bytes = step.kind === 'remove' ? 0 : step.bytes;
-    const lineBytes = bytes && lineBytesOf(this.#space, step.key);
+    const { bytes, lineBytes } = step.kind === 'remove' ? noCost : step;
     const writes = this.#writes + 1 + writesOfNewPage * this.#newPagesMax(lineBytes);
     const isFull =
       writes > this.#space.traits.operationsMax ||
@@ -199,7 +199,7 @@ export class Batch<T extends Task> {
     const content = step.content();
     let page = this.#pages.at(-1) as Page;
     if (!page.items.has(path)) {
-      const lineBytes = lineBytesOf(space, step.key);
+      const { lineBytes } = step;
       if (this.#pageTextBytes + lineBytes > space.pageBytesMax) page = this.#turn(page);
       this.#pageTextBytes += lineBytes;
     }
@@ -215,8 +215,7 @@ export class Batch<T extends Task> {
 
   #begin(page: Page): void {
     this.#pages.push(page);
-    this.#pageTextBytes = 0;
-    for (const { line } of page.items.values()) this.#pageTextBytes += this.#space.bytesOf(line);
+    this.#pageTextBytes = this.#space.bytesOf(page.lines());
   }
 
   /** Closes a full page, and takes its room to the next one. */

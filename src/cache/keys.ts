@@ -23,6 +23,9 @@ export const priorityDigits = 11;
 /** In UTF-8 it has at most 600 bytes, which fit into a key beside the longest prefix. */
 const plainLengthMax = 200;
 
+const digits = [...'0123456789abcdefghijklmnopqrstuvwxyz'];
+const digitPairs = digits.flatMap((high) => digits.map((low) => high + low));
+
 export class CacheKeys {
   readonly prefix: string;
   readonly state: string;
@@ -84,7 +87,15 @@ export function isPlain(text: string): boolean {
 
 /** In base 36, so that the texts sort as the numbers do. */
 export function digitsOf(number: number, length: number): string {
-  return number.toString(36).padStart(length, '0');
+  let text = '';
+  let rest = number;
+  // Each write needs five numbers, and `toString` takes twice as long.
+  for (let left = length; left > 1; left -= 2) {
+    const low = rest % digitPairs.length;
+    text = digitPairs[low] + text;
+    rest = (rest - low) / digitPairs.length;
+  }
+  return length % 2 === 0 ? text : digits[rest] + text;
 }
 
 /** The reverse of `digitsOf`. Each hit calls it, and `parseInt` would need a substring. */

@@ -33,7 +33,7 @@ const expiryAt = bytesAt + bytesDigits;
 const lengthAt = expiryAt + timeDigits;
 
 /** What a line has beside the path. */
-export const lineBytes: number = lengthAt + lengthDigits;
+export const lineHeadBytes: number = lengthAt + lengthDigits;
 
 /** The page itself, and a delete and a set in each index. */
 export const writesOfPage = 5;
@@ -86,8 +86,8 @@ export class Page {
       roomPriority: numberAt(text, roomDigits, priorityDigits),
     });
     for (let at = headDigits; at < text.length; ) {
-      const end = at + lineBytes + numberAt(text, at + lengthAt, lengthDigits);
-      page.items.set(text.slice(at + lineBytes, end), {
+      const end = at + lineHeadBytes + numberAt(text, at + lengthAt, lengthDigits);
+      page.items.set(text.slice(at + lineHeadBytes, end), {
         bytes: numberAt(text, at + bytesAt, bytesDigits),
         priority: numberAt(text, at, priorityDigits),
         hits: numberAt(text, at + priorityDigits, 1),
@@ -121,12 +121,13 @@ export class Page {
     reindex(before.priority, after.priority, (at) => keys.byPriority(at, this.id));
     reindex(before.expiresAt, after.expiresAt, (at) => keys.byExpiry(at, this.id));
     this.#indexed = after;
+    const head = digitsOf(this.room, roomDigits) + digitsOf(this.roomPriority, priorityDigits);
     if (this.isEmpty) write.delete(keys.page(this.id));
-    else write.set(keys.page(this.id), space.toValue(this.#text()));
+    else write.set(keys.page(this.id), space.toValue(head + this.lines()));
   }
 
-  #text(): string {
-    let text = digitsOf(this.room, roomDigits) + digitsOf(this.roomPriority, priorityDigits);
+  lines(): string {
+    let text = '';
     for (const { line } of this.items.values()) text += line;
     return text;
   }

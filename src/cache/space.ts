@@ -7,6 +7,7 @@ import { bufferOf } from '../protocol/bytes.js';
 import { type FeatureObserver, simulatedObserver } from '../runtime/simulated.js';
 import { CacheKeys, featurePrefix } from './keys.js';
 import type { CacheLimits } from './limits.js';
+import type { Payload } from './payload.js';
 import type { StoredRecord } from './record.js';
 
 /** A value with the revision that a commit can check. That of a missing key is 0. */
@@ -69,13 +70,12 @@ export class CacheSpace {
     return (isText ? bufferOf(value as Uint8Array).toString() : value) as T | undefined;
   }
 
-  /** What a key with this value adds to `storeBytes`, or a few bytes more. */
-  costOf(key: string, stored: StoredRecord): number {
+  /** What a key with this payload adds to `storeBytes`, or a few bytes more. */
+  costOf(key: string, payload: Payload): number {
     const own = keyBytes + Buffer.byteLength(key);
-    if (typeof stored === 'string') return own + frameBytes.text + this.bytesOf(stored);
-    const { length } = stored[1];
-    const payloadBytes = this.hasBytes ? length : 4 * Math.ceil(length / 3);
-    return own + frameBytes.pair + this.bytesOf(stored[0]) + payloadBytes;
+    if (typeof payload === 'string') return own + frameBytes.text + this.bytesOf(payload);
+    const { length } = payload;
+    return own + frameBytes.pair + (this.hasBytes ? length : 4 * Math.ceil(length / 3));
   }
 
   /** What a text adds to a value. JSON escapes some characters. */

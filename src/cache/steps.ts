@@ -1,12 +1,11 @@
 /** What a handle asks its writer for: the steps of one call, with the most that each may cost. */
 import { newToken, nowMs } from '../feature/ambient.js';
-import { lineBytes } from './page.js';
+import { lineHeadBytes } from './page.js';
 import type { Packed } from './payload.js';
 import {
   type Content,
   headerBytes,
   type Links,
-  recordOf,
   type StoredRecord,
   type TagLink,
 } from './record.js';
@@ -30,6 +29,8 @@ export interface PutStep extends KeyStep {
   readonly kind: 'put' | 'tag';
   /** What its item pays. */
   readonly bytes: number;
+  /** The part of that which its line in the page takes. */
+  readonly lineBytes: number;
   /** Asked when the commit is made, because links need the results of earlier steps. */
   readonly content: () => Content;
   readonly ttlMs?: number | undefined;
@@ -59,9 +60,9 @@ export function tagSteps(
 ): { readonly steps: PutStep[]; readonly links: () => TagLink[] } {
   const steps = tags.map((tag): PutStep => {
     const key = space.keys.tag(tag);
-    const content = (): Content => ({ kind: 't', expiresAt: 0, payload: newToken() });
-    const bytes = bytesOf(space, key, { kind: 't', expiresAt: 0, payload: longest.token });
-    return { kind: 'tag', key, bytes, content };
+    const token = newToken();
+    const content = (): Content => ({ kind: 't', expiresAt: 0, payload: token });
+    return putStep(space, { kind: 'tag', key, content });
   });
   const links = (): TagLink[] =>
     steps.map(({ key, token = longest.token }) => [space.keys.pathOf(key), token]);
@@ -76,7 +77,7 @@ export function claimStep(
   const content = (): Content => {
     return { kind: 'l', expiresAt: 0, links: { claim: token, tags: tags() }, payload: '' };
   };
-  return { kind: 'put', key, bytes: bytesOf(space, key, content()), content, leaseId, condition };
+  return putStep(space, { kind: 'put', key, content, leaseId, condition });
 }
 
 /** The chunks of a large value come first, so a reader never finds the entry without them. */
@@ -90,16 +91,14 @@ export function valueSteps(space: CacheSpace, target: Target, packed: Packed): P
       links: linksOf(tags(), chunks?.()),
       payload,
     });
-    return { kind: 'put', key, bytes: bytesOf(space, key, content()), content, ttlMs, condition };
+    return putStep(space, { kind: 'put', key, content, ttlMs, condition });
   };
   const whole = entry(packed.payload);
   if (whole.bytes <= space.recordBytesMax) return [whole];
   const token = newToken();
   const chunks = partsOf(space, packed).map((payload, at): PutStep => {
-    const content: Content = { kind: 'c', expiresAt, payload };
-    const chunk = space.keys.chunk(token, at);
-    const bytes = bytesOf(space, chunk, content);
-    return { kind: 'put', key: chunk, bytes, content: () => content, ttlMs };
+    const content = (): Content => ({ kind: 'c', expiresAt, payload });
+    return putStep(space, { kind: 'put', key: space.keys.chunk(token, at), content, ttlMs });
   });
   const pages = (): number[] => chunks.map(({ page = longest.page }) => page);
   return [...chunks, entry('', () => ({ token, pages: pages() }))];
@@ -109,8 +108,7 @@ export function valueSteps(space: CacheSpace, target: Target, packed: Packed): P
 export function fits(space: CacheSpace, steps: readonly PutStep[], bound: number): boolean {
   let bytes = 0;
   for (const step of steps) {
-    if (step.bytes > space.recordBytesMax) return false;
-    if (lineBytesOf(space, step.key) > space.pageBytesMax) return false;
+    if (step.bytes > space.recordBytesMax || step.lineBytes > space.pageBytesMax) return false;
     bytes += step.bytes;
   }
   return bytes <= entryBytesMaxOf(bound);
@@ -121,12 +119,14 @@ export function entryBytesMaxOf(bound: number): number {
   return Math.min(Math.floor(bound / 4), 2 ** 26);
 }
 
-export function lineBytesOf(space: CacheSpace, key: string): number {
-  return lineBytes + space.bytesOf(space.keys.pathOf(key));
-}
-
-function bytesOf(space: CacheSpace, key: string, content: Content): number {
-  return space.costOf(key, recordOf(0, content)) + lineBytesOf(space, key);
+function putStep(space: CacheSpace, given: Omit<PutStep, 'bytes' | 'lineBytes'>): PutStep {
+  const { kind, key, content, condition, ttlMs, leaseId } = given;
+  const { links, payload } = content();
+  const lineBytes = lineHeadBytes + space.bytesOf(space.keys.pathOf(key));
+  const linkBytes = links ? space.bytesOf(JSON.stringify(links)) : 0;
+  // JSON writes the newline of the header as two bytes.
+  const bytes = space.costOf(key, payload) + headerBytes + 1 + linkBytes + lineBytes;
+  return { kind, key, bytes, lineBytes, content, condition, ttlMs, leaseId };
 }
 
 function linksOf(tags: readonly TagLink[], chunks: Links['chunks']): Links | undefined {
@@ -137,7 +137,8 @@ function linksOf(tags: readonly TagLink[], chunks: Links['chunks']): Links | und
 function partsOf(space: CacheSpace, { payload }: Packed): Uint8Array[] {
   const bytes = typeof payload === 'string' ? Buffer.from(payload) : payload;
   const key = space.keys.chunk(longest.token, bytes.length);
-  const empty = bytesOf(space, key, { kind: 'c', expiresAt: 0, payload: new Uint8Array(3) });
+  const content = (): Content => ({ kind: 'c', expiresAt: 0, payload: new Uint8Array(3) });
+  const empty = putStep(space, { kind: 'put', key, content }).bytes;
   const free = Math.max(headerBytes, space.recordBytesMax - empty);
   const size = space.hasBytes ? free : 3 * Math.floor(free / 4);
   return Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) =>

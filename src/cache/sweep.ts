@@ -32,20 +32,24 @@ export interface Directory {
 }
 
 export interface SweepRequest {
-  /** The writer's open page. A grant closes it, and takes its room along. */
+  /** An open page of the writer. A grant closes it, and takes its room along. */
   readonly page: number | undefined;
   /** The room without which the writer cannot go on. 0 asks for no grant. */
   readonly neededBytes: number;
   /** The room that it would like. */
   readonly wantedBytes: number;
+  /** It leaves all other open pages alone. A busy writer would make each attempt fail. */
+  readonly sparesOpenPages: boolean;
 }
 
 export interface SweepResult {
   readonly state: CacheState;
   /** What the cache may take now. A store that is nearly full lowers it. */
   readonly bound: number;
-  /** The writer's open page. It may have less room than is needed. */
+  /** The granted page, or else that of the request if it is open. It may lack the needed room. */
   readonly page: Page | undefined;
+  /** Whether a further sweep would find more notes of garbage to apply. */
+  readonly hasGarbageLeft: boolean;
 }
 
 /** An item that leaves its page. `garbage` stays if its record turns out to be there. */
@@ -55,6 +59,8 @@ interface Removal {
   readonly item: Item;
   readonly reason: 'garbage' | 'expired' | 'evicted';
 }
+
+const firstPages = 4;
 
 /** Resolves to `undefined` if another commit came first. */
 export async function sweep(
@@ -71,10 +77,11 @@ export async function sweep(
   if (value === undefined) {
     notes.forgetPages();
     // Counts alone do not create a cache.
-    if (request.neededBytes === 0) return { state, bound: bytesMax, page: undefined };
+    if (request.neededBytes === 0)
+      return { state, bound: bytesMax, page: undefined, hasGarbageLeft: false };
   }
   bound.stamp(state);
-  return await new Sweep(directory, state, bytesMax).run(request, revision);
+  return await new Sweep(directory, request, state, bytesMax).run(revision);
 }
 
 /** Whether a cache with this bound can ever grant so much room. */
@@ -84,6 +91,7 @@ export function canGrant(space: CacheSpace, bound: number, bytes: number): boole
 
 class Sweep {
   readonly #directory: Directory;
+  readonly #request: SweepRequest;
   readonly #state: CacheState;
   readonly #bound: number;
   readonly #pageBytes: number;
@@ -99,9 +107,10 @@ class Sweep {
   /** The bytes that the cache should have at the end, before the grant. */
   #targetBytes: number;
 
-  constructor(directory: Directory, state: CacheState, bound: number) {
+  constructor(directory: Directory, request: SweepRequest, state: CacheState, bound: number) {
     const { space } = directory;
     this.#directory = directory;
+    this.#request = request;
     this.#state = state;
     this.#bound = bound;
     this.#pageBytes = emptyPageBytes(space);
@@ -111,8 +120,9 @@ class Sweep {
     this.#targetBytes = bound;
   }
 
-  async run(request: SweepRequest, revision: number): Promise<SweepResult | undefined> {
+  async run(revision: number): Promise<SweepResult | undefined> {
     const { space, notes } = this.#directory;
+    const request = this.#request;
     const isGranting = request.neededBytes > 0 && canGrant(space, this.#bound, request.neededBytes);
     const neededBytes = isGranting ? this.#pageBytes + request.neededBytes : 0;
     const wantedBytes = isGranting ? this.#pageBytes + request.wantedBytes : 0;
@@ -126,9 +136,12 @@ class Sweep {
       ...notes.hits.pages(pagesMax),
     ]);
     for (const page of await this.#read([...noted].slice(0, Math.max(1, pagesMax)))) {
-      if (this.#visit(page) && isGranting && page.id === request.page) this.#close(page);
+      if (this.#isSpared(page) || !this.#visit(page)) continue;
+      if (isGranting && page.id === request.page) this.#close(page);
     }
-    const hasGarbageLeft = notes.garbage.pages(pagesMax + 1).some((id) => !this.#isDone(id));
+    const hasGarbageLeft = notes.garbage
+      .pages(pagesMax + 1)
+      .some((id) => !this.#isDone(id) && !this.#isSpared(this.#pages.get(id)));
     if (this.#state.bytes + neededBytes > this.#bound && !hasGarbageLeft) {
       this.#targetBytes = this.#bound - wantedBytes;
       await this.#makeRoom();
@@ -149,12 +162,22 @@ class Sweep {
     this.#directory.bound.hasSwept = true;
     for (const page of this.#changed) page.revision = result.revision;
     const page = granted ?? this.#pages.get(request.page ?? -1);
-    return { state: this.#state, bound: this.#bound, page: page?.room ? page : undefined };
+    return {
+      state: this.#state,
+      bound: this.#bound,
+      page: page?.room ? page : undefined,
+      hasGarbageLeft,
+    };
   }
 
   /** Whether the commit settles the notes of a page. */
   #isDone(id: number): boolean {
     return this.#visited.has(id) || (this.#pages.has(id) && this.#pages.get(id) === undefined);
+  }
+
+  #isSpared(page: Page | undefined): boolean {
+    const { sparesOpenPages, page: own } = this.#request;
+    return sparesOpenPages && page !== undefined && page.room > 0 && page.id !== own;
   }
 
   /** Resolves to those that exist. */
@@ -254,14 +277,19 @@ class Sweep {
 
   /** Clears the pages of an index while room is short. False if the commit has become full. */
   async #walk(index: readonly string[], clear: (page: Page) => boolean): Promise<boolean> {
-    // Few pages are enough for most sweeps.
-    for (let start = 0, count = 8; start < index.length && this.#isShort; count *= 4) {
+    const bytesBefore = this.#state.bytes;
+    for (let start = 0; start < index.length && this.#isShort; ) {
+      // What the first pages have freed tells how many more to read.
+      const freed = bytesBefore - this.#state.bytes;
+      const lacking = this.#state.bytes - this.#targetBytes;
+      const count = start === 0 ? firstPages : Math.ceil((start * lacking) / Math.max(1, freed));
       const keys = index.slice(start, start + count);
       start += count;
       await this.#read(keys.map(pageIn));
       for (const key of keys) {
         if (!this.#isShort) break;
         const page = this.#pages.get(pageIn(key));
+        if (this.#isSpared(page)) continue;
         if (page === undefined ? !this.#dropIndex(key) : !(this.#visit(page) && clear(page))) {
           return false;
         }
@@ -294,14 +322,14 @@ class Sweep {
   /** A key may have a newer record by now, which another page pays for. That one stays. */
   async #deleteRecords(): Promise<void> {
     const { space } = this.#directory;
-    const keyOf = ({ path }: Removal): string => space.keys.prefix + path;
     const shared: Removal[] = [];
     for (const removal of this.#removals) {
       // The key of a chunk is written only once.
-      if (isChunkPath(removal.path)) this.#write.delete(keyOf(removal));
+      if (isChunkPath(removal.path)) this.#write.delete(space.keys.prefix + removal.path);
       else shared.push(removal);
     }
-    const records = await space.records(shared.map(keyOf));
+    const keys = shared.map(({ path }) => space.keys.prefix + path);
+    const records = await space.records(keys);
     for (const [at, removal] of shared.entries()) {
       const { page, path, item, reason } = removal;
       const record = records[at];
@@ -311,7 +339,7 @@ class Sweep {
         page.items.set(path, item);
         continue;
       }
-      this.#write.delete(keyOf(removal));
+      this.#write.delete(keys[at] as string);
       if (reason === 'evicted' && isEntryPath(path)) this.#state.evictions += 1;
     }
   }

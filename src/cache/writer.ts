@@ -186,7 +186,7 @@ export class Writer {
     if (call.kind === 'report') {
       const result = await this.#sweep(0);
       if (result === undefined) return false;
-      if (notes.garbage.isEmpty && !isAbove(result)) this.#settle(call);
+      if (!result.hasGarbageLeft && !isAbove(result)) this.#settle(call);
       return true;
     }
     this.#open.isExact = false;
@@ -219,7 +219,8 @@ export class Writer {
     const wanted = Math.floor(Math.min(2 * this.#grantBytes, usual, grantBytesMax));
     const wantedBytes = Math.max(neededBytes, wanted);
     const open = this.#open;
-    const request = { page: open.page?.id, neededBytes, wantedBytes };
+    const sparesOpenPages = this.#conflicts > 0;
+    const request = { page: open.page?.id, neededBytes, wantedBytes, sparesOpenPages };
     const wasExact = open.isExact;
     open.isExact = false;
     const result = await sweep(this.#directory, request);
