@@ -14,7 +14,7 @@ import {
 } from '../feature/arguments.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
 import { type CacheLimits, cacheLimits } from './limits.js';
-import { Loader, type LoaderParts, type Request } from './loader.js';
+import { Loader, type LoaderParts } from './loader.js';
 import { Notes } from './notes.js';
 import {
   type CheckedLoad,
@@ -72,12 +72,11 @@ export class StoreCache<T = Value> implements api.Cache<T> {
 
   get<V extends T = T>(key: string, options?: api.CacheCallOptions): Promise<V | undefined> {
     try {
-      const storeKey = this.#space.keys.entry(checkKey(key));
-      const { store } = this.#space;
-      if (options === undefined && this.#limit.timeoutMs === undefined) {
-        return this.#get(storeKey, store);
-      }
-      return this.#limit.run((call) => this.#get(storeKey, call.bind(store)), boundsOf(options));
+      checkKey(key);
+      const value = options === undefined ? this.#parts.reader.peek(key) : undefined;
+      if (value !== undefined) return Promise.resolve(this.#count(value) as V);
+      const get = (call: Call): Promise<Value> => this.#get(key, call.bind(this.#space.store));
+      return this.#limit.run(get, boundsOf(options)) as Promise<V | undefined>;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -108,7 +107,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
       if (typeof load !== 'function') throw invalidValue('load', load, callback.expected);
       const checked = checkLoad(options);
       const { signal } = checked;
-      if (signal === undefined) return this.#getOrLoad(key, load, checked) as Promise<V>;
+      const value = signal?.aborted ? undefined : this.#parts.reader.peek(key);
+      if (value !== undefined) return Promise.resolve(this.#count(value) as V);
       return unlimited.run(() => this.#getOrLoad(key, load, checked), { signal }) as Promise<V>;
     } catch (error) {
       return Promise.reject(error);
@@ -144,54 +144,20 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     }, boundsOf(options));
   }
 
-  /** A hit has no async function: that would cost a third of the read. */
-  #get<V>(key: string, store: BalsaStore): Promise<V | undefined> {
-    return store.get(key).then((stored) => {
-      const { reader } = this.#parts;
-      const record = this.#space.fromValue(stored);
-      const value = reader.plainValue(key, record);
-      if (value !== undefined || record === undefined) return this.#count(value) as V | undefined;
-      return reader.follow(key, record, store).then((found) => this.#count(valueIn(found)) as V);
-    });
+  async #get(key: string, store: BalsaStore): Promise<Value | undefined> {
+    return this.#count(valueIn(await this.#parts.reader.find(key, store)));
   }
 
-  #getOrLoad(key: string, load: (key: string) => Value, options: CheckedLoad): Promise<Value> {
-    return new Promise((resolve) => {
-      const loader = this.#loader;
-      const storeKey = this.#space.keys.entry(key);
-      const miss = (first: Promise<Found | undefined> | undefined): void => {
-        const ttlMs = this.#ttlOf(options);
-        const request = { key: storeKey, load: () => load(key), ttlMs, tags: options.tags };
-        resolve(this.#load(request, first));
-      };
-      const fail = (error: unknown): void => {
-        this.#parts.onError(error);
-        miss(undefined);
-      };
-      const reading = this.#space.store.get(storeKey);
-      const wait = loader.storeWaits.begin(() => fail(loader.timeout()));
-      reading.then(
-        (stored) => {
-          if (!loader.storeWaits.end(wait)) return;
-          const { reader } = this.#parts;
-          try {
-            const record = this.#space.fromValue(stored);
-            const value = reader.plainValue(storeKey, record);
-            if (value !== undefined) resolve(this.#count(value));
-            else miss(loader.ask(reader.follow(storeKey, record)));
-          } catch (error) {
-            fail(error);
-          }
-        },
-        (error) => loader.storeWaits.end(wait) && fail(error),
-      );
-    });
-  }
-
-  async #load(request: Request, first: Promise<Found | undefined> | undefined): Promise<Value> {
-    const found = await first;
+  async #getOrLoad(
+    key: string,
+    load: (key: string) => Value,
+    options: CheckedLoad,
+  ): Promise<Value> {
+    const found = await this.#loader.ask(this.#parts.reader.find(key));
     const value = this.#count(found && valueIn(found));
-    return value === undefined ? await this.#loader.load(request, found) : value;
+    if (value !== undefined) return value;
+    const request = { key, load, ttlMs: this.#ttlOf(options), tags: options.tags };
+    return await this.#loader.load(request, found);
   }
 
   #count(value: Value | undefined): Value | undefined {

@@ -22,9 +22,8 @@ import type { Writer } from './writer.js';
 
 /** One call. */
 export interface Request extends CheckedEntry {
-  /** The key in the store. */
   readonly key: string;
-  readonly load: () => Value;
+  readonly load: (key: string) => Value;
 }
 
 interface Loaded {
@@ -48,7 +47,7 @@ export interface LoaderParts extends Directory {
 const pollMs = { min: 2, max: 200, growth: 1.25 } as const;
 
 export class Loader {
-  readonly storeWaits: Timeouts;
+  readonly #storeWaits: Timeouts;
   readonly #loadWaits: Timeouts;
   readonly #parts: LoaderParts;
   readonly #lease: ClaimLease;
@@ -60,7 +59,7 @@ export class Loader {
 
   constructor(parts: LoaderParts) {
     this.#parts = parts;
-    this.storeWaits = new Timeouts(parts.options.storeWaitMs);
+    this.#storeWaits = new Timeouts(parts.options.storeWaitMs);
     this.#loadWaits = new Timeouts(parts.options.loadWaitMs);
     this.#lease = new ClaimLease(parts.space);
   }
@@ -96,12 +95,12 @@ export class Loader {
   /** Resolves to `undefined` if the store fails, or does not answer within `storeWaitMs`. */
   ask<T>(request: Promise<T> | ((isLate: () => boolean) => Promise<T>)): Promise<T | undefined> {
     return new Promise((resolve) => {
-      const waits = this.storeWaits;
+      const waits = this.#storeWaits;
       const fail = (error: unknown): void => {
         this.#parts.onError(error);
         resolve(undefined);
       };
-      const wait = waits.begin(() => fail(this.timeout()));
+      const wait = waits.begin(() => fail(this.#timeout()));
       (typeof request === 'function' ? request(() => waits.isHalfOver(wait)) : request).then(
         (answer) => waits.end(wait) && resolve(answer),
         (error) => waits.end(wait) && fail(error),
@@ -109,8 +108,8 @@ export class Loader {
     });
   }
 
-  timeout(): RaftError {
-    const { timeoutMs } = this.storeWaits;
+  #timeout(): RaftError {
+    const { timeoutMs } = this.#storeWaits;
     const message = `the store has not answered within ${timeoutMs} ms, so getOrLoad went on without it`;
     return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'unknown', timeoutMs } });
   }
@@ -162,7 +161,7 @@ export class Loader {
     const condition: Condition = (record) =>
       record === undefined || (stale !== undefined && headerOf(record) === headerOf(stale));
     const leaseId = (await how.use.lease).id;
-    const target = { key, ttlMs: undefined, tags: tags.links, condition };
+    const target = { key: space.keys.entry(key), ttlMs: undefined, tags: tags.links, condition };
     const steps = [...tags.steps, claimStep(space, target, { token, leaseId })];
     if (!fits(space, steps, bound.bytesMax)) return 'none';
     // In a backlog, only those claims are sent that can still come in time.
@@ -193,7 +192,7 @@ export class Loader {
     let ending: Promise<unknown> | undefined;
     try {
       const loaded = await this.#call(request);
-      const { key, ttlMs } = request;
+      const [key, ttlMs] = [space.keys.entry(request.key), request.ttlMs];
       const target = { key, ttlMs, tags: () => claim.tags, condition: isClaim(claim.token) };
       const { value } = loaded;
       const packed = value === undefined ? undefined : pack(value, entryBytesMaxOf(bound.bytesMax));
@@ -213,14 +212,16 @@ export class Loader {
     }
   }
 
-  async #call({ load }: Request): Promise<Loaded> {
+  async #call({ key, load }: Request): Promise<Loaded> {
     this.#parts.notes.counts.loads += 1;
-    return { value: await load() };
+    return { value: await load(key) };
   }
 
-  async #release({ key }: Request, token: string, use: LeaseUse): Promise<void> {
+  async #release(request: Request, token: string, use: LeaseUse): Promise<void> {
+    const { space, writer } = this.#parts;
+    const key = space.keys.entry(request.key);
     try {
-      await this.#parts.writer.write([{ kind: 'remove', key, condition: isClaim(token) }]);
+      await writer.write([{ kind: 'remove', key, condition: isClaim(token) }]);
       use.end('gone');
     } catch {
       use.end('left');

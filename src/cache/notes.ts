@@ -9,8 +9,6 @@ export class PageNotes {
   readonly #keys = new Map<number, Set<string>>();
   readonly #sizeMax: number;
   #size = 0;
-  /** Since the last report. A note costs a fifth of a hit, so a flood of hits is only sampled. */
-  #added = 0;
 
   constructor(sizeMax: number) {
     this.#sizeMax = sizeMax;
@@ -21,8 +19,7 @@ export class PageNotes {
   }
 
   add(page: number, key: string): void {
-    if (this.#added >= this.#sizeMax || this.#size >= this.#sizeMax) return;
-    this.#added += 1;
+    if (this.#size >= this.#sizeMax) return;
     let keys = this.#keys.get(page);
     if (keys === undefined) {
       keys = new Set();
@@ -45,7 +42,6 @@ export class PageNotes {
   }
 
   forget(pages: Iterable<number>): void {
-    this.#added = 0;
     for (const page of pages) {
       this.#size -= this.#keys.get(page)?.size ?? 0;
       this.#keys.delete(page);
@@ -55,24 +51,37 @@ export class PageNotes {
   clear(): void {
     this.#keys.clear();
     this.#size = 0;
-    this.#added = 0;
   }
 }
 
+/** Where the record of an entry was when it was read. */
+export interface Hit {
+  readonly storeKey: string;
+  readonly page: number;
+}
+
 export class Notes {
+  /**
+   * The entries without links that were read since the last sweep, by the user's key. A further hit
+   * needs only this lookup, and not even the key of the store has to be joined again.
+   */
+  readonly recent: Map<string, Hit> = new Map();
   /** Records that were read. */
   readonly hits: PageNotes;
   /** Records that were replaced or deleted, and chunks that nothing needs any more. */
   readonly garbage: PageNotes;
   readonly counts: Omit<Counts, 'evictions'> = { hits: 0, misses: 0, loads: 0 };
 
+  readonly #sizeMax: number;
+
   constructor(sizeMax: number) {
+    this.#sizeMax = sizeMax;
     this.hits = new PageNotes(sizeMax);
     this.garbage = new PageNotes(sizeMax);
   }
 
   get hasPages(): boolean {
-    return !this.hits.isEmpty || !this.garbage.isEmpty;
+    return this.recent.size > 0 || !this.hits.isEmpty || !this.garbage.isEmpty;
   }
 
   get isEmpty(): boolean {
@@ -80,7 +89,18 @@ export class Notes {
     return !this.hasPages && hits + misses + loads === 0;
   }
 
+  addRecent(key: string, hit: Hit): void {
+    if (this.recent.size < this.#sizeMax) this.recent.set(key, hit);
+  }
+
+  /** Moves the recent hits to `hits`. */
+  collect(): void {
+    for (const { page, storeKey } of this.recent.values()) this.hits.add(page, storeKey);
+    this.recent.clear();
+  }
+
   forgetPages(): void {
+    this.recent.clear();
     this.hits.clear();
     this.garbage.clear();
   }

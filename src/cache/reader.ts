@@ -2,7 +2,7 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { Value } from '../api/store.js';
 import { nowMs } from '../feature/ambient.js';
-import type { Notes } from './notes.js';
+import type { Hit, Notes } from './notes.js';
 import { bytesIn, unpack } from './payload.js';
 import {
   expiryOf,
@@ -28,31 +28,70 @@ export type Found =
   /** `stale`: the record that is there, but is no longer valid. */
   | { readonly kind: 'miss'; readonly stale: StoredRecord | undefined };
 
+/** Only `get` lets the event loop run between reads, so it has to come regularly. */
+const peeksInRow = 16;
+/** A guest refuses each `peek`, and an error costs as much as ten reads. */
+const readsAfterRefusal = 1_024;
+
 export class Reader {
   readonly #space: CacheSpace;
   readonly #notes: Notes;
+  #turn = 0;
 
   constructor(space: CacheSpace, notes: Notes) {
     this.#space = space;
     this.#notes = notes;
   }
 
-  /** The value, if this record alone shows a hit. */
-  plainValue(key: string, record: StoredRecord | undefined): Value | undefined {
-    if (record === undefined || hasLinks(record) || isExpired(record)) return undefined;
-    this.#notes.hits.add(pageOf(record), key);
-    return unpack(kindOf(record), payloadOf(record));
+  /**
+   * The value, if shared memory shows a hit at once. That saves the promise and the timeout of a
+   * read, which would cost a third more. `undefined` means that the caller has to ask.
+   */
+  peek(key: string): Value | undefined {
+    this.#turn = this.#turn < peeksInRow ? this.#turn + 1 : 0;
+    if (this.#turn <= 0) return undefined;
+    const space = this.#space;
+    const hit = this.#notes.recent.get(key);
+    const storeKey = hit?.storeKey ?? space.keys.entry(key);
+    try {
+      const stored = space.store.peek(storeKey);
+      // A proxy may make every method asynchronous.
+      if (stored instanceof Promise) throw stored.catch(() => undefined);
+      return this.#plainValue(key, storeKey, space.fromValue(stored), hit);
+    } catch {
+      this.#turn = -readsAfterRefusal;
+      return undefined;
+    }
   }
 
-  async find(key: string): Promise<Found> {
-    return await this.follow(key, this.#space.fromValue(await this.#space.store.get(key)));
+  /** `store`: the view of the call. */
+  async find(key: string, store: BalsaStore = this.#space.store): Promise<Found> {
+    const hit = this.#notes.recent.get(key);
+    const storeKey = hit?.storeKey ?? this.#space.keys.entry(key);
+    const record = this.#space.fromValue(await store.get(storeKey));
+    const value = this.#plainValue(key, storeKey, record, hit);
+    return value === undefined
+      ? await this.#follow(storeKey, record, store)
+      : { kind: 'hit', value };
+  }
+
+  /** The value, if this record alone shows a hit. */
+  #plainValue(
+    key: string,
+    storeKey: string,
+    record: StoredRecord | undefined,
+    noted: Hit | undefined,
+  ): Value | undefined {
+    if (record === undefined || hasLinks(record) || isExpired(record)) return undefined;
+    if (noted === undefined) this.#notes.addRecent(key, { storeKey, page: pageOf(record) });
+    return unpack(kindOf(record), payloadOf(record));
   }
 
   /**
    * Reads the tags and chunks of a record. A token never comes back, so a tag that has it now had
    * it when the record was read.
    */
-  async follow(key: string, record: StoredRecord | undefined, store?: BalsaStore): Promise<Found> {
+  async #follow(key: string, record: StoredRecord | undefined, store: BalsaStore): Promise<Found> {
     const miss = { kind: 'miss', stale: record } as const;
     if (record === undefined || isExpired(record)) return miss;
     const { keys } = this.#space;
@@ -73,7 +112,7 @@ export class Reader {
   }
 }
 
-/** The store deletes the record, too. But etcd does that late. */
+/** The store deletes the record, too. But etcd does that late, and `peek` may still show it. */
 export function isExpired(record: StoredRecord): boolean {
   const expiresAt = expiryOf(record);
   return expiresAt > 0 && expiresAt <= nowMs();

@@ -81,6 +81,7 @@ export async function sweep(
       return { state, bound: bytesMax, page: undefined, hasGarbageLeft: false };
   }
   bound.stamp(state);
+  notes.collect();
   return await new Sweep(directory, request, state, bytesMax).run(revision);
 }
 
