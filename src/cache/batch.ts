@@ -6,6 +6,7 @@
  * of its steps, and to note the items that have become garbage.
  */
 import type { ExpiryOptions } from '../api/store.js';
+import { CommitBudget, requestBytesOf } from './budget.js';
 import type { Notes } from './notes.js';
 import { emptyPageBytes, itemOf, Page, writesOfPage } from './page.js';
 import { claimPriority } from './policy.js';
@@ -49,7 +50,7 @@ export class Batch<T extends Task> {
   #lineBytes = 0;
   /** The records of its last task that it has no room for. */
   #laterBytes = 0;
-  #writes = writesOfPage;
+  readonly #budget: CommitBudget;
   /** What `commit` collects. */
   readonly #pages: Page[] = [];
   #pageTextBytes = 0;
@@ -59,7 +60,9 @@ export class Batch<T extends Task> {
   constructor(space: CacheSpace, bound: number) {
     this.#space = space;
     this.#pageBytes = emptyPageBytes(space);
-    this.#bytesMax = Math.min(space.batchBytesMax, bound / 8);
+    this.#bytesMax = bound / 8;
+    this.#budget = new CommitBudget(space);
+    this.#budget.writes -= writesOfPage + writesOfNewPage;
   }
 
   /**
@@ -146,12 +149,14 @@ export class Batch<T extends Task> {
 
   #take(step: Step): boolean {
     const { bytes, lineBytes } = step.kind === 'remove' ? noCost : step;
-    const writes = this.#writes + 1 + writesOfNewPage * this.#newPagesMax(lineBytes);
-    const isFull =
-      writes > this.#space.traits.operationsMax ||
-      (bytes > 0 && this.#recordBytes + bytes > this.#bytesMax);
-    if (isFull && this.#slots.size > 0) return false;
-    this.#writes += 1;
+    const pages = this.#newPagesMax(lineBytes) - this.#newPagesMax();
+    const cost = {
+      writes: 1 + pages * writesOfNewPage,
+      bytes: bytes + requestBytesOf(step.key) + pages * this.#pageBytes,
+    };
+    const isFirst = this.#slots.size === 0;
+    if (!isFirst && bytes > 0 && this.#recordBytes + bytes > this.#bytesMax) return false;
+    if (!this.#budget.take(cost, isFirst)) return false;
     this.#recordBytes += bytes;
     this.#lineBytes += lineBytes;
     const slot = this.#slots.get(step.key) ?? { record: undefined, revision: undefined };

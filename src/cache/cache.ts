@@ -1,17 +1,10 @@
 /** The handle of a cache: it checks arguments, and reads. docs/internals/cache.md has the design. */
-import type { BalsaStore } from '../api/balsa-store.js';
+import type { BalsaStore, BalsaTransaction } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import { type Bounds, CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
 import { orNothing } from '../errors.js';
-import {
-  boundsOf,
-  type CheckedChange,
-  changeOf,
-  checkOwn,
-  checkStore,
-  nameOption,
-} from '../feature/arguments.js';
+import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../feature/arguments.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
 import { type CacheLimits, cacheLimits } from './limits.js';
 import { Loader, type LoaderParts } from './loader.js';
@@ -116,7 +109,11 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   async delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
-    const record = await this.#remove([this.#space.keys.entry(checkKey(key))], changeOf(options));
+    const keys = [this.#space.keys.entry(checkKey(key))];
+    const change = changeOf(options);
+    const record = change.tx
+      ? (await this.#removeWithin(change.tx, keys, change))[0]
+      : (await this.#write(removalOf(keys), change)).replaced;
     return record !== undefined && kindOf(record) !== 'l' && !isExpired(record);
   }
 
@@ -126,7 +123,9 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   ): Promise<void> {
     const keys = checkTags(tags).map((tag) => this.#space.keys.tag(tag));
     const change = changeOf(options);
-    if (keys.length > 0) await this.#remove(keys, change);
+    // The transaction need not wait for the notes, and does without them.
+    if (change.tx) this.#removeWithin(change.tx, keys, change).catch(() => undefined);
+    else if (keys.length > 0) await this.#write(removalOf(keys), change);
   }
 
   async clear(options?: api.CacheCallOptions): Promise<void> {
@@ -177,24 +176,26 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     return this.#limit.run((call) => call.track(writer.write(steps, abandonedBy(call))), bounds);
   }
 
-  /** Resolves to what the last key had. */
-  async #remove(keys: readonly string[], change: CheckedChange): Promise<StoredRecord | undefined> {
-    const { tx } = change;
-    if (tx === undefined) return (await this.#write(removalOf(keys), change)).replaced;
+  /** It adds the deletes at once, or throws. Resolves to the records that the keys have now. */
+  #removeWithin(
+    tx: BalsaTransaction,
+    keys: readonly string[],
+    bounds: Bounds,
+  ): Promise<(StoredRecord | undefined)[]> {
     const { space, notes } = this.#parts;
     checkOwn(space.traits, tx, 'openCache');
-    change.signal?.throwIfAborted();
+    bounds.signal?.throwIfAborted();
     for (const key of keys) tx.delete(key);
-    // A read within the transaction would make it conflict with the cache.
-    const read = (call: Call): Promise<(StoredRecord | undefined)[]> =>
-      space.records(keys, call.bind(space.store));
-    const records = await this.#limit.run(read, change);
-    // The transaction may fail, so the chunks must stay.
-    for (const [at, record] of records.entries()) {
-      if (record) notes.garbage.add(pageOf(record), keys[at] as string);
-    }
-    this.#reporter.wake();
-    return records.at(-1);
+    return this.#limit.run(async (call) => {
+      // A read through `tx` would make the transaction conflict with the cache.
+      const records = await space.records(keys, call.bind(space.store));
+      // The transaction may fail, so the chunks must stay.
+      for (const [at, record] of records.entries()) {
+        if (record) notes.garbage.add(pageOf(record), keys[at] as string);
+      }
+      this.#reporter.wake();
+      return records;
+    }, bounds);
   }
 }
 

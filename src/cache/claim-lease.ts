@@ -16,6 +16,8 @@ interface Shared {
 }
 
 const idleMs = 1_000;
+/** How long others wait for a loader whose death the store cannot see, as on etcd. */
+const ttlMs = 3_000;
 
 export class ClaimLease {
   readonly #space: CacheSpace;
@@ -41,7 +43,10 @@ export class ClaimLease {
   }
 
   #open(): Shared {
-    const shared: Shared = { lease: this.#hidden(() => this.#space.store.lease()), uses: 0 };
+    const shared: Shared = {
+      lease: this.#hidden(() => this.#space.store.lease({ ttlMs })),
+      uses: 0,
+    };
     const retire = (): void => this.#retire(shared);
     shared.lease.then(({ signal }) => signal.addEventListener('abort', retire), retire);
     return shared;

@@ -8,6 +8,7 @@
  * or if the load begins after its call. It never takes the result of any other load.
  */
 import type { Value } from '../api/store.js';
+import { outcomeSaidBy } from '../api/write-outcome.js';
 import { RaftError } from '../errors.js';
 import { afterReal, newToken } from '../feature/ambient.js';
 import { ClaimLease, type LeaseUse } from './claim-lease.js';
@@ -53,6 +54,8 @@ export class Loader {
   readonly #lease: ClaimLease;
   /** By key, until the load begins. They resolve to `undefined` if another claim came first. */
   readonly #attempts = new Map<string, Promise<Loaded | undefined>>();
+  /** By key: the latest load that has no claim. */
+  readonly #unclaimed = new Map<string, Promise<Loaded>>();
   /** By the token of their claim. */
   readonly #runs = new Map<string, Run>();
   readonly #polls = new Map<string, Promise<undefined>>();
@@ -131,24 +134,56 @@ export class Loader {
     if (miss === undefined) {
       // The waits that one tick has ended share the load.
       await new Promise<void>((resolve) => afterReal(0, resolve));
-      this.#attempts.delete(request.key);
-      return await this.#call(request);
+      return await this.#loadUnclaimed(request);
     }
     const use = this.#lease.use();
     const token = newToken();
     let claiming!: Promise<Claim | 'taken' | 'none'>;
     const claim = await this.ask((isLate) => {
       claiming = this.#claim(request, { token, use, isLate, stale: miss.stale });
-      return claiming;
+      return claiming.catch((error) => {
+        this.#parts.onError(error);
+        return 'none' as const;
+      });
     });
-    this.#attempts.delete(request.key);
-    if (typeof claim === 'object') return await this.#run(request, claim, use);
+    if (typeof claim === 'object') {
+      this.#attempts.delete(request.key);
+      return await this.#run(request, claim, use);
+    }
     // A claim that comes after the load has begun proves nothing.
     claiming.then(
       (late) => (typeof late === 'object' ? this.#release(request, token, use) : use.end('gone')),
-      (error) => use.end(Object(error).details?.outcome === 'rejected' ? 'gone' : 'left'),
+      (error) => use.end(outcomeSaidBy(error) === 'rejected' ? 'gone' : 'left'),
     );
-    return claim === 'taken' ? undefined : await this.#call(request);
+    if (claim === 'taken') return void this.#attempts.delete(request.key);
+    if (claim === 'none') await this.#gather(request.key);
+    return await this.#loadUnclaimed(request);
+  }
+
+  /**
+   * A full store refuses at once. So each caller would start a load of its own, unless it waits for
+   * the running one, and shares the next one with those that come meanwhile.
+   */
+  async #gather(key: string): Promise<void> {
+    const running = this.#unclaimed.get(key);
+    if (running === undefined) return;
+    await new Promise<void>((resolve) => {
+      const wait = this.#storeWaits.begin(resolve);
+      const end = (): unknown => this.#storeWaits.end(wait) && resolve();
+      running.then(end, end);
+    });
+  }
+
+  async #loadUnclaimed(request: Request): Promise<Loaded> {
+    const { key } = request;
+    this.#attempts.delete(key);
+    const loading = this.#call(request);
+    this.#unclaimed.set(key, loading);
+    try {
+      return await loading;
+    } finally {
+      if (this.#unclaimed.get(key) === loading) this.#unclaimed.delete(key);
+    }
   }
 
   async #claim(

@@ -7,6 +7,7 @@
  */
 import type { Atomic } from '../api/store.js';
 import { nowMs } from '../feature/ambient.js';
+import { CommitBudget, requestBytesOf } from './budget.js';
 import { isChunkPath, isEntryPath, pageIn } from './keys.js';
 import type { Notes } from './notes.js';
 import { emptyPageBytes, type Item, Page, writesOfPage } from './page.js';
@@ -56,6 +57,7 @@ export interface SweepResult {
 interface Removal {
   readonly page: Page;
   readonly path: string;
+  readonly key: string;
   readonly item: Item;
   readonly reason: 'garbage' | 'expired' | 'evicted';
 }
@@ -85,9 +87,10 @@ export async function sweep(
   return await new Sweep(directory, request, state, bytesMax).run(revision);
 }
 
-/** Whether a cache with this bound can ever grant so much room. */
+/** Whether a cache with this bound grants so much room. One commit must not empty it. */
 export function canGrant(space: CacheSpace, bound: number, bytes: number): boolean {
-  return stateBytes(space) + emptyPageBytes(space) + bytes <= bound;
+  const pageBytes = emptyPageBytes(space);
+  return stateBytes(space) + pageBytes + bytes <= bound && bytes <= bound / 2 + 2 * pageBytes;
 }
 
 class Sweep {
@@ -103,8 +106,9 @@ class Sweep {
   readonly #visited = new Set<number>();
   readonly #changed = new Set<Page>();
   readonly #removals: Removal[] = [];
-  /** How many writes the commit may still get. */
-  #writesLeft: number;
+  readonly #budget: CommitBudget;
+  /** The most that a page takes of it. */
+  readonly #pageCost: { readonly writes: number; readonly bytes: number };
   /** The bytes that the cache should have at the end, before the grant. */
   #targetBytes: number;
 
@@ -116,8 +120,10 @@ class Sweep {
     this.#bound = bound;
     this.#pageBytes = emptyPageBytes(space);
     this.#write = space.store.atomic();
+    this.#budget = new CommitBudget(space);
     // The state, and a new page with its key in the index.
-    this.#writesLeft = space.traits.operationsMax - 3;
+    this.#budget.writes -= 3;
+    this.#pageCost = { writes: writesOfPage, bytes: space.pageBytesMax + 3 * this.#pageBytes };
     this.#targetBytes = bound;
   }
 
@@ -128,8 +134,9 @@ class Sweep {
     const neededBytes = isGranting ? this.#pageBytes + request.neededBytes : 0;
     const wantedBytes = isGranting ? this.#pageBytes + request.wantedBytes : 0;
     const counts = { ...notes.counts };
-    // A grant has half of the writes for evictions.
-    const pagesMax = Math.floor(this.#writesLeft / writesOfPage / (isGranting ? 2 : 1));
+    const { writes, bytes } = this.#budget;
+    // The other half is for deletes and evictions.
+    const pagesMax = Math.floor(Math.min(writes / writesOfPage, bytes / this.#pageCost.bytes) / 2);
     const own = request.page === undefined ? [] : [request.page];
     const noted = new Set([
       ...own,
@@ -193,8 +200,7 @@ class Sweep {
   #visit(page: Page): boolean {
     if (this.#visited.has(page.id)) return true;
     const { space, notes } = this.#directory;
-    if (this.#writesLeft <= writesOfPage) return false;
-    this.#writesLeft -= writesOfPage;
+    if (!this.#budget.take(this.#pageCost, this.#visited.size < 2)) return false;
     this.#visited.add(page.id);
     for (const key of notes.hits.of(page.id)) {
       const path = space.keys.pathOf(key);
@@ -231,13 +237,14 @@ class Sweep {
   }
 
   /** False if the commit has no room for the delete of the record. */
-  #remove(removal: Removal): boolean {
+  #remove(removal: Omit<Removal, 'key'>): boolean {
     const { page, path, item, reason } = removal;
+    const key = this.#directory.space.keys.prefix + path;
     const writes = reason === 'garbage' && !isChunkPath(path) ? 0 : 1;
-    if (writes > this.#writesLeft) return false;
-    this.#writesLeft -= writes;
+    if (!this.#budget.take({ writes, bytes: requestBytesOf(key) }, this.#removals.length === 0))
+      return false;
     this.#change(page);
-    this.#removals.push(removal);
+    this.#removals.push({ page, path, item, reason, key });
     page.items.delete(path);
     this.#state.bytes -= item.bytes + (page.isEmpty ? this.#pageBytes : 0);
     return true;
@@ -301,8 +308,7 @@ class Sweep {
 
   /** For a key whose page is gone. Unless somebody has deleted that by hand, the commit fails. */
   #dropIndex(key: string): boolean {
-    if (this.#writesLeft === 0) return false;
-    this.#writesLeft -= 1;
+    if (!this.#budget.take({ writes: 1, bytes: requestBytesOf(key) }, false)) return false;
     this.#write.delete(key);
     return true;
   }
@@ -326,13 +332,12 @@ class Sweep {
     const shared: Removal[] = [];
     for (const removal of this.#removals) {
       // The key of a chunk is written only once.
-      if (isChunkPath(removal.path)) this.#write.delete(space.keys.prefix + removal.path);
+      if (isChunkPath(removal.path)) this.#write.delete(removal.key);
       else shared.push(removal);
     }
-    const keys = shared.map(({ path }) => space.keys.prefix + path);
-    const records = await space.records(keys);
+    const records = await space.records(shared.map(({ key }) => key));
     for (const [at, removal] of shared.entries()) {
-      const { page, path, item, reason } = removal;
+      const { page, path, key, item, reason } = removal;
       const record = records[at];
       if (record === undefined || pageOf(record) !== page.id) continue;
       if (reason === 'garbage') {
@@ -340,7 +345,7 @@ class Sweep {
         page.items.set(path, item);
         continue;
       }
-      this.#write.delete(keys[at] as string);
+      this.#write.delete(key);
       if (reason === 'evicted' && isEntryPath(path)) this.#state.evictions += 1;
     }
   }

@@ -182,23 +182,26 @@ export class Writer {
   }
 
   async #alone(call: Call): Promise<boolean> {
-    const { space, notes } = this.#directory;
-    if (call.kind === 'report') {
-      const result = await this.#sweep(0);
-      if (result === undefined) return false;
-      if (!result.hasGarbageLeft && !isAbove(result)) this.#settle(call);
-      return true;
-    }
-    this.#open.isExact = false;
     try {
-      await space.store.delete({ prefix: space.keys.prefix });
-      notes.forgetPages();
-      Object.assign(notes.counts, { hits: 0, misses: 0, loads: 0 });
+      if (call.kind === 'clear') await this.#clear();
+      else {
+        const result = await this.#sweep(0);
+        if (result === undefined) return false;
+        if (result.hasGarbageLeft || isAbove(result)) return true;
+      }
       this.#settle(call);
     } catch (error) {
-      this.#fail(error, new Map([[call, 0]]));
+      this.#settle(call, error);
     }
     return true;
+  }
+
+  async #clear(): Promise<void> {
+    const { space, notes } = this.#directory;
+    this.#open.isExact = false;
+    await space.store.delete({ prefix: space.keys.prefix });
+    notes.forgetPages();
+    Object.assign(notes.counts, { hits: 0, misses: 0, loads: 0 });
   }
 
   async #getRoom({ neededBytes, tasks }: Batch<Call>): Promise<boolean> {
