@@ -279,7 +279,10 @@ class Sweep {
     const { store, keys, limits } = this.#directory.space;
     const found: string[] = [];
     const range = { prefix: keys.prefix + path, lt, limit: limits.sweptPagesMax };
-    for await (const key of store.keys(range)) found.push(key);
+    for await (const key of store.keys(range)) {
+      // A later page is that of another sweep. This one will fail its check, and may grant that id.
+      if (pageIn(key) < this.#state.nextPage) found.push(key);
+    }
     return found;
   }
 

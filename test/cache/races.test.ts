@@ -1,0 +1,34 @@
+/** Calls of a cache that meet at a bad moment. The generated programs have found these cases. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { openCache } from '../../src/cache/index.js';
+import { simulate } from '../../src/lab/test/index.js';
+
+const quietly = { seed: 1, size: 1, faults: 'none', shrink: false } as const;
+
+/** The same store, but each call of one method first waits for `before`. */
+function delayed(store, method: string, before: () => unknown) {
+  async function* later(...args) {
+    await before();
+    yield* store[method](...args);
+  }
+  return new Proxy({}, { get: (_, name) => (name === method ? later : store[name]?.bind(store)) });
+}
+
+test.serial('a sweep that finds the new page of another one tries again', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const open = (store) => openCache(store, 'c', { bytesMax: 1_024 });
+    const value = 'x'.repeat(100);
+    for (const key of ['a', 'b']) await open(cluster).set(key, value);
+    let rival: Promise<boolean>;
+    const overtake = () => {
+      rival ??= open(cluster).set('c', value);
+      return rival;
+    };
+    const cache = open(delayed(cluster, 'keys', overtake));
+
+    t.true(await cache.set('d', value));
+
+    t.true(await rival);
+  });
+});
