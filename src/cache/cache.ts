@@ -3,6 +3,7 @@ import type { BalsaStore, BalsaTransaction } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import { type Bounds, CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
+import { outcomeSaidBy } from '../api/write-outcome.js';
 import { orNothing } from '../errors.js';
 import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../feature/arguments.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
@@ -129,9 +130,11 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   async clear(options?: api.CacheCallOptions): Promise<void> {
-    const clear = (call: Call): Promise<unknown> =>
-      call.track(this.#parts.writer.clear(abandonedBy(call)));
-    await this.#limit.run(clear, boundsOf(options));
+    const { writer } = this.#parts;
+    await this.#limit.run(
+      (call) => within(call, (isLate) => writer.clear(isLate)),
+      boundsOf(options),
+    );
   }
 
   async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
@@ -173,7 +176,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
 
   #write(steps: readonly Step[], bounds: Bounds): Promise<Written> {
     const { writer } = this.#parts;
-    return this.#limit.run((call) => call.track(writer.write(steps, abandonedBy(call))), bounds);
+    return this.#limit.run((call) => within(call, (isLate) => writer.write(steps, isLate)), bounds);
   }
 
   /** It adds the deletes at once, or throws. Resolves to the records that the keys have now. */
@@ -203,8 +206,13 @@ function removalOf(keys: readonly string[]): Step[] {
   return keys.map((key) => ({ kind: 'remove', key }));
 }
 
-function abandonedBy({ signal }: Call): (() => boolean) | undefined {
-  return signal && (() => signal.aborted);
+/** The writer leaves out a write whose caller waits no longer. That one gets its signal's reason. */
+function within<T>(call: Call, write: (isLate?: () => boolean) => Promise<T>): Promise<T> {
+  const { signal } = call;
+  if (signal === undefined) return write();
+  return call.track(write(() => signal.aborted)).catch((error) => {
+    throw signal.aborted && outcomeSaidBy(error) === 'rejected' ? signal.reason : error;
+  });
 }
 
 function valueIn(found: Found): Value | undefined {

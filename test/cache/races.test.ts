@@ -32,3 +32,16 @@ test.serial('a sweep that finds the new page of another one tries again', async 
     t.true(await rival);
   });
 });
+
+test.serial('an aborted write that was never sent rejects with the reason', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const cache = openCache(cluster, 'c', { bytesMax: 10_000 });
+    const controller = new AbortController();
+    const { signal } = controller;
+
+    const calls = [cache.set('k', 1, { signal }), cache.clear({ signal })];
+    controller.abort(new Error('enough'));
+
+    await Promise.all(calls.map((call) => t.throwsAsync(call, { is: signal.reason })));
+  });
+});
