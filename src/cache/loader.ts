@@ -85,7 +85,9 @@ export class Loader {
         if (found?.kind === 'hit') return found.value;
         let loaded: Loaded | undefined;
         if (found?.kind !== 'claim') {
-          loaded = await this.#attempt(request, isOverdue ? undefined : found);
+          const isOfOther = this.#attempts.has(request.key);
+          const attempt = this.#attempt(request, isOverdue ? undefined : found);
+          loaded = await (isOfOther && !isOverdue ? untilOverdue(attempt) : attempt);
         } else if (isOverdue) loaded = await this.#second(request, found.claim);
         else loaded = await untilOverdue(this.#endOf(request.key, found.claim));
         if (loaded) return loaded.value;

@@ -45,3 +45,13 @@ test.serial('an aborted write that was never sent rejects with the reason', asyn
     await Promise.all(calls.map((call) => t.throwsAsync(call, { is: signal.reason })));
   });
 });
+
+test.serial('a caller that has shared the claim of a load waits only for loadWaitMs', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const cache = openCache(cluster, 'c', { bytesMax: 10_000, loadWaitMs: 200 });
+
+    void cache.getOrLoad('k', () => sleep(2_000, 'first'));
+
+    t.is(await cache.getOrLoad('k', () => 'second'), 'second');
+  });
+});
