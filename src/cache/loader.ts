@@ -219,9 +219,14 @@ export class Loader {
   }
 
   /** The claim stays, so whichever load ends first fills the key. */
-  #second(request: Request, claim: Claim): Promise<Loaded> {
+  #second(request: Request, claim: Claim): Promise<Loaded | undefined> {
     const run = this.#runs.get(claim.token);
-    return run?.isSecond ? run.result : this.#run(request, claim, undefined);
+    if (run?.isSecond) return run.result;
+    const { keys } = this.#parts.space;
+    const paths = new Set(claim.tags.map(([path]) => path));
+    // The invalidation of a tag that the claim lacks would not end the value.
+    const isCovered = request.tags.every((tag) => paths.has(keys.pathOf(keys.tag(tag))));
+    return isCovered ? this.#run(request, claim, undefined) : this.#attempt(request, undefined);
   }
 
   async #loadAndFill(request: Request, claim: Claim, use: LeaseUse | undefined): Promise<Loaded> {

@@ -55,3 +55,16 @@ test.serial('a caller that has shared the claim of a load waits only for loadWai
     t.is(await cache.getOrLoad('k', () => 'second'), 'second');
   });
 });
+
+test.serial('a second load with a further tag ends with that tag', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const cache = openCache(cluster, 'c', { bytesMax: 10_000, loadWaitMs: 200 });
+    void cache.getOrLoad('k', () => sleep(2_000, 'first'), { tags: ['a'] });
+    await sleep(100);
+    t.is(await cache.getOrLoad('k', () => 'second', { tags: ['a', 'b'] }), 'second');
+
+    await cache.invalidate('b');
+
+    t.is(await cache.get('k'), undefined);
+  });
+});
