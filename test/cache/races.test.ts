@@ -17,17 +17,17 @@ function delayed(store, method: string, before: () => unknown) {
 
 test.serial('a sweep that finds the new page of another one tries again', async (t) => {
   await simulate(quietly, async ({ cluster }) => {
-    const open = (store) => openCache(store, 'c', { bytesMax: 1_024 });
+    const open = (store) => openCache(store, 'c', { bytesMax: 1_500 });
     const value = 'x'.repeat(100);
-    for (const key of ['a', 'b']) await open(cluster).set(key, value);
+    for (const key of 'abcd') await open(cluster).set(key, value);
     let rival: Promise<boolean>;
     const overtake = () => {
-      rival ??= open(cluster).set('c', value);
+      rival ??= open(cluster).set('e', 1);
       return rival;
     };
     const cache = open(delayed(cluster, 'keys', overtake));
 
-    t.true(await cache.set('d', value));
+    t.true(await cache.set('z', value));
 
     t.true(await rival);
   });
