@@ -3,7 +3,6 @@ import type { BalsaStore, BalsaTransaction } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import { type Bounds, CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
-import { outcomeSaidBy } from '../api/write-outcome.js';
 import { orNothing } from '../errors.js';
 import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../feature/arguments.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
@@ -130,11 +129,9 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   async clear(options?: api.CacheCallOptions): Promise<void> {
-    const { writer } = this.#parts;
-    await this.#limit.run(
-      (call) => within(call, (isLate) => writer.clear(isLate)),
-      boundsOf(options),
-    );
+    const clear = (call: Call): Promise<unknown> =>
+      call.track(this.#parts.writer.clear(checkOf(call)));
+    await this.#limit.run(clear, boundsOf(options));
   }
 
   async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
@@ -146,20 +143,17 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     }, boundsOf(options));
   }
 
-  async #get(key: string, store: BalsaStore): Promise<Value | undefined> {
-    return this.#count(valueIn(await this.#parts.reader.find(key, store)));
+  #get(key: string, store: BalsaStore): Promise<Value | undefined> {
+    return this.#parts.reader.find(key, store).then((found) => this.#count(valueIn(found)));
   }
 
-  async #getOrLoad(
-    key: string,
-    load: (key: string) => Value,
-    options: CheckedLoad,
-  ): Promise<Value> {
-    const found = await this.#loader.ask(this.#parts.reader.find(key));
-    const value = this.#count(found && valueIn(found));
-    if (value !== undefined) return value;
-    const request = { key, load, ttlMs: this.#ttlOf(options), tags: options.tags };
-    return await this.#loader.load(request, found);
+  #getOrLoad(key: string, load: (key: string) => Value, options: CheckedLoad): Promise<Value> {
+    return this.#loader.find(key).then((found) => {
+      const value = this.#count(found && valueIn(found));
+      if (value !== undefined) return value;
+      const request = { key, load, ttlMs: this.#ttlOf(options), tags: options.tags };
+      return this.#loader.load(request, found);
+    });
   }
 
   #count(value: Value | undefined): Value | undefined {
@@ -176,7 +170,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
 
   #write(steps: readonly Step[], bounds: Bounds): Promise<Written> {
     const { writer } = this.#parts;
-    return this.#limit.run((call) => within(call, (isLate) => writer.write(steps, isLate)), bounds);
+    return this.#limit.run((call) => call.track(writer.write(steps, checkOf(call))), bounds);
   }
 
   /** It adds the deletes at once, or throws. Resolves to the records that the keys have now. */
@@ -206,13 +200,8 @@ function removalOf(keys: readonly string[]): Step[] {
   return keys.map((key) => ({ kind: 'remove', key }));
 }
 
-/** The writer leaves out a write whose caller waits no longer. That one gets its signal's reason. */
-function within<T>(call: Call, write: (isLate?: () => boolean) => Promise<T>): Promise<T> {
-  const { signal } = call;
-  if (signal === undefined) return write();
-  return call.track(write(() => signal.aborted)).catch((error) => {
-    throw signal.aborted && outcomeSaidBy(error) === 'rejected' ? signal.reason : error;
-  });
+function checkOf({ signal }: Call): (() => void) | undefined {
+  return signal && (() => signal.throwIfAborted());
 }
 
 function valueIn(found: Found): Value | undefined {

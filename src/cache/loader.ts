@@ -9,7 +9,7 @@
  */
 import type { Value } from '../api/store.js';
 import { outcomeSaidBy } from '../api/write-outcome.js';
-import { RaftError } from '../errors.js';
+import { type FailedOutcome, RaftError } from '../errors.js';
 import { afterReal, newToken } from '../feature/ambient.js';
 import { ClaimLease, type LeaseUse } from './claim-lease.js';
 import type { CheckedCache, CheckedEntry } from './options.js';
@@ -18,7 +18,7 @@ import type { Claim, Found, Reader } from './reader.js';
 import { headerOf, linksOf, type StoredRecord } from './record.js';
 import { type Condition, claimStep, entryBytesMaxOf, fits, tagSteps, valueSteps } from './steps.js';
 import type { Directory } from './sweep.js';
-import { Timeouts } from './timeouts.js';
+import { Timeouts, type Wait } from './timeouts.js';
 import type { Writer } from './writer.js';
 
 /** One call. */
@@ -81,7 +81,7 @@ export class Loader {
         other.then(resolve, reject);
       });
     try {
-      for (let found = first; ; found = await this.ask(this.#parts.reader.find(request.key))) {
+      for (let found = first; ; found = await this.find(request.key)) {
         if (found?.kind === 'hit') return found.value;
         let loaded: Loaded | undefined;
         if (found?.kind !== 'claim') {
@@ -97,26 +97,33 @@ export class Loader {
     }
   }
 
+  /** Reads a key, as `#ask` does. */
+  find(key: string): Promise<Found | undefined> {
+    return this.#ask(() => this.#parts.reader.find(key));
+  }
+
   /** Resolves to `undefined` if the store fails, or does not answer within `storeWaitMs`. */
-  ask<T>(request: Promise<T> | ((isLate: () => boolean) => Promise<T>)): Promise<T | undefined> {
+  #ask<T>(request: (wait: Wait) => Promise<T>): Promise<T | undefined> {
     return new Promise((resolve) => {
       const waits = this.#storeWaits;
-      const fail = (error: unknown): void => {
-        this.#parts.onError(error);
-        resolve(undefined);
-      };
-      const wait = waits.begin(() => fail(this.#timeout()));
-      (typeof request === 'function' ? request(() => waits.isHalfOver(wait)) : request).then(
-        (answer) => waits.end(wait) && resolve(answer),
-        (error) => waits.end(wait) && fail(error),
-      );
+      const wait = waits.begin(() => resolve(this.#report(this.#timeout('unknown'))));
+      const fail = (error: unknown): unknown => waits.end(wait) && resolve(this.#report(error));
+      try {
+        request(wait).then((answer) => waits.end(wait) && resolve(answer), fail);
+      } catch (error) {
+        fail(error);
+      }
     });
   }
 
-  #timeout(): RaftError {
+  #report(error: unknown): undefined {
+    this.#parts.onError(error);
+  }
+
+  #timeout(outcome: FailedOutcome): RaftError {
     const { timeoutMs } = this.#storeWaits;
     const message = `the store has not answered within ${timeoutMs} ms, so getOrLoad went on without it`;
-    return new RaftError('RAFT_TIMEOUT', message, { details: { outcome: 'unknown', timeoutMs } });
+    return new RaftError('RAFT_TIMEOUT', message, { details: { outcome, timeoutMs } });
   }
 
   /** Without `miss`, it loads without a claim. Callers share it until its load begins. */
@@ -141,8 +148,8 @@ export class Loader {
     const use = this.#lease.use();
     const token = newToken();
     let claiming!: Promise<Claim | 'taken' | 'none'>;
-    const claim = await this.ask((isLate) => {
-      claiming = this.#claim(request, { token, use, isLate, stale: miss.stale });
+    const claim = await this.#ask((wait) => {
+      claiming = this.#claim(request, { token, use, wait, stale: miss.stale });
       return claiming.catch((error) => {
         this.#parts.onError(error);
         return 'none' as const;
@@ -190,7 +197,7 @@ export class Loader {
 
   async #claim(
     { key, tags: names }: Request,
-    how: { token: string; use: LeaseUse; isLate: () => boolean; stale: StoredRecord | undefined },
+    how: { token: string; use: LeaseUse; wait: Wait; stale: StoredRecord | undefined },
   ): Promise<Claim | 'taken' | 'none'> {
     const { space, bound, writer } = this.#parts;
     const { token, stale } = how;
@@ -202,7 +209,9 @@ export class Loader {
     const steps = [...tags.steps, claimStep(space, target, { token, leaseId })];
     if (!fits(space, steps, bound.bytesMax)) return 'none';
     // In a backlog, only those claims are sent that can still come in time.
-    const { isRefused, isTooLarge } = await writer.write(steps, how.isLate);
+    const { isRefused, isTooLarge } = await writer.write(steps, () => {
+      if (this.#storeWaits.isHalfOver(how.wait)) throw this.#timeout('rejected');
+    });
     if (isRefused) return 'taken';
     return isTooLarge ? 'none' : { token, tags: tags.links() };
   }
@@ -250,7 +259,8 @@ export class Loader {
       return loaded;
     } finally {
       ending ??= use && this.#release(request, claim.token, use);
-      if (ending) await this.ask(ending);
+      const ended = ending;
+      if (ended) await this.#ask(() => ended);
     }
   }
 
@@ -281,11 +291,11 @@ export class Loader {
 
   /** A watch would not notice an invalidated tag, nor a store that is down. */
   async #poll(key: string, token: string): Promise<undefined> {
-    const { reader, options } = this.#parts;
+    const { options } = this.#parts;
     let ms: number = pollMs.min;
     for (let waitedMs = 0; waitedMs < options.loadWaitMs; waitedMs += ms) {
       await new Promise<void>((resolve) => afterReal(ms, resolve));
-      const found = await this.ask(reader.find(key));
+      const found = await this.find(key);
       if (found?.kind !== 'claim' || found.claim.token !== token) break;
       ms = Math.min(pollMs.max, pollMs.growth * ms);
     }

@@ -99,6 +99,11 @@ export class Notes {
     this.recent.clear();
   }
 
+  forget(pages: readonly number[]): void {
+    this.hits.forget(pages);
+    this.garbage.forget(pages);
+  }
+
   forgetPages(): void {
     this.recent.clear();
     this.hits.clear();

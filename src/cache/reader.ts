@@ -64,15 +64,15 @@ export class Reader {
     }
   }
 
-  /** `store`: the view of the call. */
-  async find(key: string, store: BalsaStore = this.#space.store): Promise<Found> {
+  /** `store`: the view of the call. A hit in a guest comes this way, so it has no async function. */
+  find(key: string, store: BalsaStore = this.#space.store): Promise<Found> {
     const hit = this.#notes.recent.get(key);
     const storeKey = hit?.storeKey ?? this.#space.keys.entry(key);
-    const record = this.#space.fromValue(await store.get(storeKey));
-    const value = this.#plainValue(key, storeKey, record, hit);
-    return value === undefined
-      ? await this.#follow(storeKey, record, store)
-      : { kind: 'hit', value };
+    return store.get(storeKey).then((stored) => {
+      const record = this.#space.fromValue(stored);
+      const value = this.#plainValue(key, storeKey, record, hit);
+      return value === undefined ? this.#follow(storeKey, record, store) : { kind: 'hit', value };
+    });
   }
 
   /** The value, if this record alone shows a hit. */

@@ -12,7 +12,7 @@ import { afterReal, random } from '../feature/ambient.js';
 import { Batch, type Task } from './batch.js';
 import { isChunkPath } from './keys.js';
 import { Page } from './page.js';
-import { type CacheState, emptyState } from './state.js';
+import { emptyState } from './state.js';
 import type { Step } from './steps.js';
 import { canGrant, type Directory, type SweepResult, sweep } from './sweep.js';
 
@@ -28,8 +28,8 @@ interface Call extends Task {
   isTooLarge: boolean;
   isSettled: boolean;
   readonly bytes: number;
-  /** Whether its caller waits no longer. Then its remaining steps are left out. */
-  readonly isAbandoned: (() => boolean) | undefined;
+  /** Throws if its caller waits no longer. Then its remaining steps are left out. */
+  readonly check: (() => void) | undefined;
   readonly resolve: (written: Written) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -61,12 +61,12 @@ export class Writer {
     this.#bound = directory.bound.bytesMax;
   }
 
-  write(steps: readonly Step[], isAbandoned?: () => boolean): Promise<Written> {
-    return this.#add('steps', steps, isAbandoned);
+  write(steps: readonly Step[], check?: () => void): Promise<Written> {
+    return this.#add('steps', steps, check);
   }
 
-  clear(isAbandoned?: () => boolean): Promise<unknown> {
-    return this.#add('clear', [], isAbandoned);
+  clear(check?: () => void): Promise<unknown> {
+    return this.#add('clear', [], check);
   }
 
   /** Reports the notes, and brings the cache within its bound. Some hits may be left. */
@@ -74,11 +74,7 @@ export class Writer {
     return this.#add('report', [], undefined);
   }
 
-  #add(
-    kind: Call['kind'],
-    steps: Call['steps'],
-    isAbandoned: Call['isAbandoned'],
-  ): Promise<Written> {
+  #add(kind: Call['kind'], steps: Call['steps'], check: Call['check']): Promise<Written> {
     let bytes = callBytes;
     for (const step of steps) bytes += step.kind === 'remove' ? 0 : step.bytes;
     const { waitingBytesMax } = this.#directory.space.limits;
@@ -96,7 +92,7 @@ export class Writer {
         kind,
         steps,
         bytes,
-        isAbandoned,
+        check,
         resolve,
         reject,
         done: 0,
@@ -141,12 +137,10 @@ export class Writer {
   }
 
   #isWaiting(call: Call): boolean {
-    if (!call.isSettled && call.isAbandoned?.()) {
-      const details = { outcome: 'rejected' } as const;
-      this.#settle(
-        call,
-        new RaftError('RAFT_TIMEOUT', 'the write has waited too long', { details }),
-      );
+    try {
+      if (!call.isSettled) call.check?.();
+    } catch (reason) {
+      this.#settle(call, failureOf(reason, 'rejected'));
     }
     return !call.isSettled;
   }
@@ -187,7 +181,7 @@ export class Writer {
       else {
         const result = await this.#sweep(0);
         if (result === undefined) return false;
-        if (result.hasGarbageLeft || isAbove(result)) return true;
+        if (result.hasWorkLeft) return true;
       }
       this.#settle(call);
     } catch (error) {
@@ -222,7 +216,7 @@ export class Writer {
     const wanted = Math.floor(Math.min(2 * this.#grantBytes, usual, grantBytesMax));
     const wantedBytes = Math.max(neededBytes, wanted);
     const open = this.#open;
-    const sparesOpenPages = this.#conflicts > 0;
+    const sparesOpenPages = this.#conflicts % 2 === 1;
     const request = { page: open.page?.id, neededBytes, wantedBytes, sparesOpenPages };
     const wasExact = open.isExact;
     open.isExact = false;
@@ -249,8 +243,9 @@ export class Writer {
   async #backOff(): Promise<void> {
     this.#conflicts += 1;
     if (this.#conflicts > this.#directory.space.limits.conflictsMax) {
+      const advice = 'try again, or call clear() if keys of the cache were deleted by hand';
       throw overloaded(
-        'other processes have kept this handle from writing to the cache; try again',
+        `other writers have kept this one from finding room in the cache; ${advice}`,
       );
     }
     if (this.#conflicts === 1) return;
@@ -288,17 +283,6 @@ export class Writer {
       if (isChunkPath(space.keys.pathOf(step.key))) notes.garbage.add(step.page, step.key);
     }
   }
-}
-
-/** A bound may be too low even for the state. */
-function isAbove({
-  state,
-  bound,
-}: {
-  readonly state: CacheState;
-  readonly bound: number;
-}): boolean {
-  return state.bytes > Math.max(bound, 1_024);
 }
 
 function isAbout(error: unknown, step: Step): boolean {
