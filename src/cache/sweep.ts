@@ -35,8 +35,8 @@ export interface SweepRequest {
   readonly neededBytes: number;
   /** The room that it would like. */
   readonly wantedBytes: number;
-  /** It leaves all other open pages alone. A busy writer would make each attempt fail. */
-  readonly sparesOpenPages: boolean;
+  /** How often it has failed. */
+  readonly conflicts: number;
 }
 
 export interface SweepResult {
@@ -71,8 +71,9 @@ export async function sweep(
   own.stamp(state);
   const counts = { ...notes.counts };
   for (const name of countNames) state[name] += counts[name];
+  // A busy writer would make each attempt fail, so every other one leaves open pages alone.
   const isSpared = ({ id, room }: Page): boolean =>
-    request.sparesOpenPages && room > 0 && id !== request.page;
+    request.conflicts % 2 === 1 && room > 0 && id !== request.page;
   const edit = new DirectoryEdit({ space, notes, state, bound, isSpared });
   const result = await plan(edit, request);
   if (result === undefined) return undefined;
@@ -100,7 +101,7 @@ async function plan(edit: DirectoryEdit, request: SweepRequest): Promise<SweepRe
   const isGranting = request.neededBytes > 0 && canGrant(space, bound, request.neededBytes);
   const neededBytes = isGranting ? pageBytes + request.neededBytes : 0;
   const wantedBytes = isGranting ? pageBytes + request.wantedBytes : 0;
-  let own = await applyNotes(edit, request.page);
+  let own = await applyNotes(edit, request);
   if (own && isGranting) edit.close(own);
   const hasGarbageLeft = notes.garbage.pages(edit.notedPagesMax + 1).some((id) => edit.isLeft(id));
   // A bound may be too low even for the state.
@@ -126,11 +127,14 @@ async function plan(edit: DirectoryEdit, request: SweepRequest): Promise<SweepRe
 }
 
 /** Resolves to the page of the writer, which it always visits. */
-async function applyNotes(edit: DirectoryEdit, own: number | undefined): Promise<Page | undefined> {
+async function applyNotes(edit: DirectoryEdit, request: SweepRequest): Promise<Page | undefined> {
   const { notes } = edit.parts;
   const count = edit.notedPagesMax;
   notes.collect();
-  const noted = [...notes.garbage.pages(count), ...notes.hits.pages(count)];
+  const { page: own, neededBytes, conflicts } = request;
+  // A short attempt has the better chance.
+  const hits = conflicts > 0 && neededBytes > 0 ? [] : notes.hits.pages(count);
+  const noted = [...notes.garbage.pages(count), ...hits];
   const ids = new Set(own === undefined ? noted : [own, ...noted]);
   const pages = await edit.read([...ids].slice(0, count + 1));
   for (const page of pages) edit.visit(page);

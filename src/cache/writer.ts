@@ -8,7 +8,7 @@
  */
 import { failureOf } from '../api/write-outcome.js';
 import { isRaftError, RaftError } from '../errors.js';
-import { afterReal, random } from '../feature/ambient.js';
+import { afterReal, nowMs, random } from '../feature/ambient.js';
 import { Batch, type Task } from './batch.js';
 import { isChunkPath } from './keys.js';
 import { Page } from './page.js';
@@ -36,7 +36,7 @@ interface Call extends Task {
 
 /** What a waiting call takes beside its records. */
 const callBytes = 400;
-const backoffMsMax = 32;
+const backoffMsMax = 100;
 
 export class Writer {
   /** The `nextPage` of the last state that it has seen. It rises while anybody writes. */
@@ -111,12 +111,13 @@ export class Writer {
       for (let turn = 0; turn < 4; turn += 1) await undefined;
       const first = this.#first();
       if (first === undefined) break;
+      const beganMs = nowMs();
       try {
         const isCommitted = await (first.kind === 'steps'
           ? this.#writeBatch()
           : this.#alone(first));
         if (isCommitted) this.#conflicts = 0;
-        else await this.#backOff();
+        else await this.#backOff(nowMs() - beganMs);
       } catch (error) {
         this.#fail(error);
       }
@@ -216,8 +217,7 @@ export class Writer {
     const wanted = Math.floor(Math.min(2 * this.#grantBytes, usual, grantBytesMax));
     const wantedBytes = Math.max(neededBytes, wanted);
     const open = this.#open;
-    const sparesOpenPages = this.#conflicts % 2 === 1;
-    const request = { page: open.page?.id, neededBytes, wantedBytes, sparesOpenPages };
+    const request = { page: open.page?.id, neededBytes, wantedBytes, conflicts: this.#conflicts };
     const wasExact = open.isExact;
     open.isExact = false;
     const result = await sweep(this.#directory, request);
@@ -240,7 +240,8 @@ export class Writer {
     call.isTooLarge = true;
   }
 
-  async #backOff(): Promise<void> {
+  /** The pause follows the length of the attempt, which is a hundred times longer on a busy etcd. */
+  async #backOff(attemptMs: number): Promise<void> {
     this.#conflicts += 1;
     if (this.#conflicts > this.#directory.space.limits.conflictsMax) {
       const advice = 'try again, or call clear() if keys of the cache were deleted by hand';
@@ -249,7 +250,7 @@ export class Writer {
       );
     }
     if (this.#conflicts === 1) return;
-    const ms = random() * Math.min(this.#conflicts, backoffMsMax);
+    const ms = random() * Math.min(backoffMsMax, Math.max(1, attemptMs) * this.#conflicts);
     await new Promise<void>((resolve) => afterReal(ms, resolve));
   }
 

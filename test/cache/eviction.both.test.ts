@@ -174,7 +174,7 @@ soak('a cache whose directory was deleted by hand says how to mend it', async (t
   await store.delete({ prefix: 'balsa-cache/v1/c/e/' });
   await store.delete({ prefix: 'balsa-cache/v1/c/p/' });
 
-  const cache = cacheOf(store, bytesMax);
+  const cache = new StoreCache(store, 'c', { bytesMax }, { ...cacheLimits, conflictsMax: 4 });
   await t.throwsAsync(flood(cache, 'new', 100), { code: 'RAFT_OVERLOADED', message: /clear\(\)/ });
 
   await cache.clear();

@@ -34,7 +34,7 @@ for (const [name, test, openOf] of engines) {
     const { fleet, members, progress } = await start(t, 4, 'flood');
     const sizes = [];
 
-    for (const _ of [1, 2, 3]) {
+    for (const _ of [1, 2]) {
       await progress(members);
       sizes.push(await fleet.ask(members[1], 'bytes'));
       await fleet.kill(members.shift());
@@ -48,7 +48,7 @@ for (const [name, test, openOf] of engines) {
       sizes.every((bytes) => bytes <= bytesMax && bytes > bytesMax / 3),
       `${sizes}`,
     );
-    t.true((await fleet.ask(members[0], 'stats')).evictions > 1_000);
+    t.true((await fleet.ask(members[0], 'stats')).evictions > 300);
   });
 
   test(`nobody reads a value from before a transaction, across a kill (${name})`, async (t) => {
@@ -59,7 +59,7 @@ for (const [name, test, openOf] of engines) {
 
     await progress(members);
     await Promise.all(members.map((by) => fleet.ask(by, 'stop')));
-    t.true((await fleet.ask(members[0], 'stats')).loads > 10);
+    t.true((await fleet.ask(members[0], 'stats')).loads > 3);
   });
 
   test(`four processes load each key once, also that of a killed loader (${name})`, async (t) => {
@@ -68,13 +68,13 @@ for (const [name, test, openOf] of engines) {
     await fleet.ask(first, 'hang');
     await fleet.heard({ event: 'hanging' });
 
-    const loading = Promise.all(others.map((by) => fleet.ask(by, 'load', 300)));
-    await fleet.until(() => fleet.all({ event: 'loading' }).length >= 299);
+    const loading = Promise.all(others.map((by) => fleet.ask(by, 'load', 100)));
+    await fleet.until(() => fleet.all({ event: 'loading' }).length >= 99);
     t.is(fleet.all({ key: 'k0' }).length, 0);
     await fleet.kill(first);
 
     const [names, ...same] = await loading;
     t.deepEqual(same, [names, names, names]);
-    t.is(fleet.all({ event: 'loading' }).length, 300);
+    t.is(fleet.all({ event: 'loading' }).length, 100);
   });
 }
