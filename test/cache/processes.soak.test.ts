@@ -1,7 +1,10 @@
 /** Real processes that share a cache, and are killed. */
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import ava from 'ava';
 import { directoryOf } from '../directory.js';
 import { urlOf, withEtcd } from '../etcd/members.js';
+import { hangMs } from '../hang.js';
 import { etcdOf } from '../queue/fixtures/etcd.js';
 import { Fleet } from '../queue/fixtures/fleet.js';
 import { mebibyte } from './helpers.js';
@@ -78,3 +81,20 @@ for (const [name, test, openOf] of engines) {
     t.is(fleet.all({ event: 'loading' }).length, 100);
   });
 }
+
+ava.serial('a cache keeps no process alive, and lets none exit during a write', async (t) => {
+  const url = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href);
+  const program = `
+    import { openStore } from ${url('../../src/index.js')};
+    import { openCache } from ${url('../../src/cache/index.js')};
+    const store = (await openStore({ size: 1 })).unref();
+    const cache = openCache(store, 'c', { bytesMax: 10_000, storeWaitMs: 86_400_000 });
+    await cache.getOrLoad('k', () => 1);
+    await cache.set('k', (await cache.get('k')) + 1);
+    console.log(await cache.get('k'));`;
+
+  const words = ['--input-type=module', '--eval', program];
+  const { stdout } = await promisify(execFile)(process.execPath, words, { timeout: hangMs });
+
+  t.is(stdout, '2\n');
+});

@@ -1,0 +1,46 @@
+/** The keys of a cache are stored data. `fixtures/stored/` has each value in Latin-1, by codec. */
+import { readFileSync } from 'node:fs';
+import { openCache } from '../../src/cache/index.js';
+import { codecs } from '../../src/protocol/codecs.js';
+import { soak, test } from '../soak.js';
+import { keysOf, setAll, storedBytes, storeOf } from './helpers.js';
+
+const path = new URL('../../../test/cache/fixtures/stored/v1.json', import.meta.url);
+const writtenAtMs = 1_800_000_000_000;
+
+const values = {
+  string: 'é\n',
+  json: { a: [1] },
+  buffer: Buffer.from('ab'),
+  bytes: new Uint8Array([1]),
+  date: new Date(5),
+  '\ud800': 1,
+  chunks: 'x'.repeat(1_100),
+};
+
+for (const [codec, keys] of Object.entries(JSON.parse(readFileSync(path, 'utf8')))) {
+  const register = codec === 'balsa' ? test.serial : soak;
+
+  register(`keys of version 1 keep their meaning (${codec})`, async (t) => {
+    const { now } = Date;
+    t.teardown(() => Object.assign(Date, { now }));
+    const store = await storeOf(t, { codec });
+    for (const [key, text] of Object.entries(keys)) {
+      await store.set(key, codecs[codec].decode(Buffer.from(text, 'latin1')));
+    }
+    Date.now = () => writtenAtMs + 3_599_999;
+    const cache = openCache(store, 'pages/eu', { bytesMax: 20_000 });
+
+    t.like(await cache.stats(), { entries: 7, hits: 1 });
+    t.deepEqual(
+      await Promise.all(Object.keys(values).map((key) => cache.get(key))),
+      Object.values(values),
+    );
+    Date.now = () => writtenAtMs + 3_600_000;
+    await cache.invalidate('x'.repeat(201));
+    t.deepEqual([await cache.get('string'), await cache.get('json')], [undefined, undefined]);
+    await setAll(cache, keysOf('new', 80));
+    t.true((await storedBytes(store)) <= 20_000);
+    t.is(await store.count({ prefix: 'balsa-cache/v1/pages%2Feu/c/' }), 0);
+  });
+}
