@@ -1,5 +1,6 @@
 /** Tiny internal bounds, drawn from a seed. */
 import type { BalsaStore } from '../src/api/balsa-store.js';
+import type { CacheLimits } from '../src/cache/limits.js';
 import type { SimBounds } from '../src/lab/sim/bounds.js';
 import { drawBounds, withoutBound } from '../src/lab/sim/swarm/bound-swarm.js';
 import { drawLimits, type SmallValues } from '../src/lab/sim/swarm/draw-limits.js';
@@ -32,6 +33,17 @@ export const smallQueueLimits: SmallValues<QueueLimits> = {
   pageNotices: [1, 2],
   startTimesMax: [1, 3],
   queuesAtOnce: [1, 2],
+};
+
+export const smallCacheLimits: SmallValues<CacheLimits> = {
+  // The line of a hashed key takes 73.
+  pageBytesMax: [80, 150, 400],
+  grantBytesMax: [1, 600],
+  // One of them may be the page that the sweep has just closed.
+  sweptPagesMax: [2, 3],
+  notesMax: [0, 1, 3],
+  waitingBytesMax: [3_000, 20_000],
+  conflictsMax: [2, 8],
 };
 
 /** `openQueue` with the limits that `prng` draws. It forks `prng`, and draws nothing from it. */

@@ -6,9 +6,10 @@ import { runGenerated } from './simulated/generated.js';
 const seeds = {
   store: seedsOf('generated store on etcd', { quick: 1, full: 240 }),
   queue: seedsOf('generated queue on etcd', { quick: 1, full: 60 }),
+  cache: seedsOf('generated cache on etcd', { quick: 1, full: 60 }),
 };
 
-for (const name of ['store', 'queue'] as const) {
+for (const name of ['store', 'queue', 'cache'] as const) {
   test.serial(`random calls of a ${name} make progress, and fit the model`, async (t) => {
     let calls = 0;
     for (const seed of seeds[name]) calls += (await runGenerated(name, seed, 20)).calls.length;

@@ -29,10 +29,11 @@ export interface Event {
 /** What an agent works with. */
 export interface Client {
   readonly store: unknown;
-  /** What `balsa/queue` exports. */
+  /** What `balsa/queue` and `balsa/cache` export. */
   readonly queues: unknown;
+  readonly caches: unknown;
   emit(type: string, handle: string, fields?: object): void;
-  /** The locks, leases, watches, workers and jobs of this client. */
+  /** The locks, leases, watches, workers, jobs and caches of this client. */
   readonly handles: Map<string, unknown>;
 }
 
@@ -48,9 +49,9 @@ export function ownError(code: 'aborted' | 'thrown'): Error {
   return Object.assign(new Error(code), { code });
 }
 
-export function clientOf(store, queues, onEvent: (event: Event) => void): Client {
+export function clientOf(store, { queues, caches }, onEvent: (event: Event) => void): Client {
   const emit = (type, handle, fields) => onEvent({ type, handle, atMs: nowMs(), ...fields });
-  return { store, queues, emit, handles: new Map() };
+  return { store, queues, caches, emit, handles: new Map() };
 }
 
 export function perform(client: Client, methods: Methods, call: Call): Promise<Outcome> {

@@ -1,4 +1,6 @@
 /** The clients of a program, as the program sees them: in this thread, or in other processes. */
+import { StoreCache } from '../../src/cache/cache.js';
+import { cacheLimits } from '../../src/cache/limits.js';
 import * as queues from '../../src/queue/index.js';
 import { clientOf, type Event, type Outcome, perform } from './agent.js';
 import type { Call } from './dice.js';
@@ -8,14 +10,19 @@ import type { Stage } from './stage.js';
 /** The client that looks on. No fault is aimed at it. */
 export const observer = 'observer';
 
+/** Unlike the package, it accepts tiny limits. */
+const caches = {
+  openCache: (store, name, options, limits) =>
+    new StoreCache(store, name, options, { ...cacheLimits, ...limits }),
+};
+
 export interface Listeners {
   onEvent(name: string, event: Event): void;
   /** Nothing more comes from this client. Its next call starts a new one. */
   onCrash(name: string): void;
 }
 
-export interface Clients
-  extends Pick<Stage, 'hurt' | 'crash' | 'nodes' | 'isEtcd' | 'isRealTime' | 'openQueue'> {
+export interface Clients extends Omit<Stage, 'store' | 'run' | 'mayRefuse'> {
   /** Some are of an earlier release. Then a move may take no key (docs/upgrading.md). */
   readonly isMixed?: boolean;
   /** Never settles if the client crashes first. */
@@ -31,7 +38,8 @@ export function clientsOn(stage: Stage, { onEvent, onCrash }: Listeners): Client
   const performOn = (name: string, call: Call, store) => {
     const emit = (event: Event) => onEvent(name, event);
     const openQueue = stage.openQueue ?? queues.openQueue;
-    if (!known.has(name)) known.set(name, clientOf(store, { ...queues, openQueue }, emit));
+    const features = { queues: { ...queues, openQueue }, caches };
+    if (!known.has(name)) known.set(name, clientOf(store, features, emit));
     return perform(known.get(name), methods, call);
   };
   const crash = (name: string): void => {

@@ -1,6 +1,7 @@
 /** The generated programs draw every public method and option, and leave each option out, too. */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
+import { cacheCalls } from './cache/calls.js';
 import { Dice, pathsOf, type Table } from './dice.js';
 import { openCalls, queueCalls } from './queue/calls.js';
 import { atomicSteps, storeCalls, transactionSteps } from './store/calls.js';
@@ -13,7 +14,9 @@ const namesAfter = (start: string): string[] =>
   surface.filter((line) => line.startsWith(start)).map((line) => line.slice(start.length));
 
 const membersOf = (type: string): string[] =>
-  ['balsa', 'balsa/queue'].flatMap((entry) => namesAfter(`member ${entry} ${type}.`));
+  ['balsa', 'balsa/queue', 'balsa/cache'].flatMap((entry) =>
+    namesAfter(`member ${entry} ${type}.`),
+  );
 
 const handles = ['one', 'other'];
 const storeContext = {
@@ -28,9 +31,11 @@ const queueContext = {
   running: handles,
   cursors: [['failed', 'a']],
 };
+const cacheContext = { bytesMax: 4_000, valueBytesMax: 2_048 };
 const tables: [Table<unknown>, unknown][] = [
   ...[storeCalls, atomicSteps, transactionSteps].map((table) => [table, storeContext]),
   ...[queueCalls, openCalls].map((table) => [table, queueContext]),
+  [cacheCalls, cacheContext],
 ];
 
 /** Each public row of the tables, with calls that it has drawn. */
@@ -48,9 +53,9 @@ const implied = [
 ];
 /** These do not change, and neither does `info`. */
 const fields =
-  /^(?:Queue\.name|Job\.(?!finish)\w+|BalsaJob\.group|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs)|\w+\.info)$/;
+  /^(?:(?:Queue|Cache)\.name|Job\.(?!finish)\w+|BalsaJob\.group|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs)|\w+\.info)$/;
 
-test('the generated programs draw every public method of a store and of a queue', (t) => {
+test('the generated programs draw every public method of a store, a queue and a cache', (t) => {
   const types = [
     'BalsaStore',
     'BalsaAtomic',
@@ -60,6 +65,7 @@ test('the generated programs draw every public method of a store and of a queue'
     'Queue',
     'Worker',
     'Job',
+    'Cache',
   ];
   const added = ['Queue', 'Job'].flatMap((type) =>
     membersOf(`Balsa${type}`)
@@ -73,7 +79,10 @@ test('the generated programs draw every public method of a store and of a queue'
   const methods = members.filter((name) => /^\w+\.\w+$/.test(name) && !fields.test(name));
   const drawn = rows.filter(({ calls }) => calls.length > 0).map(({ member }) => member);
 
-  const all = [...methods, ...namesAfter('export balsa/queue ')];
+  const all = [
+    ...methods,
+    ...['queue', 'cache'].flatMap((entry) => namesAfter(`export balsa/${entry} `)),
+  ];
 
   t.true(all.length > 50);
   t.deepEqual(
@@ -93,7 +102,9 @@ test('each method is drawn with each of its options, and without any', (t) => {
       ...types.flatMap(membersOf),
       ...(member?.match(/ttl|increment|cas|setMany/) ? inline : []),
     ];
-    const lacks = options.filter((name) => name !== '' && !drawn.has(name));
+    // `bytesMax` is required, and is drawn as an argument.
+    const isOption = (name: string) => !/^$|^bytesMax$|^onError\(/.test(name);
+    const lacks = options.filter((name) => isOption(name) && !drawn.has(name));
     return [...lacks, ...(hasDefaults ? [] : ['its defaults'])].map((name) => `${member}: ${name}`);
   });
 
@@ -101,8 +112,9 @@ test('each method is drawn with each of its options, and without any', (t) => {
 });
 
 test('each public type of options belongs to a method that is drawn', (t) => {
-  const declared = ['src/api/store-options.ts', 'src/queue/types.ts'].flatMap((path) =>
-    Array.from(read(path).matchAll(/^export interface (\w+Options)\b/gm), ([, name]) => name),
+  const declared = ['src/api/store-options.ts', 'src/queue/types.ts', 'src/cache/types.ts'].flatMap(
+    (path) =>
+      Array.from(read(path).matchAll(/^export interface (\w+Options)\b/gm), ([, name]) => name),
   );
   const used = rows.flatMap(({ types = [] }) => types);
 

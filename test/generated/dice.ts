@@ -11,8 +11,10 @@ export interface Call {
   readonly options?: Record<string, unknown>;
   /** The calls on the `tx` of a transaction, or on an atomic write. */
   readonly steps?: readonly Call[];
-  /** The lock, lease, watch, worker or job that the call opens or works on. */
+  /** The lock, lease, watch, worker, job or cache that the call opens or works on. */
   readonly handle?: string;
+  /** Names the call in the events of its client. Later calls have higher ones. */
+  readonly serial?: number;
 }
 
 /** How to draw the calls of one method. */

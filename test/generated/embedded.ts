@@ -3,21 +3,28 @@ import { Prng } from '../../src/prng.js';
 import { simulateEach } from '../lab/test/many-seeds.js';
 import { openSmallQueue } from '../small-limits.js';
 import type { History } from './history.js';
-import { type Plan, runProgram } from './rounds.js';
+import { type Plan, runProgram, storeSetupOf } from './rounds.js';
 import { embeddedStage } from './stage.js';
 
 /** Every second seed makes some internal bounds tiny, and every third has `retry`. */
 export async function runEmbedded(plan: Plan): Promise<History> {
   const { seed } = plan;
   const hasSmallLimits = seed % 2 === 0;
+  const { codec, valueBytesMax, storeBytesMax } = storeSetupOf(plan);
+  const sizes = {
+    ...(valueBytesMax && { entryBytesMax: 2 * valueBytesMax }),
+    ...(storeBytesMax && { storeBytesMax }),
+  };
   const small = {
+    hasSmallLimits,
     openQueue: (store, name, options) => openSmallQueue(new Prng(seed), store, name, options),
     mayRefuse: (_name, { code }) => code === 'RAFT_OVERLOADED',
   };
-  const options = { seeds: [seed], hasSmallLimits, retry: seed % 3 === 0 };
+  const options = { seeds: [seed], hasSmallLimits, sizes, codec, retry: seed % 3 === 0 };
   let history: History;
   await simulateEach({ ...options, faults: 'none', shrink: false }, async (sim) => {
-    history = await runProgram({ ...embeddedStage(sim), ...(hasSmallLimits && small) }, plan);
+    const stage = { ...embeddedStage(sim), storeBytesMax, ...(hasSmallLimits && small) };
+    history = await runProgram(stage, plan);
   });
   return history;
 }

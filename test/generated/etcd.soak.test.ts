@@ -3,7 +3,7 @@ import { openEtcdStore } from '../../src/etcd/store.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
 import { seedsOf } from '../seeds.js';
 import { programs } from './programs.js';
-import { names, runProgram } from './rounds.js';
+import { names, runProgram, storeSetupOf } from './rounds.js';
 
 const etcd = etcdOfFile(quickEtcd);
 const seeds = seedsOf('generated on a real etcd', { quick: 1, full: 20 });
@@ -12,7 +12,9 @@ for (const [feature, program] of Object.entries(programs)) {
   soakWithEtcd(`a real etcd: random calls of a ${feature} fit the model`, async (t) => {
     for (const seed of seeds) {
       t.log(`seed ${seed}`);
+      const { codec, valueBytesMax } = storeSetupOf({ seed, program });
       const options = {
+        ...{ codec, valueBytesMax },
         prefix: `${feature}-${seed}/`,
         requestTimeoutMs: 50_000,
         retry: seed % 3 === 0,
@@ -26,7 +28,7 @@ for (const [feature, program] of Object.entries(programs)) {
         Promise.all([store, ...others].map((one) => one.close())),
       );
 
-      t.is(history.rounds.length, 40);
+      t.true(history.rounds.length >= 40);
     }
   });
 }

@@ -1,5 +1,6 @@
 /** The generated programs, by their feature. */
 
+import { cacheProgram } from './cache/program.js';
 import { queueProgram } from './queue/program.js';
 import type { Plan } from './rounds.js';
 import { storeProgram } from './store/program.js';
@@ -7,4 +8,5 @@ import { storeProgram } from './store/program.js';
 export const programs: Record<string, Plan['program']> = {
   store: storeProgram,
   queue: queueProgram,
+  cache: cacheProgram,
 };

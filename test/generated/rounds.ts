@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Prng } from '../../src/prng.js';
 import { nowMs, type Outcome } from './agent.js';
 import { type Clients, clientsOn, type Listeners, observer } from './clients.js';
 import { type Call, Dice } from './dice.js';
@@ -24,6 +25,8 @@ export interface Program extends Listeners {
   stalls(): Promise<string[]>;
   /** Nothing is left to do in this round. Returns false if the program cannot go on. */
   rest(): boolean;
+  /** May add rounds without faults. Each makes these calls, and ends when they have. */
+  finish?(round: (calls: [string, Call][], restMs?: number) => Promise<Made[]>): Promise<void>;
   /** Throws unless the model explains the history. */
   verify(): Promise<void>;
 }
@@ -43,7 +46,18 @@ export interface Plan {
   readonly rounds: number;
   /** This round always has a fault, and a real host lives until then. Default: the middle one. */
   readonly faultRound?: number;
-  readonly program: (run: Run) => Program;
+  readonly program: ((run: Run) => Program) & { drawStore?(prng: Prng): StoreSetup };
+}
+
+/** The options of the store that a program wants. An engine leaves out those that it lacks. */
+export interface StoreSetup {
+  readonly codec?: 'balsa' | 'json' | 'bytes';
+  readonly valueBytesMax?: number;
+  readonly storeBytesMax?: number;
+}
+
+export function storeSetupOf({ seed, program }: Pick<Plan, 'seed' | 'program'>): StoreSetup {
+  return program.drawStore?.(new Prng(seed).fork('store')) ?? {};
 }
 
 export const names = ['a', 'b', 'c'];
@@ -90,6 +104,7 @@ export async function runProgram(
     // Most stores on etcd cannot settle a write, and each open one would double the search.
     for (const made of history.round.calls) if (made.outcome) made.lastMs = nowMs() + progressMsMax;
   }
+  await program.finish?.((calls, restMs) => playGiven(run, program, calls, restMs));
   await program.verify();
   return history;
 }
@@ -147,6 +162,18 @@ async function playRound(run: Run, program: Program, place: number): Promise<voi
   if (clients.isRealTime) return;
   const recovery = recoveryMs[clients.isEtcd ? 'etcd' : 'embedded'];
   await sleep(round.hasFaults ? recovery : dice.pick(restsMs));
+}
+
+async function playGiven(run: Run, program: Program, calls, restMs = 0): Promise<Made[]> {
+  const { clients, history } = run;
+  const wasHurt = clients.isRealTime && history.round.wasHurt;
+  const round = Object.assign(history.nextRound(), wasHurt && { hasFaults: true });
+  for (const [name, call] of calls) run.send(name, call);
+  if (!clients.isRealTime) await sleep(restMs + restsMs[0]);
+  await awaitProgress(run, program);
+  checkFailures(run, program);
+  program.rest();
+  return round.calls;
 }
 
 async function awaitProgress({ clients, history }: Run, program: Program): Promise<void> {

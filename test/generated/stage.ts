@@ -19,6 +19,10 @@ export interface Stage {
   readonly isEtcd?: boolean;
   /** Then no wait says anything about progress, unless it hangs. Default: time is virtual. */
   readonly isRealTime?: boolean;
+  /** Whether some bounds of the store are tiny, so that its calls may be slow. */
+  readonly hasSmallLimits?: boolean;
+  /** Given if the store is so small that a program can fill it. */
+  readonly storeBytesMax?: number;
   /** As in `Clients`. */
   mayRefuse?(name: string, error: { code?: string }): boolean;
   /** Default: that of `balsa/queue`. */

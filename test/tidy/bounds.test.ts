@@ -1,6 +1,7 @@
 /** Each internal bound is a parameter that seeds make tiny, or is listed as fixed (`bounds.ts`). */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
+import { cacheLimits } from '../../src/cache/limits.js';
 import { clientBounds } from '../../src/client/bounds.js';
 import { simBounds } from '../../src/lab/sim/bounds.js';
 import { smallBounds } from '../../src/lab/sim/swarm/bound-swarm.js';
@@ -8,7 +9,7 @@ import { queueLimits } from '../../src/queue/limits.js';
 import { nodeBounds } from '../../src/replica/bounds.js';
 import { gatewayBounds } from '../../src/sharing/gateway/bounds.js';
 import { storageBounds } from '../../src/storage/bounds.js';
-import { smallQueueLimits } from '../small-limits.js';
+import { smallCacheLimits, smallQueueLimits } from '../small-limits.js';
 import { database, fixed, promised } from './bounds.js';
 import { readSources } from './source.js';
 
@@ -61,6 +62,7 @@ test('each bound that is a parameter has a name of its own, and values below its
   t.deepEqual([...names, 'batchMax'].sort(), Object.keys(simBounds).sort());
   t.deepEqual(notSmall(simBounds, smallBounds), []);
   t.deepEqual(notSmall(queueLimits, smallQueueLimits), []);
+  t.deepEqual(notSmall(cacheLimits, smallCacheLimits), []);
 });
 
 test('the page of the limits has the value of each bound that a user can meet', (t) => {
@@ -86,6 +88,7 @@ test('the page of the limits has the value of each bound that a user can meet', 
     ['waits in all connections', simBounds.bufferedBytesMax],
     ['jobs that wait for a commit', queueLimits.waitingBytesMax],
     ['jobs that become due', queueLimits.pageJobs],
+    ['in one handle of a cache', cacheLimits.waitingBytesMax],
   ];
 
   const missing = [...ofConstants, ...ofParameters].filter((row) => !isOnPage(...row));

@@ -6,11 +6,12 @@
 
 /** The modules of the database. A path is one below `src/`, without `.ts`. */
 export const database =
-  /^(?:actor|api|client|cluster|etcd|protocol|queue|raft|replica|sharing|storage|store)\//;
+  /^(?:actor|api|cache|client|cluster|etcd|protocol|queue|raft|replica|sharing|storage|store)\//;
 
 /** What a user can meet, with words of its row on docs/operations/limits.md. It is a promise. */
 export const promised = {
   'api/call-queue waitingMax': 'calls in flight with `retry`',
+  'cache/options tagsMax': 'the tags of an entry',
   'client/batches/batcher waitingMax': 'calls in flight with `retry`',
   'client/core operationsMax': 'checks, and writes, of one commit',
   'client/writes/same-key-writes uncountedMax': 'writes may follow in this way',
@@ -58,6 +59,8 @@ export const fixed = {
   ],
   'It is a part of a format, or of the rules of the log.': [
     'api/writes/move-plan requestBytesMax',
+    'cache/keys plainLengthMax',
+    'cache/space commitBytesMax',
     'client/batches/sender requestIdMax',
     'client/writes/commit-sender commandBytesMax',
     'etcd/protobuf/',
@@ -88,6 +91,7 @@ export const fixed = {
     'api/atomic smallBytesMax',
     'api/call-options knownMax',
     'api/nesting sparesMax',
+    'cache/payload jsonLevelsMax',
     'client/batches/batch-queue emptyMax',
     'client/watches/backlog keptBytesMax',
     'protocol/answer keptBytesMax',

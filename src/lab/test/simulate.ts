@@ -53,12 +53,12 @@ export function simulate(
   first: SimulateOptions | SimulatedTest,
   second?: SimulatedTest,
 ): Promise<SimulationReport> {
-  return simulateWith(undefined, first, second);
+  return simulateWith({}, first, second);
 }
 
 /** `simulate` on nodes and clients whose internal bounds differ from seed to seed. */
 export async function simulateWith(
-  boundsOf: SimulationSetup['boundsOf'],
+  internals: Pick<SimulationSetup, 'boundsOf' | 'sizes'>,
   first: SimulateOptions | SimulatedTest,
   second?: SimulatedTest,
 ): Promise<SimulationReport> {
@@ -72,7 +72,7 @@ export async function simulateWith(
   const { signal } = settings;
   const loading = machineMakersOf(settings);
   const machineMakers = await (signal ? untilAborted(loading, signal) : loading);
-  const setup = { ...settings, machineMakers, boundsOf };
+  const setup = { ...settings, machineMakers, ...internals };
   const ambient = installAmbient();
   try {
     assertTimersAreVirtual();

@@ -28,6 +28,8 @@ export interface SimulationSetup extends SimulateSettings {
   readonly machineMakers: ReadonlyMap<string, () => Machine>;
   /** The internal bounds of a seed. Default: those of a real cluster. */
   readonly boundsOf?: ((seed: number) => Required<ScenarioOptions>['bounds']) | undefined;
+  /** Default: those of `nodeOptions`. */
+  readonly sizes?: Partial<Pick<ScenarioOptions, 'entryBytesMax' | 'storeBytesMax'>>;
 }
 
 /** What is kept of a run: its calls, or all that the page shows. */
@@ -144,6 +146,7 @@ export class TestBed implements ThreadHost {
       machines: machineMakers,
       options: {
         ...nodeOptions,
+        ...setup.sizes,
         requestTimeoutMs,
         latencyMs,
         bounds: setup.boundsOf?.(seed) ?? {},

@@ -4,7 +4,7 @@ import { simulate } from '../../../src/lab/test/index.js';
 import { Prng } from '../../../src/prng.js';
 import type { History } from '../../generated/history.js';
 import { programs } from '../../generated/programs.js';
-import { runProgram } from '../../generated/rounds.js';
+import { runProgram, storeSetupOf } from '../../generated/rounds.js';
 import { openSmallQueue } from '../../small-limits.js';
 import { etcdStage } from './stage.js';
 
@@ -24,13 +24,14 @@ export async function runGenerated(
   rounds: number,
 ): Promise<History> {
   const prng = new Prng(seed).fork('options');
-  const options = drawOptions(prng);
+  const plan = { seed, rounds, program: programs[name] };
+  const { storeBytesMax: _, ...wanted } = storeSetupOf(plan);
+  const options = { ...drawOptions(prng), ...wanted };
   let history: History;
   await simulate({ seed, faults: 'none', size: 1, shrink: false }, async (sim) => {
     const stage = etcdStage(sim, options);
     const openQueue = (store, queue, given) => openSmallQueue(prng, store, queue, given);
     const mayRefuse = (_name, { code }) => code === 'RAFT_OVERLOADED' && name === 'queue';
-    const plan = { seed, rounds, program: programs[name] };
     history = await runProgram({ ...stage, openQueue, mayRefuse }, plan).catch((error) => {
       const setup = JSON.stringify({ ...options, ...stage.etcd.weak });
       error.message += [`\non etcd with ${setup}`, ...stage.hurts].join('\n  ');

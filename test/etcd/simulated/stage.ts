@@ -64,6 +64,7 @@ export function etcdStage(sim: Sim, options: EtcdOptions = {}, plan: EtcdPlan = 
     etcd,
     hurts,
     isEtcd: true,
+    hasSmallLimits: Object.keys(limits).some((name) => limits[name] !== etcdLimits[name]),
     nodes: etcd.members.map(({ address }) => address),
     store: own.store({ ...options, retry: false, exactlyOnce: false, requestTimeoutMs: dayMs }),
     run: (name, work) => sim.run(name, () => work(storeOf(name))),

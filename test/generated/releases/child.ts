@@ -12,11 +12,15 @@ import { methods } from '../methods.js';
 const [checkout, options] = process.argv.slice(2);
 const tell = (message: object) => console.log(serialize(message).toString('base64'));
 
+async function load(file: string) {
+  const path = join(checkout, 'lib/src', file);
+  return existsSync(path) ? await import(pathToFileURL(path).href) : {};
+}
+
 async function open() {
-  const [main, queue] = ['index.js', 'queue.js'].map((file) => join(checkout, 'lib/src', file));
-  const { openStore } = await import(pathToFileURL(main).href);
-  const queues = existsSync(queue) ? await import(pathToFileURL(queue).href) : {};
-  return clientOf(await openStore(JSON.parse(options)), queues, (event) => tell({ event }));
+  const { openStore } = await load('index.js');
+  const features = { queues: await load('queue.js'), caches: await load('cache.js') };
+  return clientOf(await openStore(JSON.parse(options)), features, (event) => tell({ event }));
 }
 
 const opened = open();

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type Plan, runProgram } from '../rounds.js';
+import { type Plan, runProgram, storeSetupOf } from '../rounds.js';
 import { Processes } from './processes.js';
 
 export const thisCheckout = fileURLToPath(new URL('../../../..', import.meta.url));
@@ -31,7 +31,8 @@ export async function runMixed(mix: Mix): Promise<{ calls: number; hosts: readon
     observer: newer,
   };
   try {
-    await using processes = new Processes({ seed, dataDir: join(folder, 'data'), checkouts });
+    const fleet = { seed, dataDir: join(folder, 'data'), checkouts, store: storeSetupOf(mix) };
+    await using processes = new Processes(fleet);
     const running = processes.begin().then(() => runProgram(processes.with, mix));
     const history = await Promise.race([running, processes.failure.promise]);
     return { calls: history.calls.length, hosts: processes.hosts };

@@ -8,6 +8,7 @@ import { Prng } from '../../../src/prng.js';
 import type { Event, Outcome } from '../agent.js';
 import { type Clients, type Listeners, observer } from '../clients.js';
 import type { Call } from '../dice.js';
+import type { StoreSetup } from '../rounds.js';
 import { offersOf } from './surface.js';
 
 export interface Fleet {
@@ -15,6 +16,7 @@ export interface Fleet {
   readonly dataDir: string;
   /** The checkout of each client, and of the observer. `a` hosts first. */
   readonly checkouts: Readonly<Record<string, string>>;
+  readonly store?: StoreSetup;
 }
 
 class Process {
@@ -66,6 +68,7 @@ function messageIn(line: string): object {
 export class Processes implements Clients, AsyncDisposable {
   readonly isRealTime = true;
   readonly isMixed: boolean;
+  readonly storeBytesMax: number | undefined;
   /** The checkouts that have hosted, in their order. */
   readonly hosts: string[] = [];
   /** Rejects if a process ends by itself. */
@@ -82,6 +85,7 @@ export class Processes implements Clients, AsyncDisposable {
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
     this.isMixed = new Set(Object.values(fleet.checkouts)).size > 1;
+    this.storeBytesMax = fleet.store?.storeBytesMax;
     this.#prng = new Prng(fleet.seed).fork('processes');
     for (const [name, checkout] of Object.entries(fleet.checkouts)) {
       this.#offers.set(name, offersOf(checkout));
@@ -153,9 +157,9 @@ export class Processes implements Clients, AsyncDisposable {
   }
 
   #start(name: string): Process {
-    const { dataDir, checkouts, seed } = this.#fleet;
+    const { dataDir, checkouts, seed, store } = this.#fleet;
     const options = { dataDir, shared: true, size: seed % 2 ? 1 : 3, requestTimeoutMs: 50_000 };
-    const process = new Process(checkouts[name], options, (event) =>
+    const process = new Process(checkouts[name], { ...options, ...store }, (event) =>
       this.#listeners?.onEvent(name, event),
     );
     this.#running.set(name, process);

@@ -12,7 +12,12 @@ import { checkOldWorkers } from './old-workers.js';
 import { offersOf } from './surface.js';
 
 /** An old host should log much before the takeover, because few calls mean something else to it. */
-const lengths = { store: { rounds: 300, faultRound: 270 }, queue: { rounds: 40 } };
+const lengths = {
+  store: { rounds: 300, faultRound: 270 },
+  queue: { rounds: 40 },
+  cache: { rounds: 40 },
+};
+const openers = { queue: 'openQueue', cache: 'openCache' };
 
 const [commit, count = '10', first = '1'] = process.argv.slice(2);
 const older = mkdtempSync(join(tmpdir(), 'balsa-release-'));
@@ -24,7 +29,7 @@ execFileSync('tar', ['-x', '-C', older], { input });
 execFileSync('npm', ['ci', '--no-audit', '--no-fund'], { cwd: older, stdio: 'inherit' });
 
 for (const [name, program] of Object.entries(programs)) {
-  if (name === 'queue' && !offersOf(older)({ method: 'openQueue', args: [] })) continue;
+  if (name in openers && !offersOf(older)({ method: openers[name], args: [] })) continue;
   for (const firstHost of ['older', 'newer'] as const) {
     for (let seed = Number(first); seed < Number(first) + Number(count); seed += 1) {
       process.stdout.write(`${name}, seed ${seed}, the ${firstHost} release hosts first: `);

@@ -1,11 +1,12 @@
 /** Which of the drawn calls a release offers, by the list of its public names. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { cacheCalls } from '../cache/calls.js';
 import { type Call, pathsOf, type Table } from '../dice.js';
 import { openCalls, queueCalls } from '../queue/calls.js';
 import { atomicSteps, storeCalls, transactionSteps } from '../store/calls.js';
 
-const calls = { ...storeCalls, ...queueCalls, ...openCalls };
+const calls = { ...cacheCalls, ...storeCalls, ...queueCalls, ...openCalls };
 
 export function offersOf(checkout: string): (call: Call) => boolean {
   const lines = readFileSync(join(checkout, 'test/releases/surface.txt'), 'utf8').split('\n');

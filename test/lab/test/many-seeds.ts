@@ -11,17 +11,19 @@ interface EachOptions extends Omit<SimulateOptions, 'seeds'> {
   readonly seeds: readonly number[];
   /** Whether each seed makes some bounds of the nodes and clients tiny. Default false. */
   readonly hasSmallLimits?: boolean;
+  /** Makes the store or its entries smaller. */
+  readonly sizes?: { readonly entryBytesMax?: number; readonly storeBytesMax?: number };
 }
 
 /** Like `simulate`, with a list of seeds. */
 export async function simulateEach(
-  { seeds, hasSmallLimits, ...options }: EachOptions,
+  { seeds, hasSmallLimits, sizes, ...options }: EachOptions,
   test: SimulatedTest,
 ): Promise<SimulationReport> {
   const sum = { seeds: 0, faults: {} as Record<string, number> };
   for (const seed of seeds) {
     const report = await simulateWith(
-      hasSmallLimits ? smallBoundsOf : undefined,
+      { boundsOf: hasSmallLimits ? smallBoundsOf : undefined, sizes },
       { ...options, seed },
       test,
     );

@@ -1,0 +1,162 @@
+/** How an agent makes the calls of `calls.ts`. */
+import { type Client, type Methods, ownError } from '../agent.js';
+import type { Call } from '../dice.js';
+import type { LoadSpec } from './calls.js';
+import { fingerprintOf, valueFrom } from './values.js';
+
+export const cacheName = 'pages';
+/** Of the keys that the program itself writes. */
+export const ownPrefix = 'own/';
+/** `getOrLoad` counts its time in these, because a paused client has no timers. */
+export const tickMs = 100;
+
+const fillPrefix = `${ownPrefix}fill/`;
+/** Their keys are next to those of the cache. */
+const neighbours = ['page', 'pages/e', 'pages0'];
+
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** A value that the codec of the store accepts. */
+const filler = (store, length: number) =>
+  store.info().codec === 'bytes' ? Buffer.alloc(length) : 'x'.repeat(length);
+
+function open({ store, caches, handles, emit }: Client, { handle, args, options }: Call): void {
+  const [bytesMax, limits] = args;
+  const onError = ({ code, message }) => emit('error', handle, { code, message });
+  const all = { ...options, bytesMax, ...(options?.onError && { onError }) };
+  const told = withLeaseEvents(store, (type, id) => emit(type, handle, { id }));
+  handles.set(handle, caches.openCache(told, cacheName, all, limits));
+}
+
+/** No call of a store lists its leases. */
+function withLeaseEvents(store, tell: (type: string, id: string) => void) {
+  async function lease(options) {
+    const opened = await store.lease(options);
+    const end = () => tell('lease ended', opened.id);
+    tell('lease', opened.id);
+    if (opened.signal.aborted) end();
+    else opened.signal.addEventListener('abort', end);
+    return opened;
+  }
+  return new Proxy({}, { get: (_, name) => (name === 'lease' ? lease : store[name]?.bind(store)) });
+}
+
+function plain({ handles }: Client, { method, handle, args, options }: Call) {
+  return handles.get(handle)[method.slice('cache.'.length)](...args, ...(options ? [options] : []));
+}
+
+function set(client: Client, call: Call) {
+  const value = valueFrom(call.args[1]);
+  const result = plain(client, { ...call, args: [call.args[0], value] });
+  // The cache must have made its copy.
+  if (value instanceof Uint8Array) value.fill(0);
+  return result;
+}
+
+function loadOf({ handles, emit }: Client, { handle, args }: Call): (key: string) => unknown {
+  const [wanted, spec] = args as [string, LoadSpec];
+  const { serial, ms, throws } = spec;
+  const end = (key: string) => {
+    emit('loaded', handle, { serial });
+    if (throws) throw Object.assign(ownError('thrown'), { serial });
+    return key === wanted ? valueFrom(spec) : 'the value of another key';
+  };
+  const hang = (resolve) => {
+    if (handles.has('no load hangs')) resolve();
+    else handles.set('hanging', [...(handles.get('hanging') ?? []), resolve]);
+  };
+  return (key) => {
+    emit('load', handle, { serial });
+    if (ms === undefined) return end(key);
+    if (ms === 'hangs') return new Promise(hang).then(() => end(key));
+    return (ms === 0 ? Promise.resolve() : sleep(ms)).then(() => end(key));
+  };
+}
+
+/** The error of a load is an answer. */
+async function getOrLoad(client: Client, call: Call) {
+  let ticks = 0;
+  const timer = setInterval(() => ticks++, tickMs);
+  try {
+    const value = await plain(client, { ...call, args: [call.args[0], loadOf(client, call)] });
+    return { value: fingerprintOf(value), ticks };
+  } catch (error) {
+    if (error.code !== 'thrown') throw error;
+    return { value: `error ${error.serial}`, ticks };
+  } finally {
+    clearInterval(timer);
+  }
+}
+
+function endLoads({ handles }: Client, { args: [isForGood] }: Call): void {
+  if (isForGood) handles.set('no load hangs', true);
+  for (const resolve of handles.get('hanging')?.splice(0) ?? []) resolve();
+}
+
+/** Makes a call that accepts `tx`. The event says that the commit is still to come. */
+function change(client: Client, call: Call) {
+  const { store, emit } = client;
+  const { tx: ending, ...options } = call.options ?? {};
+  if (!ending) return plain(client, call);
+  const key = `${ownPrefix}${call.serial}`;
+  let attempts = 0;
+  return store.transaction(async (tx) => {
+    await tx.get(key);
+    const result = await plain(client, { ...call, options: { ...options, tx } });
+    tx.delete(key);
+    if (ending === 'repeats' && attempts++ === 0) await store.set(key, filler(store, 1));
+    if (ending === 'waits') await sleep(40);
+    if (ending === 'throws') throw ownError('thrown');
+    emit('committing', call.handle, { serial: call.serial });
+    return result;
+  });
+}
+
+/** Leaves about so many bytes free. */
+async function fillStore({ store }: Client, { args: [freeBytes], serial }: Call): Promise<void> {
+  const spare = Array.from({ length: freeBytes / 500 }, (_, at) => `${fillPrefix}spare ${at}`);
+  const isStored = (key: string, length: number) =>
+    store.set(key, filler(store, length)).then(
+      () => true,
+      (error) => (error.code === 'RAFT_OVERLOADED' ? false : Promise.reject(error)),
+    );
+  await Promise.all(spare.map((key) => isStored(key, 450)));
+  let count = 0;
+  for (let length = Math.min(store.info().valueBytesMax - 20, 16_000); length > 1; length >>= 2) {
+    while (await isStored(`${fillPrefix}${serial}/${count++}`, length));
+  }
+  if (spare.length > 0) await store.deleteMany(spare);
+}
+
+/** Resolves to what the model must know of the store. */
+async function begin({ store, caches }: Client) {
+  for (const name of neighbours) {
+    await caches.openCache(store, name, { bytesMax: 8_192 }).set('k0', 1, { tags: ['t0'] });
+  }
+  for (const key of ['k0', `balsa-cache/v1/${cacheName}`]) await store.set(key, filler(store, 1));
+  const { codec, valueBytesMax } = store.info();
+  return { codec, valueBytesMax };
+}
+
+async function snapshot({ store }: Client) {
+  const { revision } = await store.atomic().commit();
+  const entries = [];
+  for await (const entry of store.entries({ prefix: '' }, { revision })) entries.push(entry);
+  return { revision, entries };
+}
+
+export const cacheMethods: Methods = {
+  openCache: open,
+  'cache.get': async (client, call) => ({ value: fingerprintOf(await plain(client, call)) }),
+  'cache.set': set,
+  'cache.getOrLoad': getOrLoad,
+  'cache.delete': change,
+  'cache.invalidate': change,
+  'cache.clear': plain,
+  'cache.stats': plain,
+  'cache.endLoads': endLoads,
+  'cache.fillStore': fillStore,
+  'cache.emptyStore': ({ store }) => store.delete({ prefix: fillPrefix }),
+  'cache.begin': begin,
+  'cache.snapshot': snapshot,
+};

@@ -1,0 +1,224 @@
+/**
+ * What the calls of a cache may return. A cache may forget, so there is no search for one order:
+ * each result is compared with the writes and loads of its key.
+ */
+import type { Clients } from '../clients.js';
+import { type History, lineOf, type Made } from '../history.js';
+import { tickMs } from './methods.js';
+import { beginOf, type Change, costOf, type Handle, type Source, Sources } from './sources.js';
+import { bytesOf } from './values.js';
+
+export interface Facts {
+  readonly history: History;
+  readonly clients: Clients;
+  readonly handles: ReadonlyMap<string, Handle>;
+  readonly valueBytesMax: number;
+  /** From then on, the cache may have been short of room. */
+  readonly crowdedMs: number;
+  /** From then on, the store may have lowered the bound. */
+  readonly filledMs: number;
+}
+
+/** `Date` has whole milliseconds. */
+const clockMs = 2;
+/** A timeout of `getOrLoad` may be an eighth late. */
+const lateness = 9 / 8;
+/** Two reads, a claim, a read after a lost claim, another claim, and the fill. */
+const storeWaitsMax = 6;
+
+/** Throws if a result is wrong. */
+export function verifyCalls(facts: Facts): void {
+  const model = new Model(facts);
+  for (const made of facts.history.calls) {
+    const flaw = made.outcome && model.flawOf(made);
+    if (flaw)
+      facts.history.fail(`the model cannot explain ${lineOf(made)}\n  ${flaw}`, made.sentMs);
+  }
+}
+
+class Model {
+  readonly #facts: Facts;
+  readonly #sources: Sources;
+
+  constructor(facts: Facts) {
+    this.#facts = facts;
+    this.#sources = new Sources(facts.history, facts.handles, facts.clients.isRealTime ?? false);
+  }
+
+  flawOf(made: Made): string | undefined {
+    const { method } = made.call;
+    const { kind, code, result, endMs } = made.outcome;
+    if (kind !== 'ok') {
+      const mayFail = method !== 'cache.getOrLoad' || /^(?:aborted|crashed)$/.test(code);
+      return mayFail ? undefined : 'getOrLoad must not fail because of the store';
+    }
+    if (method === 'cache.set') return this.#flawOfSet(made);
+    if (method === 'cache.stats') return this.#flawOfStats(made);
+    if (method === 'cache.delete') return result ? undefined : this.#loss(made, endMs);
+    if (method === 'cache.get') {
+      return result.value === 'undefined' ? this.#loss(made, endMs) : this.#flawOfValue(made);
+    }
+    if (method !== 'cache.getOrLoad') return undefined;
+    return this.#flawOfValue(made) ?? this.#needlessLoad(made) ?? this.#delay(made);
+  }
+
+  #handleOf({ call }: Made): Handle {
+    return this.#facts.handles.get(call.handle);
+  }
+
+  /** The writes and loads of its key that have its value, and have begun in time. */
+  #originsOf({ call, outcome }: Made): Source[] {
+    const isOrigin = ({ value, beginMs, isLoad, made }: Source) =>
+      value === outcome.result.value &&
+      beginMs <= outcome.endMs &&
+      (isLoad || made.outcome?.result !== false);
+    return this.#sources.of(call.args[0]).filter(isOrigin);
+  }
+
+  #flawOfValue(read: Made): string | undefined {
+    const flaws = this.#originsOf(read).map(
+      (source) => this.#staleness(read, source) ?? this.#expiry(read, source),
+    );
+    return flaws.length === 0 ? 'its key never had this value' : flaws.every(Boolean) && flaws[0];
+  }
+
+  #staleness(read: Made, source: Source): string | undefined {
+    const follows = ({ made, beginMs }: Change): boolean => {
+      if (source.isLoad) return beginMs > source.beginMs;
+      // The writes of one handle happen in the order of their calls.
+      const isOrdered = made.call.handle === source.made.call.handle && !made.call.options?.tx;
+      const isNext = isOrdered && made.call.serial > source.made.call.serial;
+      return beginMs > source.endMs || (isNext && source.made.outcome?.kind === 'ok');
+    };
+    const later = this.#sources
+      .changesOf(source)
+      .find((one) => one.made.outcome?.kind === 'ok' && one.endMs < beginOf(read) && follows(one));
+    return later && `it is stale: ${lineOf(later.made)}\n  came after ${lineOf(source.made)}`;
+  }
+
+  #expiry(read: Made, { made, endMs, isLoad, ttlMs }: Source): string | undefined {
+    const { outcome, call } = made;
+    if (read === made) return undefined;
+    const isShared = isLoad && read.call.method === call.method && read.call.handle === call.handle;
+    if (ttlMs === 0 && !isShared) return `it must not be cached: ${lineOf(made)}`;
+    let storedMs = isLoad ? Math.max(endMs, outcome?.endMs ?? Infinity) : outcome?.endMs;
+    // The calls of a handle share a load until it is stored, even if its own call was aborted.
+    if (isLoad && outcome?.kind !== 'ok' && (isShared || this.#facts.clients.isRealTime)) {
+      storedMs = this.#sources.roundAt(storedMs).endMs + this.#handleOf(made).storeWaitMs;
+    }
+    return beginOf(read) > storedMs + ttlMs + clockMs && `it has expired: ${lineOf(made)}`;
+  }
+
+  /** Nothing has kept a handle from using the store between these times. */
+  #isCalm(made: Made, sinceMs: number, untilMs: number): boolean {
+    const { history, clients } = this.#facts;
+    const rounds = history.roundsAt({ sinceMs, untilMs });
+    const isError = ({ type, atMs }) => type === 'error' && atMs >= sinceMs && atMs <= untilMs;
+    const isSlow = clients.isRealTime || clients.hasSmallLimits;
+    if (isSlow && !this.#handleOf(made).hasOnError) return false;
+    return !rounds.some(({ hasFaults }) => hasFaults) && !history.events.some(isError);
+  }
+
+  /** Whether the cache must take the value of this call, if the store has room. */
+  #fits(made: Made): boolean {
+    const { handles, valueBytesMax } = this.#facts;
+    const { args, options } = made.call;
+    const texts = [args[0], ...(options?.tags ?? [])];
+    const hasRoom = valueBytesMax > 100_000 && !this.#handleOf(made).hasSmallLimits;
+    const isPlain = texts.length < 5 && texts.every((text) => Buffer.byteLength(text) < 10);
+    // An entry names the pages of its chunks, and must fit into one value.
+    const hasFewChunks = bytesOf(args[1]).max < valueBytesMax * (valueBytesMax / 200);
+    const bound = Math.min(...[...handles.values()].map(({ bytesMax }) => bytesMax));
+    return (hasRoom || isPlain) && hasFewChunks && costOf(made) < bound / 4;
+  }
+
+  /** Whether the key must have the entry of a source, or its claim, at some time of this call. */
+  #holds(source: Source, read: Made, untilMs: number): boolean {
+    const { made, isLoad, endMs, ttlMs } = source;
+    const sinceMs = beginOf(made);
+    const expiresMs = (isLoad ? endMs : sinceMs) + ttlMs - clockMs;
+    if (made === read || made.outcome?.kind !== 'ok' || untilMs >= expiresMs) return false;
+    const meets = (other: Change) => other.made !== read && other.endMs >= sinceMs;
+    const changes = this.#sources.changesOf(source).filter(meets);
+    if (changes.some(({ made: other }) => beginOf(other) <= untilMs)) return false;
+    // A fault of etcd may end a lease early, and with it a TTL.
+    const calmMs = this.#facts.clients.isEtcd && ttlMs < Infinity ? sinceMs : beginOf(read);
+    if (!this.#isCalm(read, calmMs, untilMs)) return false;
+    if (!isLoad) return made.outcome.result;
+    const isRival = (other: Source) =>
+      other.isSecond && other.made !== read && other.beginMs <= untilMs && other.endMs >= sinceMs;
+    if (source.isSecond || this.#sources.of(source.key).some(isRival)) return false;
+    return this.#fits(made) && this.#isCalm(made, sinceMs, made.outcome.endMs);
+  }
+
+  /** For a call that has found no entry. A cache that was never short of room loses nothing. */
+  #loss(read: Made, untilMs: number): string | undefined {
+    if (untilMs >= this.#facts.crowdedMs) return undefined;
+    const isLost = (source: Source) =>
+      source.made.outcome?.endMs < beginOf(read) && this.#holds(source, read, untilMs);
+    const lost = this.#sources.of(read.call.args[0]).find(isLost);
+    return lost && `it has missed the value of ${lineOf(lost.made)}`;
+  }
+
+  #needlessLoad(read: Made): string | undefined {
+    const sources = this.#sources.of(read.call.args[0]);
+    const own = sources.find(({ made }) => made === read);
+    if (own === undefined || own.beginMs >= this.#facts.crowdedMs) return undefined;
+    const isFirst = (source: Source) =>
+      source.isLoad && source.beginMs <= own.beginMs && this.#holds(source, read, own.beginMs);
+    const first = !own.isSecond && this.#fits(read) && sources.find(isFirst);
+    if (first) return `it has loaded a key twice, after ${lineOf(first.made)}`;
+    return this.#loss(read, own.beginMs);
+  }
+
+  /** Whatever the store does, a call waits only for its own load, and for a second one of its handle. */
+  #delay(read: Made): string | undefined {
+    const { history, clients } = this.#facts;
+    if (clients.isRealTime) return undefined;
+    const { storeWaitMs, loadWaitMs } = this.#handleOf(read);
+    const { beginMs, endMs, result } = read.outcome;
+    const isAwaited = ({ made, isSecond }: Source) =>
+      made === read || (isSecond && made.call.handle === read.call.handle);
+    const loads = this.#originsOf(read).filter(isAwaited);
+    const loadMs = Math.max(0, ...loads.map((one) => Math.min(one.endMs, endMs) - one.beginMs));
+    const sinceMs = this.#sources.roundAt(beginMs).beginMs;
+    const mayHaveClaim = (made: Made) =>
+      made.outcome?.kind !== 'ok' ||
+      made.outcome.endMs >= sinceMs ||
+      !this.#isCalm(made, made.sentMs, made.outcome.endMs);
+    const isOther = (made: Made) =>
+      made !== read &&
+      made.call.method === read.call.method &&
+      made.call.args[0] === read.call.args[0] &&
+      made.sentMs <= endMs &&
+      mayHaveClaim(made);
+    const waitMs = history.calls.some(isOther) ? loadWaitMs : 0;
+    const boundMs = lateness * (storeWaitsMax * (storeWaitMs + 8) + waitMs + 8) + loadMs;
+    return (result.ticks - 1) * tickMs > boundMs && `it has taken longer than ${boundMs} ms`;
+  }
+
+  #flawOfSet(made: Made): string | undefined {
+    const { result, endMs } = made.outcome;
+    const isTooLarge = bytesOf(made.call.args[1]).min > this.#handleOf(made).bytesMax / 4;
+    if (result) return isTooLarge && 'it takes more than a quarter of the bound';
+    return endMs < this.#facts.filledMs && this.#fits(made) && 'the cache has room for it';
+  }
+
+  #flawOfStats(made: Made): string | undefined {
+    const { history, crowdedMs } = this.#facts;
+    const { result, endMs } = made.outcome;
+    const { hits, misses, loads, evictions, hitRatio, bytesMax } = result;
+    if (bytesMax > this.#handleOf(made).bytesMax) return 'it keeps to a higher bound than its own';
+    if (hitRatio !== (hits && hits / (hits + misses))) return 'its ratio is not that of its counts';
+    if (evictions > 0 && endMs < crowdedMs) return 'the cache has evicted without need';
+    // A report with an unknown outcome may count twice, and so may one that is under way.
+    const isOther = ({ name, sentMs }: Made) =>
+      name !== 'observer' && sentMs >= this.#sources.roundAt(made.sentMs).beginMs - 3_000;
+    if (!this.#isCalm(made, history.rounds[0].beginMs, endMs)) return undefined;
+    const earlier = history.calls.filter((one) => one !== made && one.sentMs <= endMs);
+    const reads = earlier.filter(({ call }) => call.method.startsWith('cache.get')).length;
+    const begun = this.#sources.all.filter((one) => one.isLoad && one.beginMs <= endMs).length;
+    const factor = earlier.some(isOther) ? 2 : 1;
+    return (hits + misses > factor * reads || loads > factor * begun) && 'it counts too much';
+  }
+}

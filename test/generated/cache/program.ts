@@ -1,0 +1,270 @@
+/** Random calls of one cache, through several handles with bounds of their own. */
+import { cacheLimits } from '../../../src/cache/limits.js';
+import type { Prng } from '../../../src/prng.js';
+import { drawLimits, smallCacheLimits } from '../../small-limits.js';
+import { type Event, nowMs } from '../agent.js';
+import { observer } from '../clients.js';
+import type { Call } from '../dice.js';
+import { lineOf, type Made, shown } from '../history.js';
+import { names, type Program, type Run, type StoreSetup } from '../rounds.js';
+import { type Context, cacheCalls } from './calls.js';
+import { Directory, prefix } from './directory.js';
+import { ownPrefix } from './methods.js';
+import { verifyCalls } from './model.js';
+import { beginOf, costOf, type Handle, handleOf } from './sources.js';
+
+const bounds = [1_024, 4_000, 4_000, 16_000, 16_000, 64_000, 2 ** 24, 2 ** 24, 2 ** 24];
+/** A handle closes its lease when it has had no claim for so long. */
+const idleLeaseMs = 1_000;
+
+export const cacheProgram = Object.assign((run: Run): Program => new CacheProgram(run), {
+  drawStore: (prng: Prng): StoreSetup => ({
+    codec: prng.pick(['balsa', 'balsa', 'json', 'bytes']),
+    ...prng.pick([{}, {}, { valueBytesMax: 2_048 }, { valueBytesMax: 8_192 }]),
+    ...prng.pick([{}, {}, {}, { storeBytesMax: 40_000 }]),
+  }),
+});
+
+class CacheProgram implements Program {
+  readonly #run: Run;
+  readonly #handles = new Map<string, Handle>();
+  /** By client: the handle that it uses. */
+  readonly #current = new Map<string, string>();
+  /** By the serial of their value: the calls of `set` and `getOrLoad`. */
+  readonly #writes = new Map<number, Call>();
+  /** The clients of the loads that run, by their serial, and of the open leases, by their id. */
+  readonly #loads = new Map<number, string>();
+  readonly #leases = new Map<string, string>();
+  #store: { codec: string; valueBytesMax: number };
+  #directory: Directory;
+  /** `undefined` once a compaction has overtaken it. */
+  #watch: string | undefined;
+  /** The bound that the keys must keep to now. */
+  #bytesMax = 0;
+  #flaw: { what: string; atMs: number } | undefined;
+  #isFull = false;
+  #filledMs = Infinity;
+  #isEnding = false;
+
+  constructor(run: Run) {
+    this.#run = run;
+  }
+
+  async begin(): Promise<void> {
+    this.#store = await this.#run.look('cache.begin');
+    await this.#observe();
+  }
+
+  draw(name: string): Call | undefined {
+    const { dice, clients } = this.#run;
+    const table = this.#current.has(name) ? cacheCalls : { openCache: cacheCalls.openCache };
+    const call = dice.call(table, this.#contextOf(name));
+    return clients.knows?.(name, call) === false ? undefined : this.#prepare(name, call);
+  }
+
+  onEvent(name: string, event: Event): void {
+    const { type, handle, serial, id } = event;
+    if (type === 'load') this.#loads.set(serial, name);
+    if (type === 'loaded') this.#loads.delete(serial);
+    if (type === 'lease') this.#leases.set(id, name);
+    if (type === 'lease ended') this.#leases.delete(id);
+    if (handle !== this.#watch) return;
+    if (type === 'ended') this.#watch = undefined;
+    if (type !== 'changes') return;
+    // The values are large, and a failure has better things to show.
+    this.#run.history.events.pop();
+    this.#apply(event.revision, event.changes);
+  }
+
+  onCrash(name: string): void {
+    this.#current.delete(name);
+    for (const owners of [this.#loads, this.#leases]) {
+      for (const [id, owner] of owners) if (owner === name) owners.delete(id);
+    }
+  }
+
+  isOfModel({ call, outcome }: Made): boolean {
+    if (outcome.code === 'thrown') return call.options.tx === 'throws';
+    const handle = this.#handles.get(call.handle);
+    if (outcome.code === 'RAFT_TIMEOUT') return handle?.timeoutMs < 1_000;
+    return outcome.code === 'RAFT_OVERLOADED' && this.#mayOverload(handle);
+  }
+
+  mayWait({ call }: Made): boolean {
+    return (
+      call.method === 'cache.getOrLoad' && this.#isLoading(this.#directory.keyOf(call.args[0]))
+    );
+  }
+
+  async stalls(): Promise<string[]> {
+    if (this.#watch === undefined) await this.#observe();
+    const left = [...this.#directory.claims.keys()].filter((key) => !this.#isLoading(key));
+    const leases = this.#isEnding ? [...this.#leases.values()] : [];
+    return [
+      ...left.map((key) => `the claim at ${shown(key)} has no load`),
+      ...leases.map((name) => `${name} keeps a lease without a load`),
+    ];
+  }
+
+  rest(): boolean {
+    const { history, clients } = this.#run;
+    if (this.#flaw) history.fail(this.#flaw.what, this.#flaw.atMs);
+    if (history.round.hasFaults || clients.isRealTime || clients.hasSmallLimits) return true;
+    for (const { type, handle: id, atMs, code, message } of history.events) {
+      if (type !== 'error' || atMs < history.round.beginMs) continue;
+      const handle = this.#handles.get(id);
+      if (code === 'RAFT_TIMEOUT' ? handle.storeWaitMs < 1_000 : this.#mayOverload(handle))
+        continue;
+      history.fail(`onError was called without a reason: ${message}`);
+    }
+    return true;
+  }
+
+  /** When the faults and the loads have ended, each handle caches again, and nothing is left. */
+  async finish(
+    round: (calls: [string, Call][], restMs?: number) => Promise<Made[]>,
+  ): Promise<void> {
+    const { dice, history } = this.#run;
+    const each = (draw: (name: string) => Call) =>
+      [...this.#current.keys()].map((name) => [name, this.#prepare(name, draw(name))]);
+    await round(each(() => ({ method: 'cache.endLoads', args: [true] })));
+    const empty = this.#prepare(names[0], { method: 'cache.emptyStore', args: [] });
+    await round([[names[0], empty]], idleLeaseMs);
+    const options = { timeoutMs: 50_000 };
+    for (const name of this.#current.keys()) {
+      const make = async (method: string, args: unknown[], more = {}): Promise<Made> => {
+        const call = this.#prepare(name, { method, args, options: { ...options, ...more } });
+        return (await round([[name, call]]))[0];
+      };
+      const spec = { kind: 'number', serial: dice.serial(), length: 0 };
+      const written = await make('cache.set', ['z', spec], { ttlMs: Infinity });
+      const read = await make('cache.get', ['z']);
+      if (read.outcome.result?.value !== `${spec.serial}`) {
+        history.fail(`the cache does not cache again: ${lineOf(written)}`);
+      }
+    }
+    await round([], idleLeaseMs);
+    this.#isEnding = true;
+    await round([]);
+  }
+
+  async verify(): Promise<void> {
+    const { history, clients } = this.#run;
+    const [handles, filledMs] = [this.#handles, this.#filledMs];
+    const { storeBytesMax = Infinity } = clients;
+    let room = Math.min(storeBytesMax / 2, ...[...handles.values()].map((one) => one.bytesMax)) / 3;
+    const crowding = history.calls.find((made) => {
+      if (/^cache\.(?:set|getOrLoad)$/.test(made.call.method)) room -= costOf(made);
+      return room < 0;
+    });
+    const crowdedMs = Math.min(filledMs, crowding?.sentMs ?? Infinity);
+    const facts = { history, clients, handles, crowdedMs, ...this.#store };
+    verifyCalls({ ...facts, filledMs: storeBytesMax < Infinity ? crowdedMs : filledMs });
+  }
+
+  /** A claim that could not be removed ends with its lease, after the other loads of its handle. */
+  #isLoading(key: string): boolean {
+    const { rounds, events } = this.#run.history;
+    const hadTrouble =
+      this.#filledMs < Infinity ||
+      rounds.some(({ hasFaults }) => hasFaults) ||
+      events.some(({ type }) => type === 'error');
+    const owner = hadTrouble && this.#leases.get(this.#directory.claims.get(key));
+    return [...this.#loads].some(
+      ([serial, name]) =>
+        name === owner || this.#directory.keyOf(this.#writes.get(serial).args[0]) === key,
+    );
+  }
+
+  #mayOverload(handle: Handle | undefined): boolean {
+    return this.#filledMs < Infinity || handle?.hasSmallLimits;
+  }
+
+  #contextOf(name: string): Context {
+    const { dice, clients } = this.#run;
+    // Only a store with `status()` tells a cache how much room it has.
+    const fitsStore = (bytes: number) => clients.isRealTime || !(2 * bytes > clients.storeBytesMax);
+    const hangs = ([serial, owner]) =>
+      owner === name && this.#writes.get(serial).args[1].ms === 'hangs';
+    return {
+      bytesMax: dice.taste('bytesMax', bounds.filter(fitsStore)),
+      valueBytesMax: this.#store.valueBytesMax,
+      isSlow: clients.hasSmallLimits ?? false,
+      canFill: clients.storeBytesMax !== undefined,
+      isFull: this.#isFull,
+      hasHangingLoads: [...this.#loads].some(hangs),
+    };
+  }
+
+  /** Gives a call its handle, and notes what follows from it. */
+  #prepare(name: string, drawn: Call): Call {
+    const { dice } = this.#run;
+    const { method, args } = drawn;
+    const serial = dice.serial();
+    if (method === 'openCache') return this.#open(name, { ...drawn, handle: `${name}${serial}` });
+    if (method === 'close') return drawn;
+    const call = { ...drawn, handle: this.#current.get(name), serial };
+    if (/^cache\.(?:set|getOrLoad)$/.test(method)) this.#writes.set(args[1].serial, call);
+    if (/^cache\.\w+Store$/.test(method)) this.#isFull = method === 'cache.fillStore';
+    if (this.#isFull) this.#filledMs = Math.min(this.#filledMs, nowMs());
+    return call;
+  }
+
+  #open(name: string, drawn: Call): Call {
+    const { dice } = this.#run;
+    const limits = drawLimits(dice.fork('limits'), cacheLimits, smallCacheLimits);
+    const small = Object.entries(limits).filter(([limit, max]) => max !== cacheLimits[limit]);
+    // Only `onError` tells the model what tiny limits have refused.
+    const isSmall = small.length > 0 && drawn.options.onError && dice.chance(0.8);
+    const call = isSmall ? { ...drawn, args: [...drawn.args, Object.fromEntries(small)] } : drawn;
+    const handle = handleOf(call);
+    this.#current.set(name, call.handle);
+    this.#handles.set(call.handle, handle);
+    this.#bytesMax = Math.max(this.#bytesMax, handle.bytesMax);
+    return call;
+  }
+
+  /** Reads all keys, and watches them from there. */
+  async #observe(): Promise<void> {
+    const { look, dice, history } = this.#run;
+    const { revision, entries } = await look('cache.snapshot');
+    history.calls.pop();
+    this.#directory = new Directory(this.#store.codec);
+    this.#forgetBound();
+    this.#apply(
+      revision,
+      entries.filter(({ key }) => key.startsWith(prefix)),
+    );
+    this.#watch = `${observer}${dice.serial()}`;
+    await look('watch', [{ prefix: '' }], { options: { since: revision }, handle: this.#watch });
+  }
+
+  /** Without its state, a cache does not know which handle was opened last. */
+  #forgetBound(): void {
+    this.#bytesMax = Math.max(0, ...[...this.#handles.values()].map(({ bytesMax }) => bytesMax));
+  }
+
+  #apply(revision: number, changes): void {
+    const flaws = [];
+    for (const change of changes.filter(({ key }) => !key.startsWith(ownPrefix))) {
+      if (change.key.startsWith(prefix)) this.#noteRecord(this.#directory.apply(change));
+      else flaws.push(`${shown(change.key)} is no key of the cache, and has changed`);
+    }
+    const { bytes, isEmpty } = this.#directory;
+    if (isEmpty) this.#forgetBound();
+    if (bytes > this.#bytesMax) flaws.push(`it takes ${bytes} bytes, above ${this.#bytesMax}`);
+    const flaw = flaws[0] ?? this.#directory.flaw();
+    if (flaw) this.#flaw ??= { what: `the cache at revision ${revision}: ${flaw}`, atMs: nowMs() };
+  }
+
+  /** From the first value that the newest handle stores, its bound holds for all. */
+  #noteRecord(text: string | undefined): void {
+    const call = this.#writes.get(Number(/v(\d+)~/.exec(text?.slice(0, 400))?.[1]));
+    const handle = this.#handles.get(call?.handle);
+    if (handle === undefined || handle.bytesMax >= this.#bytesMax) return;
+    const opens = this.#run.history.calls.filter((made) => made.call.method === 'openCache');
+    const own = opens.find((made) => made.call.handle === call.handle);
+    const isOlder = (made: Made) => made === own || made.outcome?.endMs < beginOf(own) - 2;
+    if (opens.every(isOlder)) this.#bytesMax = handle.bytesMax;
+  }
+}

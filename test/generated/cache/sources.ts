@@ -1,0 +1,137 @@
+/** What the history says of the values of a cache: where each comes from, and what may end it. */
+import type { Call } from '../dice.js';
+import type { History, Made, Round } from '../history.js';
+import type { LoadSpec } from './calls.js';
+import { bytesOf, fingerprintOf, valueFrom } from './values.js';
+
+/** The options of a handle, with the defaults of the guide. */
+export interface Handle {
+  readonly bytesMax: number;
+  readonly ttlMs: number;
+  readonly timeoutMs: number;
+  readonly storeWaitMs: number;
+  readonly loadWaitMs: number;
+  readonly hasOnError: boolean;
+  readonly hasSmallLimits: boolean;
+}
+
+/** A call that may end entries. It takes effect within these times, if at all. */
+export interface Change {
+  readonly made: Made;
+  readonly beginMs: number;
+  readonly endMs: number;
+}
+
+/** A `set`, or a load that has begun. The times are those of the call, or of the load. */
+export interface Source extends Change {
+  readonly key: string;
+  readonly spec: LoadSpec;
+  /** As an agent reports it. */
+  readonly value: string;
+  readonly tags: readonly string[];
+  /** 0 for an error or `undefined`, which must not be cached. */
+  readonly ttlMs: number;
+  readonly isLoad: boolean;
+  /** A load that has begun because that of another call took too long. */
+  readonly isSecond: boolean;
+}
+
+/** A write with an unknown outcome is not under way any more so long after its round. */
+const lateMs = 700;
+const fingerprints = new WeakMap<LoadSpec, string>();
+
+export function handleOf({ args, options }: Call): Handle {
+  const { ttlMs = Infinity, timeoutMs = Infinity, loadWaitMs = 30_000 } = options;
+  const { storeWaitMs = options.timeoutMs ?? 1_000, onError: hasOnError = false } = options;
+  const waits = { timeoutMs, storeWaitMs, loadWaitMs };
+  return { bytesMax: args[0], ttlMs, ...waits, hasOnError, hasSmallLimits: !!args[1] };
+}
+
+export function beginOf({ outcome, sentMs }: Made): number {
+  return outcome?.beginMs ?? sentMs;
+}
+
+/** The most that a call of `set` or `getOrLoad` adds to the cache, with its claim and its tags. */
+export function costOf({ call }: Made): number {
+  const textBytes = (text: string) =>
+    3 * (text.length > 200 ? 45 : Buffer.byteLength(JSON.stringify(text)));
+  const tags = (call.options?.tags ?? []).map((tag) => 200 + textBytes(tag));
+  const own = 250 + textBytes(call.args[0]) + 1.5 * bytesOf(call.args[1]).max;
+  return tags.reduce((sum, bytes) => sum + bytes, own);
+}
+
+export class Sources {
+  readonly all: Source[] = [];
+  readonly #changes: Change[] = [];
+  readonly #history: History;
+  readonly #isRealTime: boolean;
+
+  constructor(history: History, handles: ReadonlyMap<string, Handle>, isRealTime: boolean) {
+    this.#history = history;
+    this.#isRealTime = isRealTime;
+    const times = new Map(history.events.map((one) => [`${one.type} ${one.serial}`, one.atMs]));
+    for (const made of history.calls) {
+      const { method, args, serial, handle } = made.call;
+      const beginMs = times.get(`committing ${serial}`) ?? beginOf(made);
+      const change = { made, beginMs, endMs: this.#endOf(made) };
+      if (/^cache\.(?:set|delete|invalidate|clear)$/.test(method) && !isRefused(made)) {
+        // The first attempts of a transaction may end later than its events say.
+        this.#changes.push(
+          made.outcome?.kind === 'ok' ? change : { ...change, beginMs: made.sentMs },
+        );
+        if (method === 'cache.set') this.all.push(sourceOf(change, handles.get(handle)));
+      }
+      const loadMs = method === 'cache.getOrLoad' ? times.get(`load ${args[1].serial}`) : undefined;
+      if (loadMs === undefined) continue;
+      const endMs = times.get(`loaded ${args[1].serial}`) ?? this.#crashAfter(made);
+      this.all.push(sourceOf({ made, beginMs: loadMs, endMs }, handles.get(handle)));
+    }
+  }
+
+  of(key: string): Source[] {
+    return this.all.filter((source) => source.key === key);
+  }
+
+  /** The other calls that end the entry of a source, if they come after it. */
+  changesOf({ made, key, tags }: Source): Change[] {
+    return this.#changes.filter(({ made: other }) => {
+      const { method, args } = other.call;
+      if (method === 'cache.invalidate') return args.flat().some((tag) => tags.includes(tag));
+      return other !== made && (method === 'cache.clear' || args[0] === key);
+    });
+  }
+
+  roundAt(atMs: number): Round {
+    return this.#history.rounds.findLast(({ beginMs }) => beginMs <= atMs);
+  }
+
+  #endOf({ outcome }: Made): number {
+    if (outcome?.kind !== 'unknown') return outcome?.endMs ?? Infinity;
+    return this.#isRealTime ? Infinity : this.roundAt(outcome.endMs).endMs + lateMs;
+  }
+
+  #crashAfter({ name, sentMs }: Made): number {
+    const isIt = (event) => event.type === 'crash' && event.name === name && event.atMs >= sentMs;
+    return this.#history.events.find(isIt)?.atMs ?? Infinity;
+  }
+}
+
+function isRefused({ outcome }: Made): boolean {
+  return outcome?.kind === 'rejected';
+}
+
+function sourceOf(change: Change, handle: Handle): Source {
+  const { method, args, options } = change.made.call;
+  const [key, spec] = args as [string, LoadSpec];
+  if (!fingerprints.has(spec)) {
+    fingerprints.set(spec, spec.throws ? `error ${spec.serial}` : fingerprintOf(valueFrom(spec)));
+  }
+  const isLoad = method === 'cache.getOrLoad';
+  const isValue = !spec.throws && spec.kind !== 'undefined';
+  return {
+    ...{ ...change, key, spec, isLoad, value: fingerprints.get(spec) },
+    tags: options?.tags ?? [],
+    ttlMs: isValue ? (options?.ttlMs ?? handle.ttlMs) : 0,
+    isSecond: isLoad && change.beginMs - beginOf(change.made) >= handle.loadWaitMs,
+  };
+}
