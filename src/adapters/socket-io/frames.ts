@@ -18,13 +18,14 @@ const isLast = 2;
 /** The flag of a part in a message. */
 const isBinary = 1;
 
-/** What the objects of a waiting message take in the heap. */
-const messageOverheadBytes = 200;
+/** What the objects of a waiting message take beside its bytes. */
+const messageOverheadBytes = 300;
 
 /** Copies the parts, so that later changes do not matter. */
 export function joinParts(parts: readonly Part[]): Buffer {
   const size = parts.reduce((sum, part) => sum + headBytes + Buffer.byteLength(part), 0);
-  const message = Buffer.allocUnsafe(size);
+  // Not from the pool: a message that waits would hold the garbage beside it, too.
+  const message = Buffer.allocUnsafeSlow(size);
   let at = 0;
   for (const part of parts) {
     const isText = typeof part === 'string';

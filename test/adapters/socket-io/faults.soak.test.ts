@@ -234,9 +234,11 @@ test.serial('a server whose lease or key is gone joins again', async (t) => {
   const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, wrapped(store, { lease }))]);
 
   for (const lose of [() => leases[0].close(), () => store.delete({ prefix: '' })]) {
+    await until(async () => (await framesIn(store)) === 0);
     await lose();
 
-    await until(async () => (await a.io.fetchSockets()).length === 2);
+    await until(async () => (await store.count()) === 2);
+    t.is((await a.io.fetchSockets()).length, 2);
     t.deepEqual(await heard(b.io, [a, b]), [[], []]);
   }
   t.deepEqual([a.errors, b.errors], [[], []]);
