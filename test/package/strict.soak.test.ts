@@ -156,7 +156,7 @@ function compile(t: ExecutionContext, files: ProjectFiles): Promise<unknown> {
   const cwd = emptyProject(t, files);
   mkdirSync(join(cwd, 'node_modules'));
   symlinkSync(root, join(cwd, 'node_modules/balsa'));
-  for (const name of ['@types', 'keyv', 'express-rate-limit']) link(cwd, name);
+  for (const name of ['@types', 'keyv', 'express-rate-limit', 'socket.io']) link(cwd, name);
   const flags = '--noEmit --strict --target esnext --module nodenext --types node'.split(' ');
   const tsc = join(root, 'node_modules/typescript/bin/tsc');
   return run(cwd, process.execPath, tsc, ...flags, ...Object.keys(files));

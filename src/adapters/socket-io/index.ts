@@ -15,7 +15,10 @@ export type { SocketIoOptions };
  * `RAFT_INVALID_OPTION`.
  *
  * @example
- * const io = new Server(httpServer, { adapter: createAdapter(store) });
+ * import { createAdapter } from 'balsa/socket.io';
+ * import { Server } from 'socket.io';
+ *
+ * const io = new Server(3000, { adapter: createAdapter(store) });
  */
 export function createAdapter(
   store: Store | PromiseLike<Store>,

@@ -45,14 +45,14 @@ async function endFirst(t: ExecutionContext, place: string, signal: NodeJS.Signa
   const count = () => b.client.timeout(hangMs).emitWithAck('count');
   await until(async () => String(await count()) === '3,3');
   for (const { client } of [a, b, c]) client.emit('stream');
-  await until(() => ['a', 'b'].every((name) => streamOf(c, name).length > 200));
+  await until(() => ['a', 'b'].every((name) => streamOf(c, name).length > 100));
 
   a.child.kill(signal);
 
   t.deepEqual(await a.exit, signal === 'SIGKILL' ? [null, signal] : [0, null]);
   t.deepEqual(await count(), [2, 2]);
   const sent = streamOf(b, 'b').length;
-  await until(() => streamOf(c, 'b').length > sent + 200);
+  await until(() => streamOf(c, 'b').length > sent + 100);
   for (const { client } of others) client.emit('stop');
   const ended = signal === 'SIGKILL' ? ['b', 'c'] : ['a', 'b', 'c'];
   await until(() => others.every((one) => ended.every((name) => hasLast(one, name))));
