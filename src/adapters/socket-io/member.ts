@@ -46,6 +46,8 @@ export class Member {
   readonly #requests = new Map<string, { request: Request; timer: Timer }>();
   readonly #running: Promise<void>;
   #requestCount = 0;
+  /** False at the end of a close, which the requests of others would otherwise prolong. */
+  #responds = true;
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -98,6 +100,7 @@ export class Member {
 
   /** Throws if the message cannot be encoded. Returns the error for which it was dropped, if any. */
   send(head: Head, fields: Fields): unknown {
+    if (head.to !== undefined && !this.#responds) return undefined;
     const message = joinParts(encodeMessage(this.#server, head, fields));
     const { signal, options } = this.scope;
     if (!signal.aborted && this.#writer.add(message)) return undefined;
@@ -195,21 +198,26 @@ export class Member {
   /** Handlers of `disconnect` have just run. Their messages and requests get their time. */
   async #close(): Promise<void> {
     const [scope, writer] = [this.scope, this.#writer];
-    const { timeoutMs } = scope.options;
-    const { added } = writer;
-    // A long backlog may take its time, as long as the store takes frames.
-    for (let moves = true; moves && writer.written < added; ) {
-      const { serial } = writer;
-      moves = await scope.until(() => writer.serial > serial, timeoutMs);
-    }
-    if (writer.written >= added) {
-      const isIdle = (): boolean => writer.written === writer.added && this.#requests.size === 0;
-      await scope.until(isIdle, timeoutMs);
-      await scope.until(() => isIdle() && !writer.keepsFrames, cleanUpMs);
+    if (await this.#flush()) {
+      await scope.until(() => this.#requests.size === 0, scope.options.timeoutMs);
+      this.#responds = false;
+      await this.#flush();
+      await scope.until(() => writer.written === writer.added && !writer.keepsFrames, cleanUpMs);
     }
     const details = { outcome: 'unknown' } as const;
     scope.stop(new RaftError('RAFT_STOPPED', 'the server is closed', { details }));
     await sleep(systemClock, cleanUpMs, { until: this.#running });
+  }
+
+  /** Resolves to whether the store has the messages so far. It waits as long as frames are taken. */
+  async #flush(): Promise<boolean> {
+    const writer = this.#writer;
+    const { added } = writer;
+    for (let moves = true; moves && writer.written < added; ) {
+      const { serial } = writer;
+      moves = await this.scope.until(() => writer.serial > serial, this.scope.options.timeoutMs);
+    }
+    return writer.written >= added;
   }
 
   #abandon(): void {

@@ -212,6 +212,26 @@ test.serial('a close waits for what the handlers of disconnect send and ask', as
   t.deepEqual([await heard(b.io, [b]), a.errors], [[[['left']]], []]);
 });
 
+test.serial('the requests of other servers do not prolong a close', async (t) => {
+  const store = await storeOf(t);
+  const b = await siteOf(t, store);
+  const asked: Promise<unknown>[] = [];
+  // While a frame is written, the next request arrives.
+  const busy = withFrameCommit(store, async (commit) => {
+    asked.push(b.io.fetchSockets());
+    await heard(b.io.local, [b]);
+    await store.set('other', 1);
+    return await commit();
+  });
+  const a = await siteOf(t, busy);
+  a.io.emit('first');
+
+  await a.io.close();
+
+  await Promise.all(asked);
+  t.deepEqual(a.errors, []);
+});
+
 test.serial('without a store, local clients are served, and requests fail', async (t) => {
   const store = await storeOf(t);
   const refusal = new RaftError('RAFT_STORAGE_LOCKED', 'in use');
