@@ -5,7 +5,7 @@ import { invalidOption } from '../options/options.js';
 import { codecNames } from '../protocol/once-record.js';
 import type { BalsaStore, StoreInfo } from './balsa-store.js';
 import type { OutstandingBytes } from './client-limits.js';
-import { type Codec, type CodecName, codecs } from './codec.js';
+import type { Codec } from './codec.js';
 import type { StoreOperation } from './operation.js';
 import type { Store } from './store.js';
 
@@ -23,31 +23,8 @@ export interface WriteLimits extends SizeLimits {
   readonly outstanding: OutstandingBytes;
 }
 
-/** `info`, with the codec itself. */
-export interface StoreTraits extends Omit<WriteLimits, 'outstanding'> {
-  readonly isEtcd: boolean;
-  /** That of `info`. A wrapper that hides `info` stands for itself. */
-  readonly client: object;
-}
-
 /** No cluster accepts more. */
 const highest: SizeLimits = { valueBytesMax: 2 ** 24, writeBytesMax: 2 ** 24 };
-
-/** What works on every engine with default options. On etcd, `exactlyOnce` takes one operation. */
-const assumed: Omit<StoreInfo, 'codec' | 'client'> = {
-  engine: 'etcd',
-  valueBytesMax: 2 ** 19,
-  writeBytesMax: 2 ** 20,
-  operationsMax: 127,
-};
-
-/** The `info` of a new client. */
-export function newInfo(engine: StoreInfo['engine'], limits: WriteLimits): StoreInfo {
-  const { valueBytesMax, writeBytesMax, operationsMax } = limits;
-  const codec = codecNames.find((name) => codecs[name] === limits.codec) as CodecName;
-  const client = Object.freeze({});
-  return Object.freeze({ engine, codec, valueBytesMax, writeBytesMax, operationsMax, client });
-}
 
 /**
  * What a store, an atomic write or a transaction says of itself. A wrapper may lack `info`, or have
@@ -85,32 +62,6 @@ export function sizeLimitsOf(store: Store | PromiseLike<Store>): SizeLimits {
   const info = 'atomic' in store ? infoOf(store) : undefined;
   const { valueBytesMax, writeBytesMax } = info ?? highest;
   return { valueBytesMax, writeBytesMax };
-}
-
-/** For code that has to stay within the limits. Without an answer, it gives what is `assumed`. */
-export function traitsOf(store: Store): StoreTraits {
-  const info = infoOf(store) ?? { ...assumed, codec: likelyCodecOf(store), client: store };
-  const { valueBytesMax, writeBytesMax, operationsMax, client } = info;
-  const isEtcd = info.engine === 'etcd';
-  return { codec: codecs[info.codec], valueBytesMax, writeBytesMax, operationsMax, isEtcd, client };
-}
-
-/**
- * The default codec, unless the store shows that it has `json`, which would change bytes in silence.
- * (`bytes` refuses what it cannot store.) A value is encoded within `set`, and nothing is committed.
- */
-function likelyCodecOf(store: Store): CodecName {
-  const seen = { toJSON: false, field: false };
-  const probe = Object.defineProperties(
-    {},
-    {
-      toJSON: { value: () => Reflect.set(seen, 'toJSON', true) },
-      field: { get: () => Reflect.set(seen, 'field', true), enumerable: true },
-    },
-  );
-  orNothing(() => store.atomic().set('codec', probe));
-  // A wrapper that logs values calls `toJSON`, too.
-  return seen.toJSON && !seen.field ? 'json' : 'balsa';
 }
 
 /** The bytes of the value of an operation, if it has one. */

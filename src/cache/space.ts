@@ -1,8 +1,8 @@
 /** The keys of one cache in one store: how they are read under its codec, and what they cost. */
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { Value } from '../api/store.js';
-import type { StoreTraits } from '../api/write-limits.js';
 import { orNothing } from '../errors.js';
+import type { StoreTraits } from '../feature/traits.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { type FeatureObserver, simulatedObserver } from '../runtime/simulated.js';
 import { CacheKeys, featurePrefix } from './keys.js';

@@ -1,7 +1,7 @@
 /** The arguments that the queue and the cache have in common: a store, a name, a transaction. */
 import type { BalsaStore, BalsaTransaction } from '../api/balsa-store.js';
 import { type Bounds, callTimeout } from '../api/bounds/call-limit.js';
-import { type StoreTraits, toldBy, traitsOf } from '../api/write-limits.js';
+import { toldBy } from '../api/write-limits.js';
 import {
   abortSignal,
   checkOption,
@@ -12,6 +12,7 @@ import {
   type OptionTable,
   optional,
 } from '../options/options.js';
+import { type StoreTraits, traitsOf } from './traits.js';
 
 export interface CheckedChange extends Required<Bounds> {
   readonly tx: BalsaTransaction | undefined;

@@ -9,8 +9,8 @@
  */
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { StoreEntry } from '../api/store.js';
-import type { StoreTraits } from '../api/write-limits.js';
 import { newToken, random } from '../feature/ambient.js';
+import type { StoreTraits } from '../feature/traits.js';
 import type { QueueLimits } from './limits.js';
 import type { Records } from './records.js';
 

@@ -3,7 +3,7 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import type { StoreEntry } from '../api/store.js';
-import type { StoreTraits } from '../api/write-limits.js';
+import type { StoreTraits } from '../feature/traits.js';
 import { Counters } from './counters.js';
 import {
   generatedId,

@@ -1,8 +1,8 @@
 /** What an operator wants to know of the queues of a store. */
 
 import type { BalsaStore } from '../api/balsa-store.js';
-import { traitsOf } from '../api/write-limits.js';
 import { nowMs } from '../feature/ambient.js';
+import { traitsOf } from '../feature/traits.js';
 import { familyOf, quoted } from '../status/prometheus-text.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
 import {

@@ -1,8 +1,8 @@
 /** What a queue stores of a job, and how that becomes a value under each codec. */
 import type { Codec } from '../api/codec.js';
 import type { Value } from '../api/store.js';
-import type { StoreTraits } from '../api/write-limits.js';
 import { isRaftError, orNothing, RaftError } from '../errors.js';
+import type { StoreTraits } from '../feature/traits.js';
 import { inspectText } from '../print/inspect-text.js';
 import { jsonToBytes } from '../protocol/encoding/json-writer.js';
 import type { CheckedJob } from './options.js';

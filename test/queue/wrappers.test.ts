@@ -1,7 +1,7 @@
 /** A queue on wrappers that have only the public methods of a store, of its writes and of `tx`. */
 import test from 'ava';
 import { methodTable } from '../../src/api/method-table.js';
-import { traitsOf } from '../../src/api/write-limits.js';
+import { traitsOf } from '../../src/feature/traits.js';
 import { openStore } from '../../src/index.js';
 import { listQueues, openQueue, queuePrometheus } from '../../src/queue/index.js';
 import { onEachStore } from '../adapters/stores.js';

@@ -131,7 +131,15 @@ export const importTable: ImportTable = {
     'options',
   ],
   // So do the queue and the cache. No module of the database knows of them.
-  feature: ['api (types)', 'api/bounds/call-limit', 'api/write-limits', 'options', 'time'],
+  feature: [
+    'api (types)',
+    'api/bounds/call-limit',
+    'api/write-limits',
+    'protocol/codecs',
+    'errors',
+    'options',
+    'time',
+  ],
   cache: [
     'api (types)',
     'api/bounds/call-limit',
