@@ -112,8 +112,8 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
    * or no longer. The `callTimeoutMs` of the queue does not limit the wait.
    *
    * @example
-   * const { id } = await exports.add({ user }, { keepMs: 3_600_000 });
-   * const url = await exports.result(id, { timeoutMs: 60_000 });
+   * const { id } = await reports.add({ user }, { keepMs: 3_600_000 });
+   * const url = await reports.result(id, { timeoutMs: 60_000 });
    */
   result(id: string, options?: QueueCallOptions): Promise<R>;
   // With such a second signature, a method also compiles as the callback of `map`.

@@ -126,7 +126,11 @@ const given = `
   declare const worker: URL, report: string;
   type BalsaAtomic = import('balsa').BalsaAtomic;
   type Mail = { to: string };
-  declare const mails: import('balsa/queue').Queue<Mail>, order: { email: string };
+  declare const mails: import('balsa/queue').BalsaQueue<Mail>, order: { email: string };
+  declare const reports: import('balsa/queue').BalsaQueue<{ user: string }, string>;
+  declare const job: import('balsa/queue').Job<{ user: string }>, user: string, isThrottled: boolean;
+  declare const pages: import('balsa/cache').Cache<string>, url: string, product: object;
+  declare function render(url: string): Promise<string>;
   declare function send(mail: Mail): Promise<void>;
   declare function apply(changes: readonly import('balsa').Change[]): void;
   declare function build(signal: AbortSignal): Promise<string>;
