@@ -108,7 +108,9 @@ async function plan(edit: DirectoryEdit, request: SweepRequest): Promise<SweepRe
   const isShort = (): boolean => state.bytes + neededBytes > Math.max(bound, stateBytes(space));
   if (isShort() && !hasGarbageLeft) {
     await evict(edit, bound - wantedBytes);
-    const hasChanges = edit.hasRemovals || [...edit.changed].some((page) => page !== own);
+    // Once the writer's page is closed, the index has it by its items, and a sweep can evict them.
+    const isProgress = (page: Page): boolean => page !== own || page.items.size > 0;
+    const hasChanges = edit.hasRemovals || [...edit.changed].some(isProgress);
     if (isShort() && !hasChanges) return undefined;
   }
   await edit.deleteRecords();

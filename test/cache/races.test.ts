@@ -68,3 +68,15 @@ test.serial('a second load with a further tag ends with that tag', async (t) => 
     t.is(await cache.get('k'), undefined);
   });
 });
+
+test.serial('a writer finds room in a cache that has only its own claim', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const errors = [];
+    const onError = (error) => errors.push(error);
+    const cache = openCache(cluster, 'pages', { bytesMax: 1_024, onError });
+
+    await cache.getOrLoad('k', () => 'x'.repeat(100));
+
+    t.deepEqual([await cache.set('k', 1), errors], [true, []]);
+  });
+});
