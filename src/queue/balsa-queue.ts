@@ -33,7 +33,7 @@ export interface BalsaJob<T = Value> extends Job<T> {
    * job keeps its priority and its place in its group.
    *
    * @example
-   * if (isThrottled()) return job.snooze(30_000);
+   * mails.work((job) => (isThrottled ? job.snooze(30_000) : send(job.data)));
    */
   snooze(ms: number): undefined;
 }
