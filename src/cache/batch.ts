@@ -10,7 +10,7 @@ import { CommitBudget, requestBytesOf } from './budget.js';
 import type { Notes } from './notes.js';
 import { emptyPageBytes, itemOf, Page, writesOfPage } from './page.js';
 import { claimPriority } from './policy.js';
-import { linksOf, pageOf, payloadOf, recordOf, type StoredRecord } from './record.js';
+import { pageOf, payloadOf, recordOf, type StoredRecord } from './record.js';
 import type { CacheSpace } from './space.js';
 import { type CacheState, parseState } from './state.js';
 import type { PutStep, Step } from './steps.js';
@@ -143,7 +143,7 @@ export class Batch<T extends Task> {
     if (!succeeded) return false;
     for (const page of pages) page.revision = revision;
     open.page = pages.at(-1) ?? first;
-    for (const [key, record] of this.#garbage) noteGarbage(space, notes, key, record);
+    for (const [key, record] of this.#garbage) notes.addGarbage(space, key, record);
     return true;
   }
 
@@ -231,18 +231,6 @@ export class Batch<T extends Task> {
     this.#begin(page);
     return page;
   }
-}
-
-/** Notes a record that is gone, and its chunks. The sweep checks that it is. */
-function noteGarbage(
-  space: CacheSpace,
-  { garbage }: Notes,
-  key: string,
-  record: StoredRecord,
-): void {
-  garbage.add(pageOf(record), key);
-  const { token = '', pages = [] } = linksOf(record).chunks ?? {};
-  for (const [at, page] of pages.entries()) garbage.add(page, space.keys.chunk(token, at));
 }
 
 function expiryOf({ ttlMs, leaseId }: PutStep): ExpiryOptions {

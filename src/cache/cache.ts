@@ -3,7 +3,6 @@ import type { BalsaStore, BalsaTransaction } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import { type Bounds, CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
-import { orNothing } from '../errors.js';
 import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../feature/arguments.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
 import { type CacheLimits, cacheLimits } from './limits.js';
@@ -19,7 +18,7 @@ import {
 } from './options.js';
 import { pack } from './payload.js';
 import { type Found, isExpired, Reader } from './reader.js';
-import { kindOf, pageOf, type StoredRecord } from './record.js';
+import { kindOf, linksOf, payloadOf, type StoredRecord } from './record.js';
 import { Reporter } from './reporter.js';
 import { CacheSpace } from './space.js';
 import { Bound } from './state.js';
@@ -54,7 +53,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const directory = { space, notes, bound: new Bound(options.bytesMax) };
     const writer = new Writer(directory, () => notes.hasPages && this.#reporter.wake());
     // A failing callback must not fail the call, which goes on without the store.
-    const onError = (error: unknown): void => void orNothing(() => options.onError?.(error));
+    const report = async (error: unknown): Promise<void> => await options.onError?.(error);
+    const onError = (error: unknown): void => void report(error).catch(() => undefined);
     this.#parts = { ...directory, writer, reader: new Reader(space, notes), options, onError };
     this.#space = space;
     this.#limit = new CallLimit(options.timeoutMs);
@@ -169,8 +169,16 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   #write(steps: readonly Step[], bounds: Bounds): Promise<Written> {
-    const { writer } = this.#parts;
-    return this.#limit.run((call) => call.track(writer.write(steps, checkOf(call))), bounds);
+    const { writer, bound, onError } = this.#parts;
+    const write = (call: Call): Promise<Written> => call.track(writer.write(steps, checkOf(call)));
+    return this.#limit.run(write, bounds).then((written) => {
+      // The process may end now, and its notes with it. Much room must not stay taken then.
+      if (!isLarge(written.replaced, bound.bytesMax)) return written;
+      return this.#limit
+        .run(() => writer.report(), bounds)
+        .catch(onError)
+        .then(() => written);
+    });
   }
 
   /** It adds the deletes at once, or throws. Resolves to the records that the keys have now. */
@@ -186,9 +194,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     return this.#limit.run(async (call) => {
       // A read through `tx` would make the transaction conflict with the cache.
       const records = await space.records(keys, call.bind(space.store));
-      // The transaction may fail, so the chunks must stay.
       for (const [at, record] of records.entries()) {
-        if (record) notes.garbage.add(pageOf(record), keys[at] as string);
+        if (record) notes.expectGarbage(space, keys[at] as string, record);
       }
       this.#reporter.wake();
       return records;
@@ -198,6 +205,11 @@ export class StoreCache<T = Value> implements api.Cache<T> {
 
 function removalOf(keys: readonly string[]): Step[] {
   return keys.map((key) => ({ kind: 'remove', key }));
+}
+
+function isLarge(record: StoredRecord | undefined, bytesMax: number): boolean {
+  if (record === undefined) return false;
+  return payloadOf(record).length >= bytesMax / 64 || linksOf(record).chunks !== undefined;
 }
 
 function checkOf({ signal }: Call): (() => void) | undefined {

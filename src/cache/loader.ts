@@ -8,34 +8,45 @@
  * or if the load begins after its call. It never takes the result of any other load.
  */
 import type { Value } from '../api/store.js';
-import { outcomeSaidBy } from '../api/write-outcome.js';
-import { type FailedOutcome, RaftError } from '../errors.js';
-import { afterReal, newToken } from '../feature/ambient.js';
-import { ClaimLease, type LeaseUse } from './claim-lease.js';
-import type { CheckedCache, CheckedEntry } from './options.js';
-import { pack } from './payload.js';
-import type { Claim, Found, Reader } from './reader.js';
-import { headerOf, linksOf, type StoredRecord } from './record.js';
-import { type Condition, claimStep, entryBytesMaxOf, fits, tagSteps, valueSteps } from './steps.js';
+import { afterReal } from '../feature/ambient.js';
+import { type ClaimResult, Claims, type HeldClaim, type Wanted } from './claims.js';
+import type { CheckedCache } from './options.js';
+import { copyOf, type Packed, pack } from './payload.js';
+import type { Claim, Found, Miss, Reader } from './reader.js';
+import { entryBytesMaxOf } from './steps.js';
+import { StoreWaits } from './store-waits.js';
 import type { Directory } from './sweep.js';
-import { Timeouts, type Wait } from './timeouts.js';
+import { Timeouts } from './timeouts.js';
 import type { Writer } from './writer.js';
 
 /** One call. */
-export interface Request extends CheckedEntry {
-  readonly key: string;
+export interface Request extends Wanted {
   readonly load: (key: string) => Value;
 }
 
+/** The call whose load it was gets the value, and the others get copies, as from a hit. */
 interface Loaded {
+  readonly request: Request;
   readonly value: Value;
+  readonly packed: Packed | undefined;
 }
 
 /** A load under a claim, in this handle. */
 interface Run {
+  /** It settles after the claim has been filled or released. */
   readonly result: Promise<Loaded>;
-  /** Whether it has begun because the first load took too long. */
-  readonly isSecond: boolean;
+  hasLoaded: boolean;
+  /** 0 for the first load of a claim. Further loads get rising numbers. */
+  readonly serial: number;
+}
+
+/** One call that waits for the loads of others. */
+interface Waiter {
+  /** That of the latest run when it began. */
+  readonly serial: number;
+  /** How often `loadWaitMs` has passed. */
+  timeouts: number;
+  wake: () => void;
 }
 
 export interface LoaderParts extends Directory {
@@ -48,10 +59,10 @@ export interface LoaderParts extends Directory {
 const pollMs = { min: 2, max: 200, growth: 1.25 } as const;
 
 export class Loader {
-  readonly #storeWaits: Timeouts;
-  readonly #loadWaits: Timeouts;
   readonly #parts: LoaderParts;
-  readonly #lease: ClaimLease;
+  readonly #storeWaits: StoreWaits;
+  readonly #loadWaits: Timeouts;
+  readonly #claims: Claims;
   /** By key, until the load begins. They resolve to `undefined` if another claim came first. */
   readonly #attempts = new Map<string, Promise<Loaded | undefined>>();
   /** By key: the latest load that has no claim. */
@@ -59,133 +70,86 @@ export class Loader {
   /** By the token of their claim. */
   readonly #runs = new Map<string, Run>();
   readonly #polls = new Map<string, Promise<undefined>>();
+  #serial = 0;
 
   constructor(parts: LoaderParts) {
+    const { options, writer, onError } = parts;
     this.#parts = parts;
-    this.#storeWaits = new Timeouts(parts.options.storeWaitMs);
-    this.#loadWaits = new Timeouts(parts.options.loadWaitMs);
-    this.#lease = new ClaimLease(parts.space);
+    this.#storeWaits = new StoreWaits(options.storeWaitMs, writer, onError);
+    this.#loadWaits = new Timeouts(options.loadWaitMs);
+    this.#claims = new Claims(parts, writer);
   }
 
-  /** `first`: what the call has found at its key; `undefined` if the store has not answered. */
+  /** Resolves to `undefined` if the store fails, or does not answer in time. */
+  find(key: string): Promise<Found | undefined> {
+    return this.#storeWaits.ask(() => this.#parts.reader.find(key));
+  }
+
+  /** `first`: what `find` has found. */
   async load(request: Request, first: Found | undefined): Promise<Value> {
-    let isOverdue = false;
-    let giveUp = (): void => undefined;
-    const wait = this.#loadWaits.begin(() => {
-      isOverdue = true;
-      giveUp();
-    });
-    const untilOverdue = <T>(other: Promise<T>): Promise<T | undefined> =>
-      new Promise((resolve, reject) => {
-        giveUp = () => resolve(undefined);
-        other.then(resolve, reject);
-      });
+    const waiter: Waiter = { serial: this.#serial, timeouts: 0, wake: () => undefined };
+    const onTimeout = (): void => {
+      waiter.timeouts += 1;
+      if (waiter.timeouts === 1) wait = this.#loadWaits.begin(onTimeout);
+      waiter.wake();
+    };
+    let wait = this.#loadWaits.begin(onTimeout);
     try {
       for (let found = first; ; found = await this.find(request.key)) {
         if (found?.kind === 'hit') return found.value;
-        let loaded: Loaded | undefined;
-        if (found?.kind !== 'claim') {
-          const isOfOther = this.#attempts.has(request.key);
-          const attempt = this.#attempt(request, isOverdue ? undefined : found);
-          loaded = await (isOfOther && !isOverdue ? untilOverdue(attempt) : attempt);
-        } else if (isOverdue) loaded = await this.#second(request, found.claim);
-        else loaded = await untilOverdue(this.#endOf(request.key, found.claim));
-        if (loaded) return loaded.value;
+        const loaded = await (found?.kind === 'claim'
+          ? this.#afterClaim(request, found.claim, waiter)
+          : this.#afterMiss(request, found, waiter));
+        if (loaded === undefined) continue;
+        return loaded.request === request || !loaded.packed ? loaded.value : copyOf(loaded.packed);
       }
     } finally {
       this.#loadWaits.end(wait);
     }
   }
 
-  /** Reads a key, as `#ask` does. */
-  find(key: string): Promise<Found | undefined> {
-    return this.#ask(() => this.#parts.reader.find(key));
-  }
-
-  /** Resolves to `undefined` if the store fails, or does not answer within `storeWaitMs`. */
-  #ask<T>(request: (wait: Wait) => Promise<T>): Promise<T | undefined> {
-    return new Promise((resolve) => {
-      const waits = this.#storeWaits;
-      const wait = waits.begin(() => resolve(this.#report(this.#timeout('unknown'))));
-      const fail = (error: unknown): unknown => waits.end(wait) && resolve(this.#report(error));
-      try {
-        request(wait).then((answer) => waits.end(wait) && resolve(answer), fail);
-      } catch (error) {
-        fail(error);
-      }
-    });
-  }
-
-  #report(error: unknown): undefined {
-    this.#parts.onError(error);
-  }
-
-  #timeout(outcome: FailedOutcome): RaftError {
-    const { timeoutMs } = this.#storeWaits;
-    const message = `the store has not answered within ${timeoutMs} ms, so getOrLoad went on without it`;
-    return new RaftError('RAFT_TIMEOUT', message, { details: { outcome, timeoutMs } });
-  }
-
-  /** Without `miss`, it loads without a claim. Callers share it until its load begins. */
-  #attempt(
+  /** This and the next one resolve to `undefined` when it is time to look at the key again. */
+  #afterMiss(
     request: Request,
-    miss: { readonly stale: StoredRecord | undefined } | undefined,
+    miss: Miss | undefined,
+    waiter: Waiter,
   ): Promise<Loaded | undefined> {
-    const attempt = this.#attempts.get(request.key) ?? this.#claimAndLoad(request, miss);
+    if (waiter.timeouts > 1) return this.#call(request);
+    const shared = this.#attempts.get(request.key);
+    if (shared) return waitFor([shared], waiter);
+    const attempt = this.#attempt(request, miss);
     this.#attempts.set(request.key, attempt);
     return attempt;
   }
 
-  async #claimAndLoad(
-    request: Request,
-    miss: { readonly stale: StoredRecord | undefined } | undefined,
-  ): Promise<Loaded | undefined> {
-    if (miss === undefined) {
-      // The waits that one tick has ended share the load.
-      await new Promise<void>((resolve) => afterReal(0, resolve));
-      return await this.#loadUnclaimed(request);
-    }
-    const use = this.#lease.use();
-    const token = newToken();
-    let claiming!: Promise<Claim | 'taken' | 'none'>;
-    const claim = await this.#ask((wait) => {
-      claiming = this.#claim(request, { token, use, wait, stale: miss.stale });
-      return claiming.catch((error) => {
-        this.#parts.onError(error);
-        return 'none' as const;
-      });
-    });
-    if (typeof claim === 'object') {
-      this.#attempts.delete(request.key);
-      return await this.#run(request, claim, use);
-    }
-    // A claim that comes after the load has begun proves nothing.
-    claiming.then(
-      (late) => (typeof late === 'object' ? this.#release(request, token, use) : use.end('gone')),
-      (error) => use.end(outcomeSaidBy(error) === 'rejected' ? 'gone' : 'left'),
-    );
-    if (claim === 'taken') return void this.#attempts.delete(request.key);
-    if (claim === 'none') await this.#gather(request.key);
-    return await this.#loadUnclaimed(request);
-  }
-
   /**
-   * A full store refuses at once. So each caller would start a load of its own, unless it waits for
-   * the running one, and shares the next one with those that come meanwhile.
+   * After `loadWaitMs`, a call starts a further load under the same claim, unless another call has
+   * just done so. After twice that time it starts one anyway. Whichever ends first fills the key.
    */
-  async #gather(key: string): Promise<void> {
-    const running = this.#unclaimed.get(key);
-    if (running === undefined) return;
-    await new Promise<void>((resolve) => {
-      const wait = this.#storeWaits.begin(resolve);
-      const end = (): unknown => this.#storeWaits.end(wait) && resolve();
-      running.then(end, end);
-    });
+  #afterClaim(request: Request, claim: Claim, waiter: Waiter): Promise<Loaded | undefined> {
+    const run = this.#runs.get(claim.token);
+    const isFresh = run !== undefined && run.serial > waiter.serial;
+    if (waiter.timeouts === 0 || (waiter.timeouts === 1 && isFresh)) {
+      const poll = this.#poll(request.key, claim.token);
+      if (run === undefined) return waitFor([poll], waiter);
+      // The poll may see the end of the claim before the run has heard of it.
+      const ended = poll.then(() => (run.hasLoaded ? run.result : undefined));
+      return waitFor([run.result, ended], waiter);
+    }
+    return this.#claims.covers(claim, request) ? this.#run(request, claim) : this.#call(request);
   }
 
-  async #loadUnclaimed(request: Request): Promise<Loaded> {
+  /** Without `miss`, the store has not answered. Callers share an attempt until its load begins. */
+  async #attempt(request: Request, miss: Miss | undefined): Promise<Loaded | undefined> {
     const { key } = request;
+    // The waits that one tick has ended share the load.
+    const claim = await (miss ? this.#claim(request, miss) : pause(0));
+    const running = this.#unclaimed.get(key);
+    // A full store refuses at once. Without this wait, each caller would start a load of its own.
+    if (claim === 'none' && running) await this.#storeWaits.until(running);
     this.#attempts.delete(key);
+    if (claim === 'taken') return undefined;
+    if (typeof claim === 'object') return await this.#run(request, claim);
     const loading = this.#call(request);
     this.#unclaimed.set(key, loading);
     try {
@@ -195,114 +159,78 @@ export class Loader {
     }
   }
 
-  async #claim(
-    { key, tags: names }: Request,
-    how: { token: string; use: LeaseUse; wait: Wait; stale: StoredRecord | undefined },
-  ): Promise<Claim | 'taken' | 'none'> {
-    const { space, bound, writer } = this.#parts;
-    const { token, stale } = how;
-    const tags = tagSteps(space, names);
-    const condition: Condition = (record) =>
-      record === undefined || (stale !== undefined && headerOf(record) === headerOf(stale));
-    const leaseId = (await how.use.lease).id;
-    const target = { key: space.keys.entry(key), ttlMs: undefined, tags: tags.links, condition };
-    const steps = [...tags.steps, claimStep(space, target, { token, leaseId })];
-    if (!fits(space, steps, bound.bytesMax)) return 'none';
-    // In a backlog, only those claims are sent that can still come in time.
-    const { isRefused, isTooLarge } = await writer.write(steps, () => {
-      if (this.#storeWaits.isHalfOver(how.wait)) throw this.#timeout('rejected');
+  /** Resolves to `undefined` if the store has not answered in time. */
+  async #claim(request: Request, { stale }: Miss): Promise<ClaimResult | undefined> {
+    let failure: 'none' | undefined;
+    let taking: Promise<ClaimResult> | undefined;
+    const claim = await this.#storeWaits.ask((check) => {
+      taking = this.#claims.take(request, stale, check);
+      taking.catch(() => {
+        failure = 'none';
+      });
+      return taking;
     });
-    if (isRefused) return 'taken';
-    return isTooLarge ? 'none' : { token, tags: tags.links() };
+    if (claim !== undefined) return claim;
+    // A claim that comes after the load has begun proves nothing.
+    const release = (late: ClaimResult): unknown =>
+      typeof late === 'object' && this.#claims.release(request, late);
+    taking?.then(release, () => undefined);
+    return failure;
   }
 
-  /** Loads under a claim. `use`: it is the claim of this call, which must not be left behind. */
-  #run(request: Request, claim: Claim, use: LeaseUse | undefined): Promise<Loaded> {
-    const run = { result: this.#loadAndFill(request, claim, use), isSecond: use === undefined };
-    const end = (): void => {
-      if (this.#runs.get(claim.token) === run) this.#runs.delete(claim.token);
+  #run(request: Request, claim: HeldClaim): Promise<Loaded> {
+    const fill = async (): Promise<Loaded> => {
+      let loaded: Loaded | undefined;
+      try {
+        loaded = await this.#call(request);
+        return loaded;
+      } finally {
+        run.hasLoaded = true;
+        await this.#storeWaits.ask(() => this.#claims.fill(request, claim, loaded?.packed));
+        if (this.#runs.get(claim.token) === run) this.#runs.delete(claim.token);
+      }
     };
+    this.#serial += 1;
+    const run: Run = { result: fill(), hasLoaded: false, serial: claim.use ? 0 : this.#serial };
     this.#runs.set(claim.token, run);
-    run.result.then(end, end);
     return run.result;
   }
 
-  /** The claim stays, so whichever load ends first fills the key. */
-  #second(request: Request, claim: Claim): Promise<Loaded | undefined> {
-    const run = this.#runs.get(claim.token);
-    if (run?.isSecond) return run.result;
-    const { keys } = this.#parts.space;
-    const paths = new Set(claim.tags.map(([path]) => path));
-    // The invalidation of a tag that the claim lacks would not end the value.
-    const isCovered = request.tags.every((tag) => paths.has(keys.pathOf(keys.tag(tag))));
-    return isCovered ? this.#run(request, claim, undefined) : this.#attempt(request, undefined);
+  async #call(request: Request): Promise<Loaded> {
+    const { notes, bound } = this.#parts;
+    const { key, load } = request;
+    notes.counts.loads += 1;
+    const value = await load(key);
+    const packed = value === undefined ? undefined : pack(value, entryBytesMaxOf(bound.bytesMax));
+    return { request, value, packed };
   }
 
-  async #loadAndFill(request: Request, claim: Claim, use: LeaseUse | undefined): Promise<Loaded> {
-    const { space, bound, writer } = this.#parts;
-    let ending: Promise<unknown> | undefined;
-    try {
-      const loaded = await this.#call(request);
-      const [key, ttlMs] = [space.keys.entry(request.key), request.ttlMs];
-      const target = { key, ttlMs, tags: () => claim.tags, condition: isClaim(claim.token) };
-      const { value } = loaded;
-      const packed = value === undefined ? undefined : pack(value, entryBytesMaxOf(bound.bytesMax));
-      const steps = packed && valueSteps(space, target, packed);
-      if (steps === undefined || !fits(space, steps, bound.bytesMax)) return loaded;
-      ending = writer.write(steps).then(
-        () => use?.end('gone'),
-        (error) => {
-          if (use) void this.#release(request, claim.token, use);
-          throw error;
-        },
-      );
-      return loaded;
-    } finally {
-      ending ??= use && this.#release(request, claim.token, use);
-      const ended = ending;
-      if (ended) await this.#ask(() => ended);
-    }
-  }
-
-  async #call({ key, load }: Request): Promise<Loaded> {
-    this.#parts.notes.counts.loads += 1;
-    return { value: await load(key) };
-  }
-
-  async #release(request: Request, token: string, use: LeaseUse): Promise<void> {
-    const { space, writer } = this.#parts;
-    const key = space.keys.entry(request.key);
-    try {
-      await writer.write([{ kind: 'remove', key, condition: isClaim(token) }]);
-      use.end('gone');
-    } catch {
-      use.end('left');
-    }
-  }
-
-  /** Resolves to the result of a load of this handle, or to `undefined` when it is time to look. */
-  #endOf(key: string, { token }: Claim): Promise<Loaded | undefined> {
-    const known = this.#runs.get(token)?.result ?? this.#polls.get(token);
-    if (known) return known;
-    const poll = this.#poll(key, token).finally(() => this.#polls.delete(token));
-    this.#polls.set(token, poll);
-    return poll;
-  }
-
-  /** A watch would not notice an invalidated tag, nor a store that is down. */
-  async #poll(key: string, token: string): Promise<undefined> {
-    const { options } = this.#parts;
-    let ms: number = pollMs.min;
-    for (let waitedMs = 0; waitedMs < options.loadWaitMs; waitedMs += ms) {
-      await new Promise<void>((resolve) => afterReal(ms, resolve));
-      const found = await this.find(key);
-      if (found?.kind !== 'claim' || found.claim.token !== token) break;
-      ms = Math.min(pollMs.max, pollMs.growth * ms);
-    }
-    return undefined;
+  /** Resolves when a claim has ended. A watch would miss an invalidated tag, and a store that is down. */
+  #poll(key: string, token: string): Promise<undefined> {
+    const poll = async (): Promise<undefined> => {
+      let ms: number = pollMs.min;
+      for (let waitedMs = 0; waitedMs < this.#parts.options.loadWaitMs; waitedMs += ms) {
+        await pause(ms);
+        const found = await this.find(key);
+        if (found?.kind !== 'claim' || found.claim.token !== token) break;
+        ms = Math.min(pollMs.max, pollMs.growth * ms);
+      }
+      this.#polls.delete(token);
+    };
+    const polling = this.#polls.get(token) ?? poll();
+    this.#polls.set(token, polling);
+    return polling;
   }
 }
 
-function isClaim(token: string): Condition {
-  return (record) => record !== undefined && linksOf(record).claim === token;
+/** The first of some results, or `undefined` when `loadWaitMs` passes. */
+function waitFor<T>(results: readonly Promise<T>[], waiter: Waiter): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    waiter.wake = () => resolve(undefined);
+    for (const result of results) result.then(resolve, reject);
+  });
+}
+
+function pause(ms: number): Promise<undefined> {
+  return new Promise((resolve) => afterReal(ms, () => resolve(undefined)));
 }

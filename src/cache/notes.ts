@@ -2,6 +2,9 @@
  * What a handle has learnt, and has yet to report to the directory. A hit writes nothing itself.
  * Lost notes make eviction less exact, and never break the bound.
  */
+import { nowMs } from '../feature/ambient.js';
+import { headerOf, linksOf, pageOf, type StoredRecord } from './record.js';
+import type { CacheSpace } from './space.js';
 import type { Counts } from './state.js';
 
 /** The keys of records, by their page. The page that has waited longest comes first. */
@@ -60,6 +63,9 @@ export interface Hit {
   readonly page: number;
 }
 
+/** So many deletes of transactions are followed up, and each for so long. */
+const expected = { count: 1_024, ms: 30_000 } as const;
+
 export class Notes {
   /**
    * The entries without links that were read since the last sweep, by the user's key. A further hit
@@ -72,6 +78,8 @@ export class Notes {
   readonly garbage: PageNotes;
   readonly counts: Omit<Counts, 'evictions'> = { hits: 0, misses: 0, loads: 0 };
 
+  /** By key: the records that a transaction will delete, if it commits. */
+  readonly #expected = new Map<string, { readonly header: string; readonly sinceMs: number }>();
   readonly #sizeMax: number;
 
   constructor(sizeMax: number) {
@@ -81,7 +89,9 @@ export class Notes {
   }
 
   get hasPages(): boolean {
-    return this.recent.size > 0 || !this.hits.isEmpty || !this.garbage.isEmpty;
+    return (
+      this.recent.size + this.#expected.size > 0 || !this.hits.isEmpty || !this.garbage.isEmpty
+    );
   }
 
   get isEmpty(): boolean {
@@ -91,6 +101,33 @@ export class Notes {
 
   addRecent(key: string, hit: Hit): void {
     if (this.recent.size < this.#sizeMax) this.recent.set(key, hit);
+  }
+
+  /** Notes a record that is gone, and its chunks. */
+  addGarbage({ keys }: CacheSpace, key: string, record: StoredRecord): void {
+    this.garbage.add(pageOf(record), key);
+    const { token = '', pages = [] } = linksOf(record).chunks ?? {};
+    for (const [at, page] of pages.entries()) this.garbage.add(page, keys.chunk(token, at));
+  }
+
+  expectGarbage(space: CacheSpace, key: string, record: StoredRecord): void {
+    if (this.#expected.size >= expected.count) return;
+    const earlier = this.#expected.get(key)?.header;
+    if (earlier !== undefined && earlier !== headerOf(record)) this.addGarbage(space, key, earlier);
+    this.#expected.set(key, { header: headerOf(record), sinceMs: nowMs() });
+  }
+
+  /** Looks which of the expected deletes have happened. */
+  async confirm(space: CacheSpace): Promise<void> {
+    const all = [...this.#expected];
+    const records = await space.records(all.map(([key]) => key));
+    for (const [at, [key, one]] of all.entries()) {
+      const record = records[at];
+      const isGone = record === undefined || headerOf(record) !== one.header;
+      if (isGone) this.addGarbage(space, key, one.header);
+      const isOver = isGone || Math.abs(nowMs() - one.sinceMs) > expected.ms;
+      if (isOver && this.#expected.get(key) === one) this.#expected.delete(key);
+    }
   }
 
   /** Moves the recent hits to `hits`. */

@@ -49,6 +49,11 @@ export function unpack(kind: string, payload: Payload): Value {
   return kind === 'b' ? bytes : decodeValue(bytes, 0, bytes.length);
 }
 
+/** A value that shares no memory with the packed one. */
+export function copyOf({ kind, payload }: Packed): Value {
+  return unpack(kind, typeof payload === 'string' ? payload : Buffer.from(payload));
+}
+
 /** Of a payload that was stored as bytes. */
 export function bytesIn(payload: Payload): Buffer {
   return typeof payload === 'string' ? Buffer.from(payload, 'base64') : bufferOf(payload);

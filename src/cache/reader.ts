@@ -22,11 +22,16 @@ export interface Claim {
   readonly tags: readonly TagLink[];
 }
 
+export interface Miss {
+  readonly kind: 'miss';
+  /** The record that is there, but is no longer valid. */
+  readonly stale: StoredRecord | undefined;
+}
+
 export type Found =
   | { readonly kind: 'hit'; readonly value: Value }
   | { readonly kind: 'claim'; readonly claim: Claim }
-  /** `stale`: the record that is there, but is no longer valid. */
-  | { readonly kind: 'miss'; readonly stale: StoredRecord | undefined };
+  | Miss;
 
 /** Only `get` lets the event loop run between reads, so it has to come regularly. */
 const peeksInRow = 16;

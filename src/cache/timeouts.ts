@@ -50,10 +50,6 @@ export class Timeouts {
     return true;
   }
 
-  isHalfOver(wait: Wait): boolean {
-    return wait.onTimeout === undefined || this.#tick - wait.tick > ticksOfTimeout / 2;
-  }
-
   #schedule(): void {
     this.#isTicking = true;
     afterInBackground(this.timeoutMs / ticksOfTimeout, () => {

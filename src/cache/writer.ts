@@ -41,6 +41,8 @@ const backoffMsMax = 100;
 export class Writer {
   /** The `nextPage` of the last state that it has seen. It rises while anybody writes. */
   activity = 0;
+  /** How many calls it has completed. */
+  completed = 0;
   readonly #directory: Directory;
   readonly #onWritten: () => void;
   #calls: Call[] = [];
@@ -216,6 +218,7 @@ export class Writer {
     const usual = Math.max(this.#bound / 64, Math.min(8 * neededBytes, this.#bound / 8));
     const wanted = Math.floor(Math.min(2 * this.#grantBytes, usual, grantBytesMax));
     const wantedBytes = Math.max(neededBytes, wanted);
+    await this.#directory.notes.confirm(this.#directory.space);
     const open = this.#open;
     const request = { page: open.page?.id, neededBytes, wantedBytes, conflicts: this.#conflicts };
     const wasExact = open.isExact;
@@ -273,8 +276,10 @@ export class Writer {
     this.#waitingBytes -= call.bytes;
     // After an unknown outcome the entry may be there, and need its chunks.
     if (call.isRefused || (error && failureOf(error, 'rejected') === error)) this.#noteChunks(call);
-    if (error === undefined) call.resolve(call);
-    else call.reject(error);
+    if (error === undefined) {
+      this.completed += 1;
+      call.resolve(call);
+    } else call.reject(error);
   }
 
   #noteChunks({ steps }: Call): void {

@@ -56,7 +56,7 @@ test.serial('a wrapper whose methods are all asynchronous works', async (t) => {
 
 test.serial('after its store has closed, only getOrLoad resolves', async (t) => {
   const store = await storeOf(t);
-  const cache = cacheOf(store);
+  const cache = cacheOf(store, bytesMax, { onError: () => Promise.reject(new Error('no log')) });
   await cache.set('k', 1);
 
   await store.close();

@@ -72,6 +72,37 @@ for (const [name, write] of Object.entries(garbage)) {
   });
 }
 
+const large = {
+  'a handle that ends at once': async (store, value) => {
+    let isOpen = true;
+    const closing = new Proxy(store, {
+      get: (_, name) => (isOpen ? store[name].bind(store) : () => new Promise(() => {})),
+    });
+    await cacheOf(closing, bytesMax).set('large', value);
+    isOpen = false;
+  },
+  async 'a slow transaction'(store, value, cache) {
+    await cache.set('large', value);
+    await store.transaction(async (tx) => {
+      await cache.delete('large', { tx });
+      await cache.stats();
+    });
+  },
+};
+
+for (const [name, replace] of Object.entries(large)) {
+  test.serial(`the room of a large value is freed after ${name}`, async (t) => {
+    const store = await storeOf(t, { valueBytesMax: 16_384 });
+    const cache = cacheOf(store, bytesMax);
+    const cold = keysOf('cold', 20);
+    await setAll(cache, cold);
+
+    for (const round of keysOf('r', 8)) await replace(store, round.padEnd(30_000), cache);
+
+    t.is(await hitsOf(cache, cold), cold.length);
+  });
+}
+
 test.serial('a lower bound holds from the first write on, also for older handles', async (t) => {
   const store = await storeOf(t);
   const old = cacheOf(store, bytesMax);

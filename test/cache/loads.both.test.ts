@@ -1,7 +1,7 @@
 /** `getOrLoad` among several processes, and when the store or a load fails. Time is virtual. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { codeOf, gate } from '../queue/helpers.js';
-import { test } from '../soak.js';
+import { soak, test } from '../soak.js';
 import { cacheOf, keysOf, storeOf, virtually } from './helpers.js';
 
 const never = () => new Promise(() => {});
@@ -66,6 +66,52 @@ test.serial('after loadWaitMs a second load runs, and fills the key', (t) =>
     { loadWaitMs: 4_000 },
   ),
 );
+
+test.serial('loads that hang never block a key for good', (t) =>
+  virtually(
+    async ({ cache }) => {
+      for (const _ of [1, 2, 3]) void cache.getOrLoad('k', never);
+      await sleep(1_500);
+
+      const [value, ms] = await timed(cache.getOrLoad('k', () => undefined));
+
+      t.true(value === undefined && ms < 2_500, `${ms}`);
+      t.deepEqual(await timed(cache.getOrLoad('k', () => 1)).then(([one, ms]) => [one, ms < 500]), [
+        1,
+        true,
+      ]);
+    },
+    { loadWaitMs: 1_000 },
+  ),
+);
+
+soak('a burst that takes longer than storeWaitMs is cached', (t) =>
+  virtually(
+    async ({ cache }) => {
+      const keys = keysOf('k', 12_000);
+      // This waits for the first election.
+      await cache.clear();
+
+      const [, ms] = await timed(Promise.all(keys.map((key) => cache.getOrLoad(key, String))));
+
+      t.true(ms > 3 * 25, `${ms}`);
+      t.like(await cache.stats(), { entries: keys.length });
+    },
+    { bytesMax: 2 ** 23, storeWaitMs: 25 },
+  ),
+);
+
+test.serial('callers that share a load get copies of its value', async (t) => {
+  const cache = cacheOf(await storeOf(t));
+
+  for (const value of [{ name: 'ann' }, Buffer.from('ann')]) {
+    const key = typeof value.name;
+    const results = await Promise.all([1, 2, 3].map(() => cache.getOrLoad(key, () => value)));
+
+    t.deepEqual(results, [value, value, value]);
+    t.is(new Set(results).size, 3);
+  }
+});
 
 test.serial('while the store is down, callers get their values in time', async (t) => {
   const errors = new Set();

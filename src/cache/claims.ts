@@ -1,0 +1,106 @@
+/** The writes of a load: its claim, and then its value or the release of the claim. */
+import { outcomeSaidBy } from '../api/write-outcome.js';
+import { newToken } from '../feature/ambient.js';
+import { ClaimLease, type LeaseUse } from './claim-lease.js';
+import type { CheckedEntry } from './options.js';
+import type { Packed } from './payload.js';
+import type { Claim } from './reader.js';
+import { headerOf, linksOf, type StoredRecord } from './record.js';
+import { type Condition, claimStep, fits, tagSteps, valueSteps } from './steps.js';
+import type { Directory } from './sweep.js';
+import type { Writer } from './writer.js';
+
+/** What a load is for. */
+export interface Wanted extends CheckedEntry {
+  readonly key: string;
+}
+
+/** A claim of this handle has a use of its lease. */
+export interface HeldClaim extends Claim {
+  readonly use?: LeaseUse;
+}
+
+/** `taken`: the key has changed since the miss. `none`: the cache has no room for a claim. */
+export type ClaimResult = HeldClaim | 'taken' | 'none';
+
+export class Claims {
+  readonly #directory: Directory;
+  readonly #writer: Writer;
+  readonly #lease: ClaimLease;
+
+  constructor(directory: Directory, writer: Writer) {
+    this.#directory = directory;
+    this.#writer = writer;
+    this.#lease = new ClaimLease(directory.space);
+  }
+
+  /** `stale`: the record that the miss has found. `check` throws once nobody waits for the claim. */
+  async take(
+    wanted: Wanted,
+    stale: StoredRecord | undefined,
+    check: () => void,
+  ): Promise<ClaimResult> {
+    const { space, bound } = this.#directory;
+    const [use, token, tags] = [this.#lease.use(), newToken(), tagSteps(space, wanted.tags)];
+    const condition: Condition = (record) =>
+      record === undefined || (stale !== undefined && headerOf(record) === headerOf(stale));
+    const target = {
+      key: space.keys.entry(wanted.key),
+      ttlMs: undefined,
+      tags: tags.links,
+      condition,
+    };
+    try {
+      const leaseId = (await use.lease).id;
+      const steps = [...tags.steps, claimStep(space, target, { token, leaseId })];
+      const isFitting = fits(space, steps, bound.bytesMax);
+      const written = isFitting ? await this.#writer.write(steps, check) : undefined;
+      if (written && !written.isRefused && !written.isTooLarge) {
+        return { token, tags: tags.links(), use };
+      }
+      use.end('gone');
+      return written?.isRefused ? 'taken' : 'none';
+    } catch (error) {
+      use.end(outcomeSaidBy(error) === 'rejected' ? 'gone' : 'left');
+      throw error;
+    }
+  }
+
+  /** Replaces the claim with a value, if it is still there. Without a value that fits, it releases it. */
+  async fill(wanted: Wanted, claim: HeldClaim, packed: Packed | undefined): Promise<void> {
+    const { space, bound } = this.#directory;
+    const [key, ttlMs] = [space.keys.entry(wanted.key), wanted.ttlMs];
+    const target = { key, ttlMs, tags: () => claim.tags, condition: isClaim(claim.token) };
+    const steps = packed && valueSteps(space, target, packed);
+    if (!steps || !fits(space, steps, bound.bytesMax)) return await this.release(wanted, claim);
+    try {
+      await this.#writer.write(steps);
+      claim.use?.end('gone');
+    } catch (error) {
+      void this.release(wanted, claim);
+      throw error;
+    }
+  }
+
+  /** It never rejects: if it fails, the claim ends with its lease. */
+  async release({ key }: Wanted, { token, use }: HeldClaim): Promise<void> {
+    const storeKey = this.#directory.space.keys.entry(key);
+    try {
+      await this.#writer.write([{ kind: 'remove', key: storeKey, condition: isClaim(token) }]);
+      use?.end('gone');
+    } catch {
+      use?.end('left');
+    }
+  }
+
+  /** Whether the invalidation of each wanted tag would end a value that fills this claim. */
+  covers(claim: Claim, { tags }: Wanted): boolean {
+    const { keys } = this.#directory.space;
+    const paths = new Set(claim.tags.map(([path]) => path));
+    return tags.every((tag) => paths.has(keys.pathOf(keys.tag(tag))));
+  }
+}
+
+function isClaim(token: string): Condition {
+  return (record) => record !== undefined && linksOf(record).claim === token;
+}
