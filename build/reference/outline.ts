@@ -338,7 +338,7 @@ export const outline: readonly PageOutline[] = [
   adapter(
     'keyv',
     'A storage adapter for Keyv',
-    'KeyvStore TimeoutOptions KeyvWrite KeyvCapabilities',
+    'KeyvStore KeyvStoreOptions TimeoutOptions BoundOptions KeyvWrite KeyvCapabilities',
   ),
   adapter(
     'unstorage',

@@ -11,6 +11,7 @@
  */
 import type { RaftError } from '../errors.js';
 import { invalidOption, invalidValue } from '../options/options.js';
+import { type CacheNames, cacheNameOf } from './entries/entries.js';
 import { prefixOf, storableKey } from './namespace.js';
 
 export interface Place {
@@ -25,13 +26,16 @@ export interface Places {
   readonly own: Place;
   /** A write deletes the key here. So an entry in one of these is newer than that in `own`. */
   readonly earlier: readonly Place[];
+  /** Where the entries are with `bytesMax`, and for Keyv 6 where those of Keyv 5 were. */
+  readonly caches: CacheNames;
   /** Present if several Keyv share the adapter: their namespaces. `own` is that of the last one. */
   readonly shared?: readonly string[];
 }
 
 /** Keyv 5 and earlier put the namespace before the key themselves. */
 export function placesOfKeyv5(namespace: string): Places {
-  return { own: { prefix: prefixOf('keyv', namespace), keyPrefix: '' }, earlier: [] };
+  const own = { prefix: prefixOf('keyv', namespace), keyPrefix: '' };
+  return { own, earlier: [], caches: [cacheNameOf('keyv', namespace)] };
 }
 
 export function placesOfKeyv6(namespace: string): Places {
@@ -43,6 +47,7 @@ export function placesOfKeyv6(namespace: string): Places {
       { prefix: prefixOf('keyv', before), keyPrefix: '' },
       { prefix: prefixOf('keyv', ''), keyPrefix: namespace && `${namespace}::` },
     ],
+    caches: [cacheNameOf('keyv6', namespace), cacheNameOf('keyv', before)],
   };
 }
 
@@ -56,8 +61,8 @@ export function placesOfKey(places: Places, key: string): Places {
   const owners = places.shared.filter((name) => name === '' || key.startsWith(`${name}:`));
   const [owner] = owners.sort((a, b) => b.length - a.length);
   if (owner === undefined) throw sharedAdapter();
-  const { own } = placesOfKeyv5(owner);
-  return { own, earlier: own.prefix === places.own.prefix ? [] : [places.own] };
+  const { own, caches } = placesOfKeyv5(owner);
+  return { own, caches, earlier: own.prefix === places.own.prefix ? [] : [places.own] };
 }
 
 /** The error for a call of which the adapter cannot tell the namespace. */

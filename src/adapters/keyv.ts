@@ -1,36 +1,34 @@
 /** `balsa/keyv`: keeps the entries of Keyv in a store. */
 import { EventEmitter } from 'node:events';
-import type { Call } from '../api/bounds/bounded-call.js';
-import { CallLimit, callTimeout } from '../api/bounds/call-limit.js';
-import type { CodecName } from '../api/codec.js';
-import type { Store, Value } from '../api/store.js';
-import { anyList, checkOption, invalidValue, refuseExtra } from '../options/options.js';
-import { calendarMs } from '../time/clock.js';
-import { checkFramework } from './framework-version.js';
+import { unboundedCall } from '../api/bounds/bounded-call.js';
+import { CallLimit } from '../api/bounds/call-limit.js';
+import type { Store } from '../api/store.js';
 import {
-  keyIn,
-  type Place,
+  anyList,
+  checkOption,
+  checkOptions,
+  invalidValue,
+  refuseExtra,
+} from '../options/options.js';
+import { calendarMs } from '../time/clock.js';
+import type { Entries } from './entries/entries.js';
+import { Placement, type PlacementOptions, placementOptions } from './entries/placement.js';
+import { checkFramework } from './framework-version.js';
+import { KeyvEntries } from './keyv-entries.js';
+import {
   type Places,
   placesOfKey,
   placesOfKeyv5,
   placesOfKeyv6,
   sharedAdapter,
 } from './keyv-places.js';
-import {
-  boundTo,
-  expiryAfter,
-  inGroups,
-  isHashed,
-  jsonToValue,
-  namespaceOption,
-  type OpenedStore,
-  readMany,
-  valueToJson,
-  whenOpen,
-} from './namespace.js';
-import type { TimeoutOptions } from './options.js';
+import { boundTo, inGroups, namespaceOption, whenOpen } from './namespace.js';
+import type { BoundOptions, TimeoutOptions } from './options.js';
 
-export type { TimeoutOptions };
+export type { BoundOptions, TimeoutOptions };
+
+/** The options of a `KeyvStore`. The namespace and the TTL are options of Keyv. */
+export interface KeyvStoreOptions extends TimeoutOptions, BoundOptions {}
 
 /** What Keyv has stored under a key. */
 export type KeyvData<T> = T | { value?: T; expires?: number | undefined } | undefined;
@@ -64,12 +62,6 @@ export type KeyvMethod =
   | ('get' | 'getMany' | 'has' | 'hasMany' | 'set' | 'setMany')
   | ('delete' | 'deleteMany' | 'clear' | 'iterator' | 'disconnect');
 
-/** What a hashed key holds. Other keys hold only the value. */
-interface NamedValue {
-  readonly key: string;
-  readonly value: unknown;
-}
-
 const method = { exists: true, methodType: 'async' } as const;
 
 const capabilities: KeyvCapabilities = {
@@ -98,7 +90,7 @@ const listOfWrites = anyList<KeyvWrite>('{ key, value, ttl }');
 export class KeyvStore extends EventEmitter {
   /** Keyv 4 and 5 offer `iterator()` only if this names a database that they know. */
   declare readonly opts: object;
-  readonly #opening: Promise<OpenedStore>;
+  readonly #opening: Promise<Placement>;
   readonly #limit: CallLimit;
   #namespace: string | undefined;
   #places = placesOfKeyv5('');
@@ -109,11 +101,14 @@ export class KeyvStore extends EventEmitter {
   #listeners = 0;
 
   /** Uses a store, and never closes it. Throws `RAFT_INVALID_OPTION`. */
-  constructor(store: Store | PromiseLike<Store>, options?: TimeoutOptions) {
+  constructor(store: Store | PromiseLike<Store>, options?: KeyvStoreOptions) {
     super();
     checkFramework('keyv');
-    this.#limit = new CallLimit(timeoutOf(options));
-    this.#opening = whenOpen(store);
+    const checked = optionsIn(options);
+    this.#limit = new CallLimit(checked.timeoutMs);
+    this.#opening = whenOpen(store).then((opened) => new Placement(opened, checked));
+    // Each call gets the error.
+    this.#opening.catch(() => undefined);
     const opts = { dialect: 'sqlite' };
     Object.defineProperty(this, 'opts', {
       configurable: true,
@@ -196,18 +191,8 @@ export class KeyvStore extends EventEmitter {
 
   /** Reads any number of keys. Resolves to their values, in the order of the keys. */
   async getMany<T>(keys: string[]): Promise<KeyvData<T | undefined>[]> {
-    const lists = storeKeysOf(keys, this.#places);
-    return await this.#limit.run(async (call) => {
-      const { store, codec } = boundTo(call, await this.#opening);
-      const storeKeys = lists.flat().map(({ key }) => key);
-      const values = (await readMany(store, storeKeys)).values();
-      return lists.map((list) => {
-        const found = list.map(({ place, key }) => {
-          return unpack(place, { key, value: values.next().value }, codec);
-        });
-        return found.find(Boolean)?.value as KeyvData<T>;
-      });
-    });
+    const list = checkKeys(keys, this.#places);
+    return (await this.#use((entries) => entries.read(list))) as KeyvData<T>[];
   }
 
   /** Whether a key exists. An adapter that Keyv 4 or 5 uses lacks it: call their own `has`. */
@@ -223,58 +208,52 @@ export class KeyvStore extends EventEmitter {
   /**
    * Sets a key with a TTL in ms. Without a `ttl`, or with 0, it does not expire. One below 0 deletes
    * it. For Keyv 6, `ttl` may also be the expiry time in ms since 1970, and it resolves to `true`.
+   * With `bytesMax`, it resolves to `false` if the value is too large for the cache.
    */
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async set(key: string, value: unknown, ttl?: number): Promise<any> {
     // A program may still pass a TTL beside Keyv 6. No TTL is half as long as the time since 1970.
     const isTime = this.#isKeyv6 && typeof ttl === 'number' && ttl > calendarMs() / 2;
     const write = isTime ? { key, value, expires: ttl } : { key, value, ttl };
-    await this.#limit.run((call) => this.#write(call, this.#places, checkWrite(write)));
-    return this.#isKeyv6 || undefined;
+    checkWrite(write);
+    const isKept = await this.#use((entries) => writeTo(entries, write));
+    return isKept && (this.#isKeyv6 || undefined);
   }
 
-  /** Sets keys, each by itself. Resolves to `true` for each, or rejects with the first error. */
+  /** Sets keys, each by itself. Resolves to whether each is stored, or rejects with the first error. */
   // biome-ignore lint/suspicious/noExplicitAny: Keyv declares `void`, and returns it as a list.
   async setMany(writes: KeyvWrite[]): Promise<any> {
-    const places = this.#places;
     const list = checkOption(listOfWrites, 'entries', writes).map(checkWrite);
     const last = new Map(list.map((write) => [write.key, write]));
-    await this.#limit.run((call) =>
-      inGroups([...last.values()], (write) => this.#write(call, places, write)),
+    const tooLarge = new Set<string>();
+    await this.#use((entries) =>
+      inGroups([...last.values()], async (write) => {
+        if (!(await writeTo(entries, write))) tooLarge.add(write.key);
+      }),
     );
-    return list.map(() => true);
+    return list.map(({ key }) => !tooLarge.has(key));
   }
 
   /** Deletes a key. Resolves to whether it existed. */
   async delete(key: string): Promise<boolean> {
-    const existed = await this.#limit.run((call) => this.#delete(call, this.#places, [key]));
-    return existed.every(Boolean);
+    return (await this.#delete([key])).every(Boolean);
   }
 
   /** Deletes keys, each by itself. Resolves to whether all existed; for Keyv 6, to a list. */
   // biome-ignore lint/suspicious/noExplicitAny: the versions of Keyv declare different results.
   async deleteMany(keys: string[]): Promise<any> {
-    const existed = await this.#limit.run((call) => this.#delete(call, this.#places, keys));
+    const existed = await this.#delete(keys);
     return this.#isKeyv6 ? existed : existed.every(Boolean);
   }
 
   /**
-   * Deletes all keys of this namespace. Keys without a namespace are a namespace, too. Rejects with
-   * `RAFT_INVALID_OPTION` if several Keyv with different namespaces share the adapter.
+   * Deletes all keys of this namespace, whether they were set with or without `bytesMax`. Keys
+   * without a namespace are a namespace, too. Rejects with `RAFT_INVALID_OPTION` if several Keyv
+   * with different namespaces share the adapter.
    */
   async clear(): Promise<void> {
-    const { own, earlier, shared } = this.#places;
-    if (shared) throw sharedAdapter();
-    await this.#limit.run(async (call) => {
-      const { store, codec } = boundTo(call, await this.#opening);
-      for (const place of [own, ...earlier]) {
-        await store.delete({ prefix: place.prefix + place.keyPrefix });
-        if (place.keyPrefix === '') continue;
-        for await (const entry of store.entries({ prefix: `${place.prefix}#` })) {
-          if (unpack(place, entry, codec)) await store.delete(entry.key);
-        }
-      }
-    });
+    if (this.#places.shared) throw sharedAdapter();
+    await this.#use((entries) => entries.clear(''));
   }
 
   /** Yields the keys of this namespace with their values, as they were at one moment. */
@@ -283,54 +262,49 @@ export class KeyvStore extends EventEmitter {
   }
 
   async *#entries<T>(): AsyncGenerator<[string, Awaited<T>], void> {
-    const { own, earlier } = this.#places;
-    const places = [...earlier, own];
-    const { store, codec } = await this.#opening;
-    const earlierKeys = new Set<string>();
-    for (const prefix of new Set(places.map((place) => place.prefix))) {
-      const here = places.filter((place) => place.prefix === prefix);
-      for await (const entry of this.#limit.forScans(store).entries({ prefix })) {
-        const found = here.map((place) => unpack(place, entry, codec)).find(Boolean);
-        if (found === undefined || earlierKeys.has(found.key)) continue;
-        if (prefix !== own.prefix) earlierKeys.add(found.key);
-        yield [found.key, found.value as Awaited<T>];
-      }
+    const places = this.#places;
+    const placement = await this.#opening;
+    const store = this.#limit.forScans(placement.opened.store);
+    const plain = new KeyvEntries({ ...placement.opened, store }, places);
+    for await (const [key, value] of placement.entries(plain, unboundedCall).list('')) {
+      yield [key, value as Awaited<T>];
     }
   }
 
-  async #write(call: Call, places: Places, { key, value, ttl, expires }: KeyvWrite): Promise<void> {
-    const ttlMs = ttl ?? (expires == null ? 0 : expires - calendarMs() || -1);
-    if (ttlMs < 0) return void (await this.#delete(call, places, [key]));
-    const { own, earlier } = placesOfKey(places, key);
-    const storeKey = keyIn(own, key);
-    const { store, codec, valueBytesMax } = boundTo(call, await this.#opening);
-    const json = isHashed(storeKey.slice(own.prefix.length)) ? { key, value } : value;
-    const stored = jsonToValue(json, codec, valueBytesMax);
-    const expiry = ttlMs === 0 ? undefined : expiryAfter(ttlMs);
-    if (earlier.length === 0) return void (await store.set(storeKey, stored, expiry));
-    const move = store.atomic().set(storeKey, stored, expiry);
-    for (const place of earlier) move.delete(keyIn(place, key));
-    await move.commit();
+  /** Resolves to whether each key existed. */
+  #delete(keys: string[]): Promise<boolean[]> {
+    const list = checkKeys(keys, this.#places);
+    return this.#use((entries) => entries.remove(list));
   }
 
-  /** Resolves to whether each key existed. */
-  async #delete(call: Call, places: Places, keys: string[]): Promise<boolean[]> {
-    const lists = storeKeysOf(keys, places).map((list) => list.map(({ key }) => key));
-    const { store } = boundTo(call, await this.#opening);
-    const existed = new Set<string>();
-    await inGroups([...new Set(lists.flat())], async (key) => {
-      if ((await store.delete(key)).existed) existed.add(key);
+  /** One call, in the namespace that the adapter has now. */
+  #use<T>(work: (entries: Entries<unknown>) => Promise<T>): Promise<T> {
+    const places = this.#places;
+    return this.#limit.run(async (call) => {
+      const placement = await this.#opening;
+      const plain = new KeyvEntries(boundTo(call, placement.opened), places);
+      return await work(placement.entries(plain, call));
     });
-    return lists.map((storeKeys) => storeKeys.some((key) => existed.has(key)));
   }
 }
 
+/** Resolves to false if the value is too large for the cache. */
+async function writeTo(entries: Entries<unknown>, write: KeyvWrite): Promise<boolean> {
+  const { key, value, ttl, expires } = write;
+  const ttlMs = ttl ?? (expires == null ? 0 : expires - calendarMs() || -1);
+  if (ttlMs >= 0) return await entries.write(key, value, ttlMs || Infinity);
+  await entries.remove([key]);
+  return true;
+}
+
 /** An index, as `map` adds it, is no option. */
-function timeoutOf(options: unknown): number | undefined {
-  const hasTimeout = typeof options === 'object' && options !== null && 'timeoutMs' in options;
-  const { timeoutMs, ...others } = hasTimeout ? options : { timeoutMs: undefined };
-  refuseExtra(hasTimeout ? others : options, 'only timeoutMs; give namespace and ttl to Keyv');
-  return checkOption(callTimeout, 'timeoutMs', timeoutMs);
+function optionsIn(options: unknown): PlacementOptions {
+  const given: KeyvStoreOptions = Object(options);
+  const hasOwn = typeof options === 'object' && ('timeoutMs' in given || 'bytesMax' in given);
+  const { timeoutMs, bytesMax, ...others } = hasOwn ? given : {};
+  const expected = 'only timeoutMs and bytesMax; give namespace and ttl to Keyv';
+  refuseExtra(hasOwn ? others : options, expected);
+  return checkOptions(placementOptions, { timeoutMs, bytesMax });
 }
 
 function checkWrite(write: KeyvWrite): KeyvWrite {
@@ -343,23 +317,9 @@ function checkWrite(write: KeyvWrite): KeyvWrite {
   return { key, value, ttl, expires };
 }
 
-/** For each key of Keyv, its key of the store in each place. The first one that exists counts. */
-function storeKeysOf(keys: string[], places: Places): { place: Place; key: string }[][] {
-  return checkOption(listOfKeys, 'keys', keys).map((key) => {
-    const { own, earlier } = placesOfKey(places, key);
-    return [...earlier, own].map((place) => ({ place, key: keyIn(place, key) }));
-  });
-}
-
-/** `undefined` if the entry does not exist, or lacks the `keyPrefix` of the place. */
-function unpack(
-  { prefix, keyPrefix }: Place,
-  entry: { readonly key: string; readonly value: Value | undefined },
-  codec: CodecName,
-): NamedValue | undefined {
-  const json = valueToJson(entry.value, codec);
-  if (json === undefined) return undefined;
-  const name = entry.key.slice(prefix.length);
-  const { key, value } = isHashed(name) ? (json as NamedValue) : { key: name, value: json };
-  return key.startsWith(keyPrefix) ? { key: key.slice(keyPrefix.length), value } : undefined;
+/** Copies the list, and throws for a key that has no place. */
+function checkKeys(keys: string[], places: Places): string[] {
+  const list = [...checkOption(listOfKeys, 'keys', keys)];
+  for (const key of list) placesOfKey(places, key);
+  return list;
 }

@@ -66,6 +66,10 @@ export function prefixOf(adapter: string, namespace: string): string {
 export function storableKey(key: string): string {
   if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
   if (fits(key, plainKeyBytesMax) && !isHashed(key)) return key;
+  return hashedKey(key);
+}
+
+export function hashedKey(key: string): string {
   return `#${createHash('sha256').update(key, 'utf16le').digest('hex')}`;
 }
 

@@ -12,6 +12,15 @@ export interface TimeoutOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+/** Whether an adapter evicts entries. */
+export interface BoundOptions {
+  /**
+   * The most bytes that the namespace takes in the store. Its entries are then in a cache, which
+   * evicts them, and whose bound all processes share. Default: no bound.
+   */
+  readonly bytesMax?: number | undefined;
+}
+
 /** Which keys of the store an adapter uses. */
 export interface AdapterOptions extends TimeoutOptions {
   /** Adapters of one kind share their data if they have the same namespace. */

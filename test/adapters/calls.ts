@@ -109,6 +109,18 @@ export const adapters: Record<string, Subject> = {
   },
 };
 
+const bytesMax = 2 ** 20;
+
+adapters['keyv with bytesMax'] = {
+  ...adapters['keyv'],
+  open: (store, timeoutMs) => new KeyvStore(store, { timeoutMs, bytesMax }),
+};
+
+adapters['unstorage with bytesMax'] = {
+  ...adapters['unstorage'],
+  open: (store, timeoutMs) => balsaDriver({ store, timeoutMs, bytesMax }),
+};
+
 function ofAdd({ timeoutMs, ...bounds } = {}) {
   return { ...bounds, callTimeoutMs: timeoutMs };
 }

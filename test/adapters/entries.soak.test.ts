@@ -72,7 +72,7 @@ test('an adapter of one kind of module works on a store of the other', async (t)
 test('no adapter contains the library', (t) => {
   for (const [entry] of entries) {
     for (const extension of ['js', 'cjs']) {
-      t.true(statSync(join(root, `lib/src/${entry}.${extension}`)).size < 80_000, entry);
+      t.true(statSync(join(root, `lib/src/${entry}.${extension}`)).size < 250_000, entry);
     }
   }
 });

@@ -25,8 +25,12 @@ const files = {
     ${opening}
     const store = await opening;
     test.afterAll(() => store.close());
-    suite(test, Keyv, () => new KeyvStore(store));
-    keyvIteratorTests(test, Keyv, () => new KeyvStore(store));`,
+    for (const bytesMax of [undefined, 2 ** 20]) {
+      test.describe('bytesMax: ' + bytesMax, () => {
+        suite(test, Keyv, () => new KeyvStore(store, { bytesMax }));
+        keyvIteratorTests(test, Keyv, () => new KeyvStore(store, { bytesMax }));
+      });
+    }`,
   'level.cjs': `const { openStore } = require('balsa');
     const { BalsaLevel } = require('balsa/level');
     const test = require('tape');
@@ -51,7 +55,7 @@ async function runSuites(t: ExecutionContext, store: object): Promise<void> {
   const keyv = await run(cwd, process.execPath, ...vitest.split(' '), '--hookTimeout=60000');
   const level = await run(cwd, process.execPath, 'level.cjs');
 
-  t.like(JSON.parse(keyv.stdout), { numTotalTests: 42, numPassedTests: 42 });
+  t.like(JSON.parse(keyv.stdout), { numTotalTests: 84, numPassedTests: 84 });
   t.deepEqual(level.stdout.match(/^not ok.*|.*# (?:skip|todo).*/gim), null);
   t.regex(level.stdout, /^# tests \d{4}\n# pass +\d{4}\n\n# ok$/m);
   t.log(level.stdout.match(/^# pass .*/m)?.[0]);

@@ -64,7 +64,9 @@ test.serial('the table of calls has each method of the adapters and the queue', 
   for (const [name, { open, calls, others }] of Object.entries({ ...adapters, queue })) {
     const subject = open(store);
     const prototype = Object.getPrototypeOf(subject);
-    const own = Object.getOwnPropertyDescriptors(name === 'unstorage' ? subject : prototype);
+    const own = Object.getOwnPropertyDescriptors(
+      name.startsWith('unstorage') ? subject : prototype,
+    );
     const methods = Object.keys(own).filter((key) => typeof own[key].value === 'function');
     const known = [...Object.keys(calls), ...others, 'constructor'];
     const unknown = methods.filter((method) => !known.includes(method));

@@ -152,6 +152,25 @@ onEachStore('Keyv 6 uses the adapter directly, and a TTL beside it stays one', a
   }
 });
 
+onEachStore('Keyv 4 and 6 work with bytesMax, and 6 deletes the cache of 4', async (t, store) => {
+  const keys = oddKeys.filter(Boolean);
+  const bounded = async (major: number) =>
+    new (await keyvOf(t, major))({ store: new KeyvStore(store, { bytesMax: 2 ** 20 }) });
+
+  for (const keyv of [await bounded(4), await bounded(6)]) {
+    await Promise.all([...keys, 'deleted'].map((key) => keyv.set(key, key, hourMs)));
+
+    t.deepEqual(await keyv.get(keys), keys);
+    t.deepEqual([await keyv.delete('deleted'), await keyv.has('deleted')], [true, false]);
+    t.deepEqual((await listOf(keyv.iterator())).map(([key]) => key).sort(), keys.toSorted());
+  }
+  t.is(await store.count({ prefix: 'balsa-cache/v1/balsa:keyv:keyv/e/' }), 0);
+  const keyv = await bounded(6);
+  t.deepEqual([await keyv.set('k', 'v'), await keyv.set('k', 'x'.repeat(2 ** 18))], [true, false]);
+  await keyv.clear();
+  t.deepEqual(await listOf(keyv.iterator()), []);
+});
+
 onEachStore('a second Keyv 6 on one adapter is refused', async (t, store) => {
   const Keyv = await keyvOf(t, 6);
   const options = [{}, { namespace: 'pages' }, { namespace: 'tokens' }];

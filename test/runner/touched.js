@@ -10,6 +10,7 @@ export const testedBy = [
   ['src/actor/', ['host/']],
   ['src/adapters/unstorage/', ['package/nitro']],
   ['src/api/', ['store/', 'client/', 'cluster/calls/', 'etcd/', 'adapters/', 'lab/test/']],
+  ['src/cache/', ['adapters/', 'package/next']],
   ['src/cli/', ['etcd/commands', 'etcd/migrate', 'releases/', 'package', 'docs.']],
   ['src/client/', ['store/', 'cluster/calls/', 'sharing/', 'lab/sim/', 'lab/test/', 'museum/']],
   ['src/cluster/', ['host/', 'sharing/', 'releases/', 'lab/sim/', 'museum/']],

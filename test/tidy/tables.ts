@@ -117,9 +117,12 @@ export const importTable: ImportTable = {
   adapters: [
     'api (types)',
     'open-store (types)',
+    'api/bounds/bounded-call',
     'api/bounds/call-limit',
     'api/key-range',
     'api/write-limits',
+    'api/write-outcome',
+    'cache',
     'protocol/encoding/json-writer',
     'protocol/encoding/refusal',
     'time/backoff',

@@ -2,6 +2,7 @@
 import { askOptions } from '../../../src/actor/messages/messenger.js';
 import { childSpec } from '../../../src/actor/supervisor/child-spec.js';
 import { supervisorOptions } from '../../../src/actor/supervisor/supervisor-options.js';
+import { placementOptions } from '../../../src/adapters/entries/placement.js';
 import {
   adapterOptions,
   levelOptions,
@@ -124,6 +125,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   SimulateOptions: limitsOf(simulateOptions),
   ClientFaultOptions: limitsOf(clientFaultOptions),
   TimeoutOptions: limitsOf(timeoutOptions),
+  BoundOptions: limitsOf({ bytesMax: placementOptions.bytesMax }),
   AdapterOptions: limitsOf(adapterOptions),
   LevelOptions: limitsOf(levelOptions),
   SessionStoreOptions: limitsOf(sessionStoreOptions),

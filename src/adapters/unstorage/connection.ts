@@ -3,28 +3,34 @@
 // By its name, so that the entry contains no copy of the library.
 import { openStore } from 'balsa';
 import type { BalsaStore } from '../../api/balsa-store.js';
+import { type Call, unboundedCall } from '../../api/bounds/bounded-call.js';
 import { invalidOption } from '../../options/options.js';
 import { onAbort } from '../../time/on-abort.js';
-import { whenOpen } from '../namespace.js';
-import { Items } from './items.js';
+import type { Entries } from '../entries/entries.js';
+import { Placement } from '../entries/placement.js';
+import { boundTo, whenOpen } from '../namespace.js';
+import { type Item, Items } from './items.js';
 import type { CheckedOptions } from './options.js';
 import { ItemWatch, type Listener } from './watch.js';
 
 export class Connection {
-  readonly #open: () => Promise<Items>;
+  readonly #open: () => Promise<Placement>;
+  readonly #namespace: string;
   readonly #ownsStore: boolean;
   readonly #watches = new Set<AbortController>();
-  #opening: Promise<Items> | undefined;
+  #opening: Promise<Placement> | undefined;
 
   /** Opens nothing: Nitro also makes its drivers while it builds. */
-  constructor({ store, dataDir, storeOptions }: CheckedOptions, prefix: string) {
+  constructor(options: CheckedOptions) {
+    const { store, dataDir, storeOptions } = options;
+    this.#namespace = options.namespace;
     this.#ownsStore = store === undefined;
     if (store !== undefined) {
       if (dataDir !== undefined || storeOptions !== undefined) {
         throw invalidOption('store', 'is given with dataDir or storeOptions', 'only one of them');
       }
       const opening = whenOpen(store);
-      this.#open = async () => new Items(await opening, prefix);
+      this.#open = async () => new Placement(await opening, options);
       return;
     }
     if (dataDir === undefined) {
@@ -33,12 +39,18 @@ export class Connection {
     this.#open = async () => {
       // Nitro never disposes of the storage of a server, not even after it has prerendered pages.
       const own = (await openStore(dataDir, { shared: true, ...storeOptions })).unref();
-      return new Items(await whenOpen(own), prefix);
+      return new Placement(await whenOpen(own), options);
     };
   }
 
+  /** The items, as one call must use them. */
+  async items(call: Call): Promise<Entries<Item>> {
+    const placement = await this.open();
+    return placement.entries(new Items(boundTo(call, placement.opened), this.#namespace), call);
+  }
+
   /** After a failure, or after `close`, the next call opens the store again. */
-  items(): Promise<Items> {
+  open(): Promise<Placement> {
     if (this.#opening !== undefined) return this.#opening;
     const opening = this.#open();
     opening.catch(() => {
@@ -62,10 +74,13 @@ export class Connection {
     this.#watches.add(stop);
     const givenUp = signal && onAbort(signal, unwatch);
     try {
-      const items = await this.items();
+      const placement = await this.open();
+      const { store } = placement.opened;
+      const plain = new Items(placement.opened, this.#namespace);
+      const keys = placement.cached(plain, unboundedCall) ?? plain;
       signal?.throwIfAborted();
-      if (this.#ownsStore) own = (items.opened.store as BalsaStore).ref();
-      await new ItemWatch(items, listener, stop.signal).start();
+      if (this.#ownsStore) own = (store as BalsaStore).ref();
+      await new ItemWatch({ store, keys }, listener, stop.signal).start();
     } catch (error) {
       if (stop.signal.aborted && !signal?.aborted) return unwatch;
       unwatch();

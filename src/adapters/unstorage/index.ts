@@ -9,9 +9,10 @@ import {
   invalidValue,
 } from '../../options/options.js';
 import { calendarMs } from '../../time/clock.js';
-import { inGroups, prefixOf } from '../namespace.js';
+import type { Entries } from '../entries/entries.js';
+import { inGroups } from '../namespace.js';
 import { Connection } from './connection.js';
-import { checkContent, contentOf, type Item, type Items, type Write } from './items.js';
+import { checkContent, contentOf, type Item, itemOf, type Write } from './items.js';
 import { itemTtl, type UnstorageOptions, unstorageOptions } from './options.js';
 
 export type { UnstorageOptions };
@@ -63,8 +64,8 @@ export interface UnstorageDriver {
   /** Removes the items below a base, or all items of the namespace. */
   clear(base?: string): Promise<void>;
   /**
-   * Reports the writes of all processes in order, and an expiry as `remove`. Resolves to a function
-   * that ends the watch.
+   * Reports the writes of all processes in order, and an expiry or an eviction as `remove`. Resolves
+   * to a function that ends the watch.
    */
   watch(listener: (event: 'update' | 'remove', key: string) => unknown): Promise<() => void>;
   /** Ends the watches, and closes the store if the driver has opened it. It removes no item. */
@@ -83,10 +84,10 @@ const listOfWrites = anyList<ItemWrite>('{ key, value, options }');
  */
 export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
   const checked = checkOptions(unstorageOptions, options);
-  const connection = new Connection(checked, prefixOf('unstorage', checked.namespace));
+  const connection = new Connection(checked);
   const limit = new CallLimit(checked.timeoutMs);
-  const use = <T>(work: (items: Items) => Promise<T>): Promise<T> =>
-    limit.run(async (call) => await work((await connection.items()).boundTo(call)));
+  const use = <T>(work: (items: Entries<Item>) => Promise<T>): Promise<T> =>
+    limit.run(async (call) => await work(await connection.items(call)));
   const read = async (key: string): Promise<Item | undefined> =>
     (await use((items) => items.read([key])))[0];
   const writeOf = (key: string, value: unknown, ttl: unknown): Write => {
@@ -95,13 +96,13 @@ export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
   };
   const set = async (key: string, value: unknown, options?: ItemOptions): Promise<void> => {
     const write = writeOf(key, value, options?.ttl);
-    await use((items) => items.write(write));
+    await use((items) => writeTo(items, write));
   };
   // No method uses `this`, because unstorage calls them without it.
   return {
     name: 'balsa',
     flags: { ttl: true },
-    getInstance: () => limit.run(async () => (await connection.items()).opened.store),
+    getInstance: () => limit.run(async () => (await connection.open()).opened.store),
     hasItem: async (key) => (await read(key)) !== undefined,
     getItem: async (key) => textOf(await read(key)),
     getItemRaw: (key) => read(key).then((item) => (item ? contentOf(item) : null)),
@@ -115,7 +116,7 @@ export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
       const depthMax = options?.maxDepth ?? Number.POSITIVE_INFINITY;
       const keys: string[] = [];
       await use(async (items) => {
-        for await (const key of items.keys(baseOf(base))) {
+        for await (const [key] of items.list(baseOf(base))) {
           if (key.split(':').length - 1 <= depthMax) keys.push(key);
         }
       });
@@ -127,9 +128,9 @@ export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
       const writes = checkOption(listOfWrites, 'items', list).map((item) =>
         writeOf(item?.key, item?.value, item?.options?.ttl ?? options?.ttl),
       );
-      await use((items) => inGroups(writes, (write) => items.write(write)));
+      await use((items) => inGroups(writes, (write) => writeTo(items, write)));
     },
-    removeItem: (key) => use((items) => items.remove(key)),
+    removeItem: (key) => use(async (items) => void (await items.remove([key]))),
     clear: (base) => use((items) => items.clear(baseOf(base))),
     async watch(listener) {
       checkOption(callback, 'listener', listener);
@@ -143,6 +144,12 @@ export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
 /** @alias */
 // biome-ignore lint/style/noDefaultExport: Nitro imports a driver this way.
 export default balsaDriver;
+
+/** unstorage cannot be told that a value is too large for the cache. It is as if it were evicted. */
+async function writeTo(items: Entries<Item>, write: Write): Promise<void> {
+  if (write.ttlMs < 0) await items.remove([write.key]);
+  else await items.write(write.key, itemOf(write), write.ttlMs);
+}
 
 function ttlMsOf(given: unknown): number {
   const ttl = checkOption(itemTtl, 'ttl', given);

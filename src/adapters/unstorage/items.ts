@@ -3,20 +3,27 @@
  *
  *     unstorage/NAMESPACE/KEY     { text or bytes, updatedAt, expiresAt }
  *     unstorage/NAMESPACE/#HASH   the same with `key`, for a key that the store would refuse
+ *
+ * With `bytesMax`, the same items are the values of a cache.
  */
 import { isAnyArrayBuffer } from 'node:util/types';
-import type { Call } from '../../api/bounds/bounded-call.js';
 import type { Value } from '../../api/store.js';
 import { infoOf } from '../../api/write-limits.js';
 import { invalidValue } from '../../options/options.js';
 import { valueTooLarge } from '../../protocol/encoding/refusal.js';
 import { calendarMs } from '../../time/clock.js';
 import {
-  boundTo,
+  type CacheNames,
+  cacheNameOf,
+  type PlainEntries,
+  type WatchedKeys,
+} from '../entries/entries.js';
+import {
   expiryAfter,
   isHashed,
   jsonToValue,
   type OpenedStore,
+  prefixOf,
   readMany,
   storableKey,
   valueToJson,
@@ -26,7 +33,7 @@ import {
 export interface Item {
   readonly key?: string;
   readonly text?: string;
-  /** In Base64, unless the codec is `balsa`. */
+  /** In a plain key it is Base64, unless the codec is `balsa`. */
   readonly bytes?: Uint8Array | string;
   readonly updatedAt: number;
   /** Reads check it, because etcd deletes a key late. */
@@ -40,19 +47,20 @@ export interface Write {
   readonly ttlMs: number;
 }
 
-/** The items of one namespace in a store that is open. */
-export class Items {
+/** The plain keys of one namespace in a store that is open. */
+export class Items implements PlainEntries<Item>, WatchedKeys {
   readonly opened: OpenedStore;
   readonly prefix: string;
+  readonly #namespace: string;
 
-  constructor(opened: OpenedStore, prefix: string) {
+  constructor(opened: OpenedStore, namespace: string) {
     this.opened = opened;
-    this.prefix = prefix;
+    this.prefix = prefixOf('unstorage', namespace);
+    this.#namespace = namespace;
   }
 
-  /** The same items, as one call must use them. */
-  boundTo(call: Call): Items {
-    return new Items(boundTo(call, this.opened), this.prefix);
+  cachesOf(): CacheNames {
+    return [cacheNameOf('unstorage', this.#namespace)];
   }
 
   /** `undefined` for a key that does not exist, or has expired. */
@@ -64,32 +72,31 @@ export class Items {
       .map((one) => (isAlive(one) ? one : undefined));
   }
 
-  async write({ key, value, ttlMs }: Write): Promise<void> {
-    if (ttlMs < 0) return await this.remove(key);
+  async write(key: string, item: Item, ttlMs: number): Promise<boolean> {
     const { store, codec, valueBytesMax } = this.opened;
-    if (value.length > valueBytesMax) {
-      throw valueTooLarge({ byteLength: Buffer.byteLength(value), valueBytesMax });
+    const content = (item.text ?? item.bytes) as string | Buffer;
+    if (content.length > valueBytesMax) {
+      throw valueTooLarge({ byteLength: Buffer.byteLength(content), valueBytesMax });
     }
     const name = storableKey(key);
-    const expiry = expiryAfter(ttlMs);
-    const updatedAt = Math.floor(calendarMs());
-    const item: Item = {
+    const isBase64 = typeof content !== 'string' && codec !== 'balsa';
+    const stored: Item = {
       ...(isHashed(name) && { key }),
-      ...(typeof value === 'string'
-        ? { text: value }
-        : { bytes: codec === 'balsa' ? value : value.toString('base64') }),
-      updatedAt,
-      ...(expiry.ttlMs !== undefined && { expiresAt: updatedAt + expiry.ttlMs }),
+      ...item,
+      ...(isBase64 && { bytes: content.toString('base64') }),
     };
-    await store.set(this.prefix + name, jsonToValue(item, codec, valueBytesMax), expiry);
+    const value = jsonToValue(stored, codec, valueBytesMax);
+    await store.set(this.prefix + name, value, expiryAfter(ttlMs));
+    return true;
   }
 
-  async remove(key: string): Promise<void> {
-    await this.opened.store.delete(this.prefix + storableKey(key));
+  async remove(keys: readonly string[]): Promise<boolean[]> {
+    const deletes = keys.map((key) => this.opened.store.delete(this.prefix + storableKey(key)));
+    return (await Promise.all(deletes)).map(({ existed }) => existed);
   }
 
-  /** The keys that begin with `base`, as they were at one moment, read in pages. */
-  async *keys(base: string): AsyncGenerator<string> {
+  /** It reads in pages. */
+  async *list(base: string): AsyncGenerator<readonly [string]> {
     const { store } = this.opened;
     const { revision } = await store.atomic().commit();
     const range = { prefix: this.prefix + base, revision };
@@ -97,17 +104,17 @@ export class Items {
     // A cluster hides a key when it expires, so there the values need not be read.
     if (hasPlainKeys && infoOf(store)?.engine === 'balsa') {
       for await (const key of store.keys(range)) {
-        if (!this.isHashed(key)) yield key.slice(this.prefix.length);
+        if (!this.#isHashed(key)) yield [key.slice(this.prefix.length)];
       }
     } else if (hasPlainKeys) {
       for await (const entry of store.entries(range)) {
-        if (!this.isHashed(entry.key) && isAlive(this.#decode(entry.value)))
-          yield this.keyOf(entry);
+        if (!this.#isHashed(entry.key) && isAlive(this.#decode(entry.value)))
+          yield [entry.key.slice(this.prefix.length)];
       }
     }
     for await (const { value } of store.entries({ prefix: `${this.prefix}#`, revision })) {
       const item = this.#decode(value);
-      if (isAlive(item) && item.key?.startsWith(base)) yield item.key;
+      if (isAlive(item) && item.key?.startsWith(base)) yield [item.key];
     }
   }
 
@@ -116,23 +123,32 @@ export class Items {
     if (storableKey(base) === base) await store.delete({ prefix: this.prefix + base });
     if (base === '') return;
     for await (const entry of store.entries({ prefix: `${this.prefix}#` })) {
-      if (this.keyOf(entry).startsWith(base)) await store.delete(entry.key);
+      if (this.#decode(entry.value)?.key?.startsWith(base)) await store.delete(entry.key);
     }
   }
 
-  /** The key of unstorage for an entry of the store. */
-  keyOf({ key, value }: { readonly key: string; readonly value: Value }): string {
-    const named = this.isHashed(key) ? this.#decode(value)?.key : undefined;
-    return named ?? key.slice(this.prefix.length);
+  async keyIn(stored: Value): Promise<string | undefined> {
+    return this.#decode(stored)?.key;
   }
 
-  isHashed(storeKey: string): boolean {
+  #isHashed(storeKey: string): boolean {
     return isHashed(storeKey.slice(this.prefix.length));
   }
 
   #decode(value: Value | undefined): Item | undefined {
     return valueToJson<Item>(value, this.opened.codec);
   }
+}
+
+/** The item that a write stores. */
+export function itemOf({ value, ttlMs }: Write): Item {
+  const expiry = expiryAfter(ttlMs);
+  const updatedAt = Math.floor(calendarMs());
+  return {
+    ...(typeof value === 'string' ? { text: value } : { bytes: value }),
+    updatedAt,
+    ...(expiry.ttlMs !== undefined && { expiresAt: updatedAt + expiry.ttlMs }),
+  };
 }
 
 /** The string or the bytes that were set. */

@@ -2,10 +2,11 @@
 import type { Store } from '../../api/store.js';
 import type { OpenOptions } from '../../open-store.js';
 import { decimal, type Option, type OptionTable, optional, text } from '../../options/options.js';
-import { type AdapterOptions, adapterOptions } from '../options.js';
+import { type PlacementOptions, placementOptions } from '../entries/placement.js';
+import { type AdapterOptions, adapterOptions, type BoundOptions } from '../options.js';
 
 /** Which store the driver uses, and its default TTL. It needs either `store` or `dataDir`. */
-export interface UnstorageOptions extends AdapterOptions {
+export interface UnstorageOptions extends AdapterOptions, BoundOptions {
   /** A store, or a promise of one. The driver never closes it. */
   readonly store?: Store | PromiseLike<Store>;
   /** The directory of a shared store. The driver opens it on first use, and `dispose` closes it. */
@@ -18,11 +19,12 @@ export interface UnstorageOptions extends AdapterOptions {
   readonly driver?: string;
 }
 
-export type CheckedOptions = Required<Pick<UnstorageOptions, 'namespace' | 'ttl' | 'timeoutMs'>> & {
-  readonly [Name in 'store' | 'dataDir' | 'storeOptions' | 'driver']:
-    | UnstorageOptions[Name]
-    | undefined;
-};
+export type CheckedOptions = Required<Pick<UnstorageOptions, 'namespace' | 'ttl'>> &
+  PlacementOptions & {
+    readonly [Name in 'store' | 'dataDir' | 'storeOptions' | 'driver']:
+      | UnstorageOptions[Name]
+      | undefined;
+  };
 
 /** Whoever uses the object checks it. */
 function anObject<T>(expected: string): Option<T | undefined> {
@@ -33,6 +35,7 @@ function anObject<T>(expected: string): Option<T | undefined> {
 
 export const unstorageOptions: OptionTable<CheckedOptions> = {
   ...adapterOptions,
+  ...placementOptions,
   store: anObject('a store of balsa, or a promise of one'),
   dataDir: optional(text('the path of a directory')),
   storeOptions: anObject('an object with options'),

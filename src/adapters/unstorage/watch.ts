@@ -3,32 +3,41 @@
  *
  * unstorage cannot be told that a watch has failed. So this one warns, and continues.
  */
+import type { Store, Value } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
 import { sleep, systemClock, throwLater } from '../../time/clock.js';
-import type { Items } from './items.js';
+import type { WatchedKeys } from '../entries/entries.js';
+import { isHashed } from '../namespace.js';
 
 export type Listener = (event: 'update' | 'remove', key: string) => unknown;
+
+interface Source {
+  readonly store: Store;
+  readonly keys: WatchedKeys;
+}
 
 const retryDelayMs = 1_000;
 
 export class ItemWatch {
-  readonly #items: Items;
+  readonly #store: Store;
+  readonly #keys: WatchedKeys;
   readonly #listener: Listener;
   readonly #signal: AbortSignal;
-  /** The keys of unstorage by their hashed keys. The change that deletes one has no value. */
+  /** The keys of unstorage by their hashes. The change that deletes one has no value. */
   #names = new Map<string, string>();
   /** The listener has heard of everything up to this revision. */
   #revision = 0;
 
-  constructor(items: Items, listener: Listener, signal: AbortSignal) {
-    this.#items = items;
+  constructor({ store, keys }: Source, listener: Listener, signal: AbortSignal) {
+    this.#store = store;
+    this.#keys = keys;
     this.#listener = listener;
     this.#signal = signal;
   }
 
   /** The listener hears of each change after this has resolved, until the signal is aborted. */
   async start(): Promise<void> {
-    await this.#scan(`${this.#items.prefix}#`, Number.POSITIVE_INFINITY);
+    await this.#scan(`${this.#keys.prefix}#`, Number.POSITIVE_INFINITY);
     void this.#run();
   }
 
@@ -37,7 +46,7 @@ export class ItemWatch {
     let warnedAt: number | undefined;
     while (!this.#signal.aborted) {
       try {
-        if (hasGap) await this.#scan(this.#items.prefix, this.#revision);
+        if (hasGap) await this.#scan(this.#keys.prefix, this.#revision);
         hasGap = false;
         return await this.#follow();
       } catch (error) {
@@ -56,14 +65,16 @@ export class ItemWatch {
   }
 
   async #follow(): Promise<void> {
-    const { opened, prefix } = this.#items;
+    const { prefix } = this.#keys;
     const options = { since: this.#revision, signal: this.#signal };
-    for await (const { revision, changes } of opened.store.watch({ prefix }, options)) {
+    for await (const { revision, changes } of this.#store.watch({ prefix }, options)) {
       for (const change of changes) {
-        const key = this.#names.get(change.key) ?? this.#items.keyOf(change);
-        if (change.type === 'delete') this.#names.delete(change.key);
-        else if (this.#items.isHashed(change.key)) this.#names.set(change.key, key);
-        this.#emit(change.type === 'set' ? 'update' : 'remove', key);
+        const name = change.key.slice(prefix.length);
+        if (change.type === 'set' && isHashed(name) && !this.#names.has(name)) {
+          await this.#learn(this.#names, change, revision);
+        }
+        this.#emit(change.type === 'set' ? 'update' : 'remove', name);
+        if (change.type === 'delete') this.#names.delete(name);
       }
       this.#revision = revision;
     }
@@ -71,22 +82,33 @@ export class ItemWatch {
 
   /** Moves on to the present revision, and reports the keys that were set after `since`. */
   async #scan(prefix: string, since: number): Promise<void> {
-    const { store } = this.#items.opened;
+    const store = this.#store;
     const signal = this.#signal;
     const { revision } = await store.atomic().commit({ signal });
     const names = new Map<string, string>();
     for await (const entry of store.entries({ prefix }, { revision, signal })) {
-      const key = this.#items.keyOf(entry);
-      if (this.#items.isHashed(entry.key)) names.set(entry.key, key);
-      if (entry.revision > since) this.#emit('update', key);
+      const name = entry.key.slice(this.#keys.prefix.length);
+      if (isHashed(name)) await this.#learn(names, entry, revision);
+      if (entry.revision > since) this.#emit('update', name, names);
     }
     this.#names = names;
     this.#revision = revision;
   }
 
+  async #learn(
+    names: Map<string, string>,
+    entry: { readonly key: string; readonly value: Value },
+    revision: number,
+  ): Promise<void> {
+    const key = await this.#keys.keyIn(entry.value, { revision, signal: this.#signal });
+    if (key !== undefined) names.set(entry.key.slice(this.#keys.prefix.length), key);
+  }
+
   /** An error of the listener is uncaught, as that of any event listener is. */
-  #emit(event: 'update' | 'remove', key: string): void {
-    if (this.#signal.aborted) return;
+  #emit(event: 'update' | 'remove', name: string, names = this.#names): void {
+    const key = isHashed(name) ? names.get(name) : name;
+    // Without a key, the item has never been readable since the watch began.
+    if (key === undefined || this.#signal.aborted) return;
     try {
       this.#listener(event, key);
     } catch (error) {
