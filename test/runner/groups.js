@@ -42,7 +42,7 @@ const alone = [
   // It would make its group the last one to end.
   /^package\./,
   // Each builds whole applications, so CI can give it to another part.
-  /^package\/(?:next|nitro)\./,
+  /^package\/(?:next|next-example|nitro)\./,
 ];
 
 /**
