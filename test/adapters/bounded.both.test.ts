@@ -6,7 +6,15 @@ import { openCache } from '../../src/cache/index.js';
 import { openStore, type Store } from '../../src/index.js';
 import { soak, test } from '../soak.js';
 import { until } from '../until.js';
-import { holdCalendar, hourMs, listOf, nestedNamespaces, oddKeys, onEachStore } from './stores.js';
+import {
+  holdCalendar,
+  hourMs,
+  listOf,
+  nestedNamespaces,
+  oddKeys,
+  onEachStore,
+  soakOnEachStore,
+} from './stores.js';
 
 const bytesMax = 2 ** 23;
 const options = { size: 1, threads: 0, requestTimeoutMs: 60_000 };
@@ -19,7 +27,7 @@ function keyvOn(store: Store, bound: number | undefined, more: object = {}): Key
   return new Keyv(new KeyvStore(store, { bytesMax: bound }), { throwOnErrors: true, ...more });
 }
 
-onEachStore('with bytesMax, Keyv reads, lists and deletes any key', async (t, store) => {
+soakOnEachStore('with bytesMax, Keyv reads, lists and deletes any key', async (t, store) => {
   const keyv = keyvOn(store, bytesMax, { useKeyPrefix: false });
   const entries = [...keys.map((key) => [key, key]), ['large', 'é'.repeat(300_000)]];
 
@@ -33,7 +41,7 @@ onEachStore('with bytesMax, Keyv reads, lists and deletes any key', async (t, st
   t.deepEqual(await listOf(keyv.iterator()), []);
 });
 
-onEachStore('with bytesMax, unstorage lists, clears and watches any key', async (t, store) => {
+soakOnEachStore('with bytesMax, unstorage lists, clears and watches any key', async (t, store) => {
   const driver = balsaDriver({ store: Promise.resolve(store), bytesMax, timeoutMs: 60_000 });
   t.teardown(driver.dispose);
   const [below, beside] = [keys.map((key) => `a:${key}`), keys.map((key) => `${key}:b`)];

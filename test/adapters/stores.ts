@@ -69,13 +69,17 @@ test.serial.after.always(async () => {
   host?.directory[Symbol.dispose]();
 });
 
+type StoreTest = (t: ExecutionContext, store: Store, kind: string) => Promise<void>;
+
+/** As `onEachStore`, but the cluster is left to the soak, too. */
+export function soakOnEachStore(title: string, run: StoreTest): void {
+  onEachStore(title, run, soak);
+}
+
 /** The store is empty when the test begins. */
-export function onEachStore(
-  title: string,
-  run: (t: ExecutionContext, store: Store, kind: string) => Promise<void>,
-): void {
+export function onEachStore(title: string, run: StoreTest, onCluster: typeof soak = sized): void {
   for (const [kind, register, open] of kinds) {
-    register(`${title} (${kind})`, async (t) => {
+    (kind === 'cluster' ? onCluster : register)(`${title} (${kind})`, async (t) => {
       if (!opened.has(kind)) opened.set(kind, open());
       const store = await opened.get(kind);
       await store.delete({ prefix: '' });
