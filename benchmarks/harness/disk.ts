@@ -1,5 +1,14 @@
 /** What the disk itself can do, so that a reader can judge what is made of it. */
-import { closeSync, fdatasyncSync, openSync, rmSync, writeFileSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  fdatasyncSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { RaftError } from '../../src/errors.js';
 import {
@@ -45,6 +54,13 @@ export function measureDisk(directory: ScratchDirectory, seconds: number): DiskF
     if (file !== undefined) closeSync(file);
     rmSync(path, { force: true });
   }
+}
+
+/** The sizes of all files below a directory. A running store may remove some meanwhile. */
+export function bytesBelow(directory: string): number {
+  return readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    .map((name) => statSync(join(directory, name), { throwIfNoEntry: false }))
+    .reduce((sum, one) => sum + (one?.isFile() ? one.size : 0), 0);
 }
 
 function timeSyncs(file: number, seconds: number): LatencyMicros {

@@ -1,12 +1,12 @@
 /** The parts of `balsa bench ratios`. Each gives rows of a figure and its reference. */
-import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+
 import { count } from '../../src/format/figures.js';
 import { spreadOf } from '../../src/format/spread.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import type { CallName } from '../jobs/calls.js';
 import { dataBytesOf } from '../jobs/keys.js';
 import type { Context } from './benchmark.js';
+import { bytesBelow } from './disk.js';
 import { runJob } from './job-process.js';
 import type { OtherBuild } from './other-build.js';
 import type { Figure } from './ratio-row.js';
@@ -75,12 +75,6 @@ async function disk({ nodes, keys, dataDir, signal, tell }: Run): Promise<Ratio[
   tell(0.7, 'deleting them');
   await runJob('empty', input, { signal });
   return [...rows, rowOf('the same store, emptied', many, copies)];
-}
-
-function bytesBelow(directory: string): number {
-  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
-  const files = names.map((name) => statSync(join(directory, name))).filter((one) => one.isFile());
-  return files.reduce((sum, { size }) => sum + size, 0);
 }
 
 /** The mean speed in two slices of a young cluster, which are seconds unless the run is shorter. */

@@ -8,13 +8,15 @@ export type Speeds<All> = {
 };
 
 /** Measures each contestant that is there in so many slices. They take turns in going first. */
-export async function medians<All extends Contestants>(
+export async function medians<All extends Readonly<Record<string, unknown>>>(
   contestants: All,
   slices: number,
-  measureSlice: (one: ParticipantProcess) => Promise<number>,
+  measureSlice: (one: NonNullable<All[keyof All]>) => Promise<number>,
 ): Promise<Speeds<All>> {
   const turns = Object.entries(contestants).flatMap(([name, one]) =>
-    one === undefined ? [] : { name, one, speeds: [] as number[] },
+    one === undefined
+      ? []
+      : { name, one: one as NonNullable<All[keyof All]>, speeds: [] as number[] },
   );
   for (let slice = 0; slice < slices; slice += 1) {
     for (const { one, speeds } of turns) speeds.push(await measureSlice(one));
