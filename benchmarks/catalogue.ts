@@ -1,5 +1,6 @@
 /** All benchmarks, in the order of the help. `balsa bench` alone is the first one. */
 import { backup } from './backup.js';
+import { cache } from './cache.js';
 import { catchUp } from './catch-up.js';
 import { changes } from './changes.js';
 import { compare } from './compare.js';
@@ -43,6 +44,7 @@ export const benchmarks: readonly Benchmark[] = [
   transactions,
   processes,
   queue,
+  cache,
   mailbox,
   sync,
   etcd,

@@ -1,5 +1,6 @@
 /** Starts participants (`../jobs/participant.ts`), gives them orders, and ends them. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import type { CacheDriver } from '../jobs/caches.js';
 import type { Participant, ParticipantReply } from '../jobs/participant.js';
 import type { QueueDriver } from '../jobs/queues.js';
 import { jobWords } from './job-process.js';
@@ -63,6 +64,14 @@ export class ParticipantProcess {
     ...input: Parameters<QueueDriver[Order]>
   ): ReturnType<QueueDriver[Order]> {
     return this.ask('queue', order, input) as ReturnType<QueueDriver[Order]>;
+  }
+
+  /** The same for its caches. */
+  askCaches<Order extends keyof CacheDriver>(
+    order: Order,
+    ...input: Parameters<CacheDriver[Order]>
+  ): ReturnType<CacheDriver[Order]> {
+    return this.ask('caches', order, input) as ReturnType<CacheDriver[Order]>;
   }
 
   /** Sends SIGKILL, and resolves when the process is gone. */

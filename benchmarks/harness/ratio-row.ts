@@ -1,10 +1,10 @@
-/** A figure beside a reference from the same run: the rows of `ratios`, `processes` and `queue`. */
+/** A figure beside a reference from the same run: the rows of `ratios`, `queue` and others. */
 import { count, fixed, mebibytes, micros, ms, ratioText } from '../../src/format/figures.js';
 import type { Column } from './benchmark.js';
 
 export interface Figure {
   readonly what: string;
-  readonly unit: 'bytes' | 'micros' | 'ms' | 'perSecond' | 'perJob';
+  readonly unit: 'bytes' | 'micros' | 'ms' | 'perSecond' | 'perJob' | 'percent';
   readonly figure: number;
 }
 
@@ -17,6 +17,7 @@ export interface RatioRow extends Figure {
 const units: Readonly<Record<Figure['unit'], (figure: number) => string>> = {
   ...{ bytes: mebibytes, micros, ms, perSecond: count },
   perJob: (figure) => fixed(figure, 3),
+  percent: (figure) => `${fixed(figure, 1)} %`,
 };
 
 export function inUnit(figure: number, { unit }: Figure): string {

@@ -6,10 +6,12 @@ import type { BalsaStore } from '../../src/api/balsa-store.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SharedStore } from '../../src/open-store.js';
 import { systemClock } from '../../src/time/clock.js';
+import { type CacheDriver, cacheDriverOf } from './caches.js';
 import { Counters, countersIn, countersInBalsa, type OtherStore } from './counters.js';
 import { assertCount, fill, outstanding, type PublicEntry, patience, value } from './keys.js';
 import { timeOpening } from './opening.js';
 import { driverOf, type QueueDriver, type QueueName } from './queues.js';
+import { rateOf } from './rate.js';
 import { type SafeCalls, safeCallsOf } from './safe-calls.js';
 import {
   type CallTarget,
@@ -31,6 +33,8 @@ export interface OpenInput {
   readonly dataDir?: string;
   readonly shared: boolean;
   readonly size: number;
+  /** Default: that of the store. */
+  readonly threads?: number;
 }
 
 /** So many calls of one kind are in flight. */
@@ -63,6 +67,7 @@ export class Participant {
     | (CallTarget & { readonly server?: ServerCalls; readonly safe?: SafeCalls })
     | undefined;
   #queue: QueueDriver | undefined;
+  #caches: CacheDriver | undefined;
   #created: Counters | undefined;
   #sets = 0;
   #gets = 0;
@@ -155,6 +160,17 @@ export class Participant {
     return Reflect.apply(this.#queue[order], this.#queue, input);
   }
 
+  /** `redis`: its socket, if it takes part. */
+  async useCaches({ redis }: { readonly redis: string | undefined }): Promise<void> {
+    this.#caches = await cacheDriverOf(this.#store, redis);
+  }
+
+  /** Passes an order on to the driver of `useCaches`. */
+  caches(order: keyof CacheDriver, input: readonly unknown[]): Promise<unknown> {
+    if (this.#caches === undefined) throw new Error('no cache is open');
+    return Reflect.apply(this.#caches[order], this.#caches, input);
+  }
+
   /** Sets a second. It writes the keys in turn, and the first slice writes all of them. */
   async sets(sliceMs: number): Promise<number> {
     const [target, before, beganMs] = [this.#target, this.#sets, systemClock.nowMs()];
@@ -227,25 +243,6 @@ export class Participant {
     };
     await Promise.all(this.#keys.map(check));
   }
-}
-
-/** Calls a second. The loops take the keys in turn, and each makes at least one call. */
-async function rateOf(
-  call: (key: string) => Promise<unknown>,
-  { loops, keys, sliceMs }: Readonly<Record<'loops' | 'keys' | 'sliceMs', number>>,
-): Promise<number> {
-  const elapsed = stopwatch();
-  const endMs = systemClock.nowMs() + sliceMs;
-  let calls = 0;
-  const loop = async (): Promise<void> => {
-    do {
-      const key = `${calls % keys}`;
-      calls += 1;
-      if (!(await call(key))) throw new Error(`the key ${key} is missing`);
-    } while (systemClock.nowMs() < endMs);
-  };
-  await Promise.all(Array.from({ length: loops }, loop));
-  return (1_000 * calls) / elapsed().ms;
 }
 
 function ownName(): string {

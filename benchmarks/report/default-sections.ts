@@ -4,6 +4,7 @@
  */
 import { mebibytes, ms, ratioText } from '../../src/format/figures.js';
 import { backup } from '../backup.js';
+import { cache } from '../cache.js';
 import { catchUp } from '../catch-up.js';
 import { type Compared, compare, type Times } from '../compare.js';
 import { downtime } from '../downtime.js';
@@ -181,6 +182,23 @@ const backlog = excerptOf(queue, {
   isSteady: true,
 });
 
+const caching = excerptOf(cache, {
+  method: [
+    '`ratio` divides each figure by its reference, and `× Redis` by that of Redis with ' +
+      '`allkeys-lru` and the same bound. Values have 1 kB. Redis is on a Unix socket, and has ' +
+      '`appendfsync always` beside a store on disk.',
+    'The hit ratios are those of generated traces, with a bound of 1 kB for every tenth key. The ' +
+      'exact LRU has as many entries as the cache. The LRU of Redis counts in whole seconds, so ' +
+      'this fast replay costs it hits. `--trace FILE` replays your own trace.',
+    'Hits and sets take turns with plain calls of the same store. Each set evicts an entry, ' +
+      'except on one key. `4 × 64` means four processes, each with 64 calls in flight. The last ' +
+      'rows divide the peak between 50 and 100 times the bound by the peak before that.',
+  ].join('\n\n'),
+  examples: { '3 nodes': '' },
+  columns: ['what', 'figure', 'reference', 'ratio', 'Redis', '× Redis'],
+  isSteady: true,
+});
+
 interface Peer extends Compared {
   readonly place: string;
   readonly balsa: Compared | undefined;
@@ -304,6 +322,7 @@ export const defaultSections: ReadonlyMap<string, Section> = new Map([
   ['processes', ofFixedSize(besideRedis, '--seconds 2')],
   ['queue', ofFixedSize(jobs, '--rounds 3 --samples 500')],
   ['backlog', ofFixedSize(backlog)],
+  ['cache', ofFixedSize(caching)],
   ['compare', besideOthers],
   ['transactions', transactions],
   ['etcd', besideEtcd],

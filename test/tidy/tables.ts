@@ -285,6 +285,7 @@ export const importTable: ImportTable = {
     'format',
     'open-store (types)',
     'queue (types)',
+    'cache (types)',
     'lab/load',
     'lab/measure',
     'raft (types)',

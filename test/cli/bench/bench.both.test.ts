@@ -109,7 +109,7 @@ test.serial('more clients than calls is an option out of range', async (t) => {
 });
 
 /** Even their smallest runs are long, so the files with their names make these checks on the way. */
-const withOwnFile = ['processes', 'queue', 'ratios', 'transactions'];
+const withOwnFile = ['cache', 'processes', 'queue', 'ratios', 'transactions'];
 
 for (const benchmark of benchmarks.filter(({ name }) => !withOwnFile.includes(name))) {
   const [, , ...words] = `${commandOf(benchmark)} ${benchmark.tiny}`.split(' ');

@@ -1,0 +1,42 @@
+/** Whether memory and disk still grow after the bound has gone through a cache many times. */
+import { count } from '../../src/format/figures.js';
+import { bytesBelow } from '../harness/disk.js';
+import { beside } from '../harness/ratio-row.js';
+import type { Sizes } from '../jobs/caches.js';
+import { besideRedis, type CacheRow, type Run } from './run.js';
+import { renew, Stage } from './stage.js';
+
+type Sample = Sizes & { readonly diskBytes: number };
+
+const names: Readonly<Record<keyof Sample, string>> = {
+  residentBytes: 'resident memory',
+  storeBytes: 'storeBytes',
+  diskBytes: 'disk',
+};
+
+export async function memory(run: Run): Promise<CacheRow[]> {
+  const { floods, hasRedis } = run;
+  await using stage = new Stage(run, 'on disk');
+  const host = await stage.join();
+  await renew([host], run.bytesMax);
+  const samplesOf = async (side: 'cache' | 'redis', directory: string): Promise<Sample[]> => {
+    const samples: Sample[] = [];
+    while (samples.length < floods) {
+      run.tell(((side === 'cache' ? 0 : 1) + samples.length / floods) / 2, `flooding ${side}`);
+      await host.askCaches('flood', side);
+      samples.push({ ...(await host.askCaches('sizes', side)), diskBytes: bytesBelow(directory) });
+    }
+    return samples;
+  };
+  const ours = await samplesOf('cache', stage.storeDirectory);
+  await host.askCaches('assertFull');
+  const theirs = hasRedis ? await samplesOf('redis', stage.redisDirectory) : undefined;
+  const half = floods >> 1;
+  return (Object.keys(names) as (keyof Sample)[]).map((name) => {
+    const peakOf = (samples: Sample[]): number => Math.max(...samples.map((one) => one[name]));
+    const what = `${names[name]}, ${count(floods)} times the bound`;
+    const own = { what, unit: 'bytes', figure: peakOf(ours.slice(half)) } as const;
+    const row = beside(own, `up to ${count(half)}`, peakOf(ours.slice(0, half)));
+    return besideRedis(row, theirs && peakOf(theirs.slice(half)));
+  });
+}

@@ -1,0 +1,68 @@
+/** The speed of sets into a full cache, as a share of that of plain sets. */
+import type { ParticipantProcess } from '../harness/participant-process.js';
+import { beside } from '../harness/ratio-row.js';
+import type { SetLoad } from '../jobs/caches.js';
+import { besideRedis, type CacheRow, type Run } from './run.js';
+import { inTurns, renew, Stage } from './stage.js';
+
+export const processCount = 4;
+export const setSliceMs = 80;
+
+type Writers = readonly ParticipantProcess[];
+type Case = readonly [name: string, writers: Writers, load: SetLoad];
+
+export async function sets(run: Run): Promise<CacheRow[]> {
+  return [...(await inMemory(run)), ...(await onDisk(run))];
+}
+
+async function inMemory(run: Run): Promise<CacheRow[]> {
+  await using stage = new Stage(run, 'in memory');
+  const host = await stage.join();
+  const tell = (done: number, what: string): void => run.tell(0.2 * done, what);
+  return await measure({ ...run, tell }, [host], casesOf('in memory', host));
+}
+
+async function onDisk(run: Run): Promise<CacheRow[]> {
+  await using stage = new Stage(run, 'on disk');
+  const [host, guest] = [await stage.join(), await stage.join()];
+  const all = [host, guest];
+  while (all.length < processCount) all.push(await stage.join());
+  const tell = (done: number, what: string): void => run.tell(0.2 + 0.8 * done, what);
+  return await measure({ ...run, tell }, all, [
+    ...casesOf('on disk, host', host),
+    ...casesOf('on disk, guest', guest),
+    [`on disk, ${processCount} × 1`, all, { outstanding: 1 }],
+    [`on disk, ${processCount} × 64`, all, { outstanding: 64 }],
+    [`on disk, ${processCount} × 1, one key`, all, { outstanding: 1, isOneKey: true }],
+  ]);
+}
+
+function casesOf(name: string, one: ParticipantProcess): Case[] {
+  return [1, 64].map((outstanding) => [
+    `${name}, ${outstanding} in flight`,
+    [one],
+    { outstanding },
+  ]);
+}
+
+async function measure(run: Run, all: Writers, cases: readonly Case[]): Promise<CacheRow[]> {
+  await renew(all, run.bytesMax);
+  // Each process writes, so that its code is warm before its first row.
+  for (const side of ['cache', 'cache', 'plain'] as const) {
+    await Promise.all(all.map((one) => one.askCaches('flood', side)));
+  }
+  if (run.hasRedis) await all[0]?.askCaches('flood', 'redis');
+  const rows: CacheRow[] = [];
+  for (const [at, [name, writers, load]] of cases.entries()) {
+    const what = `sets a second, ${name}`;
+    run.tell(at / cases.length, what);
+    const speeds = await inTurns(run, async (side) => {
+      const each = writers.map((one) => one.askCaches('sets', side, load, setSliceMs));
+      return (await Promise.all(each)).reduce((sum, speed) => sum + speed);
+    });
+    await writers[0]?.askCaches('assertFull');
+    const own = { what, unit: 'perSecond', figure: speeds.cache } as const;
+    rows.push(besideRedis(beside(own, 'plain sets', speeds.plain), speeds.redis));
+  }
+  return rows;
+}

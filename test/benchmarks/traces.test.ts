@@ -1,0 +1,54 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import test from 'ava';
+import { generatedTraces, hitsOfLru, readTrace } from '../../benchmarks/cache/traces.js';
+import { directoryOf } from '../directory.js';
+
+test('an exact LRU evicts the key that was used least recently', (t) => {
+  const keys = [1, 2, 1, 3, 1, 2, 3, 3];
+
+  const hits = [0, 1, 2, 3].map((entries) => hitsOfLru(keys, entries));
+
+  t.deepEqual(hits, [0, 1, 3, 5]);
+});
+
+test('a seed fixes the traces, and each has the pattern of its name', (t) => {
+  const [zipf, scans, changing] = generatedTraces(1, 2_000).map(({ keys }) => keys);
+
+  const timesOf = (key: number, keys): number => keys.filter((one) => one === key).length;
+  t.deepEqual(generatedTraces(1, 2_000)[0].keys, zipf);
+  t.notDeepEqual(generatedTraces(2, 2_000)[0].keys, zipf);
+  t.true(timesOf(0, zipf) > 4 * timesOf(9, zipf) && timesOf(9, zipf) > 0);
+  t.true(scans.slice(345, 400).every((key) => timesOf(key, scans) === 1));
+  t.true(timesOf(0, changing.slice(0, 400)) > 20 && timesOf(0, changing.slice(400)) < 5);
+});
+
+test('a trace file has big-endian keys, of which the first ones are read', (t) => {
+  const path = join(directoryOf(t), 'web.trace');
+  writeFileSync(path, Buffer.from('00000001ffffffff00000100', 'hex'));
+
+  t.deepEqual(readTrace(path), { name: 'web.trace', keys: [1, 2 ** 32 - 1, 256] });
+  t.deepEqual(readTrace(path, 1).keys, [1]);
+});
+
+test('a file that is no trace is refused, with the reason', (t) => {
+  const directory = directoryOf(t);
+  const refuses = (path: string, why: string): void => {
+    const message = RegExp(`^--trace is .*, which ${why}; expected a file of 32-bit`);
+    t.throws(() => readTrace(path), { code: 'RAFT_INVALID_OPTION', message });
+  };
+
+  refuses(directory, 'is no regular file');
+  refuses(join(directory, 'none'), 'cannot be read \\(ENOENT\\)');
+  for (const [why, bytes] of [
+    ['is empty', ''],
+    ['is text', '1\n2\n'],
+    ['is compressed', gzipSync('keys')],
+    ['is compressed', Buffer.from('fd377a585a000004', 'hex')],
+    ['has 6 bytes, no multiple of 4', Buffer.alloc(6)],
+  ] as const) {
+    writeFileSync(join(directory, 'file'), bytes);
+    refuses(join(directory, 'file'), why);
+  }
+});
