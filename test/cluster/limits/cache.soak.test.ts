@@ -1,0 +1,60 @@
+/** A cache under a flood, in a process of its own. The limit of the container is mocked. */
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import ava from 'ava';
+import { directoryOf } from '../../directory.js';
+import { hangMs } from '../../hang.js';
+
+const test = process.platform === 'linux' ? ava.serial : ava.serial.skip;
+const mebi = 2 ** 20;
+
+async function reportOf(fixture: string, input: object, flags: string[] = []) {
+  const program = fileURLToPath(new URL(`./fixtures/${fixture}.js`, import.meta.url));
+  const words = [...flags, program, JSON.stringify(input)];
+  const { stdout } = await promisify(execFile)(process.execPath, words, { timeout: hangMs });
+  return JSON.parse(stdout);
+}
+
+for (const [place, floodBytes] of Object.entries({
+  'in memory': 44 * mebi,
+  'on disk': 72 * mebi,
+})) {
+  for (const bound of [32, 4_096]) {
+    test(`a flooded cache of ${bound} MiB leaves the application room in 512 MiB, ${place}`, async (t) => {
+      const input = { limit: 512, bytesMax: bound * mebi, floodBytes, ownKeys: 10_000 };
+      const dataDir = place === 'on disk' ? directoryOf(t) : undefined;
+
+      const report = await reportOf('cache-container', { ...input, dataDir });
+
+      t.log(JSON.stringify(report));
+      t.deepEqual([report.refusedOwn, report.refusedSets], [[], []]);
+      t.is(report.ownKeys, input.ownKeys);
+      t.true(report.peak <= input.limit, `a peak of ${report.peak} MiB`);
+      t.true(input.floodBytes > 1.5 * report.storeBytesMax, 'the flood would fill the store');
+      t.true(report.cacheBytes > report.storeBytesMax / 4, 'the cache uses its room');
+      t.true(report.cacheBytes <= input.bytesMax);
+    });
+  }
+}
+
+test('after 100 times its bound, a cache grows no more in keys, bytes, heap or disk', async (t) => {
+  const input = { bytesMax: mebi, floods: 150, dataDir: directoryOf(t), syncPolicy: 'none' };
+  // Sizes rise and fall, so their means are compared. Some 6,000 calls lie between these.
+  const margins = { keys: 60, storeBytes: mebi / 20, heapBytes: mebi, diskBytes: 16 * mebi };
+
+  const { samples, stats, errors } = await reportOf('cache-growth', input, ['--expose-gc']);
+
+  t.deepEqual(errors, []);
+  t.true(stats.evictions > 1_000 && stats.loads > 1_000 && stats.hits > 1_000);
+  for (const [name, margin] of Object.entries(margins)) {
+    const meanOf = (some): number => {
+      const sizes = some.flatMap((sample) => sample[name] ?? []);
+      return Math.round(sizes.reduce((sum, size) => sum + size) / sizes.length);
+    };
+    const [before, after] = [meanOf(samples.slice(50, 100)), meanOf(samples.slice(100))];
+    t.log(`${name}: ${before}, then ${after}`);
+    t.true(after > 0 && after <= before + margin, `${name} went from ${before} to ${after}`);
+  }
+  t.true(samples.every(({ storeBytes }) => storeBytes <= input.bytesMax));
+});
