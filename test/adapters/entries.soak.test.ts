@@ -70,9 +70,12 @@ test('an adapter of one kind of module works on a store of the other', async (t)
 });
 
 test('no adapter contains the library', (t) => {
+  // The first two contain the cache.
+  const bytesMax = { keyv: 230_000, unstorage: 230_000, 'socket.io': 100_000 };
   for (const [entry] of entries) {
     for (const extension of ['js', 'cjs']) {
-      t.true(statSync(join(root, `lib/src/${entry}.${extension}`)).size < 250_000, entry);
+      const { size } = statSync(join(root, `lib/src/${entry}.${extension}`));
+      t.true(size < (bytesMax[entry] ?? 80_000), entry);
     }
   }
 });
