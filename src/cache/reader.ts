@@ -8,6 +8,7 @@ import {
   expiryOf,
   hasLinks,
   kindOf,
+  type Links,
   linksOf,
   pageOf,
   payloadOf,
@@ -33,6 +34,13 @@ export type Found =
   | { readonly kind: 'claim'; readonly claim: Claim }
   | Miss;
 
+/** The tags and then the chunks of a record, as they were read after it. */
+interface Linked {
+  readonly links: Links;
+  readonly keys: readonly string[];
+  readonly records: readonly (StoredRecord | undefined)[];
+}
+
 /** Only `get` lets the event loop run between reads, so it has to come regularly. */
 const peeksInRow = 16;
 /** A guest refuses each `peek`, and an error costs as much as ten reads. */
@@ -55,14 +63,19 @@ export class Reader {
   peek(key: string): Value | undefined {
     this.#turn = this.#turn < peeksInRow ? this.#turn + 1 : 0;
     if (this.#turn <= 0) return undefined;
-    const space = this.#space;
     const hit = this.#notes.recent.get(key);
-    const storeKey = hit?.storeKey ?? space.keys.entry(key);
+    const storeKey = hit?.storeKey ?? this.#space.keys.entry(key);
     try {
-      const stored = space.store.peek(storeKey);
-      // A proxy may make every method asynchronous.
-      if (stored instanceof Promise) throw stored.catch(() => undefined);
-      return this.#plainValue(key, storeKey, space.fromValue(stored), hit);
+      const record = this.#peekAt(storeKey);
+      if (record === undefined || isExpired(record)) return undefined;
+      if (!hasLinks(record)) return this.#plainValue(key, storeKey, record, hit);
+      const links = linksOf(record);
+      // To copy a large value takes long, so the event loop may have to run first.
+      if (links.chunks) return undefined;
+      const keys = this.#keysOf(links);
+      const records = keys.map((one) => this.#peekAt(one));
+      const found = this.#linkedValue(storeKey, record, { links, keys, records });
+      return found.kind === 'hit' ? found.value : undefined;
     } catch {
       this.#turn = -readsAfterRefusal;
       return undefined;
@@ -73,46 +86,53 @@ export class Reader {
   find(key: string, store: BalsaStore = this.#space.store): Promise<Found> {
     const hit = this.#notes.recent.get(key);
     const storeKey = hit?.storeKey ?? this.#space.keys.entry(key);
-    return store.get(storeKey).then((stored) => {
+    return store.get(storeKey).then((stored): Found | Promise<Found> => {
       const record = this.#space.fromValue(stored);
-      const value = this.#plainValue(key, storeKey, record, hit);
-      return value === undefined ? this.#follow(storeKey, record, store) : { kind: 'hit', value };
+      if (record === undefined || isExpired(record)) return { kind: 'miss', stale: record };
+      if (hasLinks(record)) return this.#follow(storeKey, record, store);
+      return { kind: 'hit', value: this.#plainValue(key, storeKey, record, hit) };
     });
   }
 
-  /** The value, if this record alone shows a hit. */
-  #plainValue(
-    key: string,
-    storeKey: string,
-    record: StoredRecord | undefined,
-    noted: Hit | undefined,
-  ): Value | undefined {
-    if (record === undefined || hasLinks(record) || isExpired(record)) return undefined;
+  #peekAt(storeKey: string): StoredRecord | undefined {
+    const stored = this.#space.store.peek(storeKey);
+    // A proxy may make every method asynchronous.
+    if (stored instanceof Promise) throw stored.catch(() => undefined);
+    return this.#space.fromValue(stored);
+  }
+
+  /** The value of a record without links. */
+  #plainValue(key: string, storeKey: string, record: StoredRecord, noted: Hit | undefined): Value {
     if (noted === undefined) this.#notes.addRecent(key, { storeKey, page: pageOf(record) });
     return unpack(kindOf(record), payloadOf(record));
   }
 
-  /**
-   * Reads the tags and chunks of a record. A token never comes back, so a tag that has it now had
-   * it when the record was read.
-   */
-  async #follow(key: string, record: StoredRecord | undefined, store: BalsaStore): Promise<Found> {
-    const miss = { kind: 'miss', stale: record } as const;
-    if (record === undefined || isExpired(record)) return miss;
+  async #follow(storeKey: string, record: StoredRecord, store: BalsaStore): Promise<Found> {
+    const links = linksOf(record);
+    const keys = this.#keysOf(links);
+    const records = await this.#space.records(keys, store);
+    return this.#linkedValue(storeKey, record, { links, keys, records });
+  }
+
+  #keysOf({ tags = [], chunks }: Links): string[] {
     const { keys } = this.#space;
-    const { tags = [], chunks, claim } = linksOf(record);
     const tagKeys = tags.map(([path]) => keys.prefix + path);
-    const chunkKeys = chunks?.pages.map((_, at) => keys.chunk(chunks.token, at)) ?? [];
-    const linkedKeys = [...tagKeys, ...chunkKeys];
-    const linked = await this.#space.records(linkedKeys, store);
-    if (!linked.every((one) => one !== undefined)) return miss;
-    if (tags.some(([, token], at) => payloadOf(linked[at] as StoredRecord) !== token)) return miss;
+    if (chunks === undefined) return tagKeys;
+    return [...tagKeys, ...chunks.pages.map((_, at) => keys.chunk(chunks.token, at))];
+  }
+
+  /** A token never comes back, so a tag that has it now had it when the record was read. */
+  #linkedValue(storeKey: string, record: StoredRecord, { links, keys, records }: Linked): Found {
+    const { tags = [], chunks, claim } = links;
+    const miss = { kind: 'miss', stale: record } as const;
+    if (!records.every((one) => one !== undefined)) return miss;
+    if (tags.some(([, token], at) => payloadOf(records[at] as StoredRecord) !== token)) return miss;
     if (claim !== undefined) return { kind: 'claim', claim: { token: claim, tags } };
     const { hits } = this.#notes;
-    hits.add(pageOf(record), key);
-    for (const [at, one] of linked.entries()) hits.add(pageOf(one), linkedKeys[at] as string);
-    const parts = linked.slice(tags.length).map((one) => bytesIn(payloadOf(one)));
-    const value = unpack(kindOf(record), chunks ? Buffer.concat(parts) : payloadOf(record));
+    hits.add(pageOf(record), storeKey);
+    for (const [at, one] of records.entries()) hits.add(pageOf(one), keys[at] as string);
+    const parts = chunks && records.slice(tags.length).map((one) => bytesIn(payloadOf(one)));
+    const value = unpack(kindOf(record), parts ? Buffer.concat(parts) : payloadOf(record));
     return { kind: 'hit', value };
   }
 }
