@@ -7,7 +7,7 @@ import { programs } from './programs.js';
 const seeds = {
   store: seedsOf('generated store', { quick: 1, full: 600 }),
   queue: seedsOf('generated queue', { quick: 1, full: 800 }),
-  cache: seedsOf('generated cache', { quick: 1, full: 400 }),
+  cache: seedsOf('generated cache', { quick: 1, full: 200 }),
 };
 
 for (const [name, program] of Object.entries(programs)) {

@@ -63,6 +63,12 @@ const lies = {
       ({ result }) => result.length > 0 && { result: [{ ...result[0], timeZone: 'Asia/Tokyo' }] },
     ],
   },
+  cache: {
+    'a key has the value of nobody': ['cache.get', changed('value', () => 'of nobody')],
+    'getOrLoad fails because of the store': ['cache.getOrLoad', () => rejected],
+    'getOrLoad takes an hour': ['cache.getOrLoad', changed('ticks', () => 36_000)],
+    'a handle keeps to a higher bound': ['cache.stats', changed('bytesMax', () => 2 ** 40)],
+  },
 };
 
 for (const [feature, own] of Object.entries(lies)) {

@@ -14,6 +14,8 @@ import type { Stage } from './stage.js';
 
 /** The part that is the feature's own. */
 export interface Program extends Listeners {
+  /** How long a stall may last in virtual time. Default: `progressMsMax`. */
+  readonly stallMsMax?: number;
   begin(): Promise<void>;
   /** Returns nothing if this client has to leave the call out. */
   draw(name: string): Call | undefined;
@@ -184,7 +186,7 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
     const looked = await within(hangMs, program.stalls());
     const boundMs = clients.isRealTime
       ? hangMs
-      : Math.max(progressMsMax, looksMax * (nowMs() - lookMs));
+      : Math.max(program.stallMsMax ?? progressMsMax, looksMax * (nowMs() - lookMs));
     const stalls = [...pending.map((made) => `no answer to ${lineOf(made)}`), ...looked];
     if (stalls.length === 0) return;
     since = new Map(stalls.map((stall) => [stall, since.get(stall) ?? nowMs()]));

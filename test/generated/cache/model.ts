@@ -192,7 +192,7 @@ class Model {
       made.call.args[0] === read.call.args[0] &&
       made.sentMs <= endMs &&
       mayHaveClaim(made);
-    const waitMs = history.calls.some(isOther) ? loadWaitMs : 0;
+    const waitMs = history.calls.some(isOther) ? 2 * loadWaitMs : 0;
     const boundMs = lateness * (storeWaitsMax * (storeWaitMs + 8) + waitMs + 8) + loadMs;
     return (result.ticks - 1) * tickMs > boundMs && `it has taken longer than ${boundMs} ms`;
   }

@@ -11,6 +11,7 @@ import { type Context, cacheCalls } from './calls.js';
 import { Directory, prefix } from './directory.js';
 import { ownPrefix } from './methods.js';
 import { verifyCalls } from './model.js';
+import { drawRace, type Step } from './races.js';
 import { beginOf, costOf, type Handle, handleOf } from './sources.js';
 
 const bounds = [1_024, 4_000, 4_000, 16_000, 16_000, 64_000, 2 ** 24, 2 ** 24, 2 ** 24];
@@ -26,6 +27,8 @@ export const cacheProgram = Object.assign((run: Run): Program => new CacheProgra
 });
 
 class CacheProgram implements Program {
+  /** Writers that are short of room take turns, and back off after a conflict. */
+  readonly stallMsMax = 3_000;
   readonly #run: Run;
   readonly #handles = new Map<string, Handle>();
   /** By client: the handle that it uses. */
@@ -45,6 +48,9 @@ class CacheProgram implements Program {
   #isFull = false;
   #filledMs = Infinity;
   #isEnding = false;
+  /** The steps that the race has left, and the round of its last one. */
+  #race: Step[] = [];
+  #raceRound: unknown;
 
   constructor(run: Run) {
     this.#run = run;
@@ -57,6 +63,7 @@ class CacheProgram implements Program {
 
   draw(name: string): Call | undefined {
     const { dice, clients } = this.#run;
+    this.#stepRace();
     const table = this.#current.has(name) ? cacheCalls : { openCache: cacheCalls.openCache };
     const call = dice.call(table, this.#contextOf(name));
     return clients.knows?.(name, call) === false ? undefined : this.#prepare(name, call);
@@ -113,8 +120,9 @@ class CacheProgram implements Program {
     for (const { type, handle: id, atMs, code, message } of history.events) {
       if (type !== 'error' || atMs < history.round.beginMs) continue;
       const handle = this.#handles.get(id);
-      if (code === 'RAFT_TIMEOUT' ? handle.storeWaitMs < 1_000 : this.#mayOverload(handle))
-        continue;
+      // Under a small bound, a writer may have to back off for longer than `getOrLoad` waits.
+      const mayTimeOut = handle.storeWaitMs < 1_000 || handle.bytesMax < 2 ** 20;
+      if (code === 'RAFT_TIMEOUT' ? mayTimeOut : this.#mayOverload(handle)) continue;
       history.fail(`onError was called without a reason: ${message}`);
     }
     return true;
@@ -174,6 +182,19 @@ class CacheProgram implements Program {
       ([serial, name]) =>
         name === owner || this.#directory.keyOf(this.#writes.get(serial).args[0]) === key,
     );
+  }
+
+  #stepRace(): void {
+    const { dice, clients, history } = this.#run;
+    if (this.#raceRound === history.round) return;
+    this.#raceRound = history.round;
+    if (this.#race.length === 0 && this.#current.size > 1 && dice.chance(0.6)) {
+      this.#race = drawRace(dice, this.#contextOf(names[0]).bytesMax);
+    }
+    for (const [name, call] of this.#race.shift() ?? []) {
+      if (!this.#current.has(name) || clients.knows?.(name, call) === false) continue;
+      this.#run.send(name, this.#prepare(name, call));
+    }
   }
 
   #mayOverload(handle: Handle | undefined): boolean {
