@@ -12,8 +12,9 @@ const museum = new URL('../../museum/', import.meta.url);
 const unused = ['adapters', 'cli'];
 
 /** Some seeds are tests. This is their file below test/. A copy gets it, so that it imports its sources. */
-export function seedsTestOf({ queue, etcd }: Exhibit): string | undefined {
-  return (queue && 'museum/queue-seeds.js') || (etcd && 'museum/etcd-seeds.js');
+export function seedsTestOf(exhibit: Exhibit): string | undefined {
+  const kind = (['queue', 'cache', 'etcd'] as const).find((one) => exhibit[one]);
+  return kind && `museum/${kind}-seeds.js`;
 }
 
 /**

@@ -32,6 +32,8 @@ export interface Exhibit {
   readonly directories?: true;
   /** The seeds of the job queue look for it (`queue-seeds.ts`). */
   readonly queue?: true;
+  /** The seeds of the cache look for it (`cache-seeds.ts`). */
+  readonly cache?: true;
   /** The seeds of the simulated etcd look for it (`etcd-seeds.ts`). */
   readonly etcd?: true;
   /** Why neither a seed nor a scenario may show it: another safeguard makes up for it. */

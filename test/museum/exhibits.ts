@@ -1,6 +1,7 @@
 /** Everything that the museum shows. */
 
 import { bounds } from './bugs/bounds.js';
+import { cache } from './bugs/cache.js';
 import { clients } from './bugs/clients.js';
 import { coordinator } from './bugs/coordinator.js';
 import { directories } from './bugs/directories.js';
@@ -40,6 +41,7 @@ export const exhibits: readonly Exhibit[] = [
   ...bounds,
   ...sharing,
   ...queue,
+  ...cache,
   ...etcd,
 ];
 

@@ -18,6 +18,7 @@ const kinds = [
   'ownership',
   'directories',
   'queue',
+  'cache',
   'etcd',
 ] as const;
 
@@ -79,6 +80,7 @@ export function pageOf(score: MuseumScore): string {
     '- ownership: [the simulated kernel](internals/directories.md#who-owns-a-directory)',
     '- directories: [damaged disks](internals/directories.md#how-it-is-opened)',
     '- queue: the [job queue](guide/queues.md) under `simulate` (`test/museum/queue-seeds.ts`)',
+    '- cache: a [generated program](internals/generated-programs.md) of the [cache](guide/cache.md)',
     '- etcd: a generated program on [the simulated etcd](internals/simulated-etcd.md)',
     '',
     '| pitfall | bug | seen in | found by seed | what broke |',

@@ -121,6 +121,7 @@ async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
     ...(exhibit.directories && { directories: true }),
     ...(exhibit.ownership && { ownership: true }),
     ...(exhibit.queue && { queue: true }),
+    ...(exhibit.cache && { cache: true }),
     ...(exhibit.etcd && { etcd: true }),
     simulatedMinutes: rounded(60 * simulatedHours),
     pinned: exhibit.scenario === undefined ? null : { invariant: pinned?.invariant ?? null },

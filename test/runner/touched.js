@@ -12,6 +12,7 @@ export const testedBy = [
   ['src/api/', ['store/', 'client/', 'cluster/calls/', 'etcd/', 'adapters/', 'lab/test/']],
   ['src/cache/', ['adapters/', 'package/next']],
   ['src/cli/', ['etcd/commands', 'etcd/migrate', 'releases/', 'package', 'docs.']],
+  ['src/cache/', ['museum/']],
   ['src/client/', ['store/', 'cluster/calls/', 'sharing/', 'lab/sim/', 'lab/test/', 'museum/']],
   ['src/cluster/', ['host/', 'sharing/', 'releases/', 'lab/sim/', 'museum/']],
   ['src/etcd/connection/grpc', ['package/bundled', 'package/next', 'package/nitro']],

@@ -41,6 +41,8 @@ export interface ScoredBug {
   readonly directories?: true;
   /** The seeds are those of the job queue. */
   readonly queue?: true;
+  /** The seeds are those of the cache. */
+  readonly cache?: true;
   /** The seeds are those of the simulated etcd. */
   readonly etcd?: true;
   /** Until that seed, or else of all seeds. */

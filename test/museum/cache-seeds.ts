@@ -1,0 +1,19 @@
+/** The seeds of the cache, in the form of the other simulators. It runs in a copy (copy.ts). */
+import { cacheProgram } from '../generated/cache/program.js';
+import { runEmbedded } from '../generated/embedded.js';
+import { generatedSeeds } from './generated-seeds.js';
+
+export const runSeeds = generatedSeeds(
+  (seed) => runEmbedded({ seed, rounds: 20, program: cacheProgram }),
+  [
+    [/^the cache at .* above \d+/, 'a cache keeps to its bound'],
+    [/^the cache at/, 'the directory pays for each record'],
+    [/it is stale|it has expired/, 'no call gets a stale value'],
+    [/loaded a key twice/, 'a key is loaded once'],
+    [/has missed the value/, 'a cache with room loses nothing'],
+    [/has taken longer/, '`getOrLoad` returns in time'],
+    [/^no progress/, 'all that can go on does so'],
+    [/^a call has failed/, 'a call fails only for a reason'],
+    [/^/, 'a model explains all calls'],
+  ],
+);
