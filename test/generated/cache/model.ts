@@ -59,7 +59,7 @@ class Model {
       return result.value === 'undefined' ? this.#loss(made, endMs) : this.#flawOfValue(made);
     }
     if (method !== 'cache.getOrLoad') return undefined;
-    return this.#flawOfValue(made) ?? this.#needlessLoad(made) ?? this.#delay(made);
+    return this.#flawOfValue(made) || this.#needlessLoad(made) || this.#delay(made);
   }
 
   #handleOf({ call }: Made): Handle {
