@@ -28,7 +28,7 @@ export const failedSeeds = {
   'generated on a real etcd': [],
   'generated store on etcd': [2, 1_031],
   'generated queue on etcd': [],
-  'generated cache on etcd': [],
+  'generated cache on etcd': [22, 28, 30],
   'queue wake-ups': [],
   'wake-ups of locks and watches': [],
   'small limits': [],

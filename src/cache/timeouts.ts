@@ -52,7 +52,8 @@ export class Timeouts {
 
   #schedule(): void {
     this.#isTicking = true;
-    afterInBackground(this.timeoutMs / ticksOfTimeout, () => {
+    // A timer drops the fraction of a millisecond, which would end a short wait early.
+    afterInBackground(Math.ceil(this.timeoutMs / ticksOfTimeout), () => {
       this.#tick += 1;
       while (this.#tick - this.#head.next.tick > ticksOfTimeout) {
         const { onTimeout } = this.#head.next;
