@@ -5,8 +5,12 @@ import { type Bounds, CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
 import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../feature/arguments.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
+import { pack } from './format/payload.js';
+import { kindOf, linksOf, payloadOf, type StoredRecord } from './format/record.js';
+import { CacheSpace } from './format/space.js';
+import { Bound } from './format/state.js';
 import { type CacheLimits, cacheLimits } from './limits.js';
-import { Loader, type LoaderParts } from './loader.js';
+import { Loader, type LoaderParts } from './loads/loader.js';
 import { Notes } from './notes.js';
 import {
   type CheckedLoad,
@@ -16,16 +20,12 @@ import {
   checkSet,
   checkTags,
 } from './options.js';
-import { pack } from './payload.js';
 import { type Found, isExpired, Reader } from './reader.js';
-import { kindOf, linksOf, payloadOf, type StoredRecord } from './record.js';
 import { Reporter } from './reporter.js';
-import { CacheSpace } from './space.js';
-import { Bound } from './state.js';
 import { statsOf } from './stats.js';
-import { entryBytesMaxOf, fits, type Step, tagSteps, valueSteps } from './steps.js';
 import type * as api from './types.js';
-import { Writer, type Written } from './writer.js';
+import { entryBytesMaxOf, fits, type Step, tagSteps, valueSteps } from './writes/steps.js';
+import { Writer, type Written } from './writes/writer.js';
 
 const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', 'stats'];
 

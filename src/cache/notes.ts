@@ -3,9 +3,9 @@
  * Lost notes make eviction less exact, and never break the bound.
  */
 import { nowMs } from '../feature/ambient.js';
-import { headerOf, linksOf, pageOf, type StoredRecord } from './record.js';
-import type { CacheSpace } from './space.js';
-import type { Counts } from './state.js';
+import { headerOf, linksOf, pageOf, type StoredRecord } from './format/record.js';
+import type { CacheSpace } from './format/space.js';
+import type { Counts } from './format/state.js';
 
 /** The keys of records, by their page. The page that has waited longest comes first. */
 export class PageNotes {

@@ -2,8 +2,7 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { Value } from '../api/store.js';
 import { nowMs } from '../feature/ambient.js';
-import type { Hit, Notes } from './notes.js';
-import { bytesIn, unpack } from './payload.js';
+import { bytesIn, unpack } from './format/payload.js';
 import {
   expiryOf,
   hasLinks,
@@ -14,8 +13,9 @@ import {
   payloadOf,
   type StoredRecord,
   type TagLink,
-} from './record.js';
-import type { CacheSpace } from './space.js';
+} from './format/record.js';
+import type { CacheSpace } from './format/space.js';
+import type { Hit, Notes } from './notes.js';
 
 /** The right to fill a key. A write, a delete or an invalidation ends it. */
 export interface Claim {

@@ -2,7 +2,7 @@
 import { isRaftError } from '../errors.js';
 import { afterInBackground } from '../feature/ambient.js';
 import type { Notes } from './notes.js';
-import type { Writer } from './writer.js';
+import type { Writer } from './writes/writer.js';
 
 const delayMs = { min: 50, max: 1_000 } as const;
 

@@ -5,11 +5,11 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { ReadOptions, Value } from '../api/store.js';
 import { checkStore } from '../feature/arguments.js';
+import { bytesIn, unpack } from './format/payload.js';
+import { kindOf, linksOf, payloadOf, type StoredRecord } from './format/record.js';
+import { CacheSpace } from './format/space.js';
 import { cacheLimits } from './limits.js';
-import { bytesIn, unpack } from './payload.js';
 import { isExpired } from './reader.js';
-import { kindOf, linksOf, payloadOf, type StoredRecord } from './record.js';
-import { CacheSpace } from './space.js';
 
 /** So many keys of chunks fit into a request of any store. */
 const chunksPerRead = 64;

@@ -1,10 +1,10 @@
 /** The size and the counters of a cache, from its directory. */
 import type { BalsaStore } from '../api/balsa-store.js';
 import { nowMs } from '../feature/ambient.js';
-import { emptyPageBytes, Page } from './page.js';
-import { emptyState, parseState, stateBytes } from './state.js';
-import type { Directory } from './sweep.js';
+import { emptyPageBytes, Page } from './format/page.js';
+import { emptyState, parseState, stateBytes } from './format/state.js';
 import type { CacheStats } from './types.js';
+import type { Directory } from './writes/sweep.js';
 
 /** `store`: the view of the call. */
 export async function statsOf(directory: Directory, store: BalsaStore): Promise<CacheStats> {

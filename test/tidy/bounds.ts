@@ -59,8 +59,8 @@ export const fixed = {
   ],
   'It is a part of a format, or of the rules of the log.': [
     'api/writes/move-plan requestBytesMax',
-    'cache/keys plainLengthMax',
-    'cache/space commitBytesMax',
+    'cache/format/keys plainLengthMax',
+    'cache/format/space commitBytesMax',
     'client/batches/sender requestIdMax',
     'client/writes/commit-sender commandBytesMax',
     'etcd/protobuf/',
@@ -91,7 +91,7 @@ export const fixed = {
     'api/atomic smallBytesMax',
     'api/call-options knownMax',
     'api/nesting sparesMax',
-    'cache/payload jsonLevelsMax',
+    'cache/format/payload jsonLevelsMax',
     'client/batches/batch-queue emptyMax',
     'client/watches/backlog keptBytesMax',
     'protocol/answer keptBytesMax',
@@ -106,6 +106,7 @@ export const fixed = {
     'store/memory/unit-copy',
   ],
   'It counts tries or repeats, and is no size.': [
+    'cache/loads/store-waits periodsMax',
     'api/contention lossesMax',
     'client/batches/patience attemptsMax',
     'client/routing/failure-board triesMax',

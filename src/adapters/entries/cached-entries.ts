@@ -11,7 +11,7 @@ import type { BalsaStore } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
 import type { ReadOptions, Value } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
-import { isPlain } from '../../cache/keys.js';
+import { isPlain } from '../../cache/format/keys.js';
 import type { CacheScan } from '../../cache/scan.js';
 import type { Cache } from '../../cache/types.js';
 import { invalidValue } from '../../options/options.js';

@@ -10,7 +10,7 @@ import type { BalsaStore } from '../../api/balsa-store.js';
 import type { Call } from '../../api/bounds/bounded-call.js';
 import type { Store } from '../../api/store.js';
 import { StoreCache } from '../../cache/cache.js';
-import { CacheKeys } from '../../cache/keys.js';
+import { CacheKeys } from '../../cache/format/keys.js';
 import { bytesMaxOption } from '../../cache/options.js';
 import { CacheScan } from '../../cache/scan.js';
 import { type OptionTable, optional } from '../../options/options.js';

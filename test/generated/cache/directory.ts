@@ -1,10 +1,10 @@
 /** The keys of a cache, as the observer's watch gives them, and what must hold at each revision. */
-import { pageIn } from '../../../src/cache/keys.js';
+import { pageIn } from '../../../src/cache/format/keys.js';
+import { emptyPageBytes, Page } from '../../../src/cache/format/page.js';
+import { kindOf, pageOf } from '../../../src/cache/format/record.js';
+import { CacheSpace } from '../../../src/cache/format/space.js';
+import { parseState, stateBytes } from '../../../src/cache/format/state.js';
 import { cacheLimits } from '../../../src/cache/limits.js';
-import { emptyPageBytes, Page } from '../../../src/cache/page.js';
-import { kindOf, pageOf } from '../../../src/cache/record.js';
-import { CacheSpace } from '../../../src/cache/space.js';
-import { parseState, stateBytes } from '../../../src/cache/state.js';
 import { codecs } from '../../../src/protocol/codecs.js';
 import { cacheName } from './methods.js';
 

@@ -11,20 +11,20 @@ const bugs: readonly Exhibit[] = [
     id: 'cache-page-unchecked',
     title: 'a writer of a cache uses room that a sweep has taken back',
     seen: danger,
-    edits: [editOf('batch')('if (first && pages.length > 0)', 'if (false)')],
+    edits: [editOf('writes/batch')('if (first && pages.length > 0)', 'if (false)')],
   },
   {
     id: 'cache-state-unchecked',
     title: 'two sweeps of a cache grant the same room',
     seen: danger,
-    edits: [editOf('sweep')('.check({ key, revision })', '')],
+    edits: [editOf('writes/sweep')('.check({ key, revision })', '')],
   },
   {
     id: 'cache-refund-unread',
     title: 'a sweep frees the item of a record that is still there',
     seen: danger,
     edits: [
-      editOf('directory-edit')(
+      editOf('writes/directory-edit')(
         "if (reason === 'garbage') {",
         "if (reason === 'garbage') { continue;",
       ),
@@ -34,25 +34,25 @@ const bugs: readonly Exhibit[] = [
     id: 'cache-bound-not-lowered',
     title: 'an older handle of a cache ignores the lower bound of a newer one',
     seen: danger,
-    edits: [editOf('state')('Math.min(this.bytesMax, state.bytesMax)', 'this.bytesMax')],
+    edits: [editOf('format/state')('Math.min(this.bytesMax, state.bytesMax)', 'this.bytesMax')],
   },
   {
     id: 'cache-fill-unconditional',
     title: 'a load that began before a delete stores its value',
     seen: 'every look-aside cache without leases (stale set)',
-    edits: [editOf('claims')('claim.tags, condition: isClaim(claim.token)', 'claim.tags')],
+    edits: [editOf('loads/claims')('claim.tags, condition: isClaim(claim.token)', 'claim.tags')],
   },
   {
     id: 'cache-shares-any-load',
     title: 'a caller shares a load that began before an invalidation',
     seen: 'every map of running promises by key',
     edits: [
-      editOf('loader')(
+      editOf('loads/loader')(
         'const shared = this.#attempts.get(request.key);',
         `const shared = this.#attempts.get(request.key) ??
           [...this.#runs.values()].find((run) => run.key === request.key)?.result;`,
       ),
-      editOf('loader')('result: fill(),', 'key: request.key, result: fill(),'),
+      editOf('loads/loader')('result: fill(),', 'key: request.key, result: fill(),'),
     ],
   },
   {

@@ -1,15 +1,15 @@
 /** What a handle asks its writer for: the steps of one call, with the most that each may cost. */
-import { newToken, nowMs } from '../feature/ambient.js';
-import { lineHeadBytes } from './page.js';
-import type { Packed } from './payload.js';
+import { newToken, nowMs } from '../../feature/ambient.js';
+import { lineHeadBytes } from '../format/page.js';
+import type { Packed } from '../format/payload.js';
 import {
   type Content,
   headerBytes,
   type Links,
   type StoredRecord,
   type TagLink,
-} from './record.js';
-import type { CacheSpace } from './space.js';
+} from '../format/record.js';
+import type { CacheSpace } from '../format/space.js';
 
 /** Whether a step applies to a key that has this record. */
 export type Condition = (record: StoredRecord | undefined) => boolean;

@@ -2,15 +2,15 @@
  * The changes of one sweep to the pages, before they are committed. It keeps `state.bytes` in step
  * with them, and the commit within its budget.
  */
-import type { Atomic } from '../api/store.js';
+import type { Atomic } from '../../api/store.js';
+import { isChunkPath, isEntryPath } from '../format/keys.js';
+import { emptyPageBytes, type Item, Page, writesOfPage } from '../format/page.js';
+import { pageOf } from '../format/record.js';
+import type { CacheSpace } from '../format/space.js';
+import type { CacheState } from '../format/state.js';
+import type { Notes } from '../notes.js';
 import { CommitBudget, requestBytesOf } from './budget.js';
-import { isChunkPath, isEntryPath } from './keys.js';
-import type { Notes } from './notes.js';
-import { emptyPageBytes, type Item, Page, writesOfPage } from './page.js';
 import { afterHit } from './policy.js';
-import { pageOf } from './record.js';
-import type { CacheSpace } from './space.js';
-import type { CacheState } from './state.js';
 
 export interface EditParts {
   readonly space: CacheSpace;

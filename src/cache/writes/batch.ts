@@ -5,14 +5,14 @@
  * the writers of several processes do not conflict. It reads what it replaces, for the conditions
  * of its steps, and to note the items that have become garbage.
  */
-import type { ExpiryOptions } from '../api/store.js';
+import type { ExpiryOptions } from '../../api/store.js';
+import { emptyPageBytes, itemOf, Page, writesOfPage } from '../format/page.js';
+import { pageOf, payloadOf, recordOf, type StoredRecord } from '../format/record.js';
+import type { CacheSpace } from '../format/space.js';
+import { type CacheState, parseState } from '../format/state.js';
+import type { Notes } from '../notes.js';
 import { CommitBudget, requestBytesOf } from './budget.js';
-import type { Notes } from './notes.js';
-import { emptyPageBytes, itemOf, Page, writesOfPage } from './page.js';
 import { claimPriority } from './policy.js';
-import { pageOf, payloadOf, recordOf, type StoredRecord } from './record.js';
-import type { CacheSpace } from './space.js';
-import { type CacheState, parseState } from './state.js';
 import type { PutStep, Step } from './steps.js';
 
 /** The steps of one call. */

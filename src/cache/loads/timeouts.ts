@@ -4,7 +4,7 @@
  * A wait ends between its timeout and an eighth more. The timer counts ticks, so a blocked event
  * loop does not end the waits whose answers are already there.
  */
-import { afterInBackground } from '../feature/ambient.js';
+import { afterInBackground } from '../../feature/ambient.js';
 
 /** A node of a ring, whose oldest wait follows the head. */
 export interface Wait {

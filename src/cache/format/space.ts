@@ -1,12 +1,12 @@
 /** The keys of one cache in one store: how they are read under its codec, and what they cost. */
-import type { BalsaStore } from '../api/balsa-store.js';
-import type { Value } from '../api/store.js';
-import { orNothing } from '../errors.js';
-import type { StoreTraits } from '../feature/traits.js';
-import { bufferOf } from '../protocol/bytes.js';
-import { type FeatureObserver, simulatedObserver } from '../runtime/simulated.js';
+import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Value } from '../../api/store.js';
+import { orNothing } from '../../errors.js';
+import type { StoreTraits } from '../../feature/traits.js';
+import { bufferOf } from '../../protocol/bytes.js';
+import { type FeatureObserver, simulatedObserver } from '../../runtime/simulated.js';
+import type { CacheLimits } from '../limits.js';
 import { CacheKeys, featurePrefix } from './keys.js';
-import type { CacheLimits } from './limits.js';
 import type { Payload } from './payload.js';
 import type { StoredRecord } from './record.js';
 

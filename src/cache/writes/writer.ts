@@ -6,13 +6,13 @@
  *                 ^                     │ no
  *                 └────── sweep <───────┘
  */
-import { failureOf } from '../api/write-outcome.js';
-import { isRaftError, RaftError } from '../errors.js';
-import { afterReal, nowMs, random } from '../feature/ambient.js';
+import { failureOf } from '../../api/write-outcome.js';
+import { isRaftError, RaftError } from '../../errors.js';
+import { afterReal, nowMs, random } from '../../feature/ambient.js';
+import { isChunkPath } from '../format/keys.js';
+import { Page } from '../format/page.js';
+import { emptyState } from '../format/state.js';
 import { Batch, type Task } from './batch.js';
-import { isChunkPath } from './keys.js';
-import { Page } from './page.js';
-import { emptyState } from './state.js';
 import type { Step } from './steps.js';
 import { canGrant, type Directory, type SweepResult, sweep } from './sweep.js';
 

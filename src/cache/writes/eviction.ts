@@ -1,10 +1,10 @@
 /** Chooses the items that a sweep removes when room is short. */
-import { nowMs } from '../feature/ambient.js';
+import { nowMs } from '../../feature/ambient.js';
+import { pageIn } from '../format/keys.js';
+import type { Page } from '../format/page.js';
+import type { CacheSpace } from '../format/space.js';
 import type { DirectoryEdit } from './directory-edit.js';
-import { pageIn } from './keys.js';
-import type { Page } from './page.js';
 import { noteEviction, slackOf } from './policy.js';
-import type { CacheSpace } from './space.js';
 
 const firstPages = 4;
 

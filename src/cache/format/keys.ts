@@ -10,8 +10,8 @@
  *     state             the bytes of all pages, the bound and the counters
  */
 import { createHash } from 'node:crypto';
-import { escapedName } from '../feature/arguments.js';
-import { isWellFormed } from '../protocol/text.js';
+import { escapedName } from '../../feature/arguments.js';
+import { isWellFormed } from '../../protocol/text.js';
 
 /** Of all keys of all caches. */
 export const featurePrefix = 'balsa-cache/';

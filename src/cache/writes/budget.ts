@@ -1,5 +1,5 @@
 /** What one commit may still get. A store limits both the writes of a commit and its bytes. */
-import type { CacheSpace } from './space.js';
+import type { CacheSpace } from '../format/space.js';
 
 export class CommitBudget {
   writes: number;

@@ -5,11 +5,9 @@
  * It deletes records together with their items, and checks `state` and each open page. So the
  * bound holds after each commit, whoever writes meanwhile, and whenever a process is killed.
  */
-import { DirectoryEdit } from './directory-edit.js';
-import { evict } from './eviction.js';
-import type { Notes } from './notes.js';
-import { emptyPageBytes, Page } from './page.js';
-import type { CacheSpace } from './space.js';
+
+import { emptyPageBytes, Page } from '../format/page.js';
+import type { CacheSpace } from '../format/space.js';
 import {
   type Bound,
   type CacheState,
@@ -19,7 +17,10 @@ import {
   stateBytes,
   stateText,
   storeFreeBytesOf,
-} from './state.js';
+} from '../format/state.js';
+import type { Notes } from '../notes.js';
+import { DirectoryEdit } from './directory-edit.js';
+import { evict } from './eviction.js';
 
 /** The parts of a handle that write. */
 export interface Directory {

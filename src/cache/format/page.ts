@@ -7,7 +7,7 @@
  * A page with room is open: its writer turns that room into items, and needs nobody's consent for
  * it. Only a sweep changes the total of a page, and a closed page never gets room again.
  */
-import type { Atomic } from '../api/store.js';
+import type { Atomic } from '../../api/store.js';
 import { digitsOf, numberAt, priorityDigits, timeDigits } from './keys.js';
 import type { CacheSpace } from './space.js';
 

@@ -1,5 +1,5 @@
 /** The key `state` of a cache, and the bound that follows from it. Only sweeps write it. */
-import { nowMs } from '../feature/ambient.js';
+import { nowMs } from '../../feature/ambient.js';
 import type { CacheSpace } from './space.js';
 
 export interface Counts {

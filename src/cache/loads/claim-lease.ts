@@ -1,7 +1,7 @@
 /** The lease of a handle's claims, so that they end with its thread. It is open while it is used. */
-import type { Lease } from '../api/store.js';
-import { afterInBackground, type Cancel } from '../feature/ambient.js';
-import type { CacheSpace } from './space.js';
+import type { Lease } from '../../api/store.js';
+import { afterInBackground, type Cancel } from '../../feature/ambient.js';
+import type { CacheSpace } from '../format/space.js';
 
 export interface LeaseUse {
   readonly lease: Promise<Lease>;

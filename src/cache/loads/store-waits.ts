@@ -1,7 +1,7 @@
 /** How long `getOrLoad` waits for the store, before it goes on without it. */
-import { type FailedOutcome, RaftError } from '../errors.js';
+import { type FailedOutcome, RaftError } from '../../errors.js';
+import type { Writer } from '../writes/writer.js';
 import { Timeouts } from './timeouts.js';
-import type { Writer } from './writer.js';
 
 /** A writer that completes so many calls in one period has a backlog, and no slow store. */
 const backlogCalls = 128;

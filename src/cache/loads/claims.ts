@@ -1,14 +1,14 @@
 /** The writes of a load: its claim, and then its value or the release of the claim. */
-import { outcomeSaidBy } from '../api/write-outcome.js';
-import { newToken } from '../feature/ambient.js';
+import { outcomeSaidBy } from '../../api/write-outcome.js';
+import { newToken } from '../../feature/ambient.js';
+import type { Packed } from '../format/payload.js';
+import { headerOf, linksOf, type StoredRecord } from '../format/record.js';
+import type { CheckedEntry } from '../options.js';
+import type { Claim } from '../reader.js';
+import { type Condition, claimStep, fits, tagSteps, valueSteps } from '../writes/steps.js';
+import type { Directory } from '../writes/sweep.js';
+import type { Writer } from '../writes/writer.js';
 import { ClaimLease, type LeaseUse } from './claim-lease.js';
-import type { CheckedEntry } from './options.js';
-import type { Packed } from './payload.js';
-import type { Claim } from './reader.js';
-import { headerOf, linksOf, type StoredRecord } from './record.js';
-import { type Condition, claimStep, fits, tagSteps, valueSteps } from './steps.js';
-import type { Directory } from './sweep.js';
-import type { Writer } from './writer.js';
 
 /** What a load is for. */
 export interface Wanted extends CheckedEntry {

@@ -1,10 +1,10 @@
 /** A user's value as text or bytes, and back. This does not depend on the codec of the store. */
 import { isUint8Array } from 'node:util/types';
-import type { Value } from '../api/store.js';
-import { isRaftError, orNothing } from '../errors.js';
-import { bufferOf } from '../protocol/bytes.js';
-import { isWellFormed } from '../protocol/text.js';
-import { attached, decodeValue, valueToBytes } from '../protocol/value.js';
+import type { Value } from '../../api/store.js';
+import { isRaftError, orNothing } from '../../errors.js';
+import { bufferOf } from '../../protocol/bytes.js';
+import { isWellFormed } from '../../protocol/text.js';
+import { attached, decodeValue, valueToBytes } from '../../protocol/value.js';
 
 /** `s`: a string. `j`: JSON. `b`: a Buffer. `u`: a Uint8Array. `v`: any value, in the codec `balsa`. */
 export type ValueKind = 's' | 'j' | 'b' | 'u' | 'v';

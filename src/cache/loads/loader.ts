@@ -7,17 +7,17 @@
  * an entry ends the claim, too. So a caller may take the result of a load if it has seen its claim,
  * or if the load begins after its call. It never takes the result of any other load.
  */
-import type { Value } from '../api/store.js';
-import { afterReal } from '../feature/ambient.js';
+import type { Value } from '../../api/store.js';
+import { afterReal } from '../../feature/ambient.js';
+import { copyOf, type Packed, pack } from '../format/payload.js';
+import type { CheckedCache } from '../options.js';
+import type { Claim, Found, Miss, Reader } from '../reader.js';
+import { entryBytesMaxOf } from '../writes/steps.js';
+import type { Directory } from '../writes/sweep.js';
+import type { Writer } from '../writes/writer.js';
 import { type ClaimResult, Claims, type HeldClaim, type Wanted } from './claims.js';
-import type { CheckedCache } from './options.js';
-import { copyOf, type Packed, pack } from './payload.js';
-import type { Claim, Found, Miss, Reader } from './reader.js';
-import { entryBytesMaxOf } from './steps.js';
 import { StoreWaits } from './store-waits.js';
-import type { Directory } from './sweep.js';
 import { Timeouts } from './timeouts.js';
-import type { Writer } from './writer.js';
 
 /** One call. */
 export interface Request extends Wanted {

@@ -6,8 +6,8 @@
  * the present, and further ahead by half a horizon, then by one, and from the third hit on by two.
  * So a scan does not displace what is popular, and what was popular once still leaves in time.
  */
-import { type Item, itemOf } from './page.js';
-import type { CacheState } from './state.js';
+import { type Item, itemOf } from '../format/page.js';
+import type { CacheState } from '../format/state.js';
 
 const horizonsAhead = [0.5, 1, 2] as const;
 
