@@ -33,7 +33,7 @@ test.serial('entries that another handle has read outlast a scan', async (t) => 
   t.deepEqual([await hitsOf(writer, popular), await hitsOf(writer, unread)], [20, 0]);
 });
 
-test.serial('entries that were popular once leave in time', async (t) => {
+soak('entries that were popular once leave in time', async (t) => {
   const cache = cacheOf(await storeOf(t), bytesMax / 4);
   const old = keysOf('old', 30);
   await setAll(cache, old);

@@ -49,7 +49,7 @@ test.serial('a load that throws fails its handle, and the next process loads at 
   }),
 );
 
-test.serial('after loadWaitMs a second load runs, and fills the key', (t) =>
+soak('after loadWaitMs a second load runs, and fills the key', (t) =>
   virtually(
     async ({ on, cache }) => {
       const began = gate();

@@ -11,7 +11,6 @@ import {
   etcdOfFile,
   leasesOf,
   quickEtcd,
-  sizedWithEtcd,
   soakWithEtcd,
   urlOf,
   waitersAre,
@@ -30,7 +29,7 @@ async function open(t: ExecutionContext, options?: EtcdOptions, url?: string): P
   return store;
 }
 
-withEtcd('data and longer names below the name of a lock do not hold it', async (t) => {
+soakWithEtcd('data and longer names below the name of a lock do not hold it', async (t) => {
   const [store, other] = [await open(t), await open(t)];
   await using lease = await store.lease();
   await store.setMany(Array.from({ length: 100 }, (_, at) => [`user/${at}`, at]));
@@ -115,32 +114,29 @@ withEtcd('a lock key whose answer is lost is put once, and keeps its position', 
   t.is(lock.token, revision + 1);
 });
 
-sizedWithEtcd(
-  'each waiter of a long line costs a few requests, and reads a few keys',
-  async (t) => {
-    const count = times(100, 3_000);
-    const relay = await Relay.before(t, (await etcd()).addresses);
-    const stores = [await open(t, {}, relay.url), await open(t, {}, relay.url)];
-    const direct = await open(t);
-    const first = await direct.lock('l', long);
-    const tokens: number[] = [];
-    const holders = Array.from({ length: count }, async (_, at) => {
-      await using lock = await (stores[at % 2] as EtcdStore).lock('l', long);
-      tokens.push(lock.token);
-    });
-    await waitersAre(direct, 'l', count);
+soakWithEtcd('each waiter of a long line costs a few requests, and reads a few keys', async (t) => {
+  const count = times(100, 3_000);
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  const stores = [await open(t, {}, relay.url), await open(t, {}, relay.url)];
+  const direct = await open(t);
+  const first = await direct.lock('l', long);
+  const tokens: number[] = [];
+  const holders = Array.from({ length: count }, async (_, at) => {
+    await using lock = await (stores[at % 2] as EtcdStore).lock('l', long);
+    tokens.push(lock.token);
+  });
+  await waitersAre(direct, 'l', count);
 
-    await first.release();
-    await Promise.all(holders);
+  await first.release();
+  await Promise.all(holders);
 
-    t.deepEqual(
-      tokens,
-      tokens.toSorted((a, b) => a - b),
-    );
-    t.true(relay.methods.length < 12 * count, `${relay.methods.length} requests`);
-    t.true(relay.answerBytes < 3_000 * count, `${relay.answerBytes} bytes`);
-  },
-);
+  t.deepEqual(
+    tokens,
+    tokens.toSorted((a, b) => a - b),
+  );
+  t.true(relay.methods.length < 12 * count, `${relay.methods.length} requests`);
+  t.true(relay.answerBytes < 3_000 * count, `${relay.answerBytes} bytes`);
+});
 
 soakWithEtcd('a single waiter at the end of a long line does not read it', async (t) => {
   const relay = await Relay.before(t, (await etcd()).addresses);

@@ -7,7 +7,7 @@ import { startParts } from '../../../src/cluster/opening.js';
 import { resolveOptions } from '../../../src/cluster/options.js';
 import type { SharedStore } from '../../../src/open-store.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { sized, soak, times } from '../../soak.js';
+import { soak, times } from '../../soak.js';
 import { inShort, until as upTo } from '../../store/suite/stage.js';
 import { until } from '../../until.js';
 import { machineOf } from './puppet.js';
@@ -47,7 +47,7 @@ function countsUpTo(last: number): string[] {
   return [...Array.from({ length: last }, (_, at) => `n=${at + 1}`), 'n/end=0'];
 }
 
-sized('other processes go on while every node is replaced, and then take over', async (t) => {
+soak('other processes go on while every node is replaced, and then take over', async (t) => {
   const size = times(1, 3);
   const machine = machineOf(t, { size });
   const host = await machine.fork();
