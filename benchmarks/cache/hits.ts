@@ -5,7 +5,7 @@ import { besideRedis, type CacheRow, type Run } from './run.js';
 import { inTurns, renew, Stage } from './stage.js';
 
 export const hitKeys = 1_000;
-export const hitSliceMs = 30;
+export const hitSliceMs = 100;
 /** All keys fit. */
 const bytesMax = 2 ** 23;
 

@@ -6,7 +6,7 @@ import { besideRedis, type CacheRow, type Run } from './run.js';
 import { inTurns, renew, Stage } from './stage.js';
 
 export const processCount = 4;
-export const setSliceMs = 80;
+export const setSliceMs = 150;
 
 type Writers = readonly ParticipantProcess[];
 type Case = readonly [name: string, writers: Writers, load: SetLoad];
