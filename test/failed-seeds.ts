@@ -23,7 +23,7 @@ export const failedSeeds = {
   queue: [],
   'generated store': [1_024, 1_070, 1_108, 1_161, 1_250],
   'generated queue': [2, 42, 62, 1_300, 2_019, 573_900_006],
-  'generated cache': [],
+  'generated cache': [105, 136, 137],
   'generated processes': [],
   'generated on a real etcd': [],
   'generated store on etcd': [2, 1_031],

@@ -174,10 +174,10 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     return this.#limit.run(write, bounds).then((written) => {
       // The process may end now, and its notes with it. Much room must not stay taken then.
       if (!isLarge(written.replaced, bound.bytesMax)) return written;
-      return this.#limit
-        .run(() => writer.report(), bounds)
-        .catch(onError)
-        .then(() => written);
+      const report = (): Promise<unknown> => writer.report().catch(onError);
+      // The write is done, even if the caller cannot wait for the report.
+      const end = (): Written => written;
+      return this.#limit.run(report, bounds).then(end, end);
     });
   }
 

@@ -23,7 +23,9 @@ export function pack(value: Value, bytesMax: number): Packed | undefined {
   if (typeof value === 'string' || isUint8Array(value)) {
     if (value.length > bytesMax) return undefined;
     if (typeof value !== 'string') {
-      return { kind: Buffer.isBuffer(value) ? 'b' : 'u', payload: Buffer.from(attached(value)) };
+      // Beside empty bytes, the codec would store the header in twice the room.
+      const payload = attached(value).length === 0 ? '' : Buffer.from(value);
+      return { kind: Buffer.isBuffer(value) ? 'b' : 'u', payload };
     }
     if (isWellFormed(value)) return { kind: 's', payload: value };
   }

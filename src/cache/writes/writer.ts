@@ -125,6 +125,7 @@ export class Writer {
       }
     }
     this.#isRunning = false;
+    this.#conflicts = 0;
     this.#onWritten();
   }
 
