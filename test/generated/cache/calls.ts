@@ -43,7 +43,7 @@ function value(dice: Dice, { bytesMax, valueBytesMax, isSlow }: Context): ValueS
   const rate = dice.taste('large values', [0, 0.1, 0.4]) / (edge > 100_000 ? 10 : 1);
   const length = dice.chance(rate) && edge <= lengthMax ? edge : dice.pick(usual);
   const kind = dice.chance(0.4) ? 'text' : dice.pick(valueKinds);
-  return { kind, serial: dice.serial(), length: Math.floor(length) };
+  return { kind, serial: dice.serial(), length: Math.max(0, Math.floor(length)) };
 }
 
 function load(dice: Dice, context: Context): LoadSpec {
