@@ -3,7 +3,7 @@ import test from 'ava';
 import { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
 import type { EtcdStore } from '../../src/etcd/store.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { sized, soak } from '../soak.js';
+import { soak } from '../soak.js';
 import { until } from '../until.js';
 import { isInstalled } from './installed.js';
 
@@ -15,7 +15,6 @@ export const withEtcd: typeof test.serial.skip = isEtcdInstalled ? test.serial :
 
 /** The same for `soak` and `sized` of test/soak.ts. */
 export const soakWithEtcd: typeof soak = isEtcdInstalled ? soak : test.serial.skip;
-export const sizedWithEtcd: typeof sized = isEtcdInstalled ? sized : test.serial.skip;
 
 export interface EtcdPlan {
   readonly size: number;
