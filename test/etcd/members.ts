@@ -13,7 +13,7 @@ export const isEtcdInstalled: boolean = isInstalled('etcd');
 /** A test that runs if etcd is installed. */
 export const withEtcd: typeof test.serial.skip = isEtcdInstalled ? test.serial : test.serial.skip;
 
-/** The same for `soak` and `sized` of test/soak.ts. */
+/** The same for `soak` of test/soak.ts. */
 export const soakWithEtcd: typeof soak = isEtcdInstalled ? soak : test.serial.skip;
 
 export interface EtcdPlan {
