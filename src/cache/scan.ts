@@ -1,6 +1,6 @@
 /**
- * Lists the entries of a cache, for the adapters. It notes no hit, so it changes neither the
- * counters nor the order of eviction. It knows only plain keys (`isPlain`), and checks no tags.
+ * Lists the entries of a cache, for the adapters. A scan counts as no hit, so the counters and the
+ * order of eviction stay as they are. A scan finds only plain keys (`isPlain`), and checks no tags.
  */
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { ReadOptions, Value } from '../api/store.js';

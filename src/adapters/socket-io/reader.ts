@@ -151,7 +151,7 @@ export class Reader {
   }
 
   #readFrame(id: string, serial: number, { value, revision }: StoreEntry): void {
-    // What was sent before this server has started is not for its clients.
+    // A new server skips the frames that were sent before its start.
     if (this.revision === undefined) {
       this.#skipTo(id, serial);
       return;

@@ -2,7 +2,8 @@
  * A request that waits for the responses of all other servers.
  *
  * Its own server reads it from the store as the others do, and so before any response. The servers
- * that have joined by then are exactly those that must respond. One that leaves is not waited for.
+ * that have joined by then are exactly those that must respond. The request does not wait for a
+ * server that has left.
  */
 import { MessageType } from 'socket.io-adapter';
 import { RaftError } from '../../errors.js';

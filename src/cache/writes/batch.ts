@@ -2,8 +2,8 @@
  * One commit of a writer: the next steps of the calls that wait.
  *
  * It pays for its records from the room of the writer's open page, and checks only that page. So
- * the writers of several processes do not conflict. It reads what it replaces, for the conditions
- * of its steps, and to note the items that have become garbage.
+ * the writers of several processes do not conflict. The batch first reads the records that it will
+ * replace. Its conditions need them, and their items become garbage.
  */
 import type { ExpiryOptions } from '../../api/store.js';
 import { emptyPageBytes, itemOf, Page, writesOfPage } from '../format/page.js';

@@ -3,7 +3,7 @@
  * short, and grants room to the writer.
  *
  * It deletes records together with their items, and checks `state` and each open page. So the
- * bound holds after each commit, whoever writes meanwhile, and whenever a process is killed.
+ * bound holds after each commit, even if other processes write meanwhile or are killed.
  */
 
 import { emptyPageBytes, Page } from '../format/page.js';

@@ -211,7 +211,7 @@ class Model {
     if (bytesMax > this.#handleOf(made).bytesMax) return 'it keeps to a higher bound than its own';
     if (hitRatio !== (hits && hits / (hits + misses))) return 'its ratio is not that of its counts';
     if (evictions > 0 && endMs < crowdedMs) return 'the cache has evicted without need';
-    // A report with an unknown outcome may count twice, and so may one that is under way.
+    // A report may count twice if its outcome is unknown, or if it is still under way.
     const isOther = ({ name, sentMs }: Made) =>
       name !== 'observer' && sentMs >= this.#sources.roundAt(made.sentMs).beginMs - 3_000;
     if (!this.#isCalm(made, history.rounds[0].beginMs, endMs)) return undefined;
