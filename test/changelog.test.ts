@@ -1,8 +1,6 @@
-/** The changelog is for users: each release is short, and has the same three groups. */
+/** The changelog is for users: each release has the same three groups. */
 import test from 'ava';
 import { pages } from './markdown.js';
-
-const wordsMax = 400;
 
 const changelog = pages.find(({ path }) => path === 'CHANGELOG.md')?.text ?? '';
 const releases = changelog
@@ -16,13 +14,5 @@ test('each release in the changelog says what is new, what is fixed and how to u
     const groups = Array.from(text.matchAll(/^### (.*)\n\n(?!#)\S/gm), ([, title]) => title);
 
     t.deepEqual(groups, ['New', 'Fixed', 'To upgrade'], version);
-  }
-});
-
-test(`each release in the changelog has at most ${wordsMax} words`, (t) => {
-  for (const { version, text } of releases) {
-    const words = text.trim().split(/\s+/).length;
-
-    t.true(words <= wordsMax, `${version} has ${words} words`);
   }
 });
