@@ -1,28 +1,8 @@
-/**
- * Transcripts of whole conversations, in `scenarios/*.txt`, to be read and reviewed as a diff.
- *
- *     UPDATE_SCENARIOS=1 npx ava test/raft/scenarios.test.ts      writes them anew
- */
-import { readFileSync, writeFileSync } from 'node:fs';
-import test from 'ava';
+/** Transcripts of elections, replication and reads. `harness/scenario.ts` says how to renew them. */
 import type { Message } from '../../src/raft/index.js';
-import { Conversation } from './harness/conversation.js';
+import type { Conversation } from './harness/conversation.js';
 import { append } from './harness/messages.js';
-import type { NetworkOptions } from './harness/network.js';
-
-const folder = new URL('../../../test/raft/scenarios/', import.meta.url);
-const { UPDATE_SCENARIOS } = process.env;
-const basic: NetworkOptions = { preVote: false, checkQuorum: false };
-
-function scenario(name: string, options: NetworkOptions, play: (c: Conversation) => void): void {
-  test(`transcript: ${name.replaceAll('-', ' ')}`, (t) => {
-    const conversation = new Conversation(options);
-    play(conversation);
-    const file = new URL(`${name}.txt`, folder);
-    if (UPDATE_SCENARIOS === '1') writeFileSync(file, conversation.transcript);
-    t.is(conversation.transcript, readFileSync(file, 'utf8'));
-  });
-}
+import { basic, scenario } from './harness/scenario.js';
 
 scenario('first-election', {}, (c) => {
   c.tell('Three nodes start. The timer of n1 fires first; it asks before it campaigns.');

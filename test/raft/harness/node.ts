@@ -37,6 +37,8 @@ export interface NodeOptions extends Settings {
   readonly hardState?: HardState;
   /** What the state machine finds applied when the node starts. */
   readonly applied?: number;
+  /** Bytes of a part of a snapshot. The default is small, so that there are several. */
+  readonly partBytes?: number;
   readonly send?: (message: Message) => void;
   readonly onReady?: (node: TestNode, ready: Ready) => void;
 }
@@ -68,9 +70,6 @@ interface Write {
   /** A snapshot that was received whole. */
   readonly snapshot: Snapshot | undefined;
 }
-
-/** Bytes of a part of a snapshot: small, so that there are several. */
-const partBytes = 64;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -352,7 +351,7 @@ export class TestNode {
   #withSnapshotPart(message: Extract<OutboundMessage, { kind: 'install-snapshot' }>): SnapshotPart {
     const state = this.applied.filter(({ index }) => index <= message.snapshotIndex);
     const bytes = encode(JSON.stringify(state));
-    const end = message.offset + partBytes;
+    const end = message.offset + (this.options.partBytes ?? 64);
     return { ...message, bytes: bytes.slice(message.offset, end), isLast: end >= bytes.length };
   }
 

@@ -1,0 +1,30 @@
+/**
+ * A test that plays a conversation, and compares it with its transcript in `scenarios/`. After a
+ * change of the core, write the transcripts anew, and review their diff:
+ *
+ *     UPDATE_SCENARIOS=1 npx ava test/raft/scenarios*.test.ts
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import test from 'ava';
+import { Conversation } from './conversation.js';
+import type { NetworkOptions } from './network.js';
+
+const folder = new URL('../../../../test/raft/scenarios/', import.meta.url);
+const { UPDATE_SCENARIOS } = process.env;
+
+/** Raft as in the paper, without the two extensions of the dissertation. */
+export const basic: NetworkOptions = { preVote: false, checkQuorum: false };
+
+export function scenario(
+  name: string,
+  options: NetworkOptions,
+  play: (c: Conversation) => void,
+): void {
+  test(`transcript: ${name.replaceAll('-', ' ')}`, (t) => {
+    const conversation = new Conversation(options);
+    play(conversation);
+    const file = new URL(`${name}.txt`, folder);
+    if (UPDATE_SCENARIOS === '1') writeFileSync(file, conversation.transcript);
+    t.is(conversation.transcript, readFileSync(file, 'utf8'));
+  });
+}
