@@ -1,5 +1,7 @@
 /** What etcd can decide takes one request. A range takes a comparison for each of its keys. */
-import { openEtcdStore } from '../../src/etcd/store.js';
+import { loadEnvironment } from '../../src/etcd/environment.js';
+import { resolveEtcdOptions } from '../../src/etcd/options.js';
+import { EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
 import { codeOf } from '../store/suite/stage.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
 import { Relay } from './relay.js';
@@ -20,6 +22,24 @@ async function behindRelay(t, options = {}) {
   return { relay, store: await open(t, options, relay.url) };
 }
 
+/**
+ * A store whose background timers never fire, so each request belongs to a call. Otherwise it would
+ * check its leases with a Txn after 2 s, and look for a restore of etcd with a Range after 30 s.
+ */
+async function withoutBackground(t, options) {
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  const { clock: real, ...environment } = await loadEnvironment();
+  const clock = {
+    nowMs: () => real.nowMs(),
+    setTimer: (delayMs, callback, how) =>
+      real.setTimer(delayMs, how?.keepsAlive === false ? () => {} : callback, how),
+  };
+  const all = resolveEtcdOptions({ requestTimeoutMs: 60_000, prefix: `${t.title}/`, ...options });
+  const store = new EtcdStore({ ...environment, clock }, [relay.address], all);
+  t.teardown(() => store.close());
+  return { relay, store };
+}
+
 /** Each succeeds if `a` is `large` and has a TTL. The key then has a TTL or not. */
 const writes = {
   expire: [(store, options) => store.expire('a', long.ttlMs, options), true],
@@ -33,7 +53,7 @@ const writes = {
 for (const exactlyOnce of [false, true]) {
   const register = exactlyOnce ? soakWithEtcd : withEtcd;
   register(`a guarded write reads nothing first (exactlyOnce: ${exactlyOnce})`, async (t) => {
-    const { relay, store } = await behindRelay(t, { exactlyOnce });
+    const { relay, store } = await withoutBackground(t, { exactlyOnce });
 
     for (const [name, [write, hasTtl]] of Object.entries(writes)) {
       for (const options of [{}, { once: name }]) {
