@@ -1,5 +1,8 @@
 /** The adapter for socket.io on a store that is slow, full, down, or forgets. */
+import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
+import type { Server } from 'socket.io';
 import { joinParts, Outbox } from '../../../src/adapters/socket-io/frames.js';
 import { RaftError, type Store } from '../../../src/index.js';
 import { until } from '../../until.js';
@@ -76,11 +79,24 @@ test.serial('a client of a server that is still opening its store misses nothing
   const a = await siteOf(t, store);
   a.io.emit('before');
   await a.io.fetchSockets();
-  const slowly = new Promise<Store>((resolve) => setTimeout(resolve, 300, store));
+  let open: (store: Store) => void;
+  const opening = new Promise<Store>((resolve) => {
+    open = resolve;
+  });
+  let admittedEarly: number;
+  // The store opens when the client has asked to connect, and socket.io could have admitted it.
+  const onListening = async (io: Server) => {
+    const [link] = await once(io.engine, 'connection');
+    await once(link, 'message');
+    await setImmediate();
+    admittedEarly = io.sockets.sockets.size;
+    open(store);
+  };
 
-  const b = await siteOf(t, slowly);
+  const b = await siteOf(t, opening, { onListening });
   a.io.emit('after');
 
+  t.is(admittedEarly, 0);
   t.is((await a.io.fetchSockets()).length, 2);
   t.deepEqual(await heard(a.io, [b]), [[['after']]]);
 });

@@ -24,6 +24,12 @@ export interface Site extends Visitor {
   readonly errors: RaftError[];
 }
 
+interface SiteOptions extends SocketIoOptions {
+  readonly server?: Partial<ServerOptions>;
+  /** Gets the server before its client connects. */
+  readonly onListening?: (io: Server) => void;
+}
+
 export async function storeOf(t: ExecutionContext, options = {}): Promise<Store> {
   const store = await openStore({ size: 1, threads: 0, requestTimeoutMs: hangMs, ...options });
   t.teardown(() => store.close());
@@ -43,7 +49,7 @@ export async function visit(t: ExecutionContext, port: number, nsp = '/'): Promi
 export async function siteOf(
   t: ExecutionContext,
   store: Store | Promise<Store>,
-  { server, ...options }: SocketIoOptions & { server?: Partial<ServerOptions> } = {},
+  { server, onListening, ...options }: SiteOptions = {},
 ): Promise<Site> {
   const errors: RaftError[] = [];
   const onError = (error: RaftError) => errors.push(error);
@@ -53,6 +59,7 @@ export async function siteOf(
   t.teardown(() => io.close());
   await once(http, 'listening');
   const { port } = http.address() as AddressInfo;
+  onListening?.(io);
   const visitor = await visit(t, port);
   return { io, port, errors, socket: io.sockets.sockets.get(visitor.client.id), ...visitor };
 }
