@@ -1,6 +1,6 @@
 /**
- * The rules of the project that a compiler and a linter do not hold: who may import whom, and
- * where clocks, chance and waiting may be. Style is in biome.json.
+ * The rules of the project that a compiler and a linter do not hold: who may import whom, where
+ * clocks, chance and waiting may be, and how a file is named and begins. Style is in biome.json.
  */
 
 import test from 'ava';
@@ -27,6 +27,17 @@ const ownChance = [
   'src/cli/sim/sim.ts',
   'src/lab/live/gate.ts',
   'src/feature/ambient.ts',
+];
+
+/** Older files without a comment at their top. Give a file one when it next changes. */
+const withoutComment = [
+  'src/actor/behavior.ts',
+  'src/actor/live-context.ts',
+  'src/adapters/key-queues.ts',
+  'src/cli/balsa-node.ts',
+  'src/cli/version.ts',
+  'src/cluster/thread-text.ts',
+  'workers/etcd-channels.ts',
 ];
 
 /** Code that also runs under virtual time: it does all its work in the call. */
@@ -75,6 +86,12 @@ const held: readonly Held[] = [
     rule: rules.noPromise,
     where: isSynchronous,
   },
+  {
+    title: 'a file begins with a comment',
+    rule: rules.beginsWithComment,
+    where: (path) => isProduct(path) && !withoutComment.includes(path),
+  },
+  { title: 'no file or folder has a vague name', rule: rules.noVagueName, where: isProduct },
 ];
 
 const files = readSources(root, /\.ts$/);
@@ -164,6 +181,17 @@ test('clocks, chance and waiting are found in code, not in words about them', (t
   t.is(count(rules.noLater, 'queueMicrotask(f);\nsetImmediate(f);\nprocess.nextTick(f);'), 3);
   t.is(count(rules.noPromise, 'async function f(): Promise<void> {\n  await g();\n}'), 3);
   t.is(count(rules.noPromise, 'const awaited = promise; // never await'), 0);
+});
+
+test('a missing first comment and a vague name are found', (t) => {
+  t.is(count(rules.beginsWithComment, lines('#!/usr/bin/env node', '/** A job. */')), 0);
+  t.is(count(rules.beginsWithComment, lines(`import './a.js';`, '/** A job. */')), 1);
+  for (const path of ['src/utils.ts', 'src/common/log.ts', 'src/raft/log-manager.ts']) {
+    t.is(count(rules.noVagueName, '', path), 1, path);
+  }
+  for (const path of ['src/metadata.ts', 'src/data-directory.ts']) {
+    t.is(count(rules.noVagueName, '', path), 0, path);
+  }
 });
 
 test('what stands in comments, strings and regular expressions is told from code', (t) => {

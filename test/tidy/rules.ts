@@ -81,3 +81,13 @@ export const noPromise: Rule = forbids(
   /\b(?:async|await|Promise)\b/,
   'no message may come in between a check and the write that it guards; return a value',
 );
+
+/** A reader learns the job of a file from its first lines. */
+export const beginsWithComment: Rule = ({ path, text }) =>
+  /^(?:#!.*\n)?\/[/*]/.test(text) ? [] : [`${path}:1: begin with a comment that says its job`];
+
+/** Such a file or folder has no topic, so unrelated code collects in it. */
+export const noVagueName: Rule = ({ path }) => {
+  const found = /(?:^|[/-])(utils?|helpers?|common|misc|manager|data)[/.]/.exec(path)?.[1];
+  return found === undefined ? [] : [`${path}: '${found}'; name it after what it does`];
+};
