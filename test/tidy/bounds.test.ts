@@ -14,7 +14,9 @@ import { database, fixed, promised } from './bounds.js';
 import { readSources } from './source.js';
 
 const root = new URL('../../../', import.meta.url);
-const page = readFileSync(new URL('docs/operations/limits.md', root), 'utf8').split('\n');
+const lines = ['limits.md', 'limits-in-detail.md'].flatMap((name) =>
+  readFileSync(new URL(`docs/operations/${name}`, root), 'utf8').split('\n'),
+);
 
 /** The expression of each constant, by `PATH NAME`. */
 const constants = new Map<string, string>();
@@ -36,12 +38,12 @@ function covers(row: string, constant: string): boolean {
   return row.endsWith('/') ? constant.startsWith(row) : `${constant} `.startsWith(`${row} `);
 }
 
-/** Whether the line of the page with these words has the value, as a count or as bytes. */
+/** Whether a line of the pages with these words has the value, as a count or as bytes. */
 function isOnPage(words: string, value: number): boolean {
   const bytes = ['KiB', 'MiB', 'GiB'].map((unit, at) => `${value / 1_024 ** (at + 1)} ${unit}`);
   const forms = [value.toLocaleString('en-US'), ...bytes].join('|');
   const figure = new RegExp(`(?<![\\d,.])(?:${forms})(?![\\d]|[,.]\\d| [KMG]iB)`);
-  return page.some((line) => line.includes(words) && figure.test(line));
+  return lines.some((line) => line.includes(words) && figure.test(line));
 }
 
 test('a constant named …Max is listed as fixed, with a reason', (t) => {
@@ -65,7 +67,7 @@ test('each bound that is a parameter has a name of its own, and values below its
   t.deepEqual(notSmall(cacheLimits, smallCacheLimits), []);
 });
 
-test('the page of the limits has the value of each bound that a user can meet', (t) => {
+test('the pages of the limits have the value of each bound that a user can meet', (t) => {
   const ofConstants = Object.entries(promised).map(([name, words]) => {
     return [words, new Function(`return ${constants.get(name)}`)()];
   });

@@ -8,7 +8,7 @@
 export const database =
   /^(?:actor|api|cache|client|cluster|etcd|protocol|queue|raft|replica|sharing|storage|store)\//;
 
-/** What a user can meet, with words of its row on docs/operations/limits.md. It is a promise. */
+/** What a user can meet, with words of its line in docs/operations/limits*.md. It is a promise. */
 export const promised = {
   'api/call-queue waitingMax': 'calls in flight with `retry`',
   'cache/options tagsMax': 'the tags of an entry',
@@ -32,7 +32,7 @@ export const promised = {
   'store/capacity keysMax': 'keys that have a value',
   'store/contents stateBytesMax': '| `storeBytesMax` |',
   'store/machine-host answerBytesMax': 'the answer to a query',
-  'store/machine-host messageMax': 'the message of its error',
+  'store/machine-host messageMax': 'the message of an error',
   'store/memory/memory memoryBytesMax': 'for each node',
   'store/memory/published slotsMax': 'voters; nodes',
   'store/queries/explain valuesBytesMax': 'Calls of one tick may share a batch',
