@@ -69,6 +69,31 @@ test('a removed leader hands over to the successor that it has named, if that ha
   t.is(net.leader?.id, 'n3');
 });
 
+test('a removed leader never hands over to a learner, even if that has the longest log', (t) => {
+  const { net, n1 } = led({ learners: ['n4'] });
+  net.drop = (message) => message.from !== 'n4' && isAcknowledgement(message, message.from, 3);
+  change(net, 'n1', remove('n1'));
+  net.propose('n1', 'behind');
+  t.is(progressOf(n1, 'n4').matchIndex, 4);
+
+  for (const from of ['n2', 'n3']) n1.step(appended({ term: 1, from, matchIndex: 3 }));
+
+  t.like(n1.propose('late'), { reason: 'transferring', leaderId: 'n2' });
+});
+
+test('a removed peer stops holding replicatedByAll back, without a further write', (t) => {
+  const { net, n1 } = led();
+  net.isolate('n3');
+  net.drop = (message) => isAcknowledgement(message, 'n2', 3);
+  change(net, 'n1', remove('n3'));
+  // A report of the disk would count again, too.
+  n1.isDiskSlow = true;
+
+  n1.step(appended({ term: 1, from: 'n2', matchIndex: 3 }));
+
+  t.is(n1.raft.replicatedByAll, 3);
+});
+
 test('a removed peer gets no last append if the entry before its next one is compacted', (t) => {
   const { net, n1 } = led({ inflightEntriesMax: 1 });
   net.drop = (message) => message.to === 'n3' || isAcknowledgement(message, 'n2', 5);
@@ -221,4 +246,14 @@ test('a change ends quiescence, and a removed node that campaigns does not', (t)
     t.is(net.node(id).raft.dueTicks, never);
     t.is(net.node(id).raft.commitIndex, 3);
   }
+});
+
+test('after a change that all have stored, the leader waits a while before it is quiescent', (t) => {
+  const { net, n1 } = led();
+  idle(net, 30);
+  t.is(n1.raft.dueTicks, Number.POSITIVE_INFINITY);
+
+  change(net, 'n1', demote('n3'));
+
+  t.is(n1.raft.dueTicks, 1, 'the next tick tells the followers of the commit');
 });

@@ -105,6 +105,33 @@ test('a snapshot that is gone and has no successor is not asked for again at onc
   t.deepEqual(node.sent(), []);
 });
 
+test('after a snapshot without a successor is gone, its transfer begins at the start', (t) => {
+  const node = leader(compacted);
+  node.step(appended(refusal), installAnswer({ term: 2, snapshotIndex: 5, nextOffset: 40 }));
+  node.sent();
+
+  node.raft.snapshotGone('n2');
+  node.tick(2);
+  node.step(heartbeatAnswer({ term: 2 }));
+
+  t.deepEqual(partsOf(node), [[5, 0]]);
+});
+
+test('a late report that a snapshot is gone sends none to a peer that has installed it', (t) => {
+  const node = leader(compacted);
+  node.step(appended(refusal), appended({ term: 2, matchIndex: 5, prevLogIndex: 5 }));
+  node.sent();
+
+  node.raft.snapshotGone('n2');
+  node.run();
+
+  t.deepEqual([partsOf(node), progressOf(node, 'n2').state], [[], 'replicate']);
+});
+
+test('a node that does not lead keeps no snapshot for a peer', (t) => {
+  t.is(follower(compacted).raft.transfer, undefined);
+});
+
 test('pitfall 26: a leader keeps the oldest snapshot that a living peer is getting', (t) => {
   const voters = ['n1', 'n2', 'n3', 'n4', 'n5'];
   const node = leader({ ...compacted, voters, electionTicksMin: 10, electionTicksMax: 20 });
@@ -133,6 +160,31 @@ test('pitfall 26: a follower that has all of it says so, and gets entries', (t) 
 
   const [answer] = only(node.sent(), 'append-entries-response');
   t.like(answer, { success: true, matchIndex: 3 });
+  t.is(node.installs, 0);
+});
+
+test('pitfall 26: a last part that is repeated after the install is acknowledged again', (t) => {
+  const node = follower({ terms: [1], hardState: { currentTerm: 2 } });
+  const part = installSnapshot({ term: 2, snapshotIndex: 5, snapshotTerm: 1 });
+  node.step(part);
+  node.sent();
+
+  node.step(part);
+
+  t.like(node.sent(), [{ kind: 'append-entries-response', success: true, matchIndex: 5 }]);
+  t.is(node.installs, 1);
+});
+
+test('a follower that could not use a snapshot asks for it from the start', (t) => {
+  const node = follower({ terms: [1], hardState: { currentTerm: 2 } });
+  const part = { term: 2, snapshotIndex: 5, snapshotTerm: 1 };
+  node.step(installSnapshot({ ...part, bytes: encode('['), isLast: false }));
+  node.sent();
+
+  node.raft.installRefused();
+  node.step(installSnapshot({ ...part, offset: 1, bytes: encode(']') }));
+
+  t.like(node.sent(), [{ kind: 'install-snapshot-response', nextOffset: 0 }]);
   t.is(node.installs, 0);
 });
 
