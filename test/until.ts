@@ -7,10 +7,12 @@ const waitMsMax = 90_000;
 /** Most conditions need only a few rounds of the event loop. The others must not keep a core. */
 const roundsMax = 20;
 
-/** Asks again and again. Rejects with the condition if it never holds. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
+/** Asks again and again, and resolves to the first truthy answer. Rejects if there is none. */
+export async function until<T>(condition: () => T | Promise<T>): Promise<T> {
   const endMs = performance.now() + waitMsMax;
-  for (let round = 0; !(await condition()); round += 1) {
+  for (let round = 0; ; round += 1) {
+    const answer = await condition();
+    if (answer) return answer;
     if (performance.now() > endMs) throw new Error(`this never became true: ${condition}`);
     await (round < roundsMax ? setImmediate() : setTimeout(1));
   }

@@ -37,6 +37,7 @@ import { NodeDirectories } from './directories/node-directories.js';
 import { withStoredCodec } from './directories/stored-codec.js';
 import { storedRoster } from './directories/stored-roster.js';
 import { Elections } from './elections.js';
+import { stopThreadsForExit } from './exit-stop.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
 import { deposeNode } from './lost-claim.js';
@@ -57,8 +58,6 @@ import { waitForReplay } from './replay-wait.js';
 
 /** Ids of threads: nodes, the supervisor, and as many clients as may be open at once. */
 const actorsMax = 1024;
-/** A process that exits waits so long for the turn of a node to end. */
-const lastTurnMsMax = 500;
 
 /** The error with which the storage of a node gave up. */
 interface StorageFailure {
@@ -257,6 +256,7 @@ export class Assembly implements AsyncDisposable {
     const isNeeded = this.#gateway?.isNeededAtOnce;
     await Promise.all([...connecting, ...starting, isNeeded && listen()]);
     if (autostart) await this.#catchUp();
+    this.#gateway?.noteDone('replay');
     await this.#data?.showPaths();
     if (!isNeeded) listen()?.catch(() => undefined);
   }
@@ -286,20 +286,10 @@ export class Assembly implements AsyncDisposable {
     const { supervisor, members, options } = this;
     const access = this.#access;
     this.#gateway = access && new GatewayThread({ supervisor, members, options, access });
-    this.#exit = atExit('stop', () => this.#stopForExit());
-  }
-
-  /** The directories are about to be unlocked. No thread may write there afterwards. */
-  #stopForExit(): void {
-    const { space, children } = this.supervisor;
-    // Nodes on this thread get no turn any more.
-    const hasThreads = this.options.threads > 0;
-    const running = children.filter(({ state }) => state === 'ready' && hasThreads);
-    for (const { actor } of running) space.pause(actor);
-    for (const { actor } of running) space.blockForPause(actor, lastTurnMsMax);
-    for (const { id } of children) void this.supervisor.crash(id, { restart: false });
-    for (const host of this.#hosts) void host.close();
-    this.#gateway?.removeSocket();
+    this.#exit = atExit('stop', (code) => {
+      stopThreadsForExit(this, this.#hosts);
+      this.#gateway?.removeSocket(code);
+    });
   }
 
   /**

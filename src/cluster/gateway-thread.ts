@@ -18,9 +18,11 @@ import type {
 } from '../sharing/gateway/record.js';
 import { sweepFolder } from '../sharing/peer/leftovers.js';
 import type { Settings } from '../sharing/socket/notices.js';
+import type { HostRun } from '../sharing/socket/presence.js';
 import { hostName, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
 import type { ClusterEvent } from '../status/event.js';
 import type { EndedRun } from '../store/state.js';
+import { calendarMs } from '../time/clock.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
@@ -34,12 +36,17 @@ export interface GatewayParts {
   readonly access: Access;
 }
 
+/** The codes of a process that was told to end: by itself, by SIGINT and by SIGTERM. */
+const orderlyExitCodes = [0, 130, 143];
+
 export class GatewayThread {
   readonly actor: number;
   readonly #nodes = new Map<NodeId, GatewayNode>();
   readonly #parts: GatewayParts;
   readonly #folder: SocketFolder;
-  readonly #host = thisProcess();
+  #host: HostRun = thisProcess();
+  /** What has to happen before the nodes serve. */
+  readonly #awaited = new Set(['replay', 'election']);
   #isStarted = false;
   #lastRun: EndedRun | undefined;
 
@@ -78,7 +85,7 @@ export class GatewayThread {
   async addNode(node: MemberNode): Promise<void> {
     this.#note(node);
     await this.#parts.supervisor.connect(this.actor, node.actor);
-    await this.#sendNodes();
+    await this.#send('setNodes', () => this.#present);
   }
 
   /** Call it after the row is gone and the slot is vacated, before the actor is used again. */
@@ -88,7 +95,7 @@ export class GatewayThread {
     this.#lastRun ??= new RevisionTimeline(node.timeline).lastRun;
     this.#nodes.delete(id);
     await this.#parts.supervisor.disconnect(this.actor, actor);
-    await this.#sendNodes();
+    await this.#send('setNodes', () => this.#present);
   }
 
   #note({ id, actor, slot, gaugeMemory: gauges }: MemberNode): void {
@@ -106,18 +113,27 @@ export class GatewayThread {
 
   /** Tells the processes of a shared store. They hear nothing while the thread is down. */
   publish(event: ClusterEvent): void {
+    if (event.kind === 'leader-elected') this.noteDone('election');
     const child = this.#child;
     if (this.#parts.access !== 'shared' || child?.state !== 'ready') return;
     child.call('publish', [event]).catch(() => undefined);
   }
 
-  /** A thread that is down, or dies now, finds the nodes in the record of its next start. */
-  async #sendNodes(): Promise<void> {
+  /** The last of the two steps of a start ends the downtime that operators see. */
+  noteDone(step: 'replay' | 'election'): void {
+    if (!this.#awaited.delete(step) || this.#awaited.size > 0) return;
+    const readyAt = calendarMs();
+    this.#host = { ...this.#host, readyAt };
+    this.#send('noteReady', () => readyAt).catch(() => undefined);
+  }
+
+  /** A thread that is down, or dies now, finds the news in the record of its next start. */
+  async #send(method: 'setNodes' | 'noteReady', news: () => unknown): Promise<void> {
     const child = this.#child;
     if (child?.state === 'starting') await this.#untilStarted();
     if (child?.state !== 'ready') return;
     try {
-      await child.call('setNodes', [this.#present]);
+      await child.call(method, [news()]);
     } catch (error) {
       if (!isRaftError(error, 'RAFT_NODE_DOWN') && !isRaftError(error, 'RAFT_STOPPED')) throw error;
     }
@@ -152,6 +168,7 @@ export class GatewayThread {
     // No node may have this name, also none that is added later.
     const id = `the gateway of run ${options.newClusterId}`;
     this.#isStarted = true;
+    this.#host = { ...this.#host, followsCrash: this.#folder.showsCrash };
     this.#folder.removeWithDrafts(hostName);
     try {
       await supervisor.start({
@@ -170,11 +187,16 @@ export class GatewayThread {
     }
   }
 
-  /** Call it when the thread has ended, and before the directories are unlocked. */
-  removeSocket(): void {
+  /**
+   * Call it when the thread has ended, and before the directories are unlocked. The next host takes
+   * what is left for a crash. So an exit with an error leaves a file, as a kill leaves the socket.
+   */
+  removeSocket(exitCode = 0): void {
     if (!this.#isStarted) return;
-    this.#folder.removeWithDrafts(hostName);
-    this.#folder.removeIfEmpty();
+    const folder = this.#folder;
+    folder.removeWithDrafts(hostName);
+    if (orderlyExitCodes.includes(exitCode)) folder.removeIfEmpty();
+    else folder.markCrash();
   }
 }
 

@@ -2,7 +2,7 @@
 import { mainProcess } from '../time/clock.js';
 
 /** All that writes is stopped before anything is unlocked. */
-const steps: Record<'stop' | 'unlock' | 'last', Set<() => void>> = {
+const steps: Record<'stop' | 'unlock' | 'last', Set<(code: number) => void>> = {
   stop: new Set(),
   unlock: new Set(),
   last: new Set(),
@@ -11,7 +11,7 @@ const steps: Record<'stop' | 'unlock' | 'last', Set<() => void>> = {
 const isEmpty = (): boolean => steps.stop.size + steps.unlock.size + steps.last.size === 0;
 
 /** Calls `action` at the exit, unless disposed before. It cannot wait for a promise. */
-export function atExit(step: keyof typeof steps, action: () => void): Disposable {
+export function atExit(step: keyof typeof steps, action: (code: number) => void): Disposable {
   // One listener for all: Node.js takes more than ten for a leak.
   if (isEmpty()) mainProcess.on('exit', exit);
   steps[step].add(action);
@@ -22,10 +22,10 @@ export function atExit(step: keyof typeof steps, action: () => void): Disposable
   };
 }
 
-function exit(): void {
+function exit(code: number): void {
   for (const action of [...steps.stop, ...steps.unlock, ...steps.last]) {
     try {
-      action();
+      action(Number(code));
     } catch {
       // Nobody can mend it now, and it must not change the exit code of the program.
     }

@@ -12,6 +12,7 @@ import { scriptPath } from '../../replica/node/node-script.js';
 import type { EventSource } from '../../runtime/events.js';
 import type { Hosted } from '../../sharing/peer/hosted.js';
 import { Peer, type PeerOptions, type PeerView } from '../../sharing/peer/peer.js';
+import type { HostRun } from '../../sharing/socket/presence.js';
 import type { SharedEvent } from '../../status/shared-event.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { dataFormat, sharedFormat } from '../../storage/format.js';
@@ -52,6 +53,8 @@ export interface Operator extends AsyncDisposable {
   readonly hostPid: number | undefined;
   /** False if it could not make its socket. Then a brief program may come and go unseen. */
   readonly hasSign: boolean;
+  /** The hosts that it has heard of, also after the last one has ended. */
+  hosts(): readonly HostRun[];
   /** Asks the gateway (`sharing/gateway/operator-calls.ts`). Rejects as `GatewayCalls.call` does. */
   call(method: string, args?: unknown[], options?: WaitOptions): Promise<unknown>;
   close(): Promise<void>;
@@ -173,6 +176,7 @@ async function operatorOf(
     get hostPid() {
       return peer.hostPid;
     },
+    hosts: () => peer.hosts,
     call: (method, args = [], wait = {}) =>
       calls.call(method, args, { ...wait, timeoutMs: wait.timeoutMs ?? requestTimeoutMs }),
     close,

@@ -19,7 +19,7 @@ import {
   type OperatorMethods,
   type OrderOutcome,
 } from '../../sharing/socket/operator-messages.js';
-import { mergeHosts, type Presence, type ProcessRun } from '../../sharing/socket/presence.js';
+import { type HostRun, mergeHosts, type Presence } from '../../sharing/socket/presence.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { SeenMessage } from '../../status/network-status.js';
 import { clusterStatusOf } from '../../status/reading.js';
@@ -31,6 +31,7 @@ import type { LiveCluster, LiveFault, LiveStore, OrderLimit, SeenStatus } from '
 /** A connection to the process that runs the cluster. */
 export interface Attachment extends OperatorLine, AsyncDisposable {
   readonly store: LiveStore & BalsaStore;
+  hosts(): readonly HostRun[];
 }
 
 const lookEveryMs = 100;
@@ -68,7 +69,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   #known = new Map<string, LiveFault>();
   #slowMotion: Disposable | undefined;
   /** The hosts that were seen from here. A program of one process forgets them when it restarts. */
-  #hosts: readonly ProcessRun[] = [];
+  #hosts: readonly HostRun[] = [];
   #measuring: Promise<void> | undefined;
 
   /** Owns `first`. Rejects if the cluster cannot be seen through it. */
@@ -81,7 +82,6 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     cluster.#attachment = first;
     try {
       await cluster.#look();
-      cluster.#noteHost();
     } catch (error) {
       await cluster[Symbol.asyncDispose]();
       throw error;
@@ -222,10 +222,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
       await sleep(systemClock, this.absence === undefined ? lookEveryMs : retryMs, { signal });
       if (signal.aborted) return;
       try {
-        if (this.#attachment === undefined) {
-          this.#attachment = await this.#connect();
-          this.#noteHost();
-        }
+        this.#attachment ??= await this.#connect();
         using _silence = systemClock.setTimer(silenceMs, () => this.#miss(silent));
         await this.#look();
         this.#measuring ??= this.#measure();
@@ -252,11 +249,6 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
     }
   }
 
-  #noteHost(): void {
-    // The page asks again, and then says what is wrong.
-    this.presence().catch(() => undefined);
-  }
-
   /** A look does not wait for it, because the leader may be paused. */
   async #measure(): Promise<void> {
     const { leaderId = '' } = clusterStatusOf(this.#seen.nodes, this.#seen.configuration);
@@ -279,6 +271,7 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   async #detach(): Promise<void> {
     const attachment = this.#attachment;
     this.#attachment = undefined;
+    if (attachment) this.#hosts = mergeHosts(attachment.hosts(), this.#hosts);
     // Its process may be gone, and then there is nothing left to close.
     await Promise.allSettled([attachment?.[Symbol.asyncDispose]()]);
   }

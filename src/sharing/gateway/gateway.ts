@@ -148,6 +148,10 @@ class Gateway implements Behavior, ConnectionOwner {
       this.#memories.replace(nodes);
       this.#context.wake();
     },
+    noteReady: (readyAt: number) => {
+      this.#reception.noteReady(readyAt);
+      this.#context.wake();
+    },
     publish: (event: ClusterEvent) => {
       for (const client of this.#clients.values()) client.tell({ kind: 'event', event });
       this.#context.wake();

@@ -12,7 +12,13 @@ import {
   notUnderstood,
   protocolFor,
 } from '../socket/notices.js';
-import { type ConnectedClient, mergeHosts, type ProcessRun, readRun } from '../socket/presence.js';
+import {
+  amendHosts,
+  type ConnectedClient,
+  type HostRun,
+  mergeHosts,
+  readRun,
+} from '../socket/presence.js';
 import type { GatewayBounds } from './bounds.js';
 import type { ClientConnection } from './connection.js';
 import type { NodeMemories } from './node-memories.js';
@@ -25,7 +31,7 @@ export const clientsMax = 1_024;
 
 export class GatewayReception {
   /** See `Presence.hosts`. */
-  hosts: ProcessRun[] | undefined;
+  hosts: HostRun[] | undefined;
   readonly #clients = new Map<ClientConnection, ConnectedClient>();
   readonly #record: GatewayRecord;
   readonly #finder: RevisionFinder;
@@ -69,9 +75,21 @@ export class GatewayReception {
   register(connection: ClientConnection, hello: Hello): void {
     const { owner, isOperator } = hello;
     const client = { owner, isOperator: isOperator === true, process: readRun(hello.process) };
+    if (this.hosts) this.#changeHosts(mergeHosts(this.hosts, hello.hosts));
     this.#clients.set(connection, client);
     connection.closed.addEventListener('abort', () => this.#clients.delete(connection));
-    this.hosts &&= mergeHosts(this.hosts, hello.hosts);
+  }
+
+  /** The nodes of this host serve since then. */
+  noteReady(readyAt: number): void {
+    if (this.hosts) this.#changeHosts(amendHosts(this.hosts, { readyAt }));
+  }
+
+  /** Any of the clients may be the one that carries the list to the next host. */
+  #changeHosts(hosts: HostRun[]): void {
+    if (JSON.stringify(hosts) === JSON.stringify(this.hosts)) return;
+    this.hosts = hosts;
+    for (const connection of this.#clients.keys()) connection.tell({ kind: 'hosts', hosts });
   }
 
   /** Begins a call. False if it has to wait. */

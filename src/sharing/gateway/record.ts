@@ -2,7 +2,7 @@
 import type { MemberRow } from '../../memory/member-table.js';
 import type { EndedRun } from '../../store/state.js';
 import type { Settings, Welcome } from '../socket/notices.js';
-import type { ProcessRun } from '../socket/presence.js';
+import type { HostRun } from '../socket/presence.js';
 import type { SocketPlaces } from '../socket/socket-folder.js';
 import type { GatewayBounds } from './bounds.js';
 
@@ -20,7 +20,7 @@ export interface GatewayRecord {
   readonly settings: Settings;
   readonly pid: number;
   /** A simulated process has none. */
-  readonly host?: ProcessRun;
+  readonly host?: HostRun;
   readonly machineVersions: Welcome['machineVersions'];
   /** The memory of the `MemberTable`. */
   readonly members: SharedArrayBuffer;

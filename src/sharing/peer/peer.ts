@@ -20,7 +20,7 @@ import { type SharedEvent, sharedEventKinds } from '../../status/shared-event.js
 import { slotsMax } from '../../store/memory/published.js';
 import { StoreReader } from '../../store/reader.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
-import { type Clock, sleep } from '../../time/clock.js';
+import { type Clock, calendarMs, sleep } from '../../time/clock.js';
 import {
   formatOfHost,
   type GatewayNotice,
@@ -30,7 +30,7 @@ import {
   type Settings,
   type Welcome,
 } from '../socket/notices.js';
-import type { ProcessRun } from '../socket/presence.js';
+import { amendHosts, type HostRun, type ProcessRun } from '../socket/presence.js';
 import { GatewayCalls } from './gateway-calls.js';
 import { Healer } from './healer.js';
 import type { HostConnection } from './host-connection.js';
@@ -187,6 +187,11 @@ export class Peer<Store extends EmbeddedClient> {
     return this.#actor.isLocal;
   }
 
+  /** See `Presence.hosts`. The last one may have ended. */
+  get hosts(): readonly HostRun[] {
+    return this.#hello.hosts ?? [];
+  }
+
   get hasSign(): boolean {
     return this.#sign.isShown();
   }
@@ -203,6 +208,7 @@ export class Peer<Store extends EmbeddedClient> {
     await attached.catch(() => first.close());
     for (let connection: HostConnection | undefined = first; connection !== undefined; ) {
       const refusal = await connection.closed;
+      this.#noteOfHost({ lostAt: calendarMs() });
       this.#detach();
       if (!signal.aborted) this.events.emit({ kind: 'host-lost', at: this.#steady.nowMs() });
       // A gateway that ends each connection must not be asked without a pause.
@@ -290,6 +296,7 @@ export class Peer<Store extends EmbeddedClient> {
     if (this.#plan.isOperator) return;
     this.#healer = new Healer(hosted, this.#clock, (reason) => {
       this.#tellOf('host-stepped-down', reason);
+      this.#noteOfHost({ hasSteppedDown: true });
       this.#yield();
     });
   }
@@ -307,6 +314,11 @@ export class Peer<Store extends EmbeddedClient> {
     } finally {
       await this.#search.release();
     }
+  }
+
+  /** The next host hears it in the hello. */
+  #noteOfHost(facts: Partial<HostRun>): void {
+    if (this.#hello.hosts) this.#hello = { ...this.#hello, hosts: amendHosts(this.hosts, facts) };
   }
 
   #tellOf(
@@ -329,6 +341,7 @@ export class Peer<Store extends EmbeddedClient> {
 
   #hear(notice: GatewayNotice): void {
     if (notice.kind === 'result') this.calls.settle(notice);
+    if (notice.kind === 'hosts') this.#hello = { ...this.#hello, hosts: notice.hosts };
     if (notice.kind === 'event') this.#passOn(notice.event);
     if (notice.kind !== 'nodes') return;
     this.#actor.noteNodes(notice);

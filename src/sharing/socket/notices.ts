@@ -2,7 +2,7 @@
  * What a client in another process and the gateway say to each other, beside the frames for nodes.
  * Each notice is one frame with JSON.
  *
- *     client ── hello ──> gateway          call ──>  <── result        <── nodes, event
+ *     client ── hello ──> gateway          call ──>  <── result        <── nodes, hosts, event
  *            <── welcome, or refused
  *            ── ready ──>                  bye ──>
  */
@@ -16,7 +16,7 @@ import type { ByteRange } from '../../protocol/bytes.js';
 import type { Configuration } from '../../raft/index.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { FrameHead, FrameWriter } from './frames.js';
-import type { ProcessRun } from './presence.js';
+import type { HostRun, ProcessRun } from './presence.js';
 
 /**
  * Raise it with every change of a notice, a frame, a command or an answer that the last release
@@ -61,7 +61,7 @@ export interface Hello {
   readonly settings: Partial<Settings>;
   /** For operators: who it is, and the hosts that it has heard of. */
   readonly process?: ProcessRun | undefined;
-  readonly hosts?: readonly ProcessRun[] | undefined;
+  readonly hosts?: readonly HostRun[] | undefined;
   /** Only on a named pipe (`pipe-key.ts`). */
   readonly secret?: string | undefined;
 }
@@ -102,7 +102,7 @@ export interface Welcome {
   /** Of the host. Release 0.2.0 does not say it. */
   readonly pid?: number;
   /** See `Presence.hosts`. Releases up to 0.3.0 do not say it. */
-  readonly hosts?: readonly ProcessRun[] | undefined;
+  readonly hosts?: readonly HostRun[] | undefined;
   /** The version of each custom machine of a shared store that has one. */
   readonly machineVersions?: Readonly<Record<string, string>> | undefined;
   /** Only on a named pipe (`pipe-key.ts`). */
@@ -112,6 +112,8 @@ export interface Welcome {
 export type GatewayNotice =
   | Welcome
   | NodesNotice
+  /** The `hosts` of the welcome have changed. */
+  | { readonly kind: 'hosts'; readonly hosts: readonly HostRun[] }
   /** Only a shared store sends it. */
   | { readonly kind: 'event'; readonly event: ClusterEvent }
   /** The gateway closes the connection. */

@@ -3,6 +3,7 @@
  * while somebody uses the directory.
  *
  *     host          the gateway of the running cluster
+ *     host.crashed  an empty file in its place, after an exit with an error
  *     @0123…cdef    the sign of life of each client that may hold leases
  *     busy          a process that opens or closes the directory; the others sleep there
  *     yield         a command that has the directory gives it up when somebody connects here
@@ -29,6 +30,7 @@ import {
 export type SocketPlaces = readonly [string, ...string[]];
 
 export const hostName = 'host';
+const crashedName = `${hostName}.crashed`;
 export const yieldName = 'yield';
 /** Every user can connect to a named pipe. So a program that asks there also makes this file. */
 const askedName = `${yieldName}.asked`;
@@ -169,6 +171,16 @@ export class SocketFolder {
 
   remove(name: string): void {
     for (const path of this.#pathsOf(name)) orNothing(() => this.system.files.remove(path));
+  }
+
+  /** Whether a host has left its socket behind, or the file that stands for it. */
+  get showsCrash(): boolean {
+    return this.#names.some((name) => name === hostName || name === crashedName);
+  }
+
+  /** For a host that exits with an error. Any release removes the file as a draft of the socket. */
+  markCrash(): void {
+    orNothing(() => this.system.files.create(join(this.path, crashedName)));
   }
 
   /** Removes what a listener of this name has left, also one that was ended while it began. */

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { openStore } from '../../../src/open-store.js';
+import { patient, statusOf } from '../../cli/running/running.js';
 import { directoryOf } from '../../directory.js';
 import { trials } from '../../seeds.js';
 import { soak, test } from '../../soak.js';
@@ -77,6 +78,12 @@ if (spawnSync('prlimit', ['--version']).status === 0) {
     limitTo(1_024);
     await until(() => host.run((store) => store.get('n').catch(() => 0)));
     t.is(await host.run((store) => store.increment('n')), 2);
+    const { takeovers } = await statusOf(['--data-dir', machine.dataDir, ...patient]);
+    t.true(
+      takeovers.some(
+        ({ cause, pidBefore }) => cause === 'step-down' && pidBefore === host.child.pid,
+      ),
+    );
   });
 }
 

@@ -18,6 +18,7 @@ import {
   problemOf,
 } from './health.js';
 import { closedHealth, lossesIn } from './stored-health.js';
+import { takeoverRowsOf } from './takeovers.js';
 
 /** A store that refuses writes is a little below 1, because the last one did not fit. */
 const fullRatio = 0.98;
@@ -26,7 +27,9 @@ export async function directoryHealth(dataDir: string, limit: Limit): Promise<He
   try {
     await using operator = await openDirectory(dataDir, 'ask', limit);
     if (operator === undefined) return closedHealth(dataDir);
-    return healthOf('running', await runningNodes(operator, dataDir, limit));
+    const health = healthOf('running', await runningNodes(operator, dataDir, limit));
+    const takeovers = takeoverRowsOf(operator.hosts());
+    return takeovers.length > 0 ? { ...health, takeovers } : health;
   } catch (error) {
     const codes = [
       'RAFT_TIMEOUT',

@@ -2,6 +2,7 @@
 import { isRaftError } from '../../../errors.js';
 import { count, percent } from '../../../format/figures.js';
 import { alignedLines, withoutEmpty } from '../../../format/table.js';
+import { type TakeoverRow, takeoverLines } from './takeovers.js';
 
 export interface Problem {
   readonly code: string;
@@ -34,6 +35,8 @@ export interface Health {
   readonly nodes: readonly NodeHealth[];
   /** Those of the nodes, and those of the whole cluster. */
   readonly problems: readonly Problem[];
+  /** The newest first. Absent if no running process knows of one. */
+  readonly takeovers?: readonly TakeoverRow[];
 }
 
 export function nodeHealth(
@@ -65,7 +68,7 @@ export function problemOf(error: unknown): Problem {
 
 /** A sentence, a table of the nodes, and a line for each problem. */
 export function healthLines(place: string, health: Health): string[] {
-  const { nodes, problems } = health;
+  const { nodes, problems, takeovers } = health;
   const number = (value: number | null): string => (value === null ? '' : count(value));
   const table = withoutEmpty({
     head: [
@@ -85,6 +88,7 @@ export function healthLines(place: string, health: Health): string[] {
   return [
     `${place} ${summaryOf(health)}`,
     ...(nodes.length === 0 ? [] : ['', ...alignedLines(table)]),
+    ...(takeovers ? ['', ...takeoverLines(takeovers)] : []),
     ...(problems.length === 0 ? [] : ['']),
     ...problems.map(({ code, message }) => `${code}: ${message}`),
   ];

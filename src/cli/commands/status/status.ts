@@ -16,7 +16,8 @@ export const statusCommand: CommandMaker = define({
   description:
     'Shows each node of a cluster, and exits with 1 if one is lost, failed, cut off or full. A ' +
     'node that runs must serve a linearizable read. Of a closed cluster it reads and checks all ' +
-    'files. It writes nothing, and starts no node.',
+    'files. It writes nothing, and starts no node. It also lists the last takeovers of a ' +
+    'running store, with their cause and their downtime.',
   options: { ...targetFlags, json: setting('print one JSON object', flag(false)) },
   examples: `
 Examples:

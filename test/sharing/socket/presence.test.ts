@@ -1,0 +1,48 @@
+/** The list of hosts that peers carry on, and the takeovers that follow from it. */
+import test from 'ava';
+import { mergeHosts, takeoversOf } from '../../../src/sharing/socket/presence.js';
+
+const run = (pid: number) => ({ pid, name: 'shop', since: 1_000 * pid });
+const host = (pid: number, facts = {}) => ({ ...run(pid), ...facts });
+
+test('a takeover has its cause, and lasts from the first loss until the new host is ready', (t) => {
+  const hosts = [
+    host(1, { followsCrash: false, lostAt: 1_900 }),
+    host(2, { followsCrash: false, readyAt: 2_150, lostAt: 2_990 }),
+    // The only peer was busy, and has noticed the loss after the next host began.
+    host(3, { followsCrash: true, readyAt: 3_200, lostAt: 4_500, hasSteppedDown: true }),
+    host(4, { followsCrash: false, readyAt: 4_300 }),
+    host(5, { followsCrash: true, readyAt: 5_100, lostAt: 5_900 }),
+    // Of release 0.4.0.
+    host(6),
+  ];
+
+  t.deepEqual(takeoversOf(hosts), [
+    { host: run(6), before: run(5), cause: undefined, downtimeMs: undefined },
+    { host: run(5), before: run(4), cause: 'crash', downtimeMs: undefined },
+    { host: run(4), before: run(3), cause: 'step-down', downtimeMs: 300 },
+    { host: run(3), before: run(2), cause: 'crash', downtimeMs: 210 },
+    { host: run(2), before: run(1), cause: 'deployment', downtimeMs: 250 },
+  ]);
+  t.deepEqual(takeoversOf(hosts.slice(2, 3)), [{ host: run(3), cause: 'crash' }]);
+});
+
+test('the lists of several peers add up, in any order, and the earliest loss counts', (t) => {
+  const present = host(2, { readyAt: 2_100 });
+  const lists = [
+    [host(1, { lostAt: 1_950, followsCrash: true })],
+    [host(1, { lostAt: 1_900 }), host(2, { lostAt: 2_500 })],
+    [host(1, { readyAt: 1_100, hasSteppedDown: true })],
+    [host(1, { lostAt: 'soon', followsCrash: 1 }), null],
+  ];
+  const first = host(1, {
+    lostAt: 1_900,
+    followsCrash: true,
+    readyAt: 1_100,
+    hasSteppedDown: true,
+  });
+
+  for (const order of [lists, lists.toReversed()]) {
+    t.deepEqual(order.reduce(mergeHosts, [present]), [first, present]);
+  }
+});
