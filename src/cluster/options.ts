@@ -315,7 +315,8 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
   entryBytesMax: whole({ min: 4_096, max: 16 * mebibyte, default: mebibyte }),
   valueBytesMax: ({ entryBytesMax }) => {
     const max = Math.floor(entryBytesMax / 2);
-    return whole({ min: 64, max, default: Math.min(mebibyte / 2, max) });
+    const bytes = whole({ min: 64, max, default: Math.min(mebibyte / 2, max) });
+    return { ...bytes, expected: `${bytes.expected}, which is half of entryBytesMax` };
   },
   logBytesMax: ({ entryBytesMax }) =>
     whole({ min: 16 * entryBytesMax, max: 2 ** 31, default: 256 * mebibyte }),
