@@ -2,13 +2,20 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import { nowMs } from '../feature/ambient.js';
 import { emptyPageBytes, Page } from './format/page.js';
-import { emptyState, parseState, stateBytes } from './format/state.js';
+import type { CacheSpace } from './format/space.js';
+import { type Bound, type Counts, emptyState, parseState, stateBytes } from './format/state.js';
 import type { CacheStats } from './types.js';
-import type { Directory } from './writes/sweep.js';
+
+/** As much of a handle as the figures need. Its `notes` have what it has not stored yet. */
+interface Source {
+  readonly space: CacheSpace;
+  readonly bound: Pick<Bound, 'in'>;
+  readonly notes: { readonly counts: Omit<Counts, 'evictions'> };
+}
 
 /** `store`: the view of the call. */
-export async function statsOf(directory: Directory, store: BalsaStore): Promise<CacheStats> {
-  const { space, bound, notes } = directory;
+export async function statsOf(source: Source, store: BalsaStore): Promise<CacheStats> {
+  const { space, bound, notes } = source;
   const { prefix } = space.keys;
   const text = space.fromValue<string>(await store.get(space.keys.state));
   const state = text === undefined ? emptyState(space) : parseState(text);

@@ -4,6 +4,7 @@ import { chiCommand } from './chi/chi.js';
 import { runCommand } from './chi/run.js';
 import { type CommandContext, type CommandMaker, exitCode, oneLine, runToEnd } from './command.js';
 import { benchCommand } from './commands/bench/bench.js';
+import { cacheCommand } from './commands/cache/cache.js';
 import { chaosCommand } from './commands/chaos/chaos.js';
 import { checkCommand } from './commands/check.js';
 import { compileCommand } from './commands/compile.js';
@@ -86,6 +87,7 @@ const makers: readonly CommandMaker[] = [
   watchCommand,
   lockCommand,
   queueCommand,
+  cacheCommand,
   statusCommand,
   memberCommand,
   logCommand,

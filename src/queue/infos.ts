@@ -5,7 +5,7 @@ import { invalidValue } from '../options/options.js';
 import { priorityIn, timeIn } from './keys.js';
 import type { Ledger, StoredJob } from './ledger.js';
 import type { Packed } from './records.js';
-import type { JobInfo, JobPage, JobState } from './types.js';
+import type { JobInfo, JobPage, JobState, PageOptions } from './types.js';
 
 /** A cursor within the blocked jobs, which are listed after the waiting ones, begins with this. */
 const blockedCursor = 'waiting/~';
@@ -33,18 +33,24 @@ export function checkCursor(state: string, after: string | undefined): void {
 export async function jobPage<T, R>(
   ledger: Ledger,
   state: JobState | 'completed',
-  { limit, after }: { readonly limit: number; readonly after: string | undefined },
+  { limit, after, reverse }: Required<Pick<PageOptions, 'limit' | 'after' | 'reverse'>>,
 ): Promise<JobPage<T, R>> {
-  const blocked = after?.startsWith(blockedCursor) ? after.slice(blockedCursor.length) : undefined;
-  const found = blocked
-    ? []
-    : await ledger.jobs({ prefix: `${state}/`, gt: after, limit: limit + 1 });
-  if (state === 'waiting' && found.length <= limit) {
-    const range = { prefix: 'blocked/', gt: blocked, limit: limit + 1 - found.length };
-    found.push(...(await ledger.jobs(range)));
-  }
+  const cursor = after?.startsWith(blockedCursor) ? after.slice(blockedCursor.length) : after;
+  const read = (prefix: string): Promise<StoredJob[]> => {
+    const from = cursor?.startsWith(prefix) && (reverse ? { lt: cursor } : { gt: cursor });
+    return ledger.jobs({ prefix, ...from, reverse, limit: limit + 1 });
+  };
+  const isInBlocked = cursor !== after;
+  const hasBlocked = state === 'waiting' && (!reverse || isInBlocked || after === undefined);
+  // In the order in which a job moves, so that none is missed. One that is read twice has moved.
+  const blocked = hasBlocked ? await read('blocked/') : [];
+  const others = isInBlocked && !reverse ? [] : await read(`${state}/`);
+  const all = reverse ? [...blocked, ...others] : [...others, ...blocked];
+  const ranks = new Set<string>();
+  const found = all.filter(({ rank }) => !ranks.has(rank) && ranks.add(rank));
   const page = found.slice(0, limit);
-  const progress = state === 'active' ? await progressOf(ledger, page) : undefined;
+  const progress =
+    state === 'active' ? await progressOf(ledger, reverse ? page.toReversed() : page) : undefined;
   const jobs = page.map((job) => {
     const packed = progress ? progress.get(ledger.besideOf(job, 'progress')) : job.record.progress;
     return infoOf<T, R>(ledger, job, packed);

@@ -25,6 +25,7 @@
  */
 import { createHash } from 'node:crypto';
 import { escapedName } from '../feature/arguments.js';
+import { nameBelow } from '../feature/names.js';
 import type { JobState } from './types.js';
 
 /** Of all keys of all queues. */
@@ -62,8 +63,7 @@ export function rulesKeyOf(name: string): string {
 
 /** The name of the queue that a key belongs to. */
 export function nameIn(key: string): string {
-  const [escaped = ''] = key.slice(rootPrefix.length).split('/');
-  return escaped.replace(/%25|%2F/g, decodeURIComponent);
+  return nameBelow(rootPrefix, key);
 }
 
 /** Where a job stands in line. `position`: how many jobs had entered the queue before. */

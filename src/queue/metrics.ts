@@ -2,19 +2,11 @@
 
 import type { BalsaStore } from '../api/balsa-store.js';
 import { nowMs } from '../feature/ambient.js';
+import { namesBelow } from '../feature/names.js';
 import { traitsOf } from '../feature/traits.js';
 import { familyOf, quoted } from '../status/prometheus-text.js';
 import type { BalsaQueueMetrics } from './balsa-queue.js';
-import {
-  isSuccessor,
-  nameIn,
-  placeOf,
-  prefixOf,
-  priorityIn,
-  priorityPart,
-  rootPrefix,
-  timeIn,
-} from './keys.js';
+import { isSuccessor, placeOf, priorityIn, priorityPart, rootPrefix, timeIn } from './keys.js';
 import { Ledger, type StoredJob } from './ledger.js';
 import { queueLimits } from './limits.js';
 
@@ -36,35 +28,27 @@ export async function namesIn(store: BalsaStore): Promise<string[]> {
   return names.sort();
 }
 
-/** In the order of their keys, from this queue on. It reads at most one page of keys of each. */
-export async function* namesFrom(store: BalsaStore, first?: string): AsyncGenerator<string> {
-  let name: string | undefined;
-  for (let gt = first && prefixOf(first); ; ) {
-    let last: string | undefined;
-    for await (const key of store.keys({ prefix: rootPrefix, gt, limit: queueLimits.pageJobs })) {
-      last = key;
-      if (nameIn(key) === name) continue;
-      name = nameIn(key);
-      yield name;
-    }
-    if (last === undefined) return;
-    // Each path begins with a letter.
-    gt = [last, prefixOf(nameIn(last)) + afterRanks].sort()[1];
-  }
+/** In the order of their keys, from this queue on. */
+export function namesFrom(store: BalsaStore, first?: string): AsyncGenerator<string> {
+  return namesBelow(store, { root: rootPrefix, pageKeys: queueLimits.pageJobs, first });
 }
 
 /** The metrics of all queues, by name. */
-export async function allMetrics(
-  store: BalsaStore,
-): Promise<(BalsaQueueMetrics & { name: string })[]> {
-  const names = await namesIn(store);
+export function allMetrics(store: BalsaStore): Promise<(BalsaQueueMetrics & { name: string })[]> {
   const traits = traitsOf(store);
-  const { queuesAtOnce } = queueLimits;
-  const read = async (name: string) => ({
-    name,
-    ...(await metricsOf(new Ledger(store, name, traits))),
+  return readEach(store, async (name) => {
+    return { name, ...(await metricsOf(new Ledger(store, name, traits))) };
   });
-  const queues = [];
+}
+
+/** Reads something of each queue, by name. */
+export async function readEach<T>(
+  store: BalsaStore,
+  read: (name: string) => Promise<T>,
+): Promise<T[]> {
+  const names = await namesIn(store);
+  const { queuesAtOnce } = queueLimits;
+  const queues: T[] = [];
   for (let at = 0; at < names.length; at += queuesAtOnce) {
     queues.push(...(await Promise.all(names.slice(at, at + queuesAtOnce).map(read))));
   }

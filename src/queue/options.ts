@@ -145,10 +145,11 @@ export const workOptions: OptionTable<CheckedWork> = {
 };
 
 export const pageOptions: OptionTable<
-  { limit: number; after: string | undefined } & Required<Bounds>
+  { limit: number; after: string | undefined; reverse: boolean } & Required<Bounds>
 > = {
   limit: whole({ min: 1, max: 1_000, default: 100 }),
   after: optional(text('the `next` of a page')),
+  reverse: flag(false),
   ...callOptions,
 };
 

@@ -32,7 +32,7 @@ import * as tables from './options.js';
 import { Replacer } from './replacer.js';
 import { resultOf } from './results.js';
 import { changeRules, ignoredBy, isOld, readRules, refuseOldWorkers } from './rules.js';
-import { declare, readSchedules, undeclare } from './schedules.js';
+import { declare, readSchedules, scheduleInfoOf, undeclare } from './schedules.js';
 import type * as api from './types.js';
 import type { FailedBounds } from './upkeep/trimming.js';
 import { QueueWorker } from './worker/worker.js';
@@ -115,10 +115,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   }
 
   async schedules(options?: api.QueueCallOptions): Promise<api.ScheduleInfo[]> {
-    return (await this.#run(boundsOf(options), readSchedules)).map(({ name, record }) => {
-      const { cron, timeZone, nextAt, overlap } = record;
-      return { name, cron, timeZone, nextAt, ...(overlap && { overlap }) };
-    });
+    return (await this.#run(boundsOf(options), readSchedules)).map(scheduleInfoOf);
   }
 
   async counts(options?: api.QueueCallOptions): Promise<api.JobCounts> {
@@ -141,9 +138,10 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     options?: api.PageOptions,
   ): Promise<api.JobPage<T, R>> {
     checkOption(tables.anyStateOption, 'state', state);
-    const { limit, after, ...bounds } = checkOption(known.page, '', options);
+    const { limit, after, reverse, ...bounds } = checkOption(known.page, '', options);
     checkCursor(state, after);
-    return await this.#run(bounds, (ledger) => jobPage<T, R>(ledger, state, { limit, after }));
+    const page = { limit, after, reverse };
+    return await this.#run(bounds, (ledger) => jobPage<T, R>(ledger, state, page));
   }
 
   async result(id: string, options?: api.QueueCallOptions): Promise<R> {

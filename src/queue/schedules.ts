@@ -12,6 +12,7 @@ import type { Ledger } from './ledger.js';
 import { type CheckedSchedule, timeZoneOption } from './options.js';
 import { headBytes, type JobBody } from './records.js';
 import { refuseOldWorkers } from './rules.js';
+import type { ScheduleInfo } from './types.js';
 import { JobWriter } from './writer.js';
 
 interface Pattern {
@@ -90,6 +91,11 @@ export async function readSchedules(ledger: Ledger): Promise<StoredSchedule[]> {
 export function scheduleOf(ledger: Ledger, { key, revision, value }: StoreEntry): StoredSchedule {
   const name = ledger.pathOf(key).slice(schedulePath.length);
   return { key, revision, name, record: ledger.records.fromValue(value) };
+}
+
+export function scheduleInfoOf({ name, record }: StoredSchedule): ScheduleInfo {
+  const { cron, timeZone, nextAt, overlap } = record;
+  return { name, cron, timeZone, nextAt, ...(overlap && { overlap }) };
 }
 
 /**

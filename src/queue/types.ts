@@ -100,6 +100,8 @@ export interface PageOptions extends QueueCallOptions {
   readonly limit?: number;
   /** The cursor: `next` of the previous page. */
   readonly after?: string | undefined;
+  /** Begins at the end of the list: with the newest failure, for example. */
+  readonly reverse?: boolean;
 }
 
 /** The options of `retry` and `cancel`. */

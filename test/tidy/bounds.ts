@@ -114,6 +114,7 @@ export const fixed = {
     'etcd/locks/lock-keys restartsMax',
     'etcd/watches/watch-pool stallsMax',
     'protocol/ordered-channel framesAfterGapMax',
+    'queue/bulk batchMax',
     'queue/worker/claims drainFailuresMax',
     'replica/corruption/digest-tally indexesMax',
     'replica/watches/watches asksMax',

@@ -16,6 +16,8 @@ import { isWellFormed } from '../../protocol/text.js';
 /** Of all keys of all caches. */
 export const featurePrefix = 'balsa-cache/';
 
+export const rootPrefix = 'balsa-cache/v1/';
+
 export const pageDigits = 9;
 export const timeDigits = 9;
 export const priorityDigits = 11;
@@ -32,7 +34,7 @@ export class CacheKeys {
   readonly #entries: string;
 
   constructor(name: string) {
-    this.prefix = `${featurePrefix}v1/${escapedName(name)}/`;
+    this.prefix = `${rootPrefix}${escapedName(name)}/`;
     this.state = `${this.prefix}state`;
     this.#entries = `${this.prefix}e/`;
   }

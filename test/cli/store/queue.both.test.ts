@@ -54,10 +54,13 @@ async function tour(t: ExecutionContext, run: Run): Promise<void> {
     jobs: ['f1', 'f2', 'f3'].map((id) => ({ id, data: { to: id }, error: { name: 'TypeError' } })),
     next: null,
   });
+  t.like((await json('jobs', 'mails', '--state', 'failed', '--reverse')).jobs, [{ id: 'f3' }]);
+  t.like((await json('schedules', 'mails')).schedules, [{ name: 'digest', lastAt: null }]);
+  t.like(await run('pause', 'a/b'), { exitCode: 0, stdout: '' });
   t.deepEqual(await json('retry', 'mails', 'f1', 'd1'), { retried: 2, skipped: [] });
   t.deepEqual(await json('remove', 'mails', '--all-failed'), { removed: 2, skipped: [] });
   t.like((await json('list')).queues, [
-    { name: 'a/b', waiting: 0, delayed: 1, active: 0, failed: 0, oldestDueMs: 0 },
+    { name: 'a/b', waiting: 0, delayed: 1, active: 0, failed: 0, oldestDueMs: 0, isPaused: true },
     { name: 'mails', waiting: 4, delayed: 0, active: 0, failed: 0 },
   ]);
 }
@@ -82,8 +85,9 @@ test.serial('the queues, jobs and schedules of a running program are tables', as
   };
 
   const [head, first, second = ''] = await lines('list');
-  t.deepEqual([head, first], ['queue waiting delayed active failed oldest due', 'a/b 0 1 0 0']);
-  t.regex(second, /^mails 2 1 0 3 \d+ m?s$/);
+  t.is(head, 'queue waiting delayed active failed oldest due completed workers limits');
+  t.is(first, 'a/b 0 1 0 0 0 0');
+  t.regex(second, /^mails 2 1 0 3 \d+ m?s 0 0$/);
   t.deepEqual(await lines('jobs', 'mails'), [
     'id priority attempts added due data',
     `w2 5 0/3 TIME TIME "${'x'.repeat(58)}…`,
@@ -94,11 +98,81 @@ test.serial('the queues, jobs and schedules of a running program are tables', as
     'f1 1/1 TIME TIME TypeError: no server {"to":"f1"}',
   ]);
   t.deepEqual(await lines('schedules', 'mails'), [
-    'schedule time zone next pattern',
+    'schedule time zone last next pattern',
     'digest Europe/Berlin TIME 0 3 1 1 *',
   ]);
   t.regex((await lines('job', 'mails', 'f2')).join('\n'), /^id f2\nstate failed\n.*server\n at /s);
   t.true((await lines('metrics')).includes('balsa_queue_jobs{queue="mails",state="failed"} 3'));
+});
+
+test.serial(
+  'a queue is paused and resumed, and its workers and jobs are seen and cancelled',
+  async (t) => {
+    const place = newPlace(t, { threads: 0 });
+    await using cluster = await place.open();
+    const run = commandOn(['--data-dir', place.dataDir]);
+    const queue = openQueue(cluster, 'q');
+    await queue.setLimits({ activeMax: 1, startsMax: 50, windowMs: 1_000 });
+    for (const id of ['runs', 'waits']) await queue.add(0, { id });
+    const reasons: string[] = [];
+    await using _ = queue.work(({ signal }) =>
+      once(signal, 'abort').then(() => reasons.push(signal.reason.code)),
+    );
+    await until(async () => (await queue.counts()).active === 1);
+
+    await run('pause', 'q');
+    const [list, workers] = [await run('list'), await run('workers', 'q', '--json')];
+    const cancelled = await run('cancel', 'q', 'runs', 'waits', 'gone');
+    await until(() => reasons.length > 0);
+    const wasPaused = await queue.isPaused();
+    await run('resume', 'q');
+
+    t.regex(list.stdout, / 1 {2}paused, at most 1 at a time, at most 50 in 1,000 ms\n$/);
+    t.like(JSON.parse(workers.stdout).workers, [{ pid: process.pid, active: 1 }]);
+    t.deepEqual(cancelled, { exitCode: 4, stdout: '2\n', stderr: 'balsa: there is no job gone\n' });
+    t.deepEqual(
+      [reasons, wasPaused, await queue.isPaused()],
+      [['RAFT_JOB_CANCELLED'], true, false],
+    );
+  },
+);
+
+soak('a pause that has outlasted a clear can be ended', async (t) => {
+  const place = await closedPlace(t, async (cluster) => {
+    await openQueue(cluster, 'q').pause();
+    await openQueue(cluster, 'q').clear();
+  });
+
+  t.like(await commandOn(['--data-dir', place.dataDir])('resume', 'q'), { exitCode: 0 });
+
+  await using cluster = await place.open();
+  t.false(await openQueue(cluster, 'q').isPaused());
+});
+
+soak('--measure-ms gives the rate of the jobs that are completed meanwhile', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const [busy, idle] = [openQueue(cluster, 'busy'), openQueue(cluster, 'idle')];
+  await using _busy = busy.work(() => busy.add(0));
+  await using _idle = idle.work(() => {});
+  await Promise.all([busy.add(0), idle.add(0)]);
+  await until(async () => (await idle.metrics()).completedTotal === 1);
+  const rates = async () => {
+    const { stdout } = await commandOn(['--data-dir', place.dataDir])(
+      'list',
+      '--measure-ms',
+      '500',
+      '--json',
+    );
+    return JSON.parse(stdout).queues;
+  };
+
+  const queues = await until(async () =>
+    rates().then((all) => all[0].completedPerMinute > 0 && all),
+  );
+
+  t.true(queues[0].completedPerMinute <= 120 * queues[0].completedTotal);
+  t.like(queues[1], { completedTotal: 1, completedPerMinute: 0 });
 });
 
 soak('a completed job shows its group, progress and result, and can be removed', async (t) => {
@@ -163,15 +237,15 @@ test.serial('a command line of balsa queue that is wrong opens no store', async 
 test('a change that is cut short says how far it has come, and begins no more', async (t) => {
   const timeout = new RaftError('RAFT_TIMEOUT', 'late', { details: { outcome: 'unknown' } });
   const outcomes = [
-    [() => Promise.reject(timeout), 'balsa: removed 2 jobs, and perhaps some more\n'],
-    [async (stop: AbortController) => stop.abort(timeout), 'balsa: removed 2 jobs\n'],
+    [() => Promise.reject(timeout), 'balsa: removed 31 jobs, and perhaps some more\n'],
+    [async (stop: AbortController) => stop.abort(timeout), 'balsa: removed 31 jobs\n'],
   ] as const;
 
   for (const [atB, expected] of outcomes) {
     const [stop, said] = [new AbortController(), [] as unknown[]];
     const stderr = createOutput({ write: (text) => void said.push(text) }, {});
     const queue = { remove: async (id: string) => id !== 'b' || atB(stop) };
-    const work = { queue, verb: 'remove', batches: [['a', 'b', 'c'], ['d']] };
+    const work = { queue, verb: 'remove', ids: ['a', 'b', ...Array(40).fill('c')] };
 
     await t.throwsAsync(changeAll(work, { stderr, signal: stop.signal }), { is: timeout });
     t.deepEqual(said, [expected]);

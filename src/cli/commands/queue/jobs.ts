@@ -1,5 +1,5 @@
 /** `balsa queue jobs` and `job`. */
-import { invalidValue, type Option, optional, text } from '../../../options/options.js';
+import { flag, invalidValue, type Option, optional, text } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
 import { anyStateOption, pageOptions } from '../../../queue/options.js';
 import { untilAborted } from '../../../time/call-deadline.js';
@@ -22,19 +22,23 @@ export const jobsCommand: CommandMaker = define({
     ...namingFlags,
     state: setting('the state of the jobs', { ...anyStateOption, default: 'waiting' as const }),
     limit: setting('the page size', pageOptions.limit as Option<number>),
+    reverse: setting('begin at the end, as with the newest failure', flag(false)),
     after: setting(
       'the cursor of the next page',
       optional(text('what the page before has printed')),
     ),
   },
   run: async (flags, terminal, word: string) => {
-    const { state, limit, after } = flags;
+    const { state, limit, after, reverse } = flags;
     if (after !== undefined && !after.startsWith(`${state}/`)) {
       throw invalidValue('--after', after, `what a page of --state ${state} has printed`);
     }
     return await withQueue({ word, use: 'read', flags }, terminal, async (queue) => {
       const { stdout, stderr, signal } = terminal;
-      const { jobs, next } = await untilAborted(queue.jobs(state, { limit, after }), signal);
+      const { jobs, next } = await untilAborted(
+        queue.jobs(state, { limit, after, reverse }),
+        signal,
+      );
       if (flags.json) {
         const cursor = printable(JSON.stringify(next ?? null));
         // One job at a time: small data with shared parts may have a long text.

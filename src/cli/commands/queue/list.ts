@@ -1,10 +1,19 @@
-/** `balsa queue list`, `metrics` and `schedules`. */
+/** `balsa queue list`, `metrics`, `workers` and `schedules`. */
+import type { BalsaStore } from '../../../api/balsa-store.js';
 import { count } from '../../../format/figures.js';
 import { alignedLines } from '../../../format/table.js';
-import type { ValuesOf } from '../../../options/setting.js';
-import { queuePrometheus } from '../../../queue/index.js';
-import { allMetrics } from '../../../queue/metrics.js';
+import { optional, whole } from '../../../options/options.js';
+import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
+import { queuePrometheus, type WorkLimits } from '../../../queue/index.js';
+import { readEach } from '../../../queue/metrics.js';
+import {
+  type QueueOverview,
+  queueOverviewOf,
+  schedulesOf,
+  workersOf,
+} from '../../../queue/overview.js';
 import { untilAborted } from '../../../time/call-deadline.js';
+import { sleep, systemClock } from '../../../time/clock.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { printable } from '../../terminal/printable.js';
@@ -16,36 +25,103 @@ import { namingFlags, queueFlags, queueWord, readQueues, withQueue } from './que
 
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
 
+export const listFlags: typeof queueFlags & { readonly measureMs: Setting<number | undefined> } = {
+  ...queueFlags,
+  measureMs: setting(
+    'look twice, so far apart, and show the completed jobs a minute',
+    optional(whole({ min: 1, max: 3_600_000 })),
+  ),
+};
+
 export const listCommand: CommandMaker = define({
   name: 'list',
-  summary: 'list the queues, with their counts',
+  summary: 'list the queues, with their counts, workers and limits',
   description:
-    'Lists the queues by name: how many jobs are in each state, and for how long the oldest due ' +
-    'job has waited.',
-  options: queueFlags,
+    'Lists the queues by name: how many jobs are in each state, for how long the oldest due job ' +
+    'has waited, how many jobs were completed, how many workers are alive, and the pause and ' +
+    'the limits.',
+  options: listFlags,
   run: listQueuesOf,
 });
 
+type Listed = QueueOverview & { readonly completedPerMinute?: number };
+
 export async function listQueuesOf(
-  flags: ValuesOf<typeof queueFlags>,
+  flags: ValuesOf<typeof listFlags>,
   { stdout, signal }: Terminal,
 ): Promise<undefined> {
-  const queues = await readQueues(flags, signal, allMetrics);
+  const queues = await readQueues(flags, signal, (store) =>
+    measure(store, flags.measureMs, signal),
+  );
   const rows = queues.map((queue) => [
     wordOfKey(queue.name),
     ...states.map((state) => count(queue[state])),
     queue.oldestDueMs > 0 ? ageText(queue.oldestDueMs) : '',
+    count(queue.completedTotal),
+    ...(queue.completedPerMinute === undefined ? [] : [count(queue.completedPerMinute)]),
+    count(queue.workers),
+    [...(queue.isPaused ? ['paused'] : []), ...limitTexts(queue.limits)].join(', '),
   ]);
-  const lines = flags.json
-    ? [printable(JSON.stringify({ queues }))]
-    : alignedLines({ head: ['queue', ...states, 'oldest due'], rows });
+  const rate = flags.measureMs === undefined ? [] : ['a minute'];
+  const head = ['queue', ...states, 'oldest due', 'completed', ...rate, 'workers', 'limits'];
+  const lines = flags.json ? [printable(JSON.stringify({ queues }))] : alignedLines({ head, rows });
   stdout.write(`${lines.join('\n')}\n`);
 }
+
+/** The store keeps only the total of the completed jobs. So a rate needs two looks. */
+async function measure(
+  store: BalsaStore,
+  measureMs: number | undefined,
+  signal: AbortSignal,
+): Promise<Listed[]> {
+  const look = (): Promise<QueueOverview[]> =>
+    readEach(store, (name) => queueOverviewOf(store, name));
+  const beganMs = systemClock.nowMs();
+  const before = await look();
+  if (measureMs === undefined) return before;
+  await sleep(systemClock, measureMs, { signal });
+  signal.throwIfAborted();
+  const minutes = (systemClock.nowMs() - beganMs) / 60_000;
+  const totals = new Map(before.map(({ name, completedTotal }) => [name, completedTotal]));
+  return (await look()).map((queue) => {
+    const grown = queue.completedTotal - (totals.get(queue.name) ?? 0);
+    // `clear` sets the total back to 0.
+    return { ...queue, completedPerMinute: (grown < 0 ? queue.completedTotal : grown) / minutes };
+  });
+}
+
+function limitTexts({ activeMax, startsMax, windowMs = 0 }: WorkLimits): string[] {
+  return [
+    ...(activeMax === undefined ? [] : [`at most ${count(activeMax)} at a time`]),
+    ...(startsMax === undefined ? [] : [`at most ${count(startsMax)} in ${count(windowMs)} ms`]),
+  ];
+}
+
+export const workersCommand: CommandMaker = define({
+  name: 'workers',
+  summary: 'list the workers of a queue',
+  description:
+    'Lists the living workers, the oldest first: the process of each, and how many jobs it runs.',
+  words: queueWord,
+  options: namingFlags,
+  run: (flags, terminal, word: string) =>
+    withQueue({ word, use: 'read', flags }, terminal, async ({ name }, store) => {
+      const workers = await untilAborted(workersOf(store, name), terminal.signal);
+      const rows = workers.map(({ pid, startedAt, active }) => {
+        return [`${pid}`, timeText(startedAt), count(active)];
+      });
+      const lines = flags.json
+        ? [JSON.stringify({ workers })]
+        : alignedLines({ head: ['process', 'started', 'active'], rows });
+      terminal.stdout.write(`${lines.map(printable).join('\n')}\n`);
+      return exitCode.ok;
+    }),
+});
 
 export const metricsCommand: CommandMaker = define({
   name: 'metrics',
   summary: 'print the metrics of all queues for Prometheus',
-  description: 'Prints the figures of balsa queue list in the text format of Prometheus.',
+  description: 'Prints the counts of balsa queue list in the text format of Prometheus.',
   options: targetFlags,
   run: async (flags, { stdout, signal }) => {
     const text = await readQueues(flags, signal, queuePrometheus);
@@ -59,18 +135,20 @@ export const schedulesCommand: CommandMaker = define({
   name: 'schedules',
   summary: 'list the schedules of a queue',
   description:
-    'Lists the schedules by name. A next time in the past means that no worker has run since.',
+    'Lists the schedules by name, with the last time that has added a job, and the next. A next ' +
+    'time in the past means that no worker has run since.',
   words: queueWord,
   options: namingFlags,
   run: (flags, terminal, word: string) =>
-    withQueue({ word, use: 'read', flags }, terminal, async (queue) => {
-      const schedules = await untilAborted(queue.schedules(), terminal.signal);
-      const rows = schedules.map(({ name, cron, timeZone, nextAt }) => {
-        return [wordOfKey(name), printable(timeZone), timeText(nextAt), printable(cron)];
+    withQueue({ word, use: 'read', flags }, terminal, async (queue, store) => {
+      const schedules = await untilAborted(schedulesOf(store, queue.name), terminal.signal);
+      const rows = schedules.map(({ name, cron, timeZone, lastAt, nextAt }) => {
+        const times = [timeText(lastAt), timeText(nextAt)];
+        return [wordOfKey(name), printable(timeZone), ...times, printable(cron)];
       });
       const lines = flags.json
-        ? [printable(JSON.stringify({ schedules }))]
-        : alignedLines({ head: ['schedule', 'time zone', 'next', 'pattern'], rows });
+        ? [printable(JSON.stringify({ schedules }, (_, value) => value ?? null))]
+        : alignedLines({ head: ['schedule', 'time zone', 'last', 'next', 'pattern'], rows });
       terminal.stdout.write(`${lines.join('\n')}\n`);
       return exitCode.ok;
     }),

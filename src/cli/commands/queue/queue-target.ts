@@ -4,7 +4,7 @@ import { nameOption } from '../../../feature/arguments.js';
 import { checkOption, flag } from '../../../options/options.js';
 import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
 import { type BalsaQueue, openQueue } from '../../../queue/index.js';
-import { prefixOf, rootPrefix } from '../../../queue/keys.js';
+import { prefixOf, rootPrefix, rulesKeyOf } from '../../../queue/keys.js';
 import { idOption } from '../../../queue/options.js';
 import { untilAborted } from '../../../time/call-deadline.js';
 import { exitCode } from '../../command.js';
@@ -44,15 +44,18 @@ export async function readQueues<T>(
 
 /** Resolves to the exit code. A misspelt name must not look like an empty queue. */
 export async function withQueue(
-  { word, use, flags }: { word: string; use: 'read' | 'write'; flags: NamingFlags },
+  { word, use, flags }: { word: string; use: 'read' | 'write'; flags: Omit<NamingFlags, 'json'> },
   { stderr, signal }: Terminal,
-  code: (queue: BalsaQueue<unknown>) => Promise<number>,
+  code: (queue: BalsaQueue<unknown>, store: BalsaStore) => Promise<number>,
 ): Promise<number> {
   const name = checkOption(nameOption, 'the queue', keyOfWord('the queue', word, flags));
   const prefix = prefixOf(name);
   await using target = await openDecoded(flags, { use, prefix }, signal);
-  const { done } = await target.store.keys({ prefix }, { limit: 1, signal }).next();
-  if (!done) return await code(openQueue<unknown>(target.store, name));
+  const { store } = target;
+  const { done } = await store.keys({ prefix }, { limit: 1, signal }).next();
+  // A pause outlasts a `clear`, which deletes all other keys.
+  const exists = !done || (await store.has(rulesKeyOf(name), { signal }));
+  if (exists) return await code(openQueue<unknown>(store, name), store);
   stderr.write(`balsa: there is no queue ${wordOfKey(name)}\n`);
   return exitCode.unmet;
 }

@@ -1,0 +1,88 @@
+/** `balsa cache`: shows the caches of a store, and clears one. */
+import { rootPrefix } from '../../../cache/format/keys.js';
+import {
+  type CacheOverview,
+  cacheNamesFrom,
+  cacheOverviewOf,
+  clearCache,
+} from '../../../cache/overview.js';
+import { nameOption } from '../../../feature/arguments.js';
+import { count, percent } from '../../../format/figures.js';
+import { alignedLines } from '../../../format/table.js';
+import { checkOption, flag } from '../../../options/options.js';
+import { setting, type ValuesOf } from '../../../options/setting.js';
+import { untilAborted } from '../../../time/call-deadline.js';
+import { type CommandMaker, exitCode } from '../../command.js';
+import { define } from '../../define-command.js';
+import { printable } from '../../terminal/printable.js';
+import type { Terminal } from '../../terminal/terminal.js';
+import { keyOfWord, quotedFlag, wordOfKey } from '../store/key-word.js';
+import { openDecoded, targetFlags } from '../store/target.js';
+
+const listFlags = { ...targetFlags, json: setting('print one JSON object', flag(false)) };
+
+const listCommand: CommandMaker = define({
+  name: 'list',
+  summary: 'list the caches, with their sizes, bounds and hit ratios',
+  description:
+    'Lists the caches by name. The bound is the bytesMax of the process that has opened the ' +
+    'cache last. Hits, misses and evictions count since the cache was made or cleared.',
+  options: listFlags,
+  run: list,
+});
+
+const clearCommand: CommandMaker = define({
+  name: 'clear',
+  summary: 'delete all entries of a cache',
+  description: 'Does what clear() of the cache does. The program loads each value anew.',
+  words: { '<cache>': 'the name of the cache' },
+  options: {
+    ...targetFlags,
+    quoted: { ...quotedFlag, help: 'read a name that begins with " as a JSON string' },
+  },
+  run: async (flags, { stderr, signal }, word: string) => {
+    const name = checkOption(nameOption, 'the cache', keyOfWord('the cache', word, flags));
+    await using target = await openDecoded(flags, { use: 'write', prefix: rootPrefix }, signal);
+    if (await clearCache(target.store, name)) return exitCode.ok;
+    stderr.write(`balsa: there is no cache ${wordOfKey(name)}\n`);
+    return exitCode.unmet;
+  },
+});
+
+export const cacheCommand: CommandMaker = define({
+  name: 'cache',
+  summary: 'list the caches, and clear one',
+  description:
+    'Works on the caches of balsa/cache, and of the adapters with bytesMax, whether their ' +
+    'program runs or not. Without a command, it is balsa cache list.',
+  options: listFlags,
+  run: list,
+  commands: [listCommand, clearCommand],
+  examples: `
+Examples:
+  balsa cache list --data-dir data
+  balsa cache clear pages --data-dir data
+
+Exit codes, besides the usual ones:
+  4  the cache does not exist, or has no keys`,
+});
+
+async function list(
+  flags: ValuesOf<typeof listFlags>,
+  { stdout, signal }: Terminal,
+): Promise<undefined> {
+  await using target = await openDecoded(flags, { use: 'read', prefix: rootPrefix }, signal);
+  const caches: CacheOverview[] = [];
+  for await (const name of cacheNamesFrom(target.store)) {
+    caches.push(await untilAborted(cacheOverviewOf(target.store, name), signal));
+  }
+  const head = ['cache', 'entries', 'bytes', 'bound', 'hits', 'misses', 'hit ratio', 'evictions'];
+  const rows = caches.map(({ name, entries, bytes, bytesMax, hits, misses, ...cache }) => [
+    wordOfKey(name),
+    ...[entries, bytes, bytesMax, hits, misses].map(count),
+    hits + misses > 0 ? percent(cache.hitRatio) : '',
+    count(cache.evictions),
+  ]);
+  const lines = flags.json ? [printable(JSON.stringify({ caches }))] : alignedLines({ head, rows });
+  stdout.write(`${lines.join('\n')}\n`);
+}

@@ -1,0 +1,71 @@
+/** Pages of jobs from both ends, and changes of all failed jobs. Under virtual time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { changeJobs } from '../../src/queue/bulk.js';
+import { gate, virtually } from './helpers.js';
+
+const { signal } = new AbortController();
+
+async function listAll(queue, state: string, options: object) {
+  const all = [];
+  let after: string | undefined;
+  do {
+    const { jobs, next } = await queue.jobs(state, { ...options, after });
+    all.push(...jobs);
+    after = next;
+  } while (after !== undefined);
+  return all;
+}
+
+test('in each state and for each page size, reverse lists the same jobs backwards', (t) =>
+  virtually(async ({ queue }) => {
+    const held = gate();
+    const five = (data: string, options = {}) => queue.addMany(Array(5).fill(data), options);
+    await five('fails', { attemptsMax: 1 });
+    await five('ends', { keepMs: 3_600_000 });
+    await five('runs');
+    const handler = async (job) => {
+      if (job.data === 'fails') throw new Error('no');
+      if (job.data === 'runs') await job.progress(job.id).then(() => held);
+    };
+    queue.work(handler, { concurrency: 5 });
+    await sleep(1_000);
+    await five('later', { delayMs: 3_600_000 });
+    for (const group of [undefined, 'a', 'b']) await five('waits', { group });
+    // Meanwhile the worker gives the first job of each group its turn.
+    t.is((await queue.jobs('waiting')).jobs.length, 15);
+    await sleep(1_000);
+
+    for (const state of ['waiting', 'delayed', 'active', 'failed', 'completed']) {
+      const { jobs } = await queue.jobs(state);
+      t.is(jobs.length, state === 'waiting' ? 15 : 5);
+      for (const limit of [1, 2, 4, 5, 7, 8, 15]) {
+        t.deepEqual(await listAll(queue, state, { limit }), jobs);
+        t.deepEqual(await listAll(queue, state, { limit, reverse: true }), jobs.toReversed());
+      }
+    }
+    held.open();
+  }));
+
+test('all failed jobs are retried once, also if some are removed and the others fail again', (t) =>
+  virtually(async ({ queue }) => {
+    const ids = await queue.addMany(Array(70).fill(0), { attemptsMax: 1 });
+    const runs = [];
+    queue.work(({ id }) => Promise.reject(runs.push(id)));
+    await sleep(5_000);
+    const slow = {
+      counts: () => queue.counts(),
+      retry: (id: string) => queue.retry(id),
+      jobs: async (state: string, page: { after?: string }) => {
+        if (page.after) await Promise.all(ids.slice(60).map((id) => queue.remove(id)));
+        await sleep(5_000);
+        return await queue.jobs(state, page);
+      },
+    };
+
+    const result = await changeJobs({ queue: slow, verb: 'retry', ids: 'failed', signal });
+    await sleep(5_000);
+
+    t.deepEqual(result, { changed: 60, refused: [] });
+    t.deepEqual(runs.slice(70).sort(), ids.slice(0, 60).sort());
+  }));
