@@ -39,6 +39,8 @@ export interface View {
   readonly source: 'other' | 'own' | 'copy';
   /** Aborts when it shows these no longer. */
   readonly left: AbortSignal;
+  /** Aborts when the cluster is that of a program, which may be from the start. */
+  readonly attached: AbortSignal;
 }
 
 /**
@@ -71,7 +73,9 @@ export async function attach(
   const cluster = await AttachedCluster.open(dataDir, first, connect);
   const { length } = cluster.nodes;
   const fitsSeed = seed === undefined || source !== 'other';
-  if (fitsSeed && (size ?? length) === length) return { cluster, source, left: left.signal };
+  const attached = source === 'other' ? AbortSignal.abort() : left.signal;
+  if (fitsSeed && (size ?? length) === length)
+    return { cluster, source, left: left.signal, attached };
   await cluster[Symbol.asyncDispose]();
   throw fitsSeed
     ? invalidOption('--nodes', `is ${size}`, `${length}, as in ${dataDir}`)

@@ -240,6 +240,8 @@ export const importTable: ImportTable = {
     'sharing/socket/operator-messages',
     'sharing/socket/presence',
     'feature/arguments',
+    'feature/names',
+    'cache',
     'queue',
     'api/key-range',
     'api/once-records',

@@ -1,6 +1,8 @@
 /** The view of the store, attached to real programs. */
+import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
 import type { BrowserContextOptions, Page } from 'playwright-core';
+import { openCache } from '../../src/cache/index.js';
 import { openAsOperator } from '../../src/cluster/shared/operator.js';
 import { openQueue } from '../../src/queue/index.js';
 import { lineWith, start } from '../cli/balsa.js';
@@ -31,6 +33,12 @@ async function shop(t: ExecutionContext) {
   await cluster.set(`${markup}/\u202e${'k'.repeat(900)}`, markup, { ttlMs: 7_230_000 });
   const lock = await cluster.lock(markup);
   const queue = openQueue(cluster, markup);
+  await queue.schedule(markup, '0 3 1 1 *', { timeZone: 'Europe/Berlin' });
+  await queue.setLimits({ activeMax: 4, startsMax: 100, windowMs: 60_000 });
+  const cache = openCache(cluster, markup, { bytesMax: 2 ** 20 });
+  await cache.set('a', 1);
+  for (const key of ['a', 'b']) await cache.get(key);
+  await cache.stats();
   for (const id of [`a${markup}`, 'b']) await queue.add(markup, { id, attemptsMax: 1 });
   await using _worker = queue.work(() => Promise.reject(new Error(markup)));
   await until(async () => (await queue.counts()).failed === 2);
@@ -49,7 +57,16 @@ function rowsOf(page: Page, table: string): Promise<string[][]> {
 }
 
 async function untilFilled(page: Page): Promise<void> {
-  for (const id of ['space', 'queues', 'jobs', 'locks', 'prefixes', 'keys']) {
+  for (const id of [
+    'space',
+    'queues',
+    'jobs',
+    'schedules',
+    'caches',
+    'locks',
+    'prefixes',
+    'keys',
+  ]) {
     await page.locator(`#${id} tbody tr`).first().waitFor();
   }
 }
@@ -63,8 +80,13 @@ withBrowser(
     const [[key, value, , ttl]] = await rowsOf(page, 'keys');
     t.true(key.startsWith(`${markup}/\\u{202e}kkk`));
     t.deepEqual([value, ttl], [`'${markup}'`, '2 h']);
-    t.like(await rowsOf(page, 'jobs'), [[`a${markup}`, `'${markup}'`, `Error: ${markup}`], ['b']]);
+    t.like(await rowsOf(page, 'jobs'), [['b'], [`a${markup}`, `'${markup}'`, `Error: ${markup}`]]);
     t.like(await rowsOf(page, 'queues'), [[markup, '0', '0', '0', '2']]);
+    t.deepEqual((await rowsOf(page, 'queues'))[0].slice(8, 10), ['0', '4 at a time, 100 in 1 min']);
+    t.like(await rowsOf(page, 'schedules'), [
+      [markup, markup, '0 3 1 1 * (Europe/Berlin)', 'never'],
+    ]);
+    t.deepEqual((await rowsOf(page, 'caches'))[0].slice(3, 5), ['1 MiB', '50.0 %']);
     t.like(await rowsOf(page, 'locks'), [[markup]]);
     t.like(await rowsOf(page, 'space'), [['Data'], ['Keys'], ['Memory of n1'], ['Disk of n1']]);
     await page
@@ -73,14 +95,14 @@ withBrowser(
       .click();
     t.regex(await page.getByRole('dialog').textContent(), /onerror.*\n +at /);
     t.is(await page.locator('#picture').count(), 0);
-    t.is(await page.locator('#store .for-orders button:visible').count(), 0);
+    t.is(await page.locator('#store .for-changes button:visible').count(), 0);
     t.false(await page.locator('#ring').isVisible());
   },
 );
 
-withBrowser('with --control, buttons retry, remove, delete and break', async (t) => {
+withBrowser('with --write, buttons change the data, and none makes a fault', async (t) => {
   const { cluster, dataDir, lock, queue } = await shop(t);
-  const page = await attach(t, [dataDir, '--control']);
+  const page = await attach(t, [dataDir, '--write']);
   const press = async (name: RegExp, result: string): Promise<void> => {
     await page.getByRole('button', { name }).click();
     await page.getByRole('status').getByText(result).waitFor();
@@ -91,7 +113,15 @@ withBrowser('with --control, buttons retry, remove, delete and break', async (t)
   await press(/^Retry the job b/, 'The job waits again.');
   t.is((await cluster.locks()).length, 1);
   page.on('dialog', (dialog) => void dialog.accept());
+  await press(/^Retry all/, '1 job waits again.');
+  await page.getByRole('button', { name: /^2 waiting/ }).click();
   await press(/^Remove the job a/, 'The job is removed.');
+  await press(/^Pause the queue/, 'The queue is paused.');
+  await page
+    .locator('#queues')
+    .getByText(/^paused/)
+    .waitFor();
+  await press(/^Clear the cache/, 'The cache is cleared.');
   await press(/^Delete </, 'The key is deleted.');
   await press(/^Break the lock/, 'The lock is broken.');
 
@@ -99,7 +129,81 @@ withBrowser('with --control, buttons retry, remove, delete and break', async (t)
   await until(() => lock.signal.aborted);
   t.like(await queue.counts(), { waiting: 1, failed: 0 });
   t.is(await cluster.count({ prefix: '<' }), 0);
+  t.true(await queue.isPaused());
+  await page.getByRole('button', { name: 'Cluster' }).click();
+  await page.getByRole('heading', { name: /leads term/ }).waitFor();
+  t.is(await page.locator('.for-orders:visible, #dial:visible').count(), 0);
 });
+
+withBrowser(
+  'with --control, an attached page asks before a fault, and says what stops',
+  async (t) => {
+    const { cluster, dataDir } = await runningCluster(t, { size: 1 });
+    const page = await attach(t, [dataDir, '--control']);
+    const questions: string[] = [];
+    let isSure = false;
+    page.on('dialog', (dialog) => {
+      questions.push(dialog.message());
+      void (isSure ? dialog.accept() : dialog.dismiss());
+    });
+    const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+    await press('Cluster');
+    await page.getByRole('heading', { name: /leads term/ }).waitFor();
+
+    const names = [
+      'Pause',
+      'Crash',
+      'Crash the leader',
+      'full',
+      'fail',
+      'Add a node',
+      'Start clients',
+    ];
+    for (const name of names) await press(name);
+    await page.locator('#dial').fill('2');
+    await cluster.set('still', 'works');
+    t.deepEqual([questions.length, cluster.nodes, cluster.hopMs], [names.length + 1, ['n1'], 0]);
+    t.regex(questions[0], /^Pause the node n1\? .*ALL WRITES OF YOUR PROGRAM STOP/);
+
+    isSure = true;
+    await press('Pause');
+    await press('Resume');
+    await until(() => cluster.status().nodes[0].state === 'running');
+    t.is(questions.length, names.length + 2);
+  },
+);
+
+withBrowser(
+  'a running job shows its progress, and is cancelled; a delayed one runs now',
+  async (t) => {
+    const { cluster, dataDir } = await runningCluster(t);
+    const queue = openQueue(cluster, 'exports');
+    await queue.add(0, { id: 'big' });
+    await queue.add(0, { id: 'later', delayMs: 3_600_000, keepMs: 3_600_000 });
+    await using _ = queue.work(async (job) => {
+      if (job.id === 'big') await job.progress(markup).then(() => once(job.signal, 'abort'));
+      return 'later.csv';
+    });
+    const page = await attach(t, [dataDir, '--write']);
+    page.on('dialog', (dialog) => void dialog.accept());
+    const press = (name: string) => page.getByRole('button', { name }).click();
+
+    await press('1 worker of exports');
+    await page.getByRole('dialog').getByText(`process ${process.pid}, since`).waitFor();
+    await press('Close');
+    await press('1 active in exports');
+    await page.locator('#jobs').getByText(markup).waitFor();
+    await press('Cancel the job big');
+    await press('1 delayed in exports');
+    await press('Run the job later now');
+    await press('1 completed in exports');
+    await page.locator('#jobs').getByText('later.csv').waitFor();
+
+    const heads = await page.locator('#jobs th:visible').allTextContents();
+    t.deepEqual(heads.slice(0, 4), ['Job', 'Data', 'Result', 'Failures']);
+    t.is(await queue.job('big'), undefined);
+  },
+);
 
 withBrowser('a click shows the beginning of a value whose parts refer to each other', async (t) => {
   const { cluster, dataDir } = await runningCluster(t);
@@ -150,24 +254,24 @@ withBrowser(
     await page.locator('#takeovers tbody tr').waitFor();
 
     const [host, guest, own] = await rowsOf(page, 'processes');
-    const [[time, ...hosts]] = await rowsOf(page, 'takeovers');
+    const [[time, cause, downtime, ...hosts]] = await rowsOf(page, 'takeovers');
     const [[, holder, waiters]] = await rowsOf(page, 'locks');
     const names = [second, third].map(({ pid }) => `${pid} shares-store.js`).sort();
     t.deepEqual([host, guest].map(([pid, name]) => `${pid} ${name}`).sort(), names);
     t.deepEqual([host[2], guest[2], own[2]], ['host', 'guest', 'this dashboard']);
     t.deepEqual(hosts, [`${host[0]} shares-store.js`, `${first.pid} shares-store.js`]);
-    t.regex(time, /\d\d:\d\d:\d\d$/);
+    t.regex(`${time} ${cause} ${downtime}`, /\d\d:\d\d:\d\d crash (\d|unknown)/);
     t.deepEqual([holder, waiters.slice('1: '.length)].sort(), names);
 
     await Promise.all([kill(second), kill(third)]);
     await page.getByRole('heading', { name: 'No process runs this cluster.' }).waitFor();
     const { pid } = await startSharing(t, dataDir);
     await page.getByRole('heading', { name: `Process ${pid} hosts` }).waitFor();
-    t.is((await rowsOf(page, 'takeovers'))[0][1], `${pid} shares-store.js`);
+    t.is((await rowsOf(page, 'takeovers'))[0][3], `${pid} shares-store.js`);
   },
 );
 
-for (const width of [360, 800, 1_150]) {
+for (const width of [360, 800, 920, 1_150]) {
   withBrowser(`the view of the store fits a width of ${width}`, async (t) => {
     const look = { viewport: { width, height: 740 }, colorScheme: 'dark' } as const;
     const page = await attach(t, [(await shop(t)).dataDir, '--control'], look);

@@ -1,4 +1,4 @@
-/** The picture of the store: the dashboard is attached to three processes, after a takeover. */
+/** The picture of the store: the dashboard is attached to three processes, after two takeovers. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -16,22 +16,28 @@ export async function takeStorePicture(browser: Browser, path: string): Promise<
     children.push(child);
     return String((await once(child.stdout, 'data'))[0]);
   };
-  const kill = (child: ChildProcess): Promise<unknown> | boolean =>
-    child.kill('SIGKILL') && once(child, 'exit');
+  const kill = (child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL') =>
+    child.kill(signal) && once(child, 'exit');
   try {
-    for (let count = 0; count < 4; count += 1) await start('fixtures/shop.js', 'data');
-    await kill(children.shift() as ChildProcess);
+    // With one guest, it is known which process hosts next.
     await start('fixtures/shop.js', 'data');
-    await kill(children.pop() as ChildProcess);
-    const words = 'dashboard --data-dir data --control'.split(' ');
+    for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
+      await start('fixtures/shop.js', 'data');
+      await kill(children.shift() as ChildProcess, signal);
+      await start('../../src/cli/main.js', ...'keys --limit 1 --data-dir data'.split(' '));
+      await once(children.pop() as ChildProcess, 'exit');
+    }
+    for (let count = 0; count < 2; count += 1) await start('fixtures/shop.js', 'data');
+    const words = 'dashboard --data-dir data --write'.split(' ');
     const [url = ''] = /http:\S+/.exec(await start('../../src/cli/main.js', ...words)) ?? [];
-    const page = await browser.newPage({ viewport: { width: 1366, height: 900 } });
+    const page = await browser.newPage({ viewport: { width: 1366, height: 1_000 } });
     await page.goto(url);
     await page.getByText(/a second, median/).waitFor();
     await page.getByText('no mailbox ann').waitFor();
+    await page.locator('#queues').getByText('≈').first().waitFor();
     await page.screenshot({ path });
   } finally {
-    await Promise.all(children.map(kill));
+    await Promise.all(children.map((child) => kill(child)));
     rmSync(cwd, { recursive: true });
   }
 }

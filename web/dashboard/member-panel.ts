@@ -10,16 +10,22 @@ import type { Choice } from './ring.js';
 const verbs = { promote: 'Promote', replace: 'Replace', remove: 'Remove' } as const;
 type NodeChange = keyof typeof verbs;
 
+interface Orders {
+  readonly send: (order: Order) => Promise<OrderResult>;
+  /** Asks the person, if that is needed. */
+  readonly isWanted: (order: Order) => boolean;
+}
+
 export class MemberPanel {
   /** Whether a removal deletes files, so that the page asks first. */
   hasDisks = false;
   #members: MembersEvent | undefined;
   /** `undefined` while a link is chosen. */
   #node: string | undefined;
-  readonly #send: (order: Order) => Promise<OrderResult>;
+  readonly #orders: Orders;
 
-  constructor(send: (order: Order) => Promise<OrderResult>) {
-    this.#send = send;
+  constructor(orders: Orders) {
+    this.#orders = orders;
     element('add').addEventListener('click', () => {
       void this.#order({ order: 'add' }, 'Adding a node…');
     });
@@ -70,10 +76,11 @@ export class MemberPanel {
 
   /** What was done shows on the page by itself. */
   async #order(order: Order, doing: string): Promise<void> {
+    if (!this.#orders.isWanted(order)) return;
     const line = element('change');
     line.className = '';
     put(line, doing);
-    const { isDone, text } = await this.#send(order);
+    const { isDone, text } = await this.#orders.send(order);
     // The refusal of a second change stays when the first one ends.
     if (isDone && line.className !== '') return;
     line.className = isDone ? '' : 'refused';

@@ -1,5 +1,6 @@
 /** The page of a cluster: live, recorded or simulated. It knows recordings only. */
 
+import { questionAbout } from '../../src/lab/recording/consequence.js';
 import {
   headline,
   remarksOf,
@@ -43,7 +44,7 @@ let playhead = new Playhead(isLive);
 /** The verdict that was there when the next one was asked for. */
 let verdictBefore: Scene['verdict'] | 'none' = 'none';
 let isConnected = false;
-let isReadOnly = given.isReadOnly === true;
+let { access = 'control', isAttached = false } = given;
 /** The members that the parts of the page show. */
 let shown: MembersEvent | undefined;
 let chosen: Choice = [''];
@@ -51,11 +52,11 @@ let toldAt = Number.NEGATIVE_INFINITY;
 
 const connection = given.isLive ? new ServerConnection({ hear, tell: tellConnection }) : undefined;
 const cut = (links: readonly (readonly [string, string])[]): void => {
-  for (const between of links) order({ order: 'link', between, fault: 'cut' });
+  order(...links.map((between): Order => ({ order: 'link', between, fault: 'cut' })));
 };
 const ring = new Ring({ choose, cut });
 const controls = new ControlPanel({ choose, order });
-const panel = new MemberPanel(send);
+const panel = new MemberPanel({ send, isWanted });
 const prompt = new Prompt(send);
 const rows = new LogRows();
 const strip = new Overview();
@@ -73,8 +74,9 @@ const store =
   new StorePage({
     ask: (part, question) => connection.ask(part, question),
     order: send,
-    onReadOnly: () => {
-      isReadOnly = true;
+    onRights: (rights) => {
+      if (rights.access === access && rights.isAttached === isAttached) return;
+      ({ access, isAttached } = rights);
       tellRights();
       if (isConnected) tellConnection(true);
     },
@@ -105,9 +107,11 @@ function open(next: PageData): void {
 }
 
 function tellRights(): void {
-  document.body.classList.toggle('read-only', isLive && isReadOnly);
-  ring.canCut = isLive && !isReadOnly;
-  if (isReadOnly) element<HTMLInputElement>('line').placeholder = 'get x, keys, help';
+  document.body.classList.toggle('read-only', isLive && access === 'read');
+  document.body.classList.toggle('no-control', isLive && access !== 'control');
+  ring.canCut = isLive && access === 'control';
+  const examples = access === 'read' ? 'get x, keys, help' : 'set x 1, get x, help';
+  element<HTMLInputElement>('line').placeholder = examples;
 }
 
 /** Lets all parts show the members of a moment. */
@@ -147,7 +151,9 @@ function hear(events: readonly RecordedEvent[], isNew: boolean): void {
 function tellConnection(isThere: boolean): void {
   isConnected = isThere;
   document.body.classList.toggle('lost', !isThere);
-  const live = isReadOnly ? 'live, only looking' : 'live';
+  const live = { read: 'live, only looking', write: 'live, may change data', control: 'live' }[
+    access
+  ];
   put(element('connection'), isThere ? live : 'The connection is lost. Trying again…');
 }
 
@@ -155,9 +161,18 @@ async function send(order: Order): Promise<OrderResult> {
   return (await connection?.order(order)) ?? { isDone: false, text: 'This recording has ended.' };
 }
 
-/** Gives an order, and tells if it was refused. What was done shows on the page by itself. */
-function order(order: Order): void {
-  void send(order).then(({ isDone, text }) => put(element('refusal'), isDone ? '' : text));
+/** If the cluster is that of a program, the person has to confirm what could hurt it. */
+function isWanted(...orders: Order[]): boolean {
+  const question = isAttached && questionAbout(orders, projector.sceneAt(projector.endsAt));
+  return !question || confirm(question);
+}
+
+/** Gives orders, and tells if one was refused. What was done shows on the page by itself. */
+function order(...orders: Order[]): void {
+  if (!isWanted(...orders)) return;
+  for (const one of orders) {
+    void send(one).then(({ isDone, text }) => put(element('refusal'), isDone ? '' : text));
+  }
 }
 
 function choose(choice: Choice): void {
@@ -240,7 +255,7 @@ function tellTime({ at, hopMs, lastCall }: Scene, end: number): void {
   element('play').setAttribute('aria-label', isPlaying ? 'Stop' : 'Play');
   element('play').classList.toggle('playing', isPlaying);
   // The dial of a live cluster slows the cluster down.
-  element('pace').hidden = isFollowing && isReadOnly;
+  element('pace').hidden = isFollowing && access !== 'control';
   dial.show(isFollowing, { hopMs, slowness: 1 / rate });
 }
 

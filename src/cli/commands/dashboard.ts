@@ -6,6 +6,7 @@ import { type ClusterOptions, clusterSeed, clusterSize } from '../../cluster/opt
 import { isRaftError } from '../../errors.js';
 import { portOption } from '../../lab/live/dashboard.js';
 import { checkPort } from '../../lab/live/server.js';
+import type { Access } from '../../lab/recording/store-view.js';
 import { flag, optional, text } from '../../options/options.js';
 import { setting, type ValuesOf } from '../../options/setting.js';
 import type { CommandMaker } from '../command.js';
@@ -28,6 +29,7 @@ const options = {
   ),
   seed: setting('makes election timeouts repeatable', optional(clusterSeed)),
   open: setting('open the dashboard in a browser', flag(false)),
+  write: setting('allow changes of the data in --data-dir, but no faults', flag(false)),
   control: controlFlag,
 };
 
@@ -39,8 +41,9 @@ export const dashboardCommand: CommandMaker = define({
     'every message. On the page you can crash, pause and cut off nodes, and read and write. ' +
     'A few clients are at work when the page opens; with --data-dir they wait for a button. ' +
     'If another process runs the cluster in --data-dir, the page attaches to it and shows its ' +
-    'processes, space, keys, locks and queues first. It only ' +
-    'looks unless --control is given. It gives a closed directory up when a program starts. ' +
+    'processes, space, queues, caches, locks and keys first. It only looks, unless --write lets ' +
+    'it retry jobs and change other data. --control also allows faults, and the page asks ' +
+    'before each. It gives a closed directory up when a program starts. ' +
     'Only programs on this machine reach the page, and only with the address that is printed. ' +
     'Ctrl-C stops the dashboard, and a cluster that this command runs.',
   options,
@@ -49,6 +52,7 @@ Examples:
   balsa dashboard --open
   balsa dashboard --nodes 5 --port 4000
   balsa dashboard --data-dir data
+  balsa dashboard --data-dir data --write
   balsa dashboard --data-dir data --control`,
   run: async (flags, terminal) => {
     const { port, dataDir, open } = flags;
@@ -59,13 +63,24 @@ Examples:
     }
     await using cluster = await createCluster(optionsOf(flags));
     const hasClients = dataDir === undefined;
-    await using _page = await showLivePage(cluster, { port, open, hasClients }, terminal);
+    const access = accessOf(flags, 'control');
+    await using _page = await showLivePage(cluster, { port, open, hasClients, access }, terminal);
     await untilEnded(terminal);
     return undefined;
   },
 });
 
 type Flags = ValuesOf<typeof options>;
+
+const abilities: Readonly<Record<Access, string>> = {
+  read: 'only looks; --write allows changes of the data',
+  write: 'can change its data, but injects no faults',
+  control: 'can change it and inject faults',
+};
+
+function accessOf({ write, control }: Flags, otherwise: Access): Access {
+  return control ? 'control' : write ? 'write' : otherwise;
+}
 
 function optionsOf({ nodes: size, seed, dataDir }: Flags): ClusterOptions {
   return {
@@ -92,14 +107,16 @@ async function showDirectory(
   flags: Flags,
   terminal: Terminal,
 ): Promise<undefined> {
-  const { port, open, control } = flags;
+  const { port, open } = flags;
   const { stdout, signal } = terminal;
   const isStoreFirst = !(await foundIfNew(dataDir, flags));
-  const { cluster, source, left } = await attach(dataDir, flags, signal);
+  const { cluster, source, left, attached } = await attach(dataDir, flags, signal);
   await using _cluster = cluster;
-  const limit = control ? {} : { isReadOnly: source !== 'own', controlEnd: left };
-  await using _page = await showLivePage(cluster, { port, open, isStoreFirst, ...limit }, terminal);
-  const may = control ? 'can change it and inject faults' : 'only looks; --control allows more';
+  const handover = { signal: attached, access: accessOf(flags, 'read') };
+  const access = source === 'copy' ? 'read' : accessOf(flags, 'control');
+  const page = { port, open, isStoreFirst, access, handover };
+  await using _page = await showLivePage(cluster, page, terminal);
+  const may = abilities[handover.access];
   const beginnings = {
     other: `Another process runs this cluster. The page ${may}.`,
     own: 'This command runs the cluster, until a program wants the directory.',

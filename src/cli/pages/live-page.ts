@@ -1,5 +1,5 @@
 /** The live page of a cluster that a command shows: where it is, and how it ends. */
-import { type Dashboard, servePage } from '../../lab/live/dashboard.js';
+import { type Dashboard, type PageOptions, servePage } from '../../lab/live/dashboard.js';
 import type { LiveCluster } from '../../lab/live/live-cluster.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { openBrowser } from './browser.js';
@@ -11,10 +11,9 @@ export interface LivePageOptions {
   readonly open: boolean;
   /** Whether clients start when the page opens. Default: false. */
   readonly hasClients?: boolean;
-  /** Whether the page only looks. Default: false. */
-  readonly isReadOnly?: boolean;
-  /** From then on it only looks. */
-  readonly controlEnd?: AbortSignal;
+  /** Default: `control`. */
+  readonly access?: PageOptions['access'];
+  readonly handover?: PageOptions['handover'];
   /** Whether it opens on the data. Default: false. */
   readonly isStoreFirst?: boolean;
 }
@@ -22,10 +21,10 @@ export interface LivePageOptions {
 /** Serves the page from now on, and says where. */
 export async function showLivePage(
   cluster: LiveCluster,
-  { port, open, hasClients = false, isReadOnly = false, ...rest }: LivePageOptions,
+  { port, open, hasClients = false, access = 'control', ...rest }: LivePageOptions,
   { stdout }: Pick<Terminal, 'stdout'>,
 ): Promise<Dashboard> {
-  const options = { ...rest, port, hasClients, isReadOnly, isAlwaysRecording: true };
+  const options = { ...rest, port, hasClients, access, isAlwaysRecording: true };
   const page = await servePage(cluster, options);
   stdout.write(`See the cluster at ${stdout.colours.bold(page.url)}\n`);
   if (open) {

@@ -56,18 +56,24 @@ export class Console implements Disposable {
   readonly #onChange: OnChange;
   #ending = new AbortController();
   readonly #watched = new Set<string>();
-  readonly #help: string;
+  readonly #isReadOnly: () => boolean;
 
   /** With `isReadOnly`, the help leaves the writes out. */
   constructor(
     cluster: LiveStore,
     onChange: OnChange,
-    { isReadOnly = false }: { isReadOnly?: boolean } = {},
+    { isReadOnly = () => false }: { isReadOnly?: () => boolean } = {},
   ) {
-    const offered = help.split('\n').filter((line) => !(isReadOnly && isWrite(line)));
-    this.#help = offered.join('\n');
+    this.#isReadOnly = isReadOnly;
     this.#cluster = cluster;
     this.#onChange = onChange;
+  }
+
+  get #help(): string {
+    return help
+      .split('\n')
+      .filter((line) => !(this.#isReadOnly() && isWrite(line)))
+      .join('\n');
   }
 
   /** Resolves to the answer. Rejects with `RAFT_INVALID_OPTION`, and as the call does. */

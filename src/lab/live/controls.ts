@@ -7,9 +7,11 @@ import { assertNever, RaftError } from '../../errors.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { Order, OrderResult } from '../recording/live.js';
+import type { Access } from '../recording/store-view.js';
+import { checkAccess, isStoreOrder } from './access.js';
 import type { Broadcaster } from './broadcaster.js';
 import { LiveClients } from './clients.js';
-import { Console, isWrite } from './console.js';
+import { Console } from './console.js';
 import { type FaultInForce, faultsOf, nameOfFault } from './faults-in-force.js';
 import type { LiveCluster, LiveFault } from './live-cluster.js';
 import { changeMembers } from './member-orders.js';
@@ -32,10 +34,10 @@ const delayMs = 50;
 const patienceMs = 10_000;
 
 export interface ControlOptions {
-  /** Refuses every order but a read of the console. Default: false. */
-  readonly isReadOnly?: boolean;
-  /** From then on it does the same, and its clients stop. */
-  readonly controlEnd?: AbortSignal | undefined;
+  /** Default: `control`. */
+  readonly access?: Access;
+  /** The cluster is of a program from `signal` on. Then `access` holds, and the clients may stop. */
+  readonly handover?: { readonly signal: AbortSignal; readonly access: Access } | undefined;
 }
 
 export class Controls implements AsyncDisposable {
@@ -43,7 +45,7 @@ export class Controls implements AsyncDisposable {
   readonly #broadcaster: Broadcaster;
   readonly #clients: LiveClients;
   readonly #console: Console;
-  readonly isReadOnly: () => boolean;
+  readonly access: () => Access;
   readonly #ending = new AbortController();
   /** The names of the faults that were ordered here. */
   readonly #own = new Set<string>();
@@ -52,9 +54,11 @@ export class Controls implements AsyncDisposable {
   #slowMotion: Disposable | undefined;
 
   constructor(cluster: LiveCluster, broadcaster: Broadcaster, options: ControlOptions = {}) {
-    const { isReadOnly = false, controlEnd } = options;
-    this.isReadOnly = () => isReadOnly || controlEnd?.aborted === true;
-    controlEnd?.addEventListener('abort', () => this.#clients.stop());
+    const { access = 'control', handover } = options;
+    this.access = () => (handover?.signal.aborted ? handover.access : access);
+    if (handover?.access !== 'control') {
+      handover?.signal.addEventListener('abort', () => this.#clients.stop());
+    }
     this.#cluster = cluster;
     this.#broadcaster = broadcaster;
     this.#clients = new LiveClients(cluster, (areRunning) => {
@@ -64,7 +68,7 @@ export class Controls implements AsyncDisposable {
       const now = broadcaster.nowMs;
       broadcaster.add({ kind: 'call', client, text, begunAt: now, outcome: 'ok' });
     };
-    this.#console = new Console(cluster, onChange, { isReadOnly });
+    this.#console = new Console(cluster, onChange, { isReadOnly: () => this.access() === 'read' });
   }
 
   /** Never rejects because of an order that cannot be carried out: the result says why. */
@@ -95,10 +99,8 @@ export class Controls implements AsyncDisposable {
   }
 
   #do(order: Order): Promise<string> | string {
-    if (this.isReadOnly() && (order.order !== 'call' || isWrite(order.line))) {
-      const message = 'This page only looks. Start it with --control to change the cluster.';
-      throw new RaftError('RAFT_ACCESS_DENIED', message);
-    }
+    checkAccess(order, this.access());
+    if (isStoreOrder(order)) return changeStore(this.#cluster.client, order, this.#ending.signal);
     switch (order.order) {
       case 'pause':
       case 'resume':
@@ -126,11 +128,6 @@ export class Controls implements AsyncDisposable {
         return this.#setLoad(order.isOn);
       case 'check':
         return this.#check();
-      case 'retry-job':
-      case 'remove-job':
-      case 'delete-key':
-      case 'break-lock':
-        return changeStore(this.#cluster.client, order);
       default:
         return assertNever(order);
     }

@@ -11,8 +11,10 @@ import {
 import type { Json } from '../check/json.js';
 import { webPage } from '../check/page/web-page.js';
 import type { PageData } from '../recording/live.js';
+import type { Access } from '../recording/store-view.js';
+import { accessOption } from './access.js';
 import { Broadcaster } from './broadcaster.js';
-import { Controls } from './controls.js';
+import { type ControlOptions, Controls } from './controls.js';
 import type { LiveCluster } from './live-cluster.js';
 import { PageServer } from './server.js';
 import { StoreView } from './store/store-view.js';
@@ -21,6 +23,12 @@ import { StoreView } from './store/store-view.js';
 export interface DashboardOptions {
   /** The port of the page; 0 is any free one. 0 to 65,535, default 0. */
   readonly port?: number;
+  /**
+   * What the page may do: only look, also change data, or also inject faults. Give `write` in
+   * production: the page then retries jobs and deletes keys, but cannot stop a node. Default:
+   * `control`.
+   */
+  readonly access?: 'read' | 'write' | 'control';
   /**
    * Starts three clients when the page opens, so that there is something to see. They write keys of
    * their own to this cluster, and delete them later. Default: false; a button starts them.
@@ -39,6 +47,7 @@ export const portOption: Option<number> = whole({ min: 0, max: 65_535, default: 
 
 export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
   port: portOption,
+  access: accessOption,
   hasClients: flag(false),
   isAlwaysRecording: flag(false),
   isAlwaysFilming: flag(false),
@@ -46,7 +55,7 @@ export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
 
 /** A live page that is served. It ends with its cluster. */
 export interface Dashboard extends AsyncDisposable {
-  /** Open it in a browser on this machine. Whoever knows it can change the data and inject faults. */
+  /** Open it in a browser on this machine. Whoever knows it can do all that `access` allows. */
   readonly url: string;
   /** Stops the server, and heals the faults of the page. Nodes that it has added or removed stay so. */
   close(): Promise<void>;
@@ -69,41 +78,34 @@ export async function dashboard(
   options: DashboardOptions = {},
 ): Promise<Dashboard> {
   const checked = checkOptions(dashboardOptions, options);
-  const { port, hasClients } = checked;
+  const { port, access, hasClients } = checked;
   const isAlwaysRecording = checked.isAlwaysRecording || checked.isAlwaysFilming;
   if (typeof cluster?.onMessage !== 'function') {
     throw invalidValue('cluster', cluster, 'what createCluster resolves to');
   }
   // Rejects if the cluster is closed.
   await cluster.port();
-  return await servePage(cluster, { port, hasClients, isAlwaysRecording, isReadOnly: false });
+  return await servePage(cluster, { port, access, hasClients, isAlwaysRecording });
 }
 
 export interface PageOptions extends Required<Omit<DashboardOptions, 'isAlwaysFilming'>> {
-  /** The page offers only reads, and its server refuses all else. */
-  readonly isReadOnly: boolean;
-  /** From then on its server refuses all but reads. */
-  readonly controlEnd?: AbortSignal | undefined;
+  readonly handover?: ControlOptions['handover'];
   /** The page opens on the data, and not on the nodes. Default: false. */
   readonly isStoreFirst?: boolean;
 }
 
 /** The same for a cluster in any process. */
 export async function servePage(cluster: LiveCluster, options: PageOptions): Promise<Dashboard> {
-  const {
-    port,
-    hasClients,
-    isAlwaysRecording,
-    isReadOnly,
-    controlEnd,
-    isStoreFirst = false,
-  } = options;
+  const { port, hasClients, isAlwaysRecording, handover, isStoreFirst = false } = options;
+  const isAttached = (): boolean => handover?.signal.aborted === true;
+  const access: Access = handover && isAttached() ? handover.access : options.access;
   const title = cluster.options.name ?? 'A live cluster';
   const data: PageData = {
     recording: { title, nodes: cluster.nodes, events: [] },
     isLive: true,
     hasDisks: cluster.options.dataDir !== undefined,
-    isReadOnly,
+    access,
+    isAttached: isAttached(),
     isStoreFirst,
   };
   let closing: Promise<void> | undefined;
@@ -115,8 +117,10 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
       unwatched = controls.undo();
     },
   });
-  const controls = new Controls(cluster, broadcaster, { isReadOnly, controlEnd });
-  const store = new StoreView(cluster, controls.isReadOnly);
+  const controls = new Controls(cluster, broadcaster, { access, handover });
+  const store = new StoreView(cluster, () => {
+    return { access: controls.access(), isAttached: isAttached() };
+  });
   const startClients = (): void => {
     if (hasClients && closing === undefined) void controls.carryOut({ order: 'load', isOn: true });
   };

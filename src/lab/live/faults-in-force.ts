@@ -11,7 +11,7 @@ import { standingOf } from '../recording/members.js';
 import type { FaultEvent } from '../recording/recording.js';
 import type { LiveFault, SeenStatus } from './live-cluster.js';
 
-export type FaultInForce = Pick<FaultEvent, 'text' | 'nodes' | 'links' | 'isCut'>;
+export type FaultInForce = Pick<FaultEvent, 'text' | 'nodes' | 'links' | 'isCut' | 'isDiskLost'>;
 
 const names = new WeakMap<LiveFault, string>();
 let named = 0;
@@ -92,14 +92,15 @@ type LikeRule = Exclude<FaultEffect, { readonly kind: 'rule' }>;
 function faultsOfNode(node: NodeStatus): (readonly [string, FaultInForce])[] {
   const { id, state, diskFaults } = node;
   const victims = { nodes: [id], links: [] };
-  const hurt = (name: string, text: string) =>
-    [`${name} ${id}`, { text, nodes: [id], links: [], isCut: false }] as const;
+  const hurt = (name: string, text: string, more?: Partial<FaultInForce>) =>
+    [`${name} ${id}`, { text, nodes: [id], links: [], isCut: false, ...more }] as const;
+  const isDiskLost = Boolean(diskFaults?.fullChance || diskFaults?.errorChance);
   const disk = diskFaults && ({ kind: 'disk', nodes: id, faults: diskFaults } as const);
   return [
     ...(state === 'paused'
       ? [hurt('pause', faultSentence({ kind: 'pause', nodes: id }, victims))]
       : []),
     ...(state === 'down' ? [hurt('crash', `${id} is down`)] : []),
-    ...(disk ? [hurt('disk', faultSentence(disk, victims))] : []),
+    ...(disk ? [hurt('disk', faultSentence(disk, victims), { isDiskLost })] : []),
   ];
 }

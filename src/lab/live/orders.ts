@@ -13,16 +13,16 @@ import {
   text,
   whole,
 } from '../../options/options.js';
-import { idOption, stateOption } from '../../queue/options.js';
+import { anyStateOption, idOption } from '../../queue/options.js';
 import type { Order } from '../recording/live.js';
 
-type Named<Name> = Extract<Order, { readonly order: Name }>;
+type Named<Name, One = Order> = One extends Order
+  ? Name extends One['order']
+    ? One
+    : never
+  : never;
 type Tables = {
-  readonly [Name in Order['order']]: OptionTable<
-    Name extends NodeOrder | 'promote' | 'replace' | 'remove'
-      ? { readonly node: string }
-      : Omit<Named<Name>, 'order'>
-  >;
+  readonly [Name in Order['order']]: OptionTable<Omit<Named<Name>, 'order'>>;
 };
 /** The orders that need nothing but a node. */
 export type NodeOrder = 'pause' | 'resume' | 'crash' | 'restart' | 'isolate' | 'lead';
@@ -65,7 +65,12 @@ function tablesFor(nodes: readonly string[]): Tables {
     load: { isOn: flag(true) },
     check: {},
     'retry-job': job,
-    'remove-job': { ...job, state: stateOption },
+    'remove-job': { ...job, state: anyStateOption },
+    'cancel-job': job,
+    'retry-failed': { queue: nameOption },
+    'pause-queue': { queue: nameOption },
+    'resume-queue': { queue: nameOption },
+    'clear-cache': { name: nameOption },
     'delete-key': { key: anyText, revision: optional(whole({ min: 1 })) },
     'break-lock': { name: text('the name of a lock'), token: whole({ min: 1 }) },
   };

@@ -9,7 +9,7 @@
  *     POST /store?token=T   `part` and a question of `store-view.ts`; the response is a `Reply`
  */
 import type { Recording } from './recording.js';
-import type { JobState } from './store-view.js';
+import type { Access, JobState } from './store-view.js';
 
 /** What the page finds in its element `data`. */
 export interface PageData {
@@ -19,15 +19,19 @@ export interface PageData {
   readonly isLive: boolean;
   /** Whether the nodes of a live cluster have disks that could fail. Default: false. */
   readonly hasDisks?: boolean;
-  /** Whether the server refuses every order but a read of the console. Default: false. */
-  readonly isReadOnly?: boolean;
+  /** Which orders the server carries out. Default: `control`. */
+  readonly access?: Access;
+  /** Whether another process runs the cluster, so that the page asks before a fault. */
+  readonly isAttached?: boolean;
   /** Whether the page opens on the data, and not on the nodes. Default: false. */
   readonly isStoreFirst?: boolean;
 }
 
 /** `state` and `token` are what the person has seen. If that has changed, nothing is done. */
 export type StoreOrder =
-  | { readonly order: 'retry-job'; readonly queue: string; readonly id: string }
+  | { readonly order: 'retry-job' | 'cancel-job'; readonly queue: string; readonly id: string }
+  | { readonly order: 'retry-failed' | 'pause-queue' | 'resume-queue'; readonly queue: string }
+  | { readonly order: 'clear-cache'; readonly name: string }
   | {
       readonly order: 'remove-job';
       readonly queue: string;

@@ -124,6 +124,8 @@ export interface FaultEvent {
   readonly links: readonly (readonly [from: string, to: string])[];
   /** Whether these links carry nothing. Else they are slow, or lose or change some messages. */
   readonly isCut: boolean;
+  /** Whether these nodes can no longer write to their disks. Default: false. */
+  readonly isDiskLost?: boolean;
   readonly isOver: boolean;
   /** The client of a simulation that it hurts. Default: none. */
   readonly client?: string;

@@ -3,7 +3,10 @@
  * part of a recording. Times of day are ms since 1970.
  */
 
-export type JobState = 'waiting' | 'delayed' | 'active' | 'failed';
+/** `write` allows changes of the data. `control` also allows faults, load and changes of members. */
+export type Access = 'read' | 'write' | 'control';
+
+export type JobState = 'waiting' | 'delayed' | 'active' | 'failed' | 'completed';
 
 /** By the name of a part. A `from` is the `next` of the page before. */
 export interface Questions {
@@ -17,7 +20,12 @@ export interface Questions {
     readonly queue: string;
     readonly state: JobState;
     readonly from?: string | undefined;
+    readonly reverse?: boolean;
   };
+  readonly workers: { readonly queue: string };
+  /** Of the queues of one page. */
+  readonly schedules: { readonly queues: readonly string[]; readonly from?: string | undefined };
+  readonly caches: { readonly from?: string | undefined };
 }
 
 export interface Answers {
@@ -28,6 +36,9 @@ export interface Answers {
   readonly locks: Rows<LockRow> & { readonly count: number };
   readonly queues: Rows<QueueRow>;
   readonly jobs: Rows<JobRow>;
+  readonly workers: Rows<WorkerRow>;
+  readonly schedules: Rows<ScheduleRow>;
+  readonly caches: Rows<CacheRow>;
 }
 
 export type Part = keyof Questions;
@@ -43,21 +54,36 @@ export interface Rows<Row> {
 }
 
 export interface Overview {
-  /** It can become true while the page is open. */
+  /** These two can change while the page is open, when a program takes the directory. */
+  readonly access: Access;
+  readonly isAttached: boolean;
+  /** Whether `access` is `read`. */
   readonly isReadOnly: boolean;
   /** Why processes and space are not shown, as a sentence. */
   readonly problem?: string | undefined;
   /** The host first. */
   readonly processes: readonly ProcessRow[];
   /** The newest first. */
-  readonly hosts: readonly {
-    readonly pid: number;
-    readonly name: string;
-    readonly since: number;
-  }[];
+  readonly hosts: readonly Host[];
+  /** The newest first. */
+  readonly takeovers: readonly TakeoverRow[];
   readonly space: readonly SpaceRow[];
   /** The resident memory of the host. */
   readonly rssBytes?: number | undefined;
+}
+
+export interface Host {
+  readonly pid: number;
+  readonly name: string;
+  readonly since: number;
+}
+
+/** What is absent is not known. */
+export interface TakeoverRow {
+  readonly host: Host;
+  readonly before?: Host | undefined;
+  readonly cause?: 'deployment' | 'crash' | 'step-down' | undefined;
+  readonly downtimeMs?: number | undefined;
 }
 
 export interface ProcessRow {
@@ -80,9 +106,9 @@ export interface SpaceRow {
 
 export interface PrefixRow {
   /** `leaves` are the keys without a further level, and `rest` the prefixes without a row. */
-  readonly kind: 'prefix' | 'once' | 'queue' | 'leaves' | 'rest';
+  readonly kind: 'prefix' | 'once' | 'queue' | 'cache' | 'leaves' | 'rest';
   readonly prefix: string;
-  /** Of a queue. */
+  /** Of a queue or a cache. Absent for all caches together. */
   readonly name?: string;
   readonly keys: number;
   readonly bytes: number;
@@ -91,7 +117,7 @@ export interface PrefixRow {
 export interface KeyRow {
   readonly key: string;
   /** Only a key of the program can be deleted here. */
-  readonly kind: 'key' | 'once' | 'queue';
+  readonly kind: 'key' | 'once' | 'queue' | 'cache';
   /** The key, or the idempotency key of a record of `once`. */
   readonly label: string;
   /** The start of the value. Absent if the value is too long to be read for a list. */
@@ -111,9 +137,56 @@ export interface LockRow {
   readonly waiting: readonly string[];
 }
 
-export interface QueueRow extends Readonly<Record<JobState, number>> {
+export interface QueueRow extends Readonly<Record<Exclude<JobState, 'completed'>, number>> {
   readonly name: string;
   readonly oldestDueMs: number;
+  readonly completedTotal: number;
+  /** In about the last minute, or since the page has begun to look. */
+  readonly recentlyCompleted: { readonly by: number; readonly withinMs: number };
+  readonly workers: number;
+  readonly isPaused: boolean;
+  readonly limits: {
+    readonly activeMax?: number | undefined;
+    readonly startsMax?: number | undefined;
+    readonly windowMs?: number | undefined;
+  };
+}
+
+export interface WorkerRow {
+  readonly pid: number;
+  readonly startedAt: number;
+  /** How many jobs it runs. */
+  readonly active: number;
+}
+
+export interface ScheduleRow {
+  readonly queue: string;
+  readonly name: string;
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly lastAt?: number | undefined;
+  readonly nextAt: number;
+}
+
+export interface CacheRow
+  extends Readonly<Record<'entries' | 'bytes' | 'evictions', number>>,
+    Reads {
+  readonly name: string;
+  /** 0 if no process has stored it yet. */
+  readonly bytesMax: number;
+  /** In about the last minute, or since the page has begun to look. */
+  readonly recent: Reads;
+}
+
+export interface Reads {
+  readonly hits: number;
+  readonly misses: number;
+}
+
+/** The start of a value in one line, and more of it. */
+export interface ValueText {
+  readonly preview: string;
+  readonly text: string;
 }
 
 export interface JobRow {
@@ -123,8 +196,10 @@ export interface JobRow {
   readonly data: string;
   readonly attempts: number;
   readonly attemptsMax: number;
-  /** When it has failed, or is due. */
+  /** When it was completed, has failed, or is due. */
   readonly at: number;
+  readonly progress?: ValueText | undefined;
+  readonly result?: ValueText | undefined;
   readonly error?: string;
   readonly stack?: string | undefined;
 }

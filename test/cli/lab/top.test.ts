@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
+import { Confirmation } from '../../../src/cli/commands/top/confirmation.js';
 import { NodeQuestion } from '../../../src/cli/commands/top/node-question.js';
 import { orderOf } from '../../../src/cli/commands/top/top.js';
 import { TopView } from '../../../src/cli/commands/top/top-view.js';
@@ -48,6 +49,19 @@ function viewOf(events: readonly RecordedEvent[]): TopView {
   view.add(events);
   return view;
 }
+
+test('on the cluster of a program, a fault needs a y, and a heal needs none', (t) => {
+  const { scene } = viewOf(recording);
+  const confirmation = new Confirmation();
+  const [pause, heal] = [orderOf('s', scene), orderOf('h', scene)];
+
+  t.is(confirmation.ask(heal, scene), heal);
+  t.is(confirmation.ask(pause, scene), undefined);
+  t.regex(confirmation.line, /^Pause the node n1\? No majority/);
+  t.deepEqual([confirmation.press('s'), confirmation.line], [undefined, undefined]);
+  confirmation.ask(pause, scene);
+  t.is(confirmation.press('y'), pause);
+});
 
 test('balsa top shows nodes, links, load and what has happened', (t) => {
   t.deepEqual(viewOf(recording).lines(size, colours), [

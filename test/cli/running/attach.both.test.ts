@@ -51,7 +51,7 @@ async function pageOf(t: ExecutionContext, words: readonly string[]): Promise<Pa
 const hasLeader = ({ nodes }: Scene): boolean =>
   [...nodes.values()].some(({ role, state }) => role === 'leader' && state === 'running');
 
-const changes: readonly Order[] = [
+const faults: readonly Order[] = [
   ...(['pause', 'resume', 'crash', 'restart', 'isolate', 'lead'] as const).map((order) => {
     return { order, node: 'n1' };
   }),
@@ -63,8 +63,17 @@ const changes: readonly Order[] = [
   { order: 'pace', hopMs: 100 },
   { order: 'load', isOn: true },
   { order: 'check' },
+];
+
+const changes: readonly Order[] = [
   { order: 'retry-job', queue: 'q', id: 'a' },
   { order: 'remove-job', queue: 'q', id: 'a', state: 'failed' },
+  { order: 'cancel-job', queue: 'q', id: 'a' },
+  ...(['retry-failed', 'pause-queue', 'resume-queue'] as const).map((order) => ({
+    order,
+    queue: 'q',
+  })),
+  { order: 'clear-cache', name: 'c' },
   { order: 'delete-key', key: 'k' },
   { order: 'break-lock', name: 'a', token: 1 },
   ...['set k 2', ' delete k', '\nincrement\tn'].map((line) => ({ order: 'call' as const, line })),
@@ -77,7 +86,7 @@ test.serial('an attached page shows the cluster, and refuses every change', asyn
   const page = await pageOf(t, [dataDir]);
 
   await page.sees((scene) => hasLeader(scene) && scene.faults.size === 1 && scene.logs.size === 3);
-  for (const order of changes) {
+  for (const order of [...faults, ...changes]) {
     const { isDone, text } = await page.order(order);
     t.false(isDone);
     t.regex(text, /only looks.*--control/);
@@ -91,6 +100,50 @@ test.serial('an attached page shows the cluster, and refuses every change', asyn
   t.is(cluster.faults.length, 1);
   t.is((await cluster.set('k', 2)).revision, revision + 1);
 });
+
+for (const start of ['running', 'closed']) {
+  soak(
+    `with --write, a page on a ${start} directory changes data, and refuses every fault`,
+    async (t) => {
+      const { cluster, dataDir } = await runningCluster(t);
+      await cluster.set('k', 1);
+      if (start === 'closed') await cluster.close();
+      const page = await pageOf(t, [dataDir, '--write']);
+
+      for (const order of faults)
+        t.regex((await page.order(order)).text, /only changes data.*--control/);
+      for (const order of changes) t.notRegex((await page.order(order)).text, /--control/);
+
+      t.like(await page.order({ order: 'call', line: 'get n' }), { text: '1' });
+      t.like(await page.store.ask('overview', {}), {
+        access: 'write',
+        isAttached: start === 'running',
+      });
+      page.running.process.kill('SIGINT');
+      await page.running.ended;
+    },
+  );
+}
+
+for (const [flags, access] of [
+  [[], 'read'],
+  [['--write'], 'write'],
+  [['--control'], 'control'],
+]) {
+  soak(
+    `when a program takes the directory, a page with [${flags}] keeps ${access}, and asks`,
+    async (t) => {
+      const { cluster, dataDir } = await runningCluster(t);
+      await cluster.close();
+      const page = await pageOf(t, [dataDir, ...flags]);
+
+      await startProgram(t, dataDir);
+
+      await until(async () => (await page.store.ask('overview', {})).isAttached);
+      t.like(await page.store.ask('overview', {}), { access, isReadOnly: access === 'read' });
+    },
+  );
+}
 
 soak('the replay of a log after a takeover is not counted as calls', async (t) => {
   const { dataDir } = placeOf(t);

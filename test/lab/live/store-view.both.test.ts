@@ -1,7 +1,9 @@
 /** What the server of the page answers about the data of a store, and its orders that change it. */
 import { once } from 'node:events';
+import { openCache } from '../../../src/cache/index.js';
 import { type Cluster, createCluster } from '../../../src/index.js';
 import { dashboard } from '../../../src/lab/live/index.js';
+import { Growth } from '../../../src/lab/live/store/growth.js';
 import { openQueue } from '../../../src/queue/index.js';
 import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
@@ -66,6 +68,7 @@ test.serial('pages have each key of a prefix once, and none of balsa itself', as
   await cluster.setMany(own.map((key) => [key, 1]));
   await cluster.set('a', 2, { once: 'pay/1' });
   await openQueue(cluster, 'mails').add(1);
+  await openQueue(cluster, 'mails').pause();
 
   const { rows } = await page.ask('prefixes', { prefix: '' });
   const { prefix } = rows.find(({ kind }) => kind === 'once');
@@ -138,6 +141,137 @@ test.serial('failed jobs are listed with their errors, retried and removed', asy
 
   t.like(rows, [{ preview: "{ to: 'a' }", error: 'RangeError: no mailbox', attempts: 1 }]);
   t.like((await page.ask('queues', {})).rows, [{ name: 'mails', waiting: 1, failed: 0 }]);
+});
+
+test.serial(
+  'a cache is shown as its program sees it, and its keys stay out of the way',
+  async (t) => {
+    const { cluster, page } = await open(t);
+    const cache = openCache(cluster, 'a/b', { bytesMax: 2 ** 20 });
+    await cluster.setMany([...numbered(25, (at) => `a${at}`), ['z', 1]]);
+    await Promise.all(numbered(40, String).map(([key]) => cache.set(key, key)));
+    for (const key of ['1', '2', '3', 'none']) await cache.get(key);
+    const stats = await cache.stats();
+
+    const { rows } = await page.ask('caches', {});
+    const [key] = await allKeys(page, 'balsa-cache/v1/');
+
+    t.like(rows, [{ name: 'a/b', ...stats, entries: 40, bytesMax: 2 ** 20, hitRatio: 0.75 }]);
+    t.is((await allKeys(page, '')).length, 26);
+    t.like((await page.ask('prefixes', { prefix: 'balsa-cache/' })).rows, [
+      { kind: 'cache', name: 'a/b' },
+    ]);
+    t.false((await page.order({ order: 'delete-key', key })).isDone);
+    t.true((await page.order({ order: 'clear-cache', name: 'a/b' })).isDone);
+    t.deepEqual([await cache.get('1'), await cluster.count()], [undefined, 26]);
+  },
+);
+
+test.serial('a queue shows its workers, limits, progress and results, and obeys', async (t) => {
+  const { cluster, page } = await open(t);
+  const queue = openQueue(cluster, 'q');
+  const order = async (name: string, more = {}) =>
+    (await page.order({ order: name, queue: 'q', ...more })).text;
+  const jobs = async (state: string) =>
+    (await page.ask('jobs', { queue: 'q', state, reverse: true })).rows;
+  await queue.setLimits({ activeMax: 1 });
+  for (const id of ['f1', 'f2', 'done', 'runs'])
+    await queue.add(id, { id, attemptsMax: 1, keepMs: 3_600_000 });
+  await using _ = queue.work(async (job) => {
+    if (job.id.startsWith('f')) throw new Error(job.id);
+    if (job.id === 'runs') await job.progress({ rows: 7 }).then(() => once(job.signal, 'abort'));
+    return 'a.csv';
+  });
+  await until(async () => (await queue.job('runs')).progress);
+
+  t.like(await jobs('failed'), [{ id: 'f2' }, { id: 'f1' }]);
+  t.like(await jobs('completed'), [{ id: 'done', result: { preview: "'a.csv'" } }]);
+  t.like(await jobs('active'), [{ id: 'runs', progress: { preview: '{ rows: 7 }' } }]);
+  t.like((await page.ask('workers', { queue: 'q' })).rows, [{ pid: process.pid, active: 1 }]);
+  t.regex(await order('pause-queue'), /is paused/);
+  t.is(await order('retry-failed'), '2 jobs wait again.');
+  t.is(await order('retry-failed'), 'No job is failed now.');
+  t.is(await order('cancel-job', { id: 'runs' }), 'The job is cancelled.');
+  t.is(await order('cancel-job', { id: 'done' }), 'This job has ended meanwhile.');
+  t.like((await page.ask('queues', {})).rows, [
+    {
+      waiting: 2,
+      active: 0,
+      completedTotal: 1,
+      workers: 1,
+      isPaused: true,
+      limits: { activeMax: 1 },
+    },
+  ]);
+  await order('resume-queue');
+  await until(async () => (await queue.counts()).failed === 2);
+});
+
+test.serial('the schedules of several queues come in pages, with their last times', async (t) => {
+  const { cluster, page } = await open(t);
+  const queues = ['a', 'none', 'b/c'];
+  const expected = ['a', 'b/c'].flatMap((queue) =>
+    [...'0123456789/'].sort().map((name) => [queue, name]),
+  );
+  for (const [queue, name] of expected) await openQueue(cluster, queue).schedule(name, '0 3 1 1 *');
+  await openQueue(cluster, 'b/c').schedule('9', '* * * * * *');
+  const dueAt = await new Promise((resolve) =>
+    openQueue(cluster, 'b/c').work((job) => resolve(job.addedAt)),
+  );
+
+  const seen = [];
+  let from: string | undefined;
+  do {
+    const { rows, next } = await page.ask('schedules', { queues, from });
+    seen.push(...rows);
+    from = next;
+  } while (from !== undefined);
+
+  t.deepEqual(
+    seen.map(({ queue, name }) => [queue, name]),
+    expected,
+  );
+  t.is(seen[0].lastAt, undefined);
+  t.true(seen.at(-1).lastAt >= dueAt && seen.at(-1).nextAt === seen.at(-1).lastAt + 1_000);
+});
+
+test.serial('with the access write, a page changes data, and refuses a fault', async (t) => {
+  const { cluster } = await open(t);
+  const page = storeClient((await dashboard(cluster, { access: 'write' })).url);
+
+  t.like(await page.order({ order: 'call', line: 'set k 1' }), { isDone: true });
+  t.like(await page.order({ order: 'pause', node: 'n1' }), { isDone: false });
+  t.like(await page.order({ order: 'delete-key', key: 'k' }), { isDone: true });
+});
+
+test('the growth of a counter is that of the last minute, and begins anew after a reset', (t) => {
+  const growth = new Growth();
+  const samples = [
+    [0, 10],
+    [30, 20],
+    [60, 40],
+    [95, 41],
+    [96, 3],
+    [100, 5],
+    [500, 90],
+  ];
+
+  const seen = samples.map(([seconds, total]) =>
+    growth.note('q', { atMs: 1_000 * seconds, total }),
+  );
+
+  t.deepEqual(
+    seen.map(({ by, withinMs }) => [withinMs / 1_000, by]),
+    [
+      [0, 0],
+      [30, 10],
+      [60, 30],
+      [65, 21],
+      [0, 0],
+      [4, 2],
+      [0, 0],
+    ],
+  );
 });
 
 test.serial('a key that has changed since it was listed is not deleted', async (t) => {

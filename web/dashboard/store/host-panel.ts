@@ -1,11 +1,15 @@
 /** The processes of the store, its takeovers, and how full it is. */
-import type { Overview, ProcessRow, SpaceRow } from '../../../src/lab/recording/store-view.js';
+import type {
+  Host,
+  Overview,
+  ProcessRow,
+  SpaceRow,
+  TakeoverRow,
+} from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
 import { element, put } from '../elements.js';
-import { bytesText, clockText, countText, visible } from './figures.js';
-import { Table } from './table.js';
-
-type Host = Overview['hosts'][number];
+import { bytesText, clockText, countText, durationText, visible } from './figures.js';
+import { type Cell, Table } from './table.js';
 
 const resources = { bytes: 'Data', keys: 'Keys', memory: 'Memory', disk: 'Disk' } as const;
 
@@ -17,10 +21,12 @@ export class HostPanel {
     { head: 'Since', of: ({ since }) => (since === undefined ? '' : clockText(since)) },
   ]);
 
-  readonly #takeovers = new Table<readonly [Host, Host]>('takeovers', [
-    { head: 'Time', of: ([{ since }]) => clockText(since) },
-    { head: 'New host', kind: 'wide', of: ([host]) => hostText(host) },
-    { head: 'Host before', kind: 'wide', of: ([, before]) => hostText(before) },
+  readonly #takeovers = new Table<TakeoverRow>('takeovers', [
+    { head: 'Time', of: ({ host }) => clockText(host.since) },
+    { head: 'Cause', of: causeOf },
+    { head: 'Downtime', kind: 'number', of: downtimeText },
+    { head: 'New host', kind: 'wide', of: ({ host }) => hostText(host) },
+    { head: 'Host before', kind: 'wide', of: ({ before }) => hostText(before) },
   ]);
 
   readonly #space = new Table<SpaceRow>('space', [
@@ -32,13 +38,12 @@ export class HostPanel {
   ]);
 
   /** Returns a remark. Without a host, the last rows stay and look stale. */
-  show({ problem, processes, hosts, space, rssBytes }: Overview): string {
+  show({ problem, processes, takeovers, space, rssBytes }: Overview): string {
     element('store-overview').classList.toggle('stale', problem !== undefined);
     put(element('store-headline'), problem ?? headlineOf(processes, space));
     if (problem !== undefined) return '';
     this.#processes.show(processes, ({ pid }, at) => String(pid ?? -at));
-    const takeovers = hosts.slice(1).map((before, at) => [hosts[at] as Host, before] as const);
-    this.#takeovers.show(takeovers, ([{ pid, since }]) => `${pid} ${since}`);
+    this.#takeovers.show(takeovers, ({ host: { pid, since } }) => `${pid} ${since}`);
     element('no-takeover').hidden = takeovers.length > 0;
     this.#space.show(space, ({ resource }) => resource);
     const resident = rssBytes === undefined ? '' : ` The host takes ${bytesText(rssBytes)} in all.`;
@@ -56,8 +61,17 @@ function headlineOf(processes: readonly ProcessRow[], space: readonly SpaceRow[]
   return `Process ${processes[0]?.pid} hosts ${counted(keys, 'key')}${others}.${state}`;
 }
 
-function hostText({ pid, name }: Host): string {
-  return `${pid} ${visible(name)}`;
+function hostText(host: Host | undefined): string {
+  return host ? `${host.pid} ${visible(host.name)}` : 'unknown';
+}
+
+function causeOf({ cause }: TakeoverRow): Cell {
+  return cause === 'crash' || cause === 'step-down' ? { warning: cause } : (cause ?? 'unknown');
+}
+
+function downtimeText({ downtimeMs }: TakeoverRow): string {
+  if (downtimeMs === undefined) return 'unknown';
+  return downtimeMs < 10_000 ? `${countText(downtimeMs)} ms` : durationText(downtimeMs);
 }
 
 /** Data and keys are the same on all nodes. */

@@ -25,7 +25,7 @@ export class KeyPanel {
     { head: 'Value', kind: 'code', of: (row) => this.#valueOf(row) },
     { head: 'Size', kind: 'number', of: ({ valueBytes }) => bytesText(valueBytes) },
     { head: 'TTL', kind: 'number', of: ttlText },
-    { head: 'Change', kind: 'for-orders', of: (row) => this.#deleteOf(row) },
+    { head: 'Change', kind: 'for-changes', of: (row) => this.#deleteOf(row) },
   ]);
 
   constructor(context: StoreContext) {
@@ -41,7 +41,9 @@ export class KeyPanel {
     });
     element('key-up').addEventListener('click', () => {
       this.#choose(
-        this.#prefix.replace(/(?<![^/:])[^/:]*[/:]?$/, '').replace(/^balsa-queue\/v1\/$/, ''),
+        this.#prefix
+          .replace(/(?<![^/:])[^/:]*[/:]?$/, '')
+          .replace(/^balsa-(queue|cache)\/v1\/$/, ''),
       );
     });
   }
@@ -68,7 +70,12 @@ export class KeyPanel {
   #nameOf({ kind, prefix, name = '' }: PrefixRow): Cell {
     if (kind === 'leaves') return 'keys without a further prefix';
     if (kind === 'rest') return 'all other prefixes';
-    const texts = { prefix, queue: `queue ${name}`, once: `once records ${name}`.trimEnd() };
+    const texts = {
+      prefix,
+      queue: `queue ${name}`,
+      cache: name ? `cache ${name}` : 'caches',
+      once: `once records ${name}`.trimEnd(),
+    };
     return { text: visible(texts[kind]), act: () => this.#choose(prefix) };
   }
 

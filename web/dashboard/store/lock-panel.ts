@@ -19,7 +19,7 @@ export function lockPanel({ ask, change, isShown }: StoreContext): Panel<'locks'
     { head: 'Lock', kind: 'code', of: ({ name }) => visible(name) },
     { head: 'Holder', kind: 'wide', of: ({ holder }) => visible(holder) },
     { head: 'Waiters', kind: 'wide', of: waitersText },
-    { head: 'Change', kind: 'for-orders', of: breakOf },
+    { head: 'Change', kind: 'for-changes', of: breakOf },
   ]);
   const show = ({ rows, count }: Answers['locks']): string => {
     table.show(rows, ({ name }) => name);

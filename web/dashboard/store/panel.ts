@@ -22,8 +22,10 @@ export interface PanelPlan<Name extends Part> {
   /** `undefined`: there is nothing to ask now. */
   readonly question: () => Questions[Name] | undefined;
   /** Returns a remark for below the table. */
-  readonly show: (answer: Answers[Name]) => string;
+  readonly show: (answer: Answers[Name], page: { readonly isFirst: boolean }) => string;
 }
+
+export type Refreshable = Pick<Panel<Part>, 'refresh'>;
 
 const everyMs = 1_000;
 /** After a slow answer, it waits so many times as long. */
@@ -89,7 +91,8 @@ export class Panel<Name extends Part> {
   /** Without an answer the last one stays, and looks stale. */
   #show(reply: Reply<Name>): void {
     this.#section.classList.toggle('stale', !reply.isDone);
-    put(this.#remark, reply.isDone ? this.#plan.show(reply.answer) : reply.text);
+    const page = { isFirst: this.#starts.length === 0 };
+    put(this.#remark, reply.isDone ? this.#plan.show(reply.answer, page) : reply.text);
     if (!reply.isDone) return;
     this.#next = (reply.answer as { readonly next?: string }).next;
     const hasPages = this.#next !== undefined || this.#starts.length > 0;

@@ -1,113 +1,120 @@
-/** The queues of the store with their counts, and the jobs of one of them. */
-import type { JobRow, JobState, QueueRow } from '../../../src/lab/recording/store-view.js';
-import { element, put } from '../elements.js';
+/** The queues of the store: their counts, workers and limits. A count leads to its jobs. */
+import type { JobState, QueueRow } from '../../../src/lab/recording/store-view.js';
+import { counted } from '../../shared/words.js';
 import { clockText, countText, durationText, visible } from './figures.js';
-import { Panel, type StoreContext } from './panel.js';
+import { JobPanel, stateHeads } from './job-panel.js';
+import { Panel, type Refreshable, type StoreContext } from './panel.js';
+import { SchedulePanel } from './schedule-panel.js';
 import { type Action, type Cell, type Column, Table } from './table.js';
 
-interface Choice {
-  readonly queue: string;
-  readonly state: JobState;
-}
-
-type ListedJob = JobRow & Choice;
-
-const heads = { waiting: 'Waiting', delayed: 'Delayed', active: 'Active', failed: 'Failed' };
+const states = ['waiting', 'delayed', 'active', 'failed'] as const;
+/** Of a shorter time, one job more or less would make a wild rate. */
+const measuredMsMin = 5_000;
 
 export class QueuePanel {
-  readonly panels: readonly [Panel<'queues'>, Panel<'jobs'>];
+  readonly panels: readonly Refreshable[];
   readonly #context: StoreContext;
-  /** Until the person chooses, it is the failed jobs of the first queue that has some. */
-  #choice: Choice | undefined;
+  readonly #jobs: JobPanel;
+  readonly #schedules: SchedulePanel;
 
-  readonly #queues = new Table<QueueRow>('queues', [
+  readonly #table = new Table<QueueRow>('queues', [
     { head: 'Queue', kind: 'code', of: ({ name }) => visible(name) },
-    ...(Object.keys(heads) as JobState[]).map((state): Column<QueueRow> => {
-      return { head: heads[state], kind: 'number', of: (row) => this.#countOf(row, state) };
+    ...states.map((state): Column<QueueRow> => {
+      const of = (row: QueueRow): Cell => this.#countOf(row, state, row[state]);
+      return { head: stateHeads[state], kind: 'number', of };
     }),
-    { head: 'Oldest due', kind: 'number', of: oldestText },
-  ]);
-
-  readonly #jobs = new Table<ListedJob>('jobs', [
-    { head: 'Job', kind: 'code', of: ({ id }) => visible(id) },
-    { head: 'Data', kind: 'code', of: ({ id, preview, data }) => this.#opener(id, preview, data) },
     {
-      head: 'Last error',
-      kind: 'code',
-      of: ({ id, error, stack }) => this.#opener(id, error, stack),
+      head: 'Completed',
+      kind: 'number',
+      of: (row) => this.#countOf(row, 'completed', row.completedTotal),
     },
-    { head: 'Attempts', kind: 'number', of: (job) => `${job.attempts} of ${job.attemptsMax}` },
-    { head: 'Failed or due', kind: 'number', of: ({ at }) => clockText(at) },
-    { head: 'Change', kind: 'for-orders', of: (job) => this.#changesOf(job) },
+    { head: 'A minute', kind: 'number', of: rateText },
+    { head: 'Oldest due', kind: 'number', of: oldestText },
+    { head: 'Workers', kind: 'number', of: (row) => this.#workersOf(row) },
+    { head: 'Limits', kind: 'wide', of: limitsOf },
+    { head: 'Change', kind: 'for-changes', of: (row) => this.#changesOf(row) },
   ]);
 
   constructor(context: StoreContext) {
-    const { ask, isShown } = context;
     this.#context = context;
-    this.panels = [
-      new Panel(ask, {
-        part: 'queues',
-        question: () => (isShown() ? {} : undefined),
-        show: ({ rows }) => this.#showQueues(rows),
-      }),
-      new Panel(ask, {
-        part: 'jobs',
-        question: () => (isShown() ? this.#choice : undefined),
-        show: ({ rows }) => this.#showJobs(rows),
-      }),
-    ];
+    this.#jobs = new JobPanel(context);
+    this.#schedules = new SchedulePanel(context);
+    const queues = new Panel(context.ask, {
+      part: 'queues',
+      question: () => (context.isShown() ? {} : undefined),
+      show: ({ rows }) => this.#show(rows),
+    });
+    this.panels = [queues, this.#jobs.panel, this.#schedules.panel];
   }
 
-  #showQueues(rows: readonly QueueRow[]): string {
-    this.#queues.show(rows, ({ name }) => name);
-    const failing = rows.find(({ failed }) => failed > 0);
-    if (failing && !this.#choice) this.#choose({ queue: failing.name, state: 'failed' });
+  #show(rows: readonly QueueRow[]): string {
+    this.#table.show(rows, ({ name }) => name);
+    this.#jobs.suggest(rows.find(({ failed }) => failed > 0)?.name);
+    this.#schedules.follow(rows.map(({ name }) => name));
     return rows.length > 0 ? '' : 'There are no queues.';
   }
 
-  #showJobs(rows: readonly JobRow[]): string {
-    const choice = this.#choice as Choice;
-    const jobs = rows.map((job) => ({ ...job, ...choice }));
-    this.#jobs.show(jobs, ({ id }) => id);
-    return rows.length > 0 ? '' : 'There are no jobs here.';
-  }
-
-  #choose(choice: Choice): void {
-    this.#choice = choice;
-    this.#jobs.show([], String);
-    put(element('jobs-name'), `${heads[choice.state]} jobs of ${visible(choice.queue)}`);
-    element('store-jobs').hidden = false;
-    this.panels[1].reset();
-  }
-
-  #countOf(row: QueueRow, state: JobState): Cell {
-    const { name: queue, [state]: count } = row;
+  #countOf({ name: queue }: QueueRow, state: JobState, count: number): Cell {
     if (count === 0) return '0';
     const label = `${countText(count)} ${state} in ${visible(queue)}`;
-    return { text: countText(count), label, act: () => this.#choose({ queue, state }) };
+    return { text: countText(count), label, act: () => this.#jobs.choose({ queue, state }) };
   }
 
-  /** A line that opens the whole text. */
-  #opener(id: string, line: string | undefined, text = ''): Cell {
-    if (line === undefined) return '–';
-    return { text: visible(line), act: () => this.#context.showText(visible(id), text) };
+  #workersOf({ name: queue, workers, oldestDueMs }: QueueRow): Cell {
+    if (workers === 0) return oldestDueMs > 0 ? { warning: 'none' } : '0';
+    const act = async (): Promise<void> => {
+      const reply = await this.#context.ask('workers', { queue });
+      const lines = (reply.isDone ? reply.answer.rows : []).map(({ pid, startedAt, active }) => {
+        return `process ${pid}, since ${clockText(startedAt)}, runs ${counted(active, 'job')}`;
+      });
+      const text = reply.isDone ? lines.join('\n') : reply.text;
+      this.#context.showText(`Workers of ${visible(queue)}`, text);
+    };
+    const label = `${counted(workers, 'worker')} of ${visible(queue)}`;
+    return { text: countText(workers), label, act };
   }
 
-  #changesOf({ queue, state, id }: ListedJob): Action[] {
+  #changesOf({ name: queue, failed, isPaused }: QueueRow): Action[] {
     const { change } = this.#context;
-    const [retry, remove] = [`Retry the job ${visible(id)}`, `Remove the job ${visible(id)}`];
-    const actions = [
-      { text: 'Retry', label: retry, act: () => change({ order: 'retry-job', queue, id }) },
-      {
-        text: 'Remove',
-        label: remove,
-        act: () => change({ order: 'remove-job', queue, id, state }, `${remove}?`),
+    const retry = `Retry all failed jobs of ${visible(queue)}`;
+    const retryAll = {
+      text: 'Retry all',
+      label: retry,
+      act: () => {
+        const question = `${retry}? ${counted(failed, 'job')} will run again.`;
+        change({ order: 'retry-failed', queue }, question);
       },
-    ];
-    return state === 'failed' || state === 'delayed' ? actions : actions.slice(1);
+    };
+    const verb = isPaused ? 'Resume' : 'Pause';
+    const label = `${verb} the queue ${visible(queue)}`;
+    const act = (): void => {
+      const question = `${label}? No job of it starts until you resume it. Running jobs go on.`;
+      if (isPaused) change({ order: 'resume-queue', queue });
+      else change({ order: 'pause-queue', queue }, question);
+    };
+    return [...(failed > 0 ? [retryAll] : []), { text: `${verb} queue`, label, act }];
   }
 }
 
 function oldestText({ oldestDueMs }: QueueRow): string {
   return oldestDueMs > 0 ? durationText(oldestDueMs) : '–';
+}
+
+/** `≈` marks a rate from less than a minute. */
+function rateText({ recentlyCompleted: { by, withinMs } }: QueueRow): string {
+  if (withinMs < measuredMsMin) return '…';
+  return `${withinMs < 60_000 && by > 0 ? '≈ ' : ''}${countText((by * 60_000) / withinMs)}`;
+}
+
+function limitsOf({ isPaused, limits: { activeMax, startsMax, windowMs = 0 } }: QueueRow): Cell {
+  const texts = [
+    ...(activeMax === undefined ? [] : [`${countText(activeMax)} at a time`]),
+    ...(startsMax === undefined ? [] : [`${countText(startsMax)} in ${windowText(windowMs)}`]),
+  ];
+  return isPaused ? { warning: ['paused', ...texts].join(', ') } : texts.join(', ') || '–';
+}
+
+/** `durationText` would show 1,500 ms as one second. */
+function windowText(windowMs: number): string {
+  return windowMs % 1_000 === 0 ? durationText(windowMs) : `${countText(windowMs)} ms`;
 }

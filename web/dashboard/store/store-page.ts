@@ -1,20 +1,22 @@
 /** The view of the store on a live page, and the switch between it and the view of the cluster. */
 import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.js';
 import type { LoadEvent } from '../../../src/lab/recording/recording.js';
+import type { Overview } from '../../../src/lab/recording/store-view.js';
 import { counted } from '../../shared/words.js';
 import { element, put } from '../elements.js';
 import { msText } from '../load-charts.js';
+import { cachePanel } from './cache-panel.js';
 import { HostPanel } from './host-panel.js';
 import { KeyPanel } from './key-panel.js';
 import { lockPanel } from './lock-panel.js';
-import { type Ask, Panel, type StoreContext } from './panel.js';
+import { type Ask, Panel, type Refreshable, type StoreContext } from './panel.js';
 import { QueuePanel } from './queue-panel.js';
 
 export interface StoreParts {
   readonly ask: Ask;
   readonly order: (order: StoreOrder) => Promise<OrderResult>;
-  /** The server refuses changes from now on. */
-  readonly onReadOnly: () => void;
+  /** Hears what the server allows, which changes when a program takes the directory. */
+  readonly onRights: (rights: Pick<Overview, 'access' | 'isAttached'>) => void;
   readonly isFirst: boolean;
 }
 
@@ -23,7 +25,7 @@ const resultMs = 8_000;
 
 export class StorePage {
   readonly #parts: StoreParts;
-  readonly #panels: readonly Pick<Panel<'overview'>, 'refresh'>[];
+  readonly #panels: readonly Refreshable[];
   #isLive = true;
   #result: ReturnType<typeof setTimeout> | undefined;
 
@@ -40,12 +42,18 @@ export class StorePage {
       part: 'overview',
       question: () => (this.#isLive ? {} : undefined),
       show: (answer) => {
-        if (answer.isReadOnly) parts.onReadOnly();
+        parts.onRights(answer);
         return hosts.show(answer);
       },
     });
     const [keys, queues] = [new KeyPanel(context), new QueuePanel(context)];
-    this.#panels = [overview, ...keys.panels, ...queues.panels, lockPanel(context)];
+    this.#panels = [
+      overview,
+      ...keys.panels,
+      ...queues.panels,
+      cachePanel(context),
+      lockPanel(context),
+    ];
     for (const view of ['store', 'nodes']) {
       element(`show-${view}`).addEventListener('click', () => {
         // A reload stays in this view.
@@ -90,8 +98,12 @@ export class StorePage {
 
   async #change(order: StoreOrder, question: string | undefined): Promise<void> {
     if (question !== undefined && !confirm(question)) return;
-    const { isDone, text } = await this.#parts.order(order);
     const result = element('store-result');
+    clearTimeout(this.#result);
+    // Thousands of failed jobs take their time.
+    put(result, 'Working…');
+    result.classList.remove('refused');
+    const { isDone, text } = await this.#parts.order(order);
     put(result, text);
     result.classList.toggle('refused', !isDone);
     clearTimeout(this.#result);

@@ -8,12 +8,19 @@ export interface Action {
   readonly act: () => void;
 }
 
-/** Text, a bar from 0 to 1, a link, or buttons that change the store. */
-export type Cell = string | { readonly share: number } | Action | readonly Action[];
+/** Text, text that calls for attention, a bar from 0 to 1, a link, or buttons that change the store. */
+export type Cell =
+  | string
+  | { readonly warning: string }
+  | { readonly share: number }
+  | Action
+  | readonly Action[];
 
 export interface Column<Row> {
   readonly head: string;
-  readonly kind?: 'number' | 'code' | 'wide' | 'bar' | 'for-orders';
+  readonly kind?: 'number' | 'code' | 'wide' | 'bar' | 'for-changes';
+  /** It is hidden while all its cells are empty. */
+  readonly isOptional?: boolean;
   readonly of: (row: Row) => Cell;
 }
 
@@ -29,7 +36,7 @@ export class Table<Row> {
     const heads = this.#table.createTHead().insertRow();
     for (const { head, kind } of columns) {
       const cell = heads.appendChild(make('th', '', kind));
-      cell.append(make('span', head, kind === 'for-orders' || kind === 'bar' ? 'unseen' : ''));
+      cell.append(make('span', head, kind === 'for-changes' || kind === 'bar' ? 'unseen' : ''));
       cell.scope = 'col';
     }
     this.#table.append(this.#body);
@@ -53,21 +60,33 @@ export class Table<Row> {
       if (there !== line) this.#body.insertBefore(line, there);
     }
     this.#table.hidden = rows.length === 0;
+    for (const [number, { isOptional }] of this.#columns.entries()) {
+      if (isOptional) this.#hideIfEmpty(number);
+    }
+  }
+
+  #hideIfEmpty(column: number): void {
+    const cells = [...this.#table.rows].map((line) => line.cells[column] as HTMLElement);
+    const isEmpty = cells.slice(1).every(({ textContent }) => textContent === '');
+    for (const cell of cells) cell.hidden = isEmpty;
   }
 
   #makeLine(): HTMLTableRowElement {
     const line = make('tr');
-    for (const { head, kind } of this.#columns) {
-      line.appendChild(make('td', '', kind)).dataset['head'] = head;
+    for (const { head, kind, isOptional = false } of this.#columns) {
+      const cell = line.appendChild(make('td', '', kind));
+      cell.dataset['head'] = head;
+      cell.classList.toggle('optional', isOptional);
     }
     return line;
   }
 }
 
 function fill(where: HTMLElement, cell: Cell): void {
-  if (typeof cell === 'string') {
+  where.classList.toggle('warning', typeof cell !== 'string' && 'warning' in cell);
+  if (typeof cell === 'string' || 'warning' in cell) {
     if (where.childElementCount > 0) where.replaceChildren();
-    put(where, cell);
+    put(where, typeof cell === 'string' ? cell : cell.warning);
   } else if ('share' in cell) {
     const meter = where.querySelector('meter') ?? where.appendChild(make('meter'));
     meter.value = cell.share;
@@ -81,7 +100,7 @@ function fill(where: HTMLElement, cell: Cell): void {
       const button = where.children[at] as HTMLButtonElement;
       put(button, text);
       button.ariaLabel = label ?? null;
-      button.onclick = act;
+      button.onclick = () => act();
     }
   }
 }

@@ -18,6 +18,7 @@ import { attach, controlFlag } from '../../running-cluster.js';
 import { printable } from '../../terminal/printable.js';
 import { Screen } from '../../terminal/screen.js';
 import type { Terminal } from '../../terminal/terminal.js';
+import { Confirmation } from './confirmation.js';
 import { NodeQuestion } from './node-question.js';
 import { TopView, wrapped } from './top-view.js';
 
@@ -41,7 +42,8 @@ export const topCommand: CommandMaker = define({
     'Runs a cluster with a few clients and shows it: who leads, how far each log is, what the ' +
     'links carry, and how fast calls are. Hotkeys crash, pause, cut off, add and remove nodes. ' +
     'If the output is not a terminal, it prints the cluster once and exits. With --data-dir it ' +
-    'shows the cluster there, and is read-only unless --control is given.',
+    'shows the cluster there, and is read-only unless --control is given. While a program runs ' +
+    'that cluster, it asks before a fault.',
   options,
   examples: `
 Examples:
@@ -52,16 +54,20 @@ Examples:
   run: async (flags, terminal) => {
     const isOwn = flags.dataDir === undefined;
     const isReadOnly = !isOwn && !flags.control;
-    await using cluster = await clusterOf(flags, terminal.signal);
+    const opened = await clusterOf(flags, terminal.signal);
+    await using cluster = opened.cluster;
     using broadcaster = new Broadcaster(cluster, { isAlwaysRecording: true, onEmpty: () => {} });
-    await using controls = new Controls(cluster, broadcaster, { isReadOnly });
+    await using controls = new Controls(cluster, broadcaster, {
+      access: isReadOnly ? 'read' : 'control',
+    });
     const view = new TopView(cluster.nodes);
     using _viewing = broadcaster.show((events) => view.add(events));
     // A directory may hold somebody's data. There the clients wait for their key.
     if (isOwn) await controls.carryOut({ order: 'load', isOn: true });
     const { stdout, signal } = terminal;
     if (stdout.isTerminal) {
-      await show(view, isReadOnly ? undefined : (order) => controls.carryOut(order), terminal);
+      const carryOut: Orders | undefined = isReadOnly ? undefined : (one) => controls.carryOut(one);
+      await show(view, { carryOut, attached: opened.attached }, terminal);
       return undefined;
     }
     const deadlineMs = systemClock.nowMs() + patienceMs;
@@ -79,7 +85,7 @@ const patienceMs = 60_000;
 const paper = { columns: 120, rows: 60 };
 const drawEveryMs = 200;
 /** A question or a refusal has so many lines. */
-const saidLinesMax = 3;
+const saidLinesMax = 4;
 
 type Orders = (order: Order) => Promise<OrderResult>;
 
@@ -94,19 +100,19 @@ function isMeasured({ load }: Scene): boolean {
 async function clusterOf(
   flags: ValuesOf<typeof options>,
   signal: AbortSignal,
-): Promise<Cluster | AttachedCluster> {
+): Promise<{ readonly cluster: Cluster | AttachedCluster; readonly attached?: AbortSignal }> {
   const { nodes: size = 3, seed, dataDir } = flags;
-  if (dataDir !== undefined) return (await attach(dataDir, flags, signal)).cluster;
-  return await createCluster({ size, ...(seed === undefined ? {} : { seed }) });
+  if (dataDir !== undefined) return await attach(dataDir, flags, signal);
+  return { cluster: await createCluster({ size, ...(seed === undefined ? {} : { seed }) }) };
 }
 
 /**
  * Resolves when somebody presses `q`, or when the command is told to end. Without `carryOut` it
- * only looks.
+ * only looks. Once it is `attached` to a program, it asks before a fault.
  */
 async function show(
   view: TopView,
-  carryOut: Orders | undefined,
+  { carryOut, attached }: { carryOut: Orders | undefined; attached: AbortSignal | undefined },
   terminal: Terminal,
 ): Promise<void> {
   const { stdout, signal } = terminal;
@@ -114,19 +120,28 @@ async function show(
   const ending = AbortSignal.any([signal, quitting.signal]);
   let refusal = '';
   const question = new NodeQuestion();
+  const confirmation = new Confirmation();
   const draw = (): void => {
     const { columns } = screen.size;
-    const offered = question.line ? questionHelp : carryOut ? help : readOnlyHelp;
+    const usual = question.line ? questionHelp : carryOut ? help : readOnlyHelp;
+    const offered = confirmation.line ? confirmationHelp : usual;
     const keys = wrapped(offered, { columns, gap: '   ' }).map(stdout.colours.dim);
-    const said = wrapped(printable(question.line ?? refusal).split(' '), { columns });
+    const said = wrapped(printable(confirmation.line ?? question.line ?? refusal).split(' '), {
+      columns,
+    });
     const footer = [...said.slice(0, saidLinesMax).map((line) => line.slice(0, columns)), ...keys];
     screen.draw(view.lines(screen.size, stdout.colours, footer));
   };
+  const orderFor = (key: string): Order | undefined => {
+    if (confirmation.line) return confirmation.press(key);
+    if (carryOut !== undefined && question.takes(key)) return question.press(key);
+    if (key === 'q') quitting.abort();
+    const order = carryOut && orderOf(key, view.scene);
+    return order && attached?.aborted ? confirmation.ask(order, view.scene) : order;
+  };
   const press = async (key: string): Promise<void> => {
-    const isAsked = carryOut !== undefined && question.takes(key);
-    if (key === 'q' && !isAsked) quitting.abort();
-    const order = isAsked ? question.press(key) : orderOf(key, view.scene);
-    if (isAsked) draw();
+    const order = orderFor(key);
+    if (!ending.aborted) draw();
     if (order === undefined || carryOut === undefined) return;
     refusal = '';
     const { isDone, text } = await carryOut(order);
@@ -158,6 +173,8 @@ const help = [
 ];
 
 const questionHelp = ['type its name, and press Enter', 'Escape cancels'];
+
+const confirmationHelp = ['y does it', 'any other key cancels'];
 
 const readOnlyHelp = ['only looking; --control allows faults', 'q quit'];
 

@@ -1,33 +1,31 @@
 /** The keys of a store for the page: what fills it, pages of keys, and their values as text. */
 import { anyKey, keyBytes, keyText } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
+import {
+  featurePrefix as cachePrefix,
+  rootPrefix as cacheRoot,
+} from '../../../cache/format/keys.js';
 import { isRaftError } from '../../../errors.js';
+import { nameBelow } from '../../../feature/names.js';
 import { inspectText } from '../../../print/inspect-text.js';
-import { nameIn, rootPrefix, rulesKeyOf } from '../../../queue/keys.js';
+import { featurePrefix as queuePrefix, rootPrefix, rulesKeyOf } from '../../../queue/keys.js';
 import type { Reports } from '../../../status/status.js';
-import { systemClock } from '../../../time/clock.js';
 import type { Answers, KeyRow, PrefixRow, Questions } from '../../recording/store-view.js';
 import type { LiveStore } from '../live-cluster.js';
+import { KeptAnswers } from './kept-answers.js';
 import type { NodeReports } from './node-reports.js';
 
 /** A list reads no longer value. */
 const previewBytesMax = 2 ** 14;
 const previewLengthMax = 200;
 const valueLengthMax = 100_000;
-/** The sizes of prefixes are kept so many times as long as it took to count them. */
-const keptFactor = 20;
-const keptMax = 32;
-
-interface Kept {
-  readonly survey: Promise<Reports['prefixes']>;
-  untilMs: number;
-}
+/** The first key behind those of the caches: `0` follows `/`. */
+const afterCaches = `${cacheRoot.slice(0, -1)}0`;
 
 export class KeyBrowser {
   readonly #store: LiveStore;
   readonly #nodes: NodeReports;
-  /** By prefix. So the share of its time that a node spends counting is the same for any store. */
-  readonly #kept = new Map<string, Kept>();
+  readonly #surveys = new KeptAnswers<Reports['prefixes']>();
 
   constructor(store: LiveStore, nodes: NodeReports) {
     this.#store = store;
@@ -35,7 +33,10 @@ export class KeyBrowser {
   }
 
   async prefixes(prefix: string): Promise<Answers['prefixes']> {
-    const { rows, leaves, total } = await this.#survey(prefix);
+    const { rows, leaves, total } = await this.#surveys.get(prefix, () => {
+      const deeper = prefix.startsWith(cachePrefix) ? cacheRoot : rootPrefix;
+      return this.#nodes.prefixes({ prefix: bytesOfKey(prefix), deeper });
+    });
     const shown = [...rows, leaves];
     const sum = (of: 'keys' | 'bytes'): number => shown.reduce((all, row) => all + row[of], 0);
     const rest = { keys: total.keys - sum('keys'), bytes: total.bytes - sum('bytes') };
@@ -48,8 +49,7 @@ export class KeyBrowser {
   }
 
   async page({ prefix, from = '' }: Questions['keys']): Promise<Answers['keys']> {
-    const query = { prefix: bytesOfKey(prefix), from: bytesOfKey(from), deeper: rootPrefix };
-    const { rows, next } = await this.#nodes.ofLeader('keys', query);
+    const { rows, next } = await this.#list(prefix, from);
     const shown = rows.map(async (facts): Promise<KeyRow> => {
       const key = keyOfBytes(facts.key);
       const kind = kindOf(key);
@@ -77,21 +77,17 @@ export class KeyBrowser {
     }
   }
 
-  #survey(prefix: string): Promise<Reports['prefixes']> {
-    const beganMs = systemClock.nowMs();
-    const known = this.#kept.get(prefix);
-    if (known !== undefined && known.untilMs > beganMs) return known.survey;
-    const survey = this.#nodes.prefixes({ prefix: bytesOfKey(prefix), deeper: rootPrefix });
-    const kept = { survey, untilMs: Number.POSITIVE_INFINITY };
-    if (this.#kept.size === keptMax) this.#kept.clear();
-    this.#kept.set(prefix, kept);
-    survey.then(
-      () => {
-        kept.untilMs = beganMs + keptFactor * (systemClock.nowMs() - beganMs);
-      },
-      () => this.#kept.delete(prefix),
-    );
-    return survey;
+  /** A node leaves out one prefix, which is that of the queues. The caches are skipped here. */
+  async #list(prefix: string, from: string): Promise<Reports['keys']> {
+    const deeper = prefix.startsWith(queuePrefix) ? rootPrefix : queuePrefix;
+    const query = { prefix: bytesOfKey(prefix), from: bytesOfKey(from), deeper };
+    const page = await this.#nodes.ofLeader('keys', query);
+    const isHidden = (key = ''): boolean =>
+      key.startsWith(cacheRoot) && prefix.length < cacheRoot.length;
+    const at = [...page.rows.map(({ key }) => key), page.next].findIndex(isHidden);
+    if (at < 0) return page;
+    const rest = await this.#nodes.ofLeader('keys', { ...query, from: afterCaches });
+    return { ...rest, rows: [...page.rows.slice(0, at), ...rest.rows] };
   }
 }
 
@@ -109,6 +105,7 @@ export function textOf(value: unknown, lengthMax: number): string {
 
 export function kindOf(key: string): KeyRow['kind'] {
   if (key.startsWith(onceRange.prefix)) return 'once';
+  if (key.startsWith(cacheRoot)) return 'cache';
   return key.startsWith(rootPrefix) || key.startsWith(rulesKeyOf('')) ? 'queue' : 'key';
 }
 
@@ -125,7 +122,13 @@ function meaningOf(prefix: string): Pick<PrefixRow, 'kind' | 'prefix' | 'name'> 
   if (kindOf(prefix) === 'once') {
     return { kind: 'once', prefix, name: prefix.slice(onceRange.prefix.length) };
   }
-  const isQueue =
-    prefix.startsWith(rootPrefix) && /^[^/]+\/$/.test(prefix.slice(rootPrefix.length));
-  return isQueue ? { kind: 'queue', prefix, name: nameIn(prefix) } : { kind: 'prefix', prefix };
+  if (prefix === cachePrefix) return { kind: 'cache', prefix };
+  for (const [kind, root] of [
+    ['queue', rootPrefix],
+    ['cache', cacheRoot],
+  ] as const) {
+    const isOne = prefix.startsWith(root) && /^[^/]+\/$/.test(prefix.slice(root.length));
+    if (isOne) return { kind, prefix, name: nameBelow(root, prefix) };
+  }
+  return { kind: 'prefix', prefix };
 }

@@ -1,13 +1,19 @@
 /** The processes of a store, the space that they have, and the locks that they hold. */
 import { isPeerOwner } from '../../../protocol/frames.js';
-import type { ConnectedClient, Presence } from '../../../sharing/socket/presence.js';
+import {
+  type ConnectedClient,
+  type Presence,
+  takeoversOf,
+} from '../../../sharing/socket/presence.js';
 import type { Answers, Overview, ProcessRow, SpaceRow } from '../../recording/store-view.js';
 import { bytesOfKey } from './keys.js';
 import type { NodeReports } from './node-reports.js';
 
 const resources = ['bytes', 'keys', 'memory', 'disk'] as const;
 
-export async function overviewOf(nodes: NodeReports): Promise<Omit<Overview, 'isReadOnly'>> {
+export async function overviewOf(
+  nodes: NodeReports,
+): Promise<Omit<Overview, 'access' | 'isAttached' | 'isReadOnly'>> {
   try {
     const [presence, usages] = await Promise.all([nodes.presence(), nodes.usages()]);
     const space = resources.flatMap((resource): SpaceRow[] => {
@@ -17,10 +23,17 @@ export async function overviewOf(nodes: NodeReports): Promise<Omit<Overview, 'is
       // Nodes that are about equally full do not take turns.
       return rows.sort((a, b) => Math.floor(100 * b.ratio) - Math.floor(100 * a.ratio)).slice(0, 1);
     });
-    const hosts = presence.hosts.toReversed();
-    return { processes: processesOf(presence), hosts, space, rssBytes: usages[0]?.rssBytes };
+    const hosts = presence.hosts.map(({ pid, name, since }) => ({ pid, name, since })).reverse();
+    const [processes, takeovers] = [processesOf(presence), takeoversOf(presence.hosts)];
+    return { processes, hosts, takeovers, space, rssBytes: usages[0]?.rssBytes };
   } catch (error) {
-    return { problem: (error as Error).message, processes: [], hosts: [], space: [] };
+    return {
+      problem: (error as Error).message,
+      processes: [],
+      hosts: [],
+      takeovers: [],
+      space: [],
+    };
   }
 }
 
@@ -38,7 +51,9 @@ export async function locksOf(nodes: NodeReports, prefix: string): Promise<Answe
 
 /** A process may have several clients, one for each thread. */
 function processesOf({ hosts, clients }: Presence): ProcessRow[] {
-  const rows: ProcessRow[] = hosts.slice(-1).map((host) => ({ ...host, role: 'host' }));
+  const rows: ProcessRow[] = hosts.slice(-1).map(({ pid, name, since }) => {
+    return { pid, name, since, role: 'host' };
+  });
   const bySince = clients.toSorted((a, b) => (a.process?.since ?? 0) - (b.process?.since ?? 0));
   const seen = new Set(rows.map(({ pid }) => pid));
   for (const client of bySince) {

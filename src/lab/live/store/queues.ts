@@ -1,39 +1,87 @@
-/** The queues of a store for the page, through `balsa/queue`. */
+/** The queues of a store for the page: their figures, workers, schedules and jobs. */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { shortened } from '../../../print/text-buffer.js';
-import { openQueue } from '../../../queue/index.js';
+import { type JobInfo, openQueue } from '../../../queue/index.js';
 import { namesFrom } from '../../../queue/metrics.js';
-import type { Answers, JobRow, Questions } from '../../recording/store-view.js';
+import { queueOverviewOf, schedulesOf } from '../../../queue/overview.js';
+import { systemClock } from '../../../time/clock.js';
+import type {
+  Answers,
+  JobRow,
+  Questions,
+  QueueRow,
+  ScheduleRow,
+  ValueText,
+} from '../../recording/store-view.js';
+import type { Growth } from './growth.js';
 import { previewOf, textOf } from './keys.js';
 
 const queuesMax = 10;
 const jobsMax = 10;
+const schedulesMax = 10;
 const dataLengthMax = 10_000;
 const errorLengthMax = 300;
 
 export async function queuesOf(
-  store: BalsaStore,
+  { store, growth }: { readonly store: BalsaStore; readonly growth: Growth },
   { from }: Questions['queues'],
 ): Promise<Answers['queues']> {
   const names: string[] = [];
   for await (const name of namesFrom(store, from)) if (names.push(name) > queuesMax) break;
-  const rows = names.slice(0, queuesMax).map(async (name) => {
-    return { name, ...(await openQueue(store, name).metrics()) };
+  const rows = names.slice(0, queuesMax).map(async (name): Promise<QueueRow> => {
+    const queue = await queueOverviewOf(store, name);
+    const sample = { atMs: systemClock.nowMs(), total: queue.completedTotal };
+    return { ...queue, recentlyCompleted: growth.note(name, sample) };
   });
   return { rows: await Promise.all(rows), next: names[queuesMax] };
 }
 
+/** A cursor is the place of a queue in the question, a slash, and the name of a schedule. */
+export async function schedulePageOf(
+  store: BalsaStore,
+  { queues, from = '0/' }: Questions['schedules'],
+): Promise<Answers['schedules']> {
+  const start = Number.parseInt(from, 10);
+  const rows: ScheduleRow[] = [];
+  for (const [at, queue] of queues.slice(0, queuesMax).entries()) {
+    if (at < start) continue;
+    const first = at === start ? from.slice(from.indexOf('/') + 1) : '';
+    const limit = schedulesMax + 1 - rows.length;
+    for (const schedule of await schedulesOf(store, queue, { first, limit })) {
+      if (rows.length === schedulesMax) return { rows, next: `${at}/${schedule.name}` };
+      rows.push({ queue, ...schedule });
+    }
+  }
+  return { rows };
+}
+
 export async function jobsOf(
   store: BalsaStore,
-  { queue, state, from }: Questions['jobs'],
+  { queue, state, from, reverse = false }: Questions['jobs'],
 ): Promise<Answers['jobs']> {
-  const { jobs, next } = await openQueue(store, queue).jobs(state, { limit: jobsMax, after: from });
-  const rows = jobs.map(({ id, data, attempts, attemptsMax, failedAt, dueAt, error }): JobRow => {
-    const texts = { preview: previewOf(data), data: textOf(data, dataLengthMax) };
-    const row = { id, ...texts, attempts, attemptsMax, at: failedAt ?? dueAt };
-    if (error === undefined) return row;
-    const text = `${error.code ?? error.name}: ${error.message}`;
-    return { ...row, error: shortened(text, errorLengthMax), stack: error.stack ?? text };
-  });
-  return { rows, next };
+  const page = { limit: jobsMax, after: from, reverse };
+  const { jobs, next } = await openQueue<unknown>(store, queue).jobs(state, page);
+  return { rows: jobs.map(rowOf), next };
+}
+
+function rowOf(job: JobInfo<unknown>): JobRow {
+  const { id, data, attempts, attemptsMax, completedAt, failedAt, dueAt, error } = job;
+  const row = {
+    id,
+    preview: previewOf(data),
+    data: textOf(data, dataLengthMax),
+    attempts,
+    attemptsMax,
+    at: completedAt ?? failedAt ?? dueAt,
+    progress: valueTextOf(job.progress),
+    result: valueTextOf(job.result),
+  };
+  if (error === undefined) return row;
+  const text = `${error.code ?? error.name}: ${error.message}`;
+  return { ...row, error: shortened(text, errorLengthMax), stack: error.stack ?? text };
+}
+
+function valueTextOf(value: unknown): ValueText | undefined {
+  if (value === undefined) return undefined;
+  return { preview: previewOf(value), text: textOf(value, dataLengthMax) };
 }

@@ -1,26 +1,47 @@
 /** The orders of the page that change the data of a store. Each rejects if it has changed nothing. */
 import type { BalsaStore } from '../../../api/balsa-store.js';
+import { clearCache } from '../../../cache/overview.js';
 import { assertNever, RaftError } from '../../../errors.js';
+import { changeJobs } from '../../../queue/bulk.js';
 import { openQueue } from '../../../queue/index.js';
 import type { StoreOrder } from '../../recording/live.js';
 import { kindOf } from './keys.js';
 
 /** Resolves to what to tell the person. */
-export async function changeStore(store: BalsaStore, order: StoreOrder): Promise<string> {
+export async function changeStore(
+  store: BalsaStore,
+  order: StoreOrder,
+  signal: AbortSignal,
+): Promise<string> {
   switch (order.order) {
     case 'retry-job':
       if (await openQueue(store, order.queue).retry(order.id)) return 'The job waits again.';
       throw refused('This job is no longer failed or delayed.');
+    case 'retry-failed':
+      return await retryFailed(store, order.queue, signal);
+    case 'cancel-job':
+      if (await openQueue(store, order.queue).cancel(order.id)) return 'The job is cancelled.';
+      throw refused('This job has ended meanwhile.');
+    case 'pause-queue':
+      await openQueue(store, order.queue).pause();
+      return 'The queue is paused. Running jobs go on.';
+    case 'resume-queue':
+      await openQueue(store, order.queue).resume();
+      return 'The workers start jobs again.';
+    case 'clear-cache':
+      if (await clearCache(store, order.name)) return 'The cache is cleared.';
+      throw refused('This cache is empty already.');
     case 'remove-job': {
       const { queue, id, state } = order;
       if (await openQueue(store, queue).remove(id, { state })) return 'The job is removed.';
       throw refused(
-        state === 'active' ? 'A worker runs this job.' : `This job is not ${state} now.`,
+        state === 'active' ? 'A worker runs this job. Cancel it.' : `This job is not ${state} now.`,
       );
     }
     case 'delete-key': {
-      // The counts of a queue would be wrong from then on.
+      // The counts of a queue or a cache would be wrong from then on.
       if (kindOf(order.key) === 'queue') throw refused('This key is of a queue. Remove its job.');
+      if (kindOf(order.key) === 'cache') throw refused('This key is of a cache. Clear the cache.');
       if (kindOf(order.key) === 'once') throw refused('This key is a record of once.');
       const { key, revision: ifRevision } = order;
       const { succeeded, existed, entry } = await store.delete(
@@ -39,6 +60,19 @@ export async function changeStore(store: BalsaStore, order: StoreOrder): Promise
     default:
       return assertNever(order);
   }
+}
+
+async function retryFailed(store: BalsaStore, name: string, signal: AbortSignal): Promise<string> {
+  const queue = openQueue<unknown>(store, name);
+  const { changed, failure } = await changeJobs({ queue, verb: 'retry', ids: 'failed', signal });
+  const done =
+    changed === 1 ? '1 job waits again' : `${changed.toLocaleString('en')} jobs wait again`;
+  if (failure) {
+    const more = failure.isUnknown ? ', and perhaps some more' : '';
+    throw new Error(`${done}${more}. The rest is still failed: ${Object(failure.error).message}`);
+  }
+  if (changed > 0) return `${done}.`;
+  throw refused('No job is failed now.');
 }
 
 function refused(why: string): RaftError {

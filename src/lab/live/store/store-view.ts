@@ -4,19 +4,24 @@ import { nameOption } from '../../../feature/arguments.js';
 import {
   checkOption,
   checkOptions,
+  flag,
+  listOf,
   type OptionTable,
   oneOf,
   optional,
 } from '../../../options/options.js';
-import { stateOption } from '../../../queue/options.js';
-import type { Answers, Part, Questions, Reply } from '../../recording/store-view.js';
+import { anyStateOption } from '../../../queue/options.js';
+import { workersOf } from '../../../queue/overview.js';
+import type { Answers, Overview, Part, Questions, Reply } from '../../recording/store-view.js';
 import { ownReads } from '../calls.js';
 import type { LiveCluster } from '../live-cluster.js';
 import { anyText } from '../orders.js';
+import { CacheBrowser } from './caches.js';
+import { Growth } from './growth.js';
 import { KeyBrowser } from './keys.js';
 import { NodeReports } from './node-reports.js';
 import { locksOf, overviewOf } from './processes.js';
-import { jobsOf, queuesOf } from './queues.js';
+import { jobsOf, queuesOf, schedulePageOf } from './queues.js';
 
 const prefix = { ...anyText, default: '' };
 const from = optional(anyText);
@@ -28,7 +33,10 @@ const tables: { readonly [Name in Part]: OptionTable<Required<Questions[Name]>> 
   value: { key: anyText },
   locks: { prefix },
   queues: { from },
-  jobs: { queue: nameOption, state: stateOption, from },
+  jobs: { queue: nameOption, state: anyStateOption, from, reverse: flag(false) },
+  workers: { queue: nameOption },
+  schedules: { queues: listOf(nameOption, 'names of queues'), from },
+  caches: { from },
 };
 
 type Readers = { readonly [Name in Part]: (question: Questions[Name]) => Promise<Answers[Name]> };
@@ -36,17 +44,24 @@ type Readers = { readonly [Name in Part]: (question: Questions[Name]) => Promise
 export class StoreView {
   readonly #readers: Readers;
 
-  constructor(cluster: LiveCluster, isReadOnly: () => boolean) {
+  constructor(cluster: LiveCluster, rightsOf: () => Pick<Overview, 'access' | 'isAttached'>) {
     const nodes = new NodeReports(cluster);
     const keys = new KeyBrowser(cluster, nodes);
+    const [caches, growth] = [new CacheBrowser(), new Growth()];
     this.#readers = {
-      overview: async () => ({ ...(await overviewOf(nodes)), isReadOnly: isReadOnly() }),
+      overview: async () => {
+        const [overview, rights] = [await overviewOf(nodes), rightsOf()];
+        return { ...overview, ...rights, isReadOnly: rights.access === 'read' };
+      },
       prefixes: (question) => keys.prefixes(question.prefix),
       keys: (question) => keys.page(question),
       value: ({ key }) => keys.value(key),
       locks: (question) => locksOf(nodes, question.prefix),
-      queues: (question) => queuesOf(cluster.client, question),
+      queues: (question) => queuesOf({ store: cluster.client, growth }, question),
       jobs: (question) => jobsOf(cluster.client, question),
+      workers: async ({ queue }) => ({ rows: await workersOf(cluster.client, queue) }),
+      schedules: (question) => schedulePageOf(cluster.client, question),
+      caches: (question) => caches.page(cluster.client, question),
     };
   }
 

@@ -1,0 +1,32 @@
+/** The caches of a store for the page. */
+import type { BalsaStore } from '../../../api/balsa-store.js';
+import { cacheNamesFrom, cacheOverviewOf } from '../../../cache/overview.js';
+import { systemClock } from '../../../time/clock.js';
+import type { Answers, CacheRow, Questions } from '../../recording/store-view.js';
+import { Growth } from './growth.js';
+import { KeptAnswers } from './kept-answers.js';
+
+const cachesMax = 10;
+
+export class CacheBrowser {
+  /** The size of a cache is the sum over its whole directory. */
+  readonly #rows = new KeptAnswers<CacheRow>();
+  readonly #growth = new Growth();
+
+  async page(store: BalsaStore, { from }: Questions['caches']): Promise<Answers['caches']> {
+    const names: string[] = [];
+    for await (const name of cacheNamesFrom(store, from)) if (names.push(name) > cachesMax) break;
+    const rows = names.slice(0, cachesMax).map((name) => {
+      return this.#rows.get(name, () => this.#rowOf(store, name));
+    });
+    return { rows: await Promise.all(rows), next: names[cachesMax] };
+  }
+
+  async #rowOf(store: BalsaStore, name: string): Promise<CacheRow> {
+    const cache = await cacheOverviewOf(store, name);
+    const atMs = systemClock.nowMs();
+    const recently = (counter: 'hits' | 'misses'): number =>
+      this.#growth.note(`${counter} ${name}`, { atMs, total: cache[counter] }).by;
+    return { ...cache, recent: { hits: recently('hits'), misses: recently('misses') } };
+  }
+}

@@ -1,0 +1,86 @@
+/** What the page says before a fault, held against what a real cluster then does. */
+import { createCluster } from '../../../src/index.js';
+import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
+import { Controls } from '../../../src/lab/live/controls.js';
+import { faultsOf } from '../../../src/lab/live/faults-in-force.js';
+import { questionAbout } from '../../../src/lab/recording/consequence.js';
+import { leadersOf } from '../../../src/lab/recording/headline.js';
+import { Projector } from '../../../src/lab/recording/scene.js';
+import { Prng } from '../../../src/prng.js';
+import { directoryOf } from '../../directory.js';
+import { trials } from '../../seeds.js';
+import { soak, test } from '../../soak.js';
+import { until } from '../../until.js';
+
+function sceneOf(nodes: string[], ...events: object[]) {
+  const states = nodes.map((id, at) => {
+    return { kind: 'node', id, state: 'running', role: at === 0 ? 'leader' : 'follower', term: 1 };
+  });
+  const all = [...states, ...events].map((event) => ({ at: 0, ...event }));
+  return new Projector(all, nodes).sceneAt(0);
+}
+
+test('the question before a fault says whether the writes stop, wait or go on', (t) => {
+  const three = ['n1', 'n2', 'n3'];
+  const fault = { kind: 'fault', fault: 'f', nodes: ['n3'], links: [], isCut: false };
+  const cut = (a: string, b: string) => ({ order: 'link', between: [a, b], fault: 'cut' });
+  const pause = (node: string) => ({ order: 'pause', node });
+  const learner = { kind: 'members', nodes: three, voters: ['n1', 'n2'], learners: ['n3'] };
+  const cases = [
+    [sceneOf(['n1']), [pause('n1')], /STOP/],
+    [sceneOf(['n1']), [{ order: 'isolate', node: 'n1' }], /goes on/],
+    [sceneOf(three), [pause('n1')], /election/],
+    [sceneOf(three), [pause('n2')], /goes on/],
+    [sceneOf(three), [{ order: 'isolate', node: 'n1' }], /election/],
+    [sceneOf(three), [cut('n1', 'n2')], /^Cut the link n1 – n2\? .*goes on/],
+    [sceneOf(three), [cut('n1', 'n2'), cut('n1', 'n3'), cut('n2', 'n3')], /^Cut 3 links\? .*STOP/],
+    [sceneOf(three), [{ order: 'disk', node: 'n1', fault: 'slow' }], /slow, and time out/],
+    [sceneOf(three, fault), [pause('n2')], /goes on/],
+    [sceneOf(three, { ...fault, isDiskLost: true }), [pause('n2')], /STOP/],
+    [sceneOf(three, learner), [pause('n2')], /STOP/],
+    [sceneOf(three, learner), [pause('n3')], /goes on/],
+  ];
+  const cures = [{ order: 'heal' }, { order: 'restart', node: 'n1' }, { order: 'pace', hopMs: 0 }];
+
+  for (const [scene, orders, expected] of cases) t.regex(questionAbout(orders, scene), expected);
+  for (const order of cures) t.is(questionAbout([order], sceneOf(three)), undefined);
+});
+
+for (let seed = 1; seed <= trials(4, 12); seed += 1) {
+  soak(`writes stop at the fault that the page warns of, and not before (${seed})`, async (t) => {
+    const prng = new Prng(seed);
+    const size = [3, 5, 2, 1][seed % 4];
+    await using cluster = await createCluster({ size, threads: 0, dataDir: directoryOf(t) });
+    using broadcaster = new Broadcaster(cluster, { isAlwaysRecording: true, onEmpty: () => {} });
+    await using controls = new Controls(cluster, broadcaster);
+    const recording = new Projector([], cluster.nodes);
+    using _viewing = broadcaster.show((events) => recording.add(events));
+    const scene = () => recording.sceneAt(recording.endsAt);
+
+    for (let question = ''; !question.includes('STOP'); ) {
+      await until(() => cluster.set('k', 1).catch(() => false));
+      // The recording is a little behind the cluster.
+      await until(
+        () =>
+          `${[...scene().faults.keys()].sort()}` ===
+            `${[...faultsOf(cluster.faults, cluster.status()).keys()].sort()}` &&
+          leadersOf(scene().nodes).length > 0,
+      );
+      const running = cluster
+        .status()
+        .nodes.filter((one) => one.state === 'running' && !one.diskFaults);
+      const node = prng.pick(running).id;
+      const other = prng.pick(cluster.nodes);
+      const order = prng.pick([
+        ...['pause', 'crash', 'isolate'].map((name) => ({ order: name, node })),
+        ...['full', 'failing'].map((fault) => ({ order: 'disk', node, fault })),
+        ...(other === node ? [] : [{ order: 'link', between: [node, other], fault: 'cut' }]),
+      ]);
+      question = questionAbout([order], scene());
+      t.log(question);
+      t.like(await controls.carryOut(order), { isDone: true });
+    }
+
+    await t.throwsAsync(cluster.set('k', 2, { timeoutMs: 1_500 }));
+  });
+}

@@ -1,0 +1,37 @@
+/** The caches of the store, with their sizes and hit ratios. The card is hidden if there are none. */
+import type { CacheRow, Reads } from '../../../src/lab/recording/store-view.js';
+import { element } from '../elements.js';
+import { bytesText, countText, visible } from './figures.js';
+import { Panel, type StoreContext } from './panel.js';
+import { type Cell, Table } from './table.js';
+
+export function cachePanel({ ask, change, isShown }: StoreContext): Panel<'caches'> {
+  const clearOf = ({ name }: CacheRow): Cell => {
+    const label = `Clear the cache ${visible(name)}`;
+    const question = `${label}? Your program has to load each value anew.`;
+    return [{ text: 'Clear', label, act: () => change({ order: 'clear-cache', name }, question) }];
+  };
+  const table = new Table<CacheRow>('caches', [
+    { head: 'Cache', kind: 'code', of: ({ name }) => visible(name) },
+    { head: 'Entries', kind: 'number', of: ({ entries }) => countText(entries) },
+    { head: 'Size', kind: 'number', of: ({ bytes }) => bytesText(bytes) },
+    { head: 'Bound', kind: 'number', of: (row) => (row.bytesMax ? bytesText(row.bytesMax) : '–') },
+    { head: 'Hit ratio', kind: 'number', of: ratioText },
+    { head: 'Last minute', kind: 'number', of: ({ recent }) => ratioText(recent) },
+    { head: 'Evictions', kind: 'number', of: ({ evictions }) => countText(evictions) },
+    { head: 'Change', kind: 'for-changes', of: clearOf },
+  ]);
+  return new Panel(ask, {
+    part: 'caches',
+    question: () => (isShown() ? {} : undefined),
+    show: ({ rows }, { isFirst }) => {
+      table.show(rows, ({ name }) => name);
+      element('store-caches').hidden = isFirst && rows.length === 0;
+      return '';
+    },
+  });
+}
+
+function ratioText({ hits, misses }: Reads): string {
+  return hits + misses === 0 ? '–' : `${((100 * hits) / (hits + misses)).toFixed(1)} %`;
+}

@@ -1,0 +1,118 @@
+/** The jobs of one queue in one state. */
+import type { JobRow, JobState } from '../../../src/lab/recording/store-view.js';
+import { element, put } from '../elements.js';
+import { clockText, visible } from './figures.js';
+import { Panel, type StoreContext } from './panel.js';
+import { type Action, type Cell, Table } from './table.js';
+
+interface Choice {
+  readonly queue: string;
+  readonly state: JobState;
+}
+
+type ListedJob = JobRow & Choice;
+
+export const stateHeads: Readonly<Record<JobState, string>> = {
+  waiting: 'Waiting',
+  delayed: 'Delayed',
+  active: 'Active',
+  failed: 'Failed',
+  completed: 'Completed',
+};
+
+export class JobPanel {
+  readonly panel: Panel<'jobs'>;
+  readonly #context: StoreContext;
+  #choice: Choice | undefined;
+
+  readonly #table = new Table<ListedJob>('jobs', [
+    { head: 'Job', kind: 'code', of: ({ id }) => visible(id) },
+    { head: 'Data', kind: 'code', of: ({ id, preview, data }) => this.#opener(id, preview, data) },
+    {
+      head: 'Last error',
+      kind: 'code',
+      isOptional: true,
+      of: ({ id, error, stack }) => this.#opener(id, error, stack),
+    },
+    {
+      head: 'Progress',
+      kind: 'code',
+      isOptional: true,
+      of: ({ id, progress }) => this.#opener(id, progress?.preview, progress?.text),
+    },
+    {
+      head: 'Result',
+      kind: 'code',
+      isOptional: true,
+      of: ({ id, result }) => this.#opener(id, result?.preview, result?.text),
+    },
+    { head: 'Failures', kind: 'number', of: (job) => `${job.attempts} of ${job.attemptsMax}` },
+    { head: 'Ended or due', kind: 'number', of: ({ at }) => clockText(at) },
+    { head: 'Change', kind: 'for-changes', of: (job) => this.#changesOf(job) },
+  ]);
+
+  constructor(context: StoreContext) {
+    this.#context = context;
+    this.panel = new Panel(context.ask, {
+      part: 'jobs',
+      question: () => {
+        const choice = context.isShown() ? this.#choice : undefined;
+        return choice && { ...choice, reverse: hasEnded(choice) };
+      },
+      show: ({ rows }) => this.#show(rows),
+    });
+  }
+
+  /** Until the person chooses, it shows the failed jobs of the first queue that has some. */
+  suggest(queue: string | undefined): void {
+    if (queue !== undefined && !this.#choice) this.choose({ queue, state: 'failed' });
+  }
+
+  choose(choice: Choice): void {
+    this.#choice = choice;
+    this.#table.show([], String);
+    const order = hasEnded(choice) ? ', the newest first' : '';
+    const title = `${stateHeads[choice.state]} jobs of ${visible(choice.queue)}${order}`;
+    put(element('jobs-name'), title);
+    element('store-jobs').hidden = false;
+    this.panel.reset();
+  }
+
+  #show(rows: readonly JobRow[]): string {
+    const choice = this.#choice as Choice;
+    const jobs = rows.map((job) => ({ ...job, ...choice }));
+    this.#table.show(jobs, ({ id }) => id);
+    if (choice.state === 'completed') return 'Only jobs that were added with keepMs are kept.';
+    return rows.length > 0 ? '' : 'There are no jobs here.';
+  }
+
+  /** A line that opens the whole text. */
+  #opener(id: string, line: string | undefined, text = ''): Cell {
+    if (line === undefined) return '';
+    return { text: visible(line), act: () => this.#context.showText(visible(id), text) };
+  }
+
+  #changesOf({ queue, state, id }: ListedJob): Action[] {
+    const { change } = this.#context;
+    const job = `the job ${visible(id)}`;
+    if (state === 'active') {
+      const question = `Cancel ${job}? Its handler is told to stop, and the job is removed.`;
+      const act = (): void => change({ order: 'cancel-job', queue, id }, question);
+      return [{ text: 'Cancel', label: `Cancel ${job}`, act }];
+    }
+    const remove = {
+      text: 'Remove',
+      label: `Remove ${job}`,
+      act: () => change({ order: 'remove-job', queue, id, state }, `Remove ${job}?`),
+    };
+    const retry = (question?: string): void => change({ order: 'retry-job', queue, id }, question);
+    if (state === 'failed') return [{ text: 'Retry', label: `Retry ${job}`, act: retry }, remove];
+    if (state !== 'delayed') return [remove];
+    const act = (): void => retry(`Run ${job} now, before it is due?`);
+    return [{ text: 'Run now', label: `Run ${job} now`, act }, remove];
+  }
+}
+
+function hasEnded({ state }: Choice): boolean {
+  return state === 'failed' || state === 'completed';
+}

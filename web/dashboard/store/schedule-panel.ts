@@ -1,0 +1,47 @@
+/** The schedules of the queues that are in view. The card is hidden while they have none. */
+import type { ScheduleRow } from '../../../src/lab/recording/store-view.js';
+import { element } from '../elements.js';
+import { clockText, durationText, visible } from './figures.js';
+import { Panel, type StoreContext } from './panel.js';
+import { type Cell, Table } from './table.js';
+
+/** A worker adds the job of a due time within this time. */
+const lateMs = 5_000;
+
+export class SchedulePanel {
+  readonly panel: Panel<'schedules'>;
+  #queues: readonly string[] = [];
+
+  readonly #table = new Table<ScheduleRow>('schedules', [
+    { head: 'Schedule', kind: 'code', of: ({ name }) => visible(name) },
+    { head: 'Queue', kind: 'wide', of: ({ queue }) => visible(queue) },
+    { head: 'Pattern', kind: 'wide', of: (row) => visible(`${row.cron} (${row.timeZone})`) },
+    { head: 'Last', kind: 'number', of: ({ lastAt }) => (lastAt ? clockText(lastAt) : 'never') },
+    { head: 'Next', kind: 'number', of: ({ nextAt }) => clockText(nextAt) },
+    { head: 'Due', kind: 'number', of: dueOf },
+  ]);
+
+  constructor({ ask, isShown }: StoreContext) {
+    this.panel = new Panel(ask, {
+      part: 'schedules',
+      question: () => (isShown() ? { queues: this.#queues } : undefined),
+      show: ({ rows }, { isFirst }) => {
+        this.#table.show(rows, ({ queue, name }) => JSON.stringify([queue, name]));
+        element('store-schedules').hidden = isFirst && rows.length === 0;
+        return `The times are those of your browser, in ${Intl.DateTimeFormat().resolvedOptions().timeZone}.`;
+      },
+    });
+  }
+
+  follow(queues: readonly string[]): void {
+    if (JSON.stringify(queues) === JSON.stringify(this.#queues)) return;
+    this.#queues = queues;
+    this.panel.reset();
+  }
+}
+
+function dueOf({ nextAt }: ScheduleRow): Cell {
+  const leftMs = nextAt - Date.now();
+  if (leftMs < -lateMs) return { warning: `${durationText(-leftMs)} ago, no worker` };
+  return leftMs < 1_000 ? 'now' : `in ${durationText(leftMs)}`;
+}
