@@ -36,7 +36,7 @@ export interface GatewayParts {
   readonly access: Access;
 }
 
-/** The codes of a process that was told to end: by itself, by SIGINT and by SIGTERM. */
+/** 130 and 143 are the usual codes of handlers for SIGINT and SIGTERM. */
 const orderlyExitCodes = [0, 130, 143];
 
 export class GatewayThread {
@@ -168,7 +168,8 @@ export class GatewayThread {
     // No node may have this name, also none that is added later.
     const id = `the gateway of run ${options.newClusterId}`;
     this.#isStarted = true;
-    this.#host = { ...this.#host, followsCrash: this.#folder.showsCrash };
+    const { showsCrash: followsCrash } = this.#folder;
+    this.#host = { ...this.#host, followsCrash, ...(access === 'command' && { isCommand: true }) };
     this.#folder.removeWithDrafts(hostName);
     try {
       await supervisor.start({
@@ -195,8 +196,11 @@ export class GatewayThread {
     if (!this.#isStarted) return;
     const folder = this.#folder;
     folder.removeWithDrafts(hostName);
-    if (orderlyExitCodes.includes(exitCode)) folder.removeIfEmpty();
-    else folder.markCrash();
+    const { isCommand, followsCrash } = this.#host;
+    // A command only passes on what it has found.
+    const isCrash = isCommand ? followsCrash : !orderlyExitCodes.includes(exitCode);
+    if (isCrash) folder.markCrash();
+    else folder.removeIfEmpty();
   }
 }
 

@@ -1,68 +1,90 @@
 /** Retries, removes or cancels many jobs, for the dashboard and `balsa queue`. */
+import type { BalsaStore } from '../api/balsa-store.js';
 import { isRaftError } from '../errors.js';
-import type { BalsaQueue } from './balsa-queue.js';
+import { traitsOf } from '../feature/traits.js';
+import { retried } from './changes.js';
+import { edit } from './edits.js';
+import { Ledger, type StoredJob } from './ledger.js';
 
 /** So many jobs are changed at the same time. */
 const batchMax = 32;
 
-export interface BulkChange {
-  readonly queue: BalsaQueue<unknown>;
-  readonly verb: 'retry' | 'remove' | 'cancel';
-  /** `failed`: all jobs that are failed now. */
-  readonly ids: readonly string[] | 'failed';
-  /** After its abort, no further batch begins. */
-  readonly signal: AbortSignal;
-}
-
-export interface BulkResult {
+export interface BulkResult<Job> {
   readonly changed: number;
   /** The jobs that do not exist, or whose state forbids the change. */
-  readonly refused: readonly string[];
+  readonly refused: readonly Job[];
   /** Why it has stopped early. With `isUnknown`, some more jobs may have changed. */
   readonly failure?: { readonly error: unknown; readonly isUnknown: boolean };
 }
 
 /** Never rejects, so that the caller can say how far it has come. */
-export async function changeJobs({ queue, verb, ids, signal }: BulkChange): Promise<BulkResult> {
-  const refused: string[] = [];
+export function changeJobs(
+  ids: readonly string[],
+  change: (id: string) => Promise<boolean>,
+  signal: AbortSignal,
+): Promise<BulkResult<string>> {
+  const batches = Array.from({ length: Math.ceil(ids.length / batchMax) }, (_, at) =>
+    ids.slice(at * batchMax, (at + 1) * batchMax),
+  );
+  return changeEach(batches, change, signal);
+}
+
+/** The same for all jobs that are failed now. It spares one that has changed since it was listed. */
+export function changeFailedJobs(
+  { store, name }: { readonly store: BalsaStore; readonly name: string },
+  verb: 'retry' | 'remove',
+  signal: AbortSignal,
+): Promise<BulkResult<unknown>> {
+  const ledger = new Ledger(store, name, traitsOf(store));
+  const change = (listed: StoredJob): Promise<boolean> =>
+    edit(ledger, listed.id, ({ job, successor }) => {
+      if (successor || job?.key !== listed.key || job.revision !== listed.revision) return;
+      const next = verb === 'retry' ? retried(job) : { job };
+      return next && { changes: [next] };
+    });
+  return changeEach(failedJobs(ledger), change, signal);
+}
+
+/** After an error or an abort, no further batch begins. */
+async function changeEach<Job>(
+  batches: Iterable<Job[]> | AsyncIterable<Job[]>,
+  change: (job: Job) => Promise<boolean>,
+  signal: AbortSignal,
+): Promise<BulkResult<Job>> {
+  const refused: Job[] = [];
   const errors: unknown[] = [];
   let changed = 0;
-  // Somebody may have retried a job since it was listed.
-  const isGuarded = verb === 'remove' && ids === 'failed';
-  const change = async (id: string): Promise<void> => {
-    if (await (isGuarded ? queue.remove(id, { state: 'failed' }) : queue[verb](id))) changed += 1;
-    else refused.push(id);
+  const count = async (job: Job): Promise<void> => {
+    if (await change(job)) changed += 1;
+    else refused.push(job);
   };
   try {
-    for await (const batch of ids === 'failed' ? failedIds(queue) : inBatches(ids)) {
+    for await (const batch of batches) {
       signal.throwIfAborted();
-      await Promise.all(batch.map((id) => change(id).catch((error) => errors.push(error))));
+      await Promise.all(batch.map((job) => count(job).catch((error) => errors.push(error))));
       if (errors.length > 0) throw errors[0];
     }
   } catch (error) {
     const isUnknown = errors.some((one) => isRaftError(one) && one.details.outcome === 'unknown');
-    return { changed, refused: refused.sort(), failure: { error, isUnknown } };
+    return { changed, refused, failure: { error, isUnknown } };
   }
-  return { changed, refused: refused.sort() };
-}
-
-function* inBatches(ids: readonly string[]): Generator<string[]> {
-  for (let at = 0; at < ids.length; at += batchMax) yield ids.slice(at, at + batchMax);
+  return { changed, refused };
 }
 
 /**
  * A job that fails again goes to the end of the list. So the newest failure at the start is the
  * last one. The count ends the list, too, because the clock of a worker may be behind.
  */
-async function* failedIds(queue: BalsaQueue<unknown>): AsyncGenerator<string[]> {
-  const [newest] = (await queue.jobs('failed', { limit: 1, reverse: true })).jobs;
-  const lastAt = newest?.failedAt ?? 0;
-  let after: string | undefined;
-  for (let left = (await queue.counts()).failed; left > 0; left -= batchMax) {
-    const { jobs, next } = await queue.jobs('failed', { limit: Math.min(left, batchMax), after });
-    const earlier = jobs.filter(({ failedAt = 0 }) => failedAt <= lastAt);
-    yield earlier.map(({ id }) => id);
-    if (next === undefined || earlier.length < jobs.length) return;
-    after = next;
+async function* failedJobs(ledger: Ledger): AsyncGenerator<StoredJob[]> {
+  const prefix = 'failed/';
+  const [lte] = await ledger.paths({ prefix, limit: 1, reverse: true });
+  if (lte === undefined) return;
+  let gt: string | undefined;
+  for (let left = (await ledger.counts()).failed; left > 0; left -= batchMax) {
+    const jobs = await ledger.jobs({ prefix, gt, lte, limit: Math.min(left, batchMax) });
+    const last = jobs.at(-1);
+    if (last === undefined) return;
+    yield jobs;
+    gt = ledger.pathOf(last.key);
   }
 }

@@ -1,7 +1,7 @@
 /** Pages of jobs from both ends, and changes of all failed jobs. Under virtual time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
-import { changeJobs } from '../../src/queue/bulk.js';
+import { changeFailedJobs } from '../../src/queue/bulk.js';
 import { gate, virtually } from './helpers.js';
 
 const { signal } = new AbortController();
@@ -47,25 +47,25 @@ test('in each state and for each page size, reverse lists the same jobs backward
     held.open();
   }));
 
-test('all failed jobs are retried once, also if some are removed and the others fail again', (t) =>
-  virtually(async ({ queue }) => {
+test('two retries of all failed jobs at once run each job once, although it fails again', (t) =>
+  virtually(async ({ queue, store }) => {
     const ids = await queue.addMany(Array(70).fill(0), { attemptsMax: 1 });
     const runs = [];
-    queue.work(({ id }) => Promise.reject(runs.push(id)));
-    await sleep(5_000);
-    const slow = {
-      counts: () => queue.counts(),
-      retry: (id: string) => queue.retry(id),
-      jobs: async (state: string, page: { after?: string }) => {
-        if (page.after) await Promise.all(ids.slice(60).map((id) => queue.remove(id)));
-        await sleep(5_000);
-        return await queue.jobs(state, page);
+    queue.work(({ id }) => Promise.reject(runs.push(id)), { concurrency: 32 });
+    await sleep(1_000);
+    // It reads each job long after it has listed it.
+    const slow = new Proxy(store, {
+      get: (_, name) => {
+        if (name === 'entry') return (key: string) => sleep(1_000).then(() => store.entry(key));
+        return store[name]?.bind(store);
       },
-    };
+    });
 
-    const result = await changeJobs({ queue: slow, verb: 'retry', ids: 'failed', signal });
-    await sleep(5_000);
+    const results = await Promise.all(
+      [slow, store].map((one) => changeFailedJobs({ store: one, name: 'q' }, 'retry', signal)),
+    );
+    await sleep(1_000);
 
-    t.deepEqual(result, { changed: 60, refused: [] });
-    t.deepEqual(runs.slice(70).sort(), ids.slice(0, 60).sort());
+    t.like(results, [{ changed: 0, failure: undefined }, { changed: 70 }]);
+    t.deepEqual(runs.slice(70).sort(), ids.toSorted());
   }));

@@ -26,11 +26,21 @@ export function isStoreOrder(order: Order): order is StoreOrder {
   return Object.hasOwn(storeOrders, order.order);
 }
 
-/** Throws `RAFT_ACCESS_DENIED`. */
-export function checkAccess(order: Order, access: Access): void {
+/** Throws `RAFT_ACCESS_DENIED`. `granted`: what the page may do once it follows a program. */
+export function checkAccess(
+  order: Order,
+  {
+    now: access,
+    granted = access,
+  }: { readonly now: Access; readonly granted?: Access | undefined },
+): void {
   const isOfData = order.order === 'call' || isStoreOrder(order);
   const isRead = order.order === 'call' && !isWrite(order.line);
   if (isRead || access === 'control' || (access === 'write' && isOfData)) return;
+  if (access === 'read' && granted !== 'read') {
+    const message = 'This page only looks, at a copy of the directory. Start its program first.';
+    throw new RaftError('RAFT_ACCESS_DENIED', message);
+  }
   const now = access === 'read' ? 'This page only looks.' : 'This page only changes data.';
   const advice = isOfData
     ? 'Start it with --write to change data, or with --control for faults, too.'

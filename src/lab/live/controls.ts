@@ -36,7 +36,7 @@ const patienceMs = 10_000;
 export interface ControlOptions {
   /** Default: `control`. */
   readonly access?: Access;
-  /** The cluster is of a program from `signal` on. Then `access` holds, and the clients may stop. */
+  /** The cluster is of a program from `signal` on. Then its `access` holds, and the clients stop. */
   readonly handover?: { readonly signal: AbortSignal; readonly access: Access } | undefined;
 }
 
@@ -46,6 +46,7 @@ export class Controls implements AsyncDisposable {
   readonly #clients: LiveClients;
   readonly #console: Console;
   readonly access: () => Access;
+  readonly #handover: ControlOptions['handover'];
   readonly #ending = new AbortController();
   /** The names of the faults that were ordered here. */
   readonly #own = new Set<string>();
@@ -56,9 +57,8 @@ export class Controls implements AsyncDisposable {
   constructor(cluster: LiveCluster, broadcaster: Broadcaster, options: ControlOptions = {}) {
     const { access = 'control', handover } = options;
     this.access = () => (handover?.signal.aborted ? handover.access : access);
-    if (handover?.access !== 'control') {
-      handover?.signal.addEventListener('abort', () => this.#clients.stop());
-    }
+    this.#handover = handover;
+    handover?.signal.addEventListener('abort', () => this.#clients.stop());
     this.#cluster = cluster;
     this.#broadcaster = broadcaster;
     this.#clients = new LiveClients(cluster, (areRunning) => {
@@ -99,7 +99,7 @@ export class Controls implements AsyncDisposable {
   }
 
   #do(order: Order): Promise<string> | string {
-    checkAccess(order, this.access());
+    checkAccess(order, { now: this.access(), granted: this.#handover?.access });
     if (isStoreOrder(order)) return changeStore(this.#cluster.client, order, this.#ending.signal);
     switch (order.order) {
       case 'pause':

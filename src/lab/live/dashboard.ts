@@ -3,6 +3,7 @@ import type { Cluster } from '../../cluster/cluster.js';
 import {
   checkOptions,
   flag,
+  invalidOption,
   invalidValue,
   type Option,
   type OptionTable,
@@ -82,6 +83,9 @@ export async function dashboard(
   const isAlwaysRecording = checked.isAlwaysRecording || checked.isAlwaysFilming;
   if (typeof cluster?.onMessage !== 'function') {
     throw invalidValue('cluster', cluster, 'what createCluster resolves to');
+  }
+  if (hasClients && access !== 'control') {
+    throw invalidOption('hasClients', `is given beside the access ${access}`, 'the access control');
   }
   // Rejects if the cluster is closed.
   await cluster.port();

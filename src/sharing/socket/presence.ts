@@ -21,6 +21,8 @@ export interface HostRun extends ProcessRun {
   readonly lostAt?: number | undefined;
   /** It has given the store up, because its nodes had failed. */
   readonly hasSteppedDown?: true | undefined;
+  /** It has only run the directory while no program did. That is no takeover. */
+  readonly isCommand?: true | undefined;
 }
 
 /** A change of the host, as operators see it. */
@@ -73,7 +75,8 @@ export function amendHosts(hosts: readonly HostRun[], facts: Partial<HostRun>): 
 }
 
 /** The newest first. The first host has taken over only if it has found the traces of a crash. */
-export function takeoversOf(hosts: readonly HostRun[]): Takeover[] {
+export function takeoversOf(all: readonly HostRun[]): Takeover[] {
+  const hosts = all.filter(({ isCommand }) => !isCommand);
   const runOf = ({ pid, name, since }: HostRun): ProcessRun => ({ pid, name, since });
   const takeovers = hosts.flatMap((host, at): Takeover[] => {
     const before = hosts[at - 1];
@@ -92,7 +95,7 @@ export function takeoversOf(hosts: readonly HostRun[]): Takeover[] {
 
 function readHost(given: unknown): HostRun | undefined {
   const run = readRun(given);
-  const { followsCrash, readyAt, lostAt, hasSteppedDown } = Object(given) as HostRun;
+  const { followsCrash, readyAt, lostAt, hasSteppedDown, isCommand } = Object(given) as HostRun;
   return (
     run && {
       ...run,
@@ -100,6 +103,7 @@ function readHost(given: unknown): HostRun | undefined {
       ...(Number.isFinite(readyAt) && { readyAt }),
       ...(Number.isFinite(lostAt) && { lostAt }),
       ...(hasSteppedDown === true && { hasSteppedDown }),
+      ...(isCommand === true && { isCommand }),
     }
   );
 }

@@ -136,10 +136,13 @@ for (const [flags, access] of [
       const { cluster, dataDir } = await runningCluster(t);
       await cluster.close();
       const page = await pageOf(t, [dataDir, ...flags]);
+      const { isDone: hasClients } = await page.order({ order: 'load', isOn: true });
+      await page.sees((scene) => scene.hasClients === hasClients);
 
       await startProgram(t, dataDir);
 
       await until(async () => (await page.store.ask('overview', {})).isAttached);
+      await page.sees((scene) => !scene.hasClients);
       t.like(await page.store.ask('overview', {}), { access, isReadOnly: access === 'read' });
     },
   );

@@ -116,6 +116,7 @@ soak('a program that starts after a crash says so, although nobody has seen it',
   const first = await begin(t, dataDir, 'private');
   t.is(await takeovers(), undefined);
   await end(first, '1');
+  t.like(await balsaHere(['set', 'k', '1', '--data-dir', dataDir, ...patient]), { exitCode: 0 });
 
   const second = await begin(t, dataDir, 'private');
   t.like(await takeovers(), [

@@ -4,10 +4,11 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { changeAll } from '../../../src/cli/commands/queue/change.js';
+import { tell } from '../../../src/cli/commands/queue/change.js';
 import { ageText } from '../../../src/cli/commands/queue/job-text.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
 import { type BalsaStore, createCluster, openStore, RaftError } from '../../../src/index.js';
+import { changeJobs } from '../../../src/queue/bulk.js';
 import { openQueue, type Queue } from '../../../src/queue/index.js';
 import { directoryOf } from '../../directory.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
@@ -244,10 +245,11 @@ test('a change that is cut short says how far it has come, and begins no more', 
   for (const [atB, expected] of outcomes) {
     const [stop, said] = [new AbortController(), [] as unknown[]];
     const stderr = createOutput({ write: (text) => void said.push(text) }, {});
-    const queue = { remove: async (id: string) => id !== 'b' || atB(stop) };
-    const work = { queue, verb: 'remove', ids: ['a', 'b', ...Array(40).fill('c')] };
+    const ids = ['a', 'b', ...Array(40).fill('c')];
 
-    await t.throwsAsync(changeAll(work, { stderr, signal: stop.signal }), { is: timeout });
+    const result = await changeJobs(ids, async (id) => id !== 'b' || atB(stop), stop.signal);
+
+    t.throws(() => tell({ verb: 'remove' }, result, { stderr }), { is: timeout });
     t.deepEqual(said, [expected]);
   }
 });

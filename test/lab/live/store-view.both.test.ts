@@ -215,9 +215,9 @@ test.serial('the schedules of several queues come in pages, with their last time
   );
   for (const [queue, name] of expected) await openQueue(cluster, queue).schedule(name, '0 3 1 1 *');
   await openQueue(cluster, 'b/c').schedule('9', '* * * * * *');
-  const dueAt = await new Promise((resolve) =>
-    openQueue(cluster, 'b/c').work((job) => resolve(job.addedAt)),
-  );
+  const worker = openQueue(cluster, 'b/c').work(() => {});
+  const [{ addedAt: dueAt }] = await once(worker, 'completed');
+  await worker.close();
 
   const seen = [];
   let from: string | undefined;
@@ -241,6 +241,9 @@ test.serial('with the access write, a page changes data, and refuses a fault', a
 
   t.like(await page.order({ order: 'call', line: 'set k 1' }), { isDone: true });
   t.like(await page.order({ order: 'pause', node: 'n1' }), { isDone: false });
+  await t.throwsAsync(dashboard(cluster, { access: 'write', hasClients: true }), {
+    message: /hasClients/,
+  });
   t.like(await page.order({ order: 'delete-key', key: 'k' }), { isDone: true });
 });
 

@@ -11,6 +11,7 @@ test('a takeover has its cause, and lasts from the first loss until the new host
     host(2, { followsCrash: false, readyAt: 2_150, lostAt: 2_990 }),
     // The only peer was busy, and has noticed the loss after the next host began.
     host(3, { followsCrash: true, readyAt: 3_200, lostAt: 4_500, hasSteppedDown: true }),
+    host(3.5, { followsCrash: false, readyAt: 3_600, lostAt: 3_700, isCommand: true }),
     host(4, { followsCrash: false, readyAt: 4_300 }),
     host(5, { followsCrash: true, readyAt: 5_100, lostAt: 5_900 }),
     // Of release 0.4.0.

@@ -44,6 +44,7 @@ export class HostPanel {
     if (problem !== undefined) return '';
     this.#processes.show(processes, ({ pid }, at) => String(pid ?? -at));
     this.#takeovers.show(takeovers, ({ host: { pid, since } }) => `${pid} ${since}`);
+    element('crash-note').hidden = !takeovers.some(({ cause }) => cause === 'crash');
     element('no-takeover').hidden = takeovers.length > 0;
     this.#space.show(space, ({ resource }) => resource);
     const resident = rssBytes === undefined ? '' : ` The host takes ${bytesText(rssBytes)} in all.`;

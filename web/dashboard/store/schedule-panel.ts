@@ -42,6 +42,6 @@ export class SchedulePanel {
 
 function dueOf({ nextAt }: ScheduleRow): Cell {
   const leftMs = nextAt - Date.now();
-  if (leftMs < -lateMs) return { warning: `${durationText(-leftMs)} ago, no worker` };
+  if (leftMs < -lateMs) return { warning: `overdue by ${durationText(-leftMs)}` };
   return leftMs < 1_000 ? 'now' : `in ${durationText(leftMs)}`;
 }

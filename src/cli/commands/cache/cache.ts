@@ -25,8 +25,8 @@ const listCommand: CommandMaker = define({
   name: 'list',
   summary: 'list the caches, with their sizes, bounds and hit ratios',
   description:
-    'Lists the caches by name. The bound is the bytesMax of the process that has opened the ' +
-    'cache last. Hits, misses and evictions count since the cache was made or cleared.',
+    'Lists the caches by name. The bound is the bytesMax of the newest process that uses ' +
+    'the cache. Hits, misses and evictions count since the cache was made or cleared.',
   options: listFlags,
   run: list,
 });

@@ -2,7 +2,8 @@
 import { counted } from '../../../format/figures.js';
 import { flag, invalidOption } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
-import { type BulkChange, changeJobs } from '../../../queue/bulk.js';
+import { type BulkResult, changeFailedJobs, changeJobs } from '../../../queue/bulk.js';
+import type { Queue } from '../../../queue/index.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { printable } from '../../terminal/printable.js';
@@ -35,7 +36,7 @@ export const cancelCommand: CommandMaker = define({
   words: { ...queueWord, '<ids...>': idsHelp },
   options: namingFlags,
   run: (flags, terminal, word: string, idWords: string[]) =>
-    change({ word, verb: 'cancel', ids: idsOf(idWords, flags), flags }, terminal),
+    changeNamed({ word, verb: 'cancel', flags }, idsOf(idWords, flags), terminal),
 });
 
 function descriptionOf(verb: Verb, beginning: string): string {
@@ -46,7 +47,7 @@ function descriptionOf(verb: Verb, beginning: string): string {
 }
 
 function failedJobsCommand(
-  verb: Verb,
+  verb: 'retry' | 'remove',
   texts: { summary: string; description: string },
 ): CommandMaker {
   return define({
@@ -65,7 +66,12 @@ function failedJobsCommand(
         const found = flags.allFailed ? 'are given beside --all-failed' : 'are missing';
         throw invalidOption('the ids', found, 'either ids or --all-failed');
       }
-      return await change({ word, verb, ids: flags.allFailed ? 'failed' : ids, flags }, terminal);
+      if (!flags.allFailed) return await changeNamed({ word, verb, flags }, ids, terminal);
+      return await withQueue({ word, use: 'write', flags }, terminal, async ({ name }, store) => {
+        const result = await changeFailedJobs({ store, name }, verb, terminal.signal);
+        // A job that somebody else has changed meanwhile is no failure.
+        return tell({ verb, flags }, { ...result, refused: [] }, terminal);
+      });
     },
   });
 }
@@ -74,36 +80,39 @@ function idsOf(words: readonly string[], flags: NamingFlags): string[] {
   return [...new Set(words.map((word) => idOfWord(word, flags)))];
 }
 
-type Work = Omit<BulkChange, 'signal'>;
+interface Work {
+  readonly word: string;
+  readonly verb: Verb;
+  readonly flags: NamingFlags;
+}
 
-function change(
-  { word, verb, ids, flags }: Omit<Work, 'queue'> & { word: string; flags: NamingFlags },
-  terminal: Terminal,
-): Promise<number> {
+function changeNamed(work: Work, ids: readonly string[], terminal: Terminal): Promise<number> {
+  const { word, verb, flags } = work;
   return withQueue({ word, use: 'write', flags }, terminal, async (queue) => {
-    const { changed, refused } = await changeAll({ queue, verb, ids }, terminal);
-    // Without ids, a job that somebody else has changed meanwhile is no failure.
-    const skipped = ids === 'failed' ? [] : refused;
-    for (const id of skipped) terminal.stderr.write(`balsa: ${await whyNot(queue, verb, id)}\n`);
-    const json = printable(JSON.stringify({ [participles[verb]]: changed, skipped }));
-    terminal.stdout.write(`${flags.json ? json : changed}\n`);
-    return skipped.length > 0 ? exitCode.unmet : exitCode.ok;
+    const result = await changeJobs(ids, (id) => queue[verb](id), terminal.signal);
+    const refused = result.failure ? [] : result.refused.toSorted();
+    for (const id of refused) terminal.stderr.write(`balsa: ${await whyNot(queue, verb, id)}\n`);
+    return tell(work, { ...result, refused }, terminal);
   });
 }
 
-/** If it fails or is interrupted, it says how far it has come. */
-export async function changeAll(
-  work: Work,
-  { stderr, signal }: Terminal,
-): Promise<{ changed: number; refused: readonly string[] }> {
-  const { changed, refused, failure } = await changeJobs({ ...work, signal });
-  if (failure === undefined) return { changed, refused };
-  const more = failure.isUnknown ? ', and perhaps some more' : '';
-  stderr.write(`balsa: ${participles[work.verb]} ${counted(changed, 'job')}${more}\n`);
-  throw failure.error;
+/** Returns the exit code. If the work was cut short, it says how far that has come, and throws. */
+export function tell(
+  { verb, flags }: Omit<Work, 'word'>,
+  { changed, refused: skipped, failure }: BulkResult<string>,
+  { stdout, stderr }: Terminal,
+): number {
+  if (failure) {
+    const more = failure.isUnknown ? ', and perhaps some more' : '';
+    stderr.write(`balsa: ${participles[verb]} ${counted(changed, 'job')}${more}\n`);
+    throw failure.error;
+  }
+  const json = printable(JSON.stringify({ [participles[verb]]: changed, skipped }));
+  stdout.write(`${flags.json ? json : changed}\n`);
+  return skipped.length > 0 ? exitCode.unmet : exitCode.ok;
 }
 
-async function whyNot(queue: Work['queue'], verb: Verb, id: string): Promise<string> {
+async function whyNot(queue: Queue<unknown>, verb: Verb, id: string): Promise<string> {
   const job = await queue.job(id);
   if (job === undefined) return `there is no job ${wordOfKey(id)}`;
   return `the job ${wordOfKey(id)} is ${job.state}, so it was not ${participles[verb]}`;

@@ -136,7 +136,7 @@ export const schedulesCommand: CommandMaker = define({
   summary: 'list the schedules of a queue',
   description:
     'Lists the schedules by name, with the last time that has added a job, and the next. A next ' +
-    'time in the past means that no worker has run since.',
+    'time in the past means that no worker has run since, or that the store is full.',
   words: queueWord,
   options: namingFlags,
   run: (flags, terminal, word: string) =>

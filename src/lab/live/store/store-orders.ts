@@ -1,8 +1,8 @@
 /** The orders of the page that change the data of a store. Each rejects if it has changed nothing. */
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { clearCache } from '../../../cache/overview.js';
-import { assertNever, RaftError } from '../../../errors.js';
-import { changeJobs } from '../../../queue/bulk.js';
+import { assertNever, isRaftError, RaftError } from '../../../errors.js';
+import { changeFailedJobs } from '../../../queue/bulk.js';
 import { openQueue } from '../../../queue/index.js';
 import type { StoreOrder } from '../../recording/live.js';
 import { kindOf } from './keys.js';
@@ -63,13 +63,14 @@ export async function changeStore(
 }
 
 async function retryFailed(store: BalsaStore, name: string, signal: AbortSignal): Promise<string> {
-  const queue = openQueue<unknown>(store, name);
-  const { changed, failure } = await changeJobs({ queue, verb: 'retry', ids: 'failed', signal });
+  const { changed, failure } = await changeFailedJobs({ store, name }, 'retry', signal);
   const done =
     changed === 1 ? '1 job waits again' : `${changed.toLocaleString('en')} jobs wait again`;
   if (failure) {
     const more = failure.isUnknown ? ', and perhaps some more' : '';
-    throw new Error(`${done}${more}. The rest is still failed: ${Object(failure.error).message}`);
+    const { error } = failure;
+    const why = isRaftError(error, 'RAFT_STOPPED') ? 'the host has ended' : Object(error).message;
+    throw new Error(`${done}${more}. Then it stopped: ${why}. Press "Retry all" for the rest.`);
   }
   if (changed > 0) return `${done}.`;
   throw refused('No job is failed now.');
