@@ -158,9 +158,10 @@ test.serial(
     refused = gate();
     calls.push(cache.getOrLoad('k', () => ++loads));
     await refused;
-    await store.get('order', { node: 'n1' });
+    await cache.get('k');
     calls.push(cache.getOrLoad('k', () => ++loads));
-    await store.get('order', { node: 'n1' });
+    // It takes the same way as the read of that call, so it cannot overtake that.
+    await cache.get('k');
     first.open(1);
 
     t.deepEqual(await Promise.all(calls), [1, 2, 2]);
