@@ -25,7 +25,6 @@
  */
 import { createHash } from 'node:crypto';
 import { escapedName } from '../feature/arguments.js';
-import { nameBelow } from '../feature/names.js';
 import type { JobState } from './types.js';
 
 /** Of all keys of all queues. */
@@ -59,11 +58,6 @@ export function prefixOf(name: string): string {
 /** The pause and the limits are outside of the prefix, so `clear` leaves them. */
 export function rulesKeyOf(name: string): string {
   return `balsa-queue/rules/${name}`;
-}
-
-/** The name of the queue that a key belongs to. */
-export function nameIn(key: string): string {
-  return nameBelow(rootPrefix, key);
 }
 
 /** Where a job stands in line. `position`: how many jobs had entered the queue before. */

@@ -66,7 +66,6 @@ const centuryMs = 36_500 * dayMs;
 
 export const idOption: Option<string> = shortText(256);
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
-export const stateOption: Option<JobState> = oneOf(states);
 export const anyStateOption: Option<JobState | 'completed'> = oneOf([...states, 'completed']);
 export const delayOption: Option<number> = whole({ min: 0, max: centuryMs });
 

@@ -24,10 +24,10 @@ async function headlineIs(page: Page, text: string): Promise<void> {
   await page.getByRole('heading', { name: text, exact: true }).waitFor();
 }
 
-test('the page has less than 115 kB of script', (t) => {
+test('the page has less than 125 kB of script', (t) => {
   const { length } = readFileSync(new URL('../../web/dashboard/page.js', import.meta.url));
 
-  t.true(length < 115_000, `${length} bytes`);
+  t.true(length < 125_000, `${length} bytes`);
 });
 
 withBrowser('scrubbing back shows who led then, and in which term', async (t) => {

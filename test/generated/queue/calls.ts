@@ -268,7 +268,9 @@ export const queueCalls: Table<Context> = {
         after: () => dice.any(cursors),
       });
       const page = { ...dice.some({ limit: () => dice.int(1, 2) }), ...(after && { after }) };
-      return { args: [state], options: { ...dice.bounds(), ...page } };
+      // A draw of its own would give every seed that has once failed another program.
+      const order = page.limit === 2 && { reverse: true };
+      return { args: [state], options: { ...dice.bounds(), ...page, ...order } };
     },
   },
   'queue.counts': bounded('Queue.counts', 0.3),
