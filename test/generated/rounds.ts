@@ -208,9 +208,11 @@ const codesOfFaults =
 
 /** Without a fault, a call fails only if it has asked for that. */
 export function isExcused(options, { kind, code, message }: Outcome, round: Round): boolean {
-  const { signal, timeoutMs, callTimeoutMs } = options ?? {};
+  const { signal, timeoutMs, callTimeoutMs, consistency } = options ?? {};
   if (code === 'aborted') return typeof signal === 'number';
   if (code === 'RAFT_TIMEOUT' && (callTimeoutMs < 1_000 || timeoutMs < 1_000)) return true;
+  // A stale read has the state of one node, which may not have applied that revision yet.
+  if (consistency === 'stale' && /^revision \d+ does not exist yet/.test(message)) return true;
   const isOfFault = codesOfFaults.test(code) || /etcdserver: corrupt cluster/.test(message);
   return kind === 'ok' || (round.hasFaults && isOfFault);
 }
