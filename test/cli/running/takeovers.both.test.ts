@@ -95,7 +95,6 @@ soak('a dashboard tells the restarts of a program that shares nothing', async (t
   const running = start(['dashboard', '--data-dir', dataDir]);
   t.teardown(() => kill(running.process));
   const page = storeClient(/http:\S+/.exec(await lineWith(running, 'See the cluster at '))[0]);
-  await lineWith(running, 'Ctrl-C');
 
   for (const [way, cause] of causes) {
     const { pid } = program;
