@@ -1,8 +1,8 @@
 /**
  * balsa: a whole Raft cluster inside one Node.js process. This is the main public entry. The others
  * are `balsa/actor`, `balsa/cache`, `balsa/chaos`, `balsa/dashboard`, `balsa/queue`, `balsa/raft`,
- * `balsa/test`, and the adapters in src/adapters/. The entry `balsa/worker` has the code of the
- * nodes, for the option `worker`.
+ * `balsa/test`, and the adapters in src/adapters/. The entry `balsa/worker` is the script that the
+ * threads of the nodes run. The option `worker` takes the URL of a copy of that script.
  */
 import './runtime/disposal.js';
 

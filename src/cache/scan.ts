@@ -1,6 +1,7 @@
 /**
- * Lists the entries of a cache, for the adapters. A scan counts as no hit, so the counters and the
- * order of eviction stay as they are. A scan finds only plain keys (`isPlain`), and checks no tags.
+ * Lists the entries of a cache. The adapters need this to iterate over their keys. A scan changes
+ * neither the counters of hits nor the order of eviction. It finds only plain keys (`isPlain`), and
+ * does not check whether the tags of an entry were invalidated.
  */
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { ReadOptions, Value } from '../api/store.js';

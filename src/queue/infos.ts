@@ -42,7 +42,8 @@ export async function jobPage<T, R>(
   };
   const isInBlocked = cursor !== after;
   const hasBlocked = state === 'waiting' && (!reverse || isInBlocked || after === undefined);
-  // In the order in which a job moves, so that none is missed. One that is read twice has moved.
+  // A job can move from `blocked/` to `waiting/` between the two reads. So `blocked/` is read first:
+  // such a job is then found twice, and listed once. The other order would miss it.
   const blocked = hasBlocked ? await read('blocked/') : [];
   const others = isInBlocked && !reverse ? [] : await read(`${state}/`);
   const all = reverse ? [...blocked, ...others] : [...others, ...blocked];

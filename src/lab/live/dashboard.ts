@@ -56,7 +56,7 @@ export const dashboardOptions: OptionTable<Required<DashboardOptions>> = {
 
 /** A live page that is served. It ends with its cluster. */
 export interface Dashboard extends AsyncDisposable {
-  /** Open it in a browser on this machine. Whoever knows it can do all that `access` allows. */
+  /** The address for a browser on this machine. Keep it secret: it grants what `access` allows. */
   readonly url: string;
   /** Stops the server, and heals the faults of the page. Nodes that it has added or removed stay so. */
   close(): Promise<void>;
