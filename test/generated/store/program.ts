@@ -283,10 +283,19 @@ function operationsOf(calls: readonly Made[], untilMs: number) {
     const isRepeated =
       names[at] !== undefined && names.filter((one) => one === names[at]).length > 1;
     const after = isOk ? operations.filter((other) => isBefore(other.made, made)) : [];
-    const isRead_ = isQuestion || (isRefused && !call.options?.once?.session);
+    const isRead_ = isQuestion || (isWrite(call.method) && hasChangedNothing(made));
     operations.push({ ...timesOf(made), made: { ...made, isRepeated }, after, isRead: isRead_ });
   }
   return operations;
+}
+
+/** The search takes such a write like a read, and need not try it at each place of a burst. */
+function hasChangedNothing({ call: { method, options, steps }, outcome }: Made): boolean {
+  if (outcome?.kind === 'rejected') return !options?.once?.session;
+  if (outcome?.kind !== 'ok' || options?.once) return false;
+  if (method === 'transaction') return steps.every((step) => isRead(step.method));
+  const { result } = outcome;
+  return result === false || result.succeeded === false || result.deleted === 0;
 }
 
 /** One client's writes to one key happen in the order of the calls. */
