@@ -42,7 +42,8 @@ export default {
     NODE_EXTRA_CA_CERTS: '',
     BALSA_NPM_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? '',
   },
-  // For tests that hang: no test of any process has ended for so long.
-  timeout: mode === 'full' ? '15m' : '5m',
+  // For tests that hang: no test of any process has ended for so long. With the full counts, one
+  // test has thousands of seeds.
+  timeout: mode === 'full' ? '60m' : '5m',
   sortTestFiles: (a, b) => lengthOf(b) - lengthOf(a),
 };

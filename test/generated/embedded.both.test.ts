@@ -10,14 +10,23 @@ const seeds = {
   cache: seedsOf('generated cache', { quick: 1, full: 200 }),
 };
 
+/** A test ends at its first failure, which should not hide the hundreds of seeds behind it. */
+function batchesOf(all: number[]): number[][] {
+  const size = Math.ceil(all.length / Math.ceil(all.length / 110));
+  return all.flatMap((_, at) => (at % size === 0 ? [all.slice(at, at + size)] : []));
+}
+
 for (const [name, program] of Object.entries(programs)) {
-  sized(`embedded: random calls of a ${name} make progress, and fit the model`, async (t) => {
-    const rounds = times(12, 40);
-    let played = 0;
+  for (const [at, batch] of batchesOf(seeds[name]).entries()) {
+    const title = `embedded: random calls of a ${name} make progress, and fit the model`;
+    sized(at === 0 ? title : `${title}, from seed ${batch[0]} on`, async (t) => {
+      const rounds = times(12, 40);
+      let played = 0;
 
-    for (const seed of seeds[name])
-      played += (await runEmbedded({ seed, rounds, program })).rounds.length;
+      for (const seed of batch)
+        played += (await runEmbedded({ seed, rounds, program })).rounds.length;
 
-    t.true(played > 0.8 * rounds * seeds[name].length, 'few seeds may end early');
-  });
+      t.true(played > 0.8 * rounds * batch.length, 'few seeds may end early');
+    });
+  }
 }
