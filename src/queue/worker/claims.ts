@@ -19,11 +19,13 @@ import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
 import { type Isolation, isolationOf } from './isolation.js';
 import { type Allowance, Limiter } from './limiter.js';
 import type { Presence } from './presence.js';
+import type { Slots } from './slots.js';
 import { Task } from './task.js';
 import type { Turns } from './turns.js';
 
 export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
   readonly concurrency: number;
+  readonly slots: Slots;
   readonly turns: Turns;
   /** From then on, no job starts. */
   readonly closing: AbortSignal;
@@ -47,7 +49,7 @@ export class Claims {
   readonly #task: Task;
   readonly #limiter: Limiter;
   readonly #isolation: Isolation;
-  readonly #running = new Map<string, Attempt>();
+  readonly #slots: Slots;
   #endings: Outcome[] = [];
   /** The first so many endings were in a commit whose outcome is unknown. */
   #sentCount = 0;
@@ -75,14 +77,16 @@ export class Claims {
   #onDrained: (() => void) | undefined;
 
   constructor(parts: ClaimParts) {
-    const { ledger, presence, turns } = parts;
+    const { ledger, presence, slots, turns } = parts;
     this.#parts = { ...parts, onEnd: (attempt, outcome) => this.#ended(attempt, outcome) };
     this.#ledger = ledger;
     this.#presence = presence;
+    this.#slots = slots;
     this.#task = new Task(presence, () => this.#step());
     this.#limiter = new Limiter(ledger, presence, () => this.wake(turns.claimMs(this.#serial)));
     this.#isolation = isolationOf(ledger);
     const onFree = (): void => this.#task.wake();
+    slots.onFree = onFree;
     this.#isolation.listeners.add(onFree);
     presence.signal.addEventListener('abort', () => this.#isolation.listeners.delete(onFree));
   }
@@ -107,20 +111,16 @@ export class Claims {
 
   /** For a worker that closes. Resolves when no job runs, and the store knows what has become of each. */
   drain(): Promise<void> {
-    for (const attempt of [...this.#running.values()]) if (!attempt.hasBegun) attempt.giveBack();
+    for (const attempt of this.#slots.attempts) if (!attempt.hasBegun) attempt.giveBack();
     return new Promise((resolve) => {
       this.#onDrained = resolve;
       this.#task.wake();
     });
   }
 
-  interrupt(reason: Error): void {
-    for (const attempt of [...this.#running.values()]) attempt.interrupt(reason);
-  }
-
   /** The worker counts as dead. What has ended is still written, unless others were faster. */
   async abandon(reason: Error): Promise<void> {
-    for (const attempt of [...this.#running.values()]) attempt.lose(reason);
+    for (const attempt of this.#slots.attempts) attempt.lose(reason);
     const endings = this.#endings.splice(0);
     await commitAll(this.#ledger, endings.map(await readReplaced(this.#ledger, endings)));
   }
@@ -133,13 +133,13 @@ export class Claims {
       this.#failures = 0;
     } catch (error) {
       this.invalidate();
-      if (this.#onDrained && this.#running.size === 0) this.#failures += 1;
+      if (this.#onDrained && this.#slots.taken === 0) this.#failures += 1;
       if (this.#failures >= drainFailuresMax) this.#onDrained?.();
       throw error;
     }
     const delayMs = this.#stepInMs;
     if (delayMs !== Infinity) this.#task.wake(delayMs);
-    else if (this.#running.size === 0) this.#onDrained?.();
+    else if (this.#slots.taken === 0) this.#onDrained?.();
   }
 
   /** When the state needs a step. `Infinity`: not before a job ends, or the watch reports one. */
@@ -152,7 +152,7 @@ export class Claims {
   get #free(): number {
     const { closing, concurrency } = this.#parts;
     const isStopped = closing.aborted || this.#isPaused || this.#isolation.isHeld;
-    return isStopped ? 0 : concurrency - this.#running.size;
+    return isStopped ? 0 : concurrency - this.#slots.taken;
   }
 
   async #exchange(): Promise<void> {
@@ -286,11 +286,11 @@ export class Claims {
     await this.#readRules();
     const dropReplaced = await readReplaced(this.#ledger, this.#endings);
     // A job that finishes during the read is in its result, and must not start again.
-    const known = new Set(this.#running.keys());
+    const known = new Set(this.#slots.attempts.map(({ stored }) => stored.key));
     for (const { job } of this.#endings) known.add(job.key);
     const jobs = await this.#ledger.jobs({ prefix: this.#path });
     const owned = new Set(jobs.map(({ key }) => key));
-    const missing = [...this.#running.values()].filter(({ stored }) => !owned.has(stored.key));
+    const missing = this.#slots.attempts.filter(({ stored }) => !owned.has(stored.key));
     await Promise.all(missing.map((attempt) => attempt.missing()));
     const gone = this.#endings.filter(({ job }) => !owned.has(job.key));
     const sent = new Set(this.#endings.slice(0, this.#sentCount));
@@ -308,18 +308,17 @@ export class Claims {
         continue;
       }
       const attempt = new Attempt(job, this.#parts);
-      this.#running.set(job.key, attempt);
+      this.#slots.take(attempt);
       this.#isolation.enter(attempt);
     }
   }
 
   #ended(attempt: Attempt, outcome: Outcome | undefined): void {
-    this.#running.delete(attempt.stored.key);
     this.#isolation.leave(attempt);
     if (outcome) this.#endings.push(outcome);
     else this.#parts.onLeave(attempt.stored);
     // The commit that makes room under a limit also takes it.
     if (this.#limiter.hasLimits) this.#claimInMs = 0;
-    this.#task.wake();
+    this.#slots.free(attempt);
   }
 }

@@ -24,6 +24,7 @@ import { Upkeep } from '../upkeep/upkeep.js';
 import type { Tell } from './attempt.js';
 import { Claims } from './claims.js';
 import { Presence } from './presence.js';
+import { Slots } from './slots.js';
 import { turnToStart } from './start-line.js';
 import { pauses } from './task.js';
 import { Turns } from './turns.js';
@@ -48,9 +49,11 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   /** Aborted when `close` waits no longer for the handlers. */
   readonly #hurry = new AbortController();
   readonly #warned = new Set<string>();
+  readonly #slots = new Slots();
   readonly #ended: Promise<void>;
   #presence: Presence | undefined;
   #isStoreClosed = false;
+  #hasInterrupted = false;
 
   constructor(parts: WorkerParts) {
     super();
@@ -102,6 +105,12 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       if (this.#presence) await briefly(this.#presence.close());
       await pause(backoff.next(), signal);
     }
+    if (this.#slots.taken > 0 && !this.#isStoreClosed && !this.#hasInterrupted) {
+      // These handlers have called `finish`, and have outlasted the last lease.
+      const emptied = this.#slots.emptied();
+      await Promise.race([emptied, aborted(this.#hurry.signal)]);
+      await this.#interrupt(emptied);
+    }
     this.#tell('close');
   }
 
@@ -111,7 +120,8 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     const report = (error: unknown): void => this.#report(error);
     const tell: Tell = (event, ...args) => this.#tell(event, ...args);
     const closing = this.#closing.signal;
-    const parts = { ...this.#parts, presence, tell, turns: new Turns(ledger.limits.turnsMax) };
+    const turns = new Turns(ledger.limits.turnsMax);
+    const parts = { ...this.#parts, presence, tell, turns, slots: this.#slots };
     const claims = new Claims({ ...parts, closing, report, onLeave: (job) => upkeep.hearEnd(job) });
     const upkeep: Upkeep = new Upkeep({ ...parts, claims });
     void upkeep.start().then(onStart);
@@ -126,11 +136,16 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       const asked = await ledger.store.has(presence.key, { timeoutMs: 50 }).catch((error) => error);
       this.#storeFailed(isRaftError(asked, 'RAFT_STOPPED') ? asked : reason);
       await briefly(written);
-    } else if (this.#hurry.signal.aborted) {
-      const why = 'the worker was closed before the job had ended';
-      claims.interrupt(new RaftError('RAFT_STOPPED', why, { cause: this.#hurry.signal.reason }));
-      await briefly(drained);
-    }
+    } else if (this.#hurry.signal.aborted) await this.#interrupt(drained);
+  }
+
+  /** Aborts the handlers that still run, and gives their last writes the grace. */
+  #interrupt(written: Promise<void>): Promise<void> {
+    this.#hasInterrupted = true;
+    const why = 'the worker was closed before the job had ended';
+    const reason = new RaftError('RAFT_STOPPED', why, { cause: this.#hurry.signal.reason });
+    for (const attempt of this.#slots.attempts) attempt.interrupt(reason);
+    return briefly(written);
   }
 
   /** A store that is closed stays so. All else may pass, and the worker tries again. */

@@ -60,7 +60,8 @@ function faultOfEnd(run: Attempt, history: History): string | false {
 const faults = {
   start({ worker, beside }) {
     if (!worker) return 'starts after close';
-    return beside >= worker.concurrency && 'exceeds the concurrency';
+    // A worker of 0.4.0 forgets a finished handler when it loses its lease.
+    return beside >= worker.concurrency && !worker.isOld && 'exceeds the concurrency';
   },
   finished(run, { round, event: { outcome } }) {
     const isExpected =

@@ -81,8 +81,11 @@ class QueueProgram implements Program {
     const { type, handle, worker, id, key, atMs, outcome } = event;
     const { history } = this.#run;
     const run = this.#runs.get(handle);
-    if (type === 'close') this.#workers.delete(handle);
-    else if (type === 'start') {
+    if (type === 'close') {
+      if (this.#runningOn({ handle }).length > 0 && !this.#workers.get(handle)?.isOld)
+        this.#fault ??= `${handle} has closed beside a handler that it has not aborted`;
+      this.#workers.delete(handle);
+    } else if (type === 'start') {
       const dateMs = atMs - history.dateToNowMs;
       const own = this.#workers.get(worker);
       const beside = own && this.#runningOn(own).length;
