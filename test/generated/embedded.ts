@@ -21,8 +21,10 @@ export async function runEmbedded(plan: Plan): Promise<History> {
     mayRefuse: (_name, { code }) => code === 'RAFT_OVERLOADED',
   };
   const options = { seeds: [seed], hasSmallLimits, sizes, codec, retry: seed % 3 === 0 };
+  // With tiny bounds, the observer reads a long queue in many small pages after each round.
+  const stepsMax = Math.max(1_000_000, 50_000 * plan.rounds);
   let history: History;
-  await simulateEach({ ...options, faults: 'none', shrink: false }, async (sim) => {
+  await simulateEach({ ...options, stepsMax, faults: 'none', shrink: false }, async (sim) => {
     const stage = { ...embeddedStage(sim), storeBytesMax, ...(hasSmallLimits && small) };
     history = await runProgram(stage, plan);
   });
