@@ -18,17 +18,23 @@ export function isIn(key: string, target): boolean {
 export interface Choices {
   /** A move may take fewer keys than its limit. */
   readonly movedMax?: number;
-  /** Beside an old host, `hasMore` may be true although no key is left. */
-  readonly claimsMore?: boolean;
+  /** Beside an old host, a move reads `hasMore` after its commit. Default: as in the commit. */
+  readonly hasMore?: boolean;
   /** A transaction need not notice a wrong increment if it then replaces the value. */
   readonly addsLate?: boolean;
 }
 
-export function choicesOf({ method, steps = [] }: Call, { isMixed }): Choices[] {
-  const has = (name: string) => steps.some((step) => step.method === name);
-  const ofOldHost = isMixed ? [3, 2, 1, 0].map((movedMax) => ({ movedMax, claimsMore: true })) : [];
-  if (has('move')) return [...[3, 2, 1].map((movedMax) => ({ movedMax })), ...ofOldHost];
-  return method === 'transaction' && has('increment') ? [{}, { addsLate: true }] : [{}];
+/** `later`: beside an old host, the keys that the call may see after its commit. */
+export function choicesOf({ method, steps = [] }: Call, later: Keys[] | undefined): Choices[] {
+  const stepOf = (name: string) => steps.find((step) => step.method === name);
+  const move = stepOf('move');
+  if (!move)
+    return method === 'transaction' && stepOf('increment') ? [{}, { addsLate: true }] : [{}];
+  const isEmptied = later?.some((keys) => ![...keys.keys()].some((key) => isIn(key, move.args[0])));
+  const ofOldHost = (later ? [true, ...(isEmptied ? [false] : [])] : []).flatMap((hasMore) =>
+    [3, 2, 1, 0].map((movedMax) => ({ movedMax, hasMore })),
+  );
+  return [...[3, 2, 1].map((movedMax) => ({ movedMax })), ...ofOldHost];
 }
 
 /** The keys as one call sees them, with its own writes. */
@@ -91,7 +97,7 @@ export class Draft {
         return key;
       },
     );
-    return { moved, hasMore: this.#choices.claimsMore || this.keys({ prefix }).length > 0 };
+    return { moved, hasMore: this.#choices.hasMore ?? this.keys({ prefix }).length > 0 };
   }
 
   holds({ key, revision = 0 }): boolean {

@@ -145,11 +145,18 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
   const repeats = first ? afterRepeat(state, made, first) : [];
   if (first?.keptUntilMs > moment.untilMs) return repeats;
   if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected')) return repeats;
-  const firsts = choicesOf(call, facts).flatMap((choices) => {
+  const firsts = choicesOf(call, laterKeys(facts, state, made)).flatMap((choices) => {
     const draft = new Draft(facts.revisions[state.at].keys, choices);
     return afterFirstCall(facts, state, made, draft);
   });
   return [...repeats, ...firsts, ...(outcome?.done === false ? [state] : [])];
+}
+
+/** The observer hears of a revision a little after the caller may have read it. */
+function laterKeys({ isMixed, revisions }: Facts, { at }: State, made: Made): Keys[] | undefined {
+  if (!isMixed) return undefined;
+  const later = revisions.slice(at + 1).filter(({ atMs }) => atMs <= made.outcome?.endMs + 500);
+  return later.map(({ keys }) => keys);
 }
 
 export function onceName(once): string | undefined {
