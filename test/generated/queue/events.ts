@@ -60,8 +60,7 @@ function faultOfEnd(run: Attempt, history: History): string | false {
 const faults = {
   start({ worker, beside }) {
     if (!worker) return 'starts after close';
-    // A worker of 0.4.0 forgets a finished handler when it loses its lease.
-    return beside >= worker.concurrency && !worker.isOld && 'exceeds the concurrency';
+    return beside >= worker.concurrency && 'exceeds the concurrency';
   },
   finished(run, { round, event: { outcome } }) {
     const isExpected =

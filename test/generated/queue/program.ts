@@ -88,7 +88,9 @@ class QueueProgram implements Program {
     } else if (type === 'start') {
       const dateMs = atMs - history.dateToNowMs;
       const own = this.#workers.get(worker);
-      const beside = own && this.#runningOn(own).length;
+      // A worker of 0.4.0 forgets a finished handler when it loses its lease.
+      const isCounted = ({ finishing }) => !(own.isOld && finishing);
+      const beside = own && this.#runningOn(own).filter(isCounted).length;
       const fields = {
         worker: own,
         beside,
