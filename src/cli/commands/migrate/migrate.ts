@@ -164,13 +164,7 @@ async function openSource(
   const onCopy = dryRun || Object.keys(given).length > 0 ? given : undefined;
   const operator = await openDirectory(from, 'read', { ...copyCall, isRaw: true, onCopy, signal });
   const { store } = operator;
-  let aging: Promise<unknown> | undefined;
-  const timeLeftOf = async (leaseId: LeaseId): Promise<number> => {
-    // The time of a store goes on only with its writes. No key has this revision, so none changes.
-    aging ??= store.delete('', { ifRevision: Number.MAX_SAFE_INTEGER });
-    await aging;
-    return await store.timeLeftOf(leaseId);
-  };
+  const timeLeftOf = (leaseId: LeaseId): Promise<number> => store.timeLeftOf(leaseId);
   const { codec = given.codec, hasMachines } = stored;
   const holdHistory = (): Disposable => store.hold(0);
   return { ...closing(store, operator), timeLeftOf, holdHistory, codec, hasMachines };
