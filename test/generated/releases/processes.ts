@@ -114,8 +114,15 @@ export class Processes implements Clients, AsyncDisposable {
     return checkouts.a !== checkouts[observer] && /^RAFT_WRONG_(?:SERVER|MACHINE)$/.test(code);
   };
 
-  readonly perform = (name: string, call: Call): Promise<Outcome> =>
-    (this.#running.get(name) ?? this.#start(name)).perform(call);
+  readonly perform = async (name: string, call: Call): Promise<Outcome> => {
+    const outcome = await (this.#running.get(name) ?? this.#start(name)).perform(call);
+    // Up to 0.4.0, a client rejects a write whose failed condition may be recorded under its `once`.
+    const mayBeRecorded =
+      call.options?.once &&
+      outcome.message?.startsWith('this call was not done, because another request failed') &&
+      !this.knows(name, { method: 'queue.pause' });
+    return mayBeRecorded ? { ...outcome, kind: 'unknown' } : outcome;
+  };
 
   readonly crash = async (name: string): Promise<void> => {
     const process = this.#running.get(name);
