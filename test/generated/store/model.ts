@@ -6,7 +6,16 @@
 import { isDeepStrictEqual as isSame } from 'node:util';
 import type { Made } from '../history.js';
 import type { Model, Moment } from '../search.js';
-import { choicesOf, Draft, type End, isRead, isWrite, type Keys, outcomeOn } from './keys.js';
+import {
+  type Around,
+  choicesOf,
+  Draft,
+  type End,
+  isRead,
+  isWrite,
+  type Keys,
+  outcomeOn,
+} from './keys.js';
 import { type Holding, holdingSteps, mayEnd } from './locks.js';
 
 export interface Revision {
@@ -145,7 +154,7 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
   const repeats = first ? afterRepeat(state, made, first) : [];
   if (first?.keptUntilMs > moment.untilMs) return repeats;
   if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected')) return repeats;
-  const firsts = choicesOf(call, laterKeys(facts, state, made)).flatMap((choices) => {
+  const firsts = choicesOf(call, around(facts, state, made)).flatMap((choices) => {
     const draft = new Draft(facts.revisions[state.at].keys, choices);
     return afterFirstCall(facts, state, made, draft);
   });
@@ -153,10 +162,15 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
 }
 
 /** The observer hears of a revision a little after the caller may have read it. */
-function laterKeys({ isMixed, revisions }: Facts, { at }: State, made: Made): Keys[] | undefined {
+function around({ isMixed, revisions }: Facts, { at }: State, made: Made): Around | undefined {
   if (!isMixed) return undefined;
+  const first = revisions.findLast(({ atMs }) => atMs < made.sentMs) ?? revisions[0];
   const later = revisions.slice(at + 1).filter(({ atMs }) => atMs <= made.outcome?.endMs + 500);
-  return later.map(({ keys }) => keys);
+  return {
+    firstRevision: first.revision,
+    keysAtCommit: revisions[at].keys,
+    keysAfter: later.map(({ keys }) => keys),
+  };
 }
 
 export function onceName(once): string | undefined {
