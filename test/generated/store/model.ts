@@ -81,9 +81,10 @@ export function storeModel(facts: Facts): Model<State> {
   };
 }
 
-/** An embedded store shows no key after its time, except to `peek`. */
+/** An embedded store shows no key after its time, except to `peek`, or with a host before 0.4.0. */
 function isOverdue(facts: Facts, state: State, { call, outcome }: Made, key: string): boolean {
-  const latestMs = state.deadlines[key]?.[1] + (call.method === 'peek' ? 500 : 0);
+  const mayBeLate = call.method === 'peek' || facts.isMixed;
+  const latestMs = state.deadlines[key]?.[1] + (mayBeLate ? 500 : 0);
   return !facts.isEtcd && outcome.beginMs > latestMs;
 }
 
