@@ -52,7 +52,8 @@ export class Shell implements AsyncIterableIterator<string> {
     if (this.#isClosed) return Promise.resolve({ done: true, value: undefined });
     return new Promise((resolve) => {
       this.#asking = resolve;
-      this.#interface.prompt();
+      // The person may have begun the line while the last command ran.
+      this.#interface.prompt(true);
     });
   }
 
