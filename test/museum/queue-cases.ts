@@ -76,6 +76,23 @@ export const cases = {
     assert.deepEqual(started, ['fails', 'next']);
   },
 
+  'under activeMax, a free worker takes the room that a busy one has made': async ({ cluster }) => {
+    const queue = openQueue(cluster, 'q');
+    await queue.setLimits({ activeMax: 1 });
+    await queue.addMany([1, 2]);
+    const started = [];
+    const busy = queue.work(async (job) => {
+      await sleep(1_000);
+      await job.finish(() => {});
+      await sleep(2_000);
+    });
+    await sleep(500);
+    const free = queue.work(({ data }) => started.push(data));
+    await sleep(1_000);
+    assert.deepEqual(started, [2]);
+    await Promise.all([busy.close(), free.close()]);
+  },
+
   'no due time is skipped after downtime, or if an answer is lost': async (sim) => {
     const queue = openQueue(sim.cluster, 'q');
     await queue.schedule('tick', '* * * * * *');
