@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { Cluster } from '../../src/index.js';
 import { createCluster } from '../../src/index.js';
+import { directoryOf } from '../directory.js';
 import { soak, test } from '../soak.js';
 import { quiescence } from './quiescence.js';
 
@@ -71,4 +72,21 @@ soak('a cluster is quiescent again when a fault is healed and a node is back', a
 
   await t.notThrowsAsync(quiescence(cluster));
   t.is(await cluster.get('k'), 2);
+});
+
+// The check must come in one turn with a message of the leader, so many clusters try it.
+soak('a disk that fails in the check of an idle node does not end the process', async (t) => {
+  const shrink = async () => {
+    const options = { threads: 0, requestTimeoutMs: 60_000, dataDir: directoryOf(t) };
+    await using cluster = await createCluster(options);
+    await cluster.set('a', 1);
+    await cluster.waitForConverged({ timeoutMs: 60_000 });
+    const leader = await cluster.waitForLeader();
+    const failing = cluster.nodes.find((id) => id !== leader);
+    await cluster.disk(failing, { fullChance: 1 });
+    await quiescence(cluster);
+
+    t.false((await cluster.resize(2)).includes(failing));
+  };
+  for (let wave = 0; wave < 10; wave += 1) await Promise.all([shrink(), shrink(), shrink()]);
 });

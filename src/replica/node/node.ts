@@ -216,7 +216,15 @@ class Node implements Behavior {
   }
 
   dueMs(): number {
-    return this.#refused ? Number.POSITIVE_INFINITY : this.#time.dueMs();
+    try {
+      return this.#refused ? Number.POSITIVE_INFINITY : this.#time.dueMs();
+    } catch (error) {
+      // A call may have met a failure of the storage. Only a turn can end the node for it.
+      this.#late.push(() => {
+        throw error;
+      });
+      return 0;
+    }
   }
 
   #workMetered(meter: TurnMeter): boolean {
