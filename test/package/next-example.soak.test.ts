@@ -30,6 +30,8 @@ const files = {
   'app/feed/[name]/route.js': `import { origin } from '../../../origin.js';
     export const generateStaticParams = () => [];
     export const GET = async (_, { params }) => new Response(await origin((await params).name));`,
+  'app/counters/route.js': `import { readCounters } from '../../tags.js';
+    export const GET = async () => Response.json(await readCounters());`,
   'app/listed/[name]/page.js': `export const dynamicParams = false;
     export const generateStaticParams = () => [{ name: 'known' }];
     export default () => <p>listed</p>;`,
@@ -95,15 +97,15 @@ function describe(server: Server, id: string, body: string): Promise<Answer> {
   return server.ask(`/api/products/${id}`, { method: 'PUT', body });
 }
 
-/** Next.js answers before it has called the handler. So this waits until a page shows the effect. */
-async function revalidate(server: Server, what: object, witness: string): Promise<Answer> {
+/**
+ * Next.js answers before it has called the handler, so this waits until a counter has risen. A page
+ * cannot show that moment: a request that overlaps the revalidation is a miss that stores nothing.
+ */
+async function revalidate(server: Server, what: object): Promise<void> {
+  const counters = async () => (await server.ask('/counters')).text;
+  const before = await counters();
   await server.ask('/api/revalidate', { method: 'POST', body: JSON.stringify(what) });
-  let answer: Answer;
-  await until(async () => {
-    answer = await server.ask(witness);
-    return answer.cache === 'MISS';
-  });
-  return answer;
+  await until(async () => (await counters()) !== before);
 }
 
 test.serial.before(async (t) => {
@@ -171,8 +173,10 @@ test.serial('revalidateTag ends the data, pages and routes with that tag', async
   texts.set('shared', 'second');
   t.regex((await guest.ask('/fetched/shared/2')).text, /<p>first</);
 
-  const seen = await revalidate(host, { tag: 'shared' }, '/fetched/shared/1');
+  await revalidate(host, { tag: 'shared' });
 
+  const seen = await host.ask('/fetched/shared/1');
+  t.is(seen.cache, 'MISS');
   t.regex(seen.text, /<p>second</);
   t.regex((await guest.ask('/fetched/shared/2')).text, /<p>second</);
   t.like(await guest.ask('/feed/shared'), { cache: 'MISS', text: 'second' });
@@ -182,8 +186,10 @@ test.serial('revalidateTag ends the data, pages and routes with that tag', async
 test.serial('revalidatePath ends a page, and data that another page has stored', async (t) => {
   texts.set('shared', 'third');
 
-  const seen = await revalidate(guest, { path: '/fetched/shared/2' }, '/fetched/shared/2');
+  await revalidate(guest, { path: '/fetched/shared/2' });
 
+  const seen = await guest.ask('/fetched/shared/2');
+  t.is(seen.cache, 'MISS');
   t.regex(seen.text, /<p>third</);
   t.deepEqual(await host.ask('/fetched/shared/2'), { ...seen, cache: 'HIT' });
   t.is((await host.ask('/fetched/shared/1')).cache, 'HIT');
