@@ -26,6 +26,7 @@ import type { EngineBounds } from './engine-bounds.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
 import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Page, PageQuery, RawEntry } from './operation.js';
+import { optionalRead } from './optional-read.js';
 import { type Hold, type Holder, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
 import { rejectSoon } from './refusal.js';
@@ -34,6 +35,7 @@ import { decodeAt } from './stored-value.js';
 import { type Found, lockOfRange, RangeRead, rangeQueryOf } from './transaction-range.js';
 import { folded, valueAfter, type Write } from './transaction-writes.js';
 import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
+import { outcomeSaidBy } from './write-outcome.js';
 
 /** What a run needs of its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
@@ -90,6 +92,8 @@ export class TransactionRun implements BalsaTransaction {
   /** Of `writes`. They count as outstanding until `release`. */
   #bytes = 0;
   #isOver = false;
+  /** The keys that were read only with `optionalRead`. */
+  #optional: Set<string> | undefined;
   /** Keeps the history for the later reads of the run. */
   #hold: Hold | undefined;
   readonly #engine: RunEngine;
@@ -113,11 +117,13 @@ export class TransactionRun implements BalsaTransaction {
     return this.#engine.info;
   }
 
-  get<T = Value>(key: Key): Promise<T | undefined> {
+  get<T = Value>(key: Key, mode?: unknown): Promise<T | undefined> {
     try {
       this.#checkOpen();
       const name = checkedKeyText(key, this.#engine);
       const written = this.writes.get(name);
+      if (mode !== optionalRead) this.#optional?.delete(name);
+      else if (!this.reads.has(name)) this.#optional = (this.#optional ?? new Set()).add(name);
       const { readBudget } = this.#engine;
       if (needsStore(written)) this.#hold ??= this.#engine.hold(0);
       if (readBudget?.isSpent()) return readBudget.wait().then(() => this.#get<T>(name, written));
@@ -241,6 +247,13 @@ export class TransactionRun implements BalsaTransaction {
       const expiry = observation.value ? { ttlMs: undefined } : { keepTtl: false };
       this.writes.set(name, { ...write, ...expiry });
     }
+  }
+
+  /** For a commit that is too large. Returns whether it has fewer checks now. */
+  dropOptionalReads(): boolean {
+    const { size } = this.reads;
+    for (const name of this.#optional ?? []) this.reads.delete(name);
+    return this.reads.size < size;
   }
 
   /** The code has ended, and may make no further call. */
@@ -410,6 +423,12 @@ async function ask(
 export function tooMany(what: 'reads' | 'writes', count: string, most: number): RaftError {
   const expected = `at most ${most} in one transaction of this store`;
   return invalidOption(what, `are ${count}`, expected);
+}
+
+/** Whether a commit was refused for its bytes, or for its number of operations. */
+export function isRefusedForSize(error: unknown): boolean {
+  if (outcomeSaidBy(error) !== 'rejected') return false;
+  return isRaftError(error, 'RAFT_VALUE_TOO_LARGE') || isRaftError(error, 'RAFT_INVALID_OPTION');
 }
 
 function needsStore(written: Write | undefined): boolean {

@@ -20,6 +20,7 @@ import { rejectSoon } from './refusal.js';
 import type { TransactionOptions } from './store.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
 import {
+  isRefusedForSize,
   type Known,
   lookAt,
   type RunEngine,
@@ -220,6 +221,7 @@ class Runs<T> implements RunOwner {
     if (newer.length > 0) return { ...nothing, from: latestOf(newer) };
     if (writes.size === 0 && run.isProven && this.call.lock === undefined) return undefined;
     if (writes.size === 0 && !run.isProven && ranges.length > 0) return alone;
+    if (reads.size + guards.length > this.engine.operationsMax) run.dropOptionalReads();
     if (reads.size > this.engine.operationsMax && writes.size === 0) return alone;
     return this.#commitInTurn(run, guards);
   }
@@ -318,6 +320,11 @@ class Runs<T> implements RunOwner {
         return result.succeeded ? this.#won(run, result) : this.#lost(run, guards, result);
       },
       (error) => {
+        // Only the engine knows the bytes of a commit, and what etcd counts as a check.
+        if (isRefusedForSize(error) && run.dropOptionalReads()) {
+          this.#write = undefined;
+          return this.#commit(run, guards);
+        }
         this.#writeError = error;
         throw error;
       },

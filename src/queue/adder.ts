@@ -9,7 +9,7 @@ import { newToken } from '../feature/ambient.js';
 import { checkOwn } from '../feature/arguments.js';
 import { onAbort } from '../time/on-abort.js';
 import { Room } from './changes.js';
-import { editWithin } from './edits.js';
+import { addWithin } from './edits.js';
 import { generatedId, nextPath, pathsOf, rankOf, suffixOf } from './keys.js';
 import type { Ledger, WorkerRecord } from './ledger.js';
 import type { JobRecord, SizedBody } from './records.js';
@@ -141,9 +141,7 @@ export class Adder {
     const add = (writer: JobWriter): AddResult[] =>
       jobs.map((job) => ({ id: this.write(writer, job, position), added: true }));
     if (id !== undefined) {
-      const added = await editWithin({ tx, signal }, this.#ledger.boundTo(call), id, (found) =>
-        found.job || found.successor ? undefined : { changes: [], add },
-      );
+      const added = await addWithin({ tx, signal }, this.#ledger.boundTo(call), id, add);
       return [{ id, added }];
     }
     const writer = JobWriter.within(tx, this.#ledger);

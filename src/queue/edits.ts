@@ -3,6 +3,8 @@
  * the same. It works by itself, or within a transaction of the user.
  */
 import type { BalsaAtomic, BalsaTransaction } from '../api/balsa-store.js';
+import { optionalRead } from '../api/optional-read.js';
+import type { Value } from '../api/store.js';
 import { checkOwn } from '../feature/arguments.js';
 import { fitted, reserve, writeChange } from './changes.js';
 import { nextPath, pathsOf } from './keys.js';
@@ -58,19 +60,45 @@ export async function edit(ledger: Ledger, id: string, decide: Decide): Promise<
   }
 }
 
+/** After an abort of `signal`, nothing is written: the caller may go on with its transaction. */
+interface Within {
+  readonly tx: BalsaTransaction;
+  readonly signal: AbortSignal | undefined;
+}
+
 /** The last edit of each id in a run of a transaction. Those of one id come one after the other. */
 const lastIn = new WeakMap<BalsaTransaction, Map<string, Promise<unknown>>>();
 
-/** After an abort of `signal`, it writes nothing: the caller may go on with its transaction. */
 export function editWithin(
-  { tx, signal }: { readonly tx: BalsaTransaction; readonly signal: AbortSignal | undefined },
+  within: Within,
   ledger: Ledger,
   id: string,
   decide: Decide,
 ): Promise<boolean> {
+  return writeWithin(within, ledger, id, () => foundWithin(within.tx, ledger, id).then(decide));
+}
+
+/** Adds a job, unless one has this id. */
+export function addWithin(
+  within: Within,
+  ledger: Ledger,
+  id: string,
+  add: (writer: JobWriter) => void,
+): Promise<boolean> {
+  return writeWithin(within, ledger, id, async () =>
+    (await isTakenWithin(within.tx, ledger, id)) ? undefined : { changes: [], add },
+  );
+}
+
+function writeWithin(
+  { tx, signal }: Within,
+  ledger: Ledger,
+  id: string,
+  decide: () => Promise<Edit | undefined>,
+): Promise<boolean> {
   checkOwn(ledger.traits, tx, 'openQueue');
   const run = async (): Promise<boolean> => {
-    const decided = await decide(await foundWithin(tx, ledger, id));
+    const decided = await decide();
     if (decided === undefined) return false;
     signal?.throwIfAborted();
     const writer = JobWriter.within(tx, ledger);
@@ -83,6 +111,24 @@ export function editWithin(
   const done = last.get(ledger.prefix + id)?.then(run, run) ?? run();
   lastIn.set(tx, last.set(ledger.prefix + id, done));
   return done;
+}
+
+/** Only the key that decides counts against the limits of the transaction. */
+async function isTakenWithin(tx: BalsaTransaction, ledger: Ledger, id: string): Promise<boolean> {
+  const reader: { get(key: string, mode?: symbol): Promise<Value> } = tx;
+  const pointer = `${ledger.prefix}id/${id}`;
+  const places = pathsOf(id).map((path) => ledger.prefix + path);
+  const keys = [pointer, ledger.prefix + nextPath + id, ...places];
+  const values = await Promise.all(keys.map((key) => reader.get(key, optionalRead)));
+  let key = keys.find((key, at) => {
+    const value = values[at];
+    if (value === undefined) return false;
+    return !places.includes(key) || ledger.jobOf({ key, revision: 0, value }).id === id;
+  });
+  // Only a range tells the key of an active job. If the run is too old to see it, its commit fails.
+  if (key === undefined && places.length > 0) key = (await ledger.find(id))?.key;
+  if (key !== undefined && (await tx.get(key)) !== undefined) return true;
+  return (await tx.get(pointer)) !== undefined;
 }
 
 /** It reads single keys, so the transaction conflicts with no other job. */

@@ -159,6 +159,7 @@ export const importTable: ImportTable = {
     'api (types)',
     'feature',
     'api/bounds/call-limit',
+    'api/optional-read',
     'api/write-limits',
     'api/write-outcome',
     'protocol/encoding/json-writer',
