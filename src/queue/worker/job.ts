@@ -16,7 +16,10 @@ export interface JobControls {
   snooze(ms: number): void;
 }
 
-/** The handler may take it apart, so its methods need no `this`. */
+/**
+ * The handler may take it apart, so its methods need no `this`. It may also have its own use for a
+ * name that `Job` lacks. So each such member has a setter, and the worker reads none of them.
+ */
 export class RunningJob implements BalsaJob {
   readonly id: string;
   readonly data: unknown;
@@ -41,6 +44,10 @@ export class RunningJob implements BalsaJob {
     return this.#group;
   }
 
+  set group(value: unknown) {
+    shadow(this, 'group', value);
+  }
+
   get signal(): AbortSignal {
     return this.#controls.signal;
   }
@@ -53,9 +60,21 @@ export class RunningJob implements BalsaJob {
     return (value) => this.#controls.progress(value);
   }
 
+  set progress(value: unknown) {
+    shadow(this, 'progress', value);
+  }
+
   get snooze(): BalsaJob['snooze'] {
     return (ms) => void this.#controls.snooze(ms);
   }
+
+  set snooze(value: unknown) {
+    shadow(this, 'snooze', value);
+  }
+}
+
+function shadow(job: RunningJob, name: string, value: unknown): void {
+  Object.defineProperty(job, name, { value, writable: true, enumerable: true, configurable: true });
 }
 
 /** For the event of an attempt that has died with another worker. */

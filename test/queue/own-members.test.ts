@@ -1,0 +1,27 @@
+/** A handler may have its own use for the names that `Job` lacks. */
+import test from 'ava';
+import { staged } from './cases.js';
+
+const ofJob = ['constructor', 'signal', 'finish'];
+
+test.serial(
+  'a handler can set each member that Job lacks, and the worker ignores it',
+  staged(async (t, { queue, work, drained }) => {
+    await queue.addMany([1, 2], { group: 'g', attemptsMax: 1, keepMs: 60_000 });
+
+    await work('a', (job) => {
+      const names = Object.getOwnPropertyNames(Object.getPrototypeOf(job));
+      for (const name of names.filter((one) => !ofJob.includes(one))) job[name] = 1;
+      Object.assign(job, { progress: job.progress + job.data });
+      return { ...job };
+    });
+    await drained();
+
+    const { jobs } = await queue.jobs('completed');
+    const kept = { group: 'g', progress: undefined };
+    t.like(
+      jobs,
+      [2, 3].map((progress) => ({ ...kept, result: { progress, snooze: 1, group: 1 } })),
+    );
+  }),
+);
