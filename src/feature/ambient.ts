@@ -4,13 +4,14 @@
  */
 import { randomBytes } from 'node:crypto';
 import timers from 'node:timers';
-import { unfaked } from '../time/real-timers.js';
+import { mainProcess, unfaked } from '../time/real-timers.js';
 
 export type Cancel = () => void;
 
 /** `simulate` makes these virtual all the same. */
 const setRealTimeout = unfaked(timers, 'setTimeout');
 const clearRealTimeout = unfaked(timers, 'clearTimeout');
+const realNextTick = unfaked(mainProcess, 'nextTick');
 
 const timerMsMax = 2 ** 31 - 1;
 
@@ -47,6 +48,13 @@ export function afterInBackground(ms: number, callback: () => void): Cancel {
   const timer = setRealTimeout(callback, ms);
   timer.unref();
   return () => clearRealTimeout(timer);
+}
+
+/** Resolves when all microtasks have run, also those that they queue. */
+export async function afterMicrotasks(): Promise<void> {
+  // Only a tick that a microtask has queued comes after the others.
+  await undefined;
+  await new Promise((resolve) => realNextTick(resolve));
 }
 
 /** Keeps the thread alive, which a watch does not do for a client of `connect`. */

@@ -68,6 +68,10 @@ export interface Batch {
   readonly bytes: number;
 }
 
+export function isFailure({ job, to }: Change): boolean {
+  return (to?.record.attempts ?? 0) > (job.record.attempts ?? 0);
+}
+
 function runsAgain({ job, to }: Change): boolean {
   return job.state === 'active' && (to?.state === 'waiting' || to?.state === 'delayed');
 }
@@ -127,8 +131,7 @@ export function writeChange(
     return;
   }
   // Its attempts cannot be counted, so it gets no further one.
-  const hasFailed = (to.record.attempts ?? 0) > (job.record.attempts ?? 0);
-  const state = hasFailed || to.state === 'delayed' ? 'failed' : to.state;
+  const state = isFailure(change) || to.state === 'delayed' ? 'failed' : to.state;
   write.move({ prefix: job.key, limit: 1 }, writer.relocate({ ...change, to: { ...to, state } }));
 }
 

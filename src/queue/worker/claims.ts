@@ -8,7 +8,15 @@
 
 import type { MoveResult } from '../../api/balsa-store.js';
 import { outcomeSaidBy } from '../../api/write-outcome.js';
-import { type Batch, batchOf, commitAll, moved, readReplaced, reserve } from '../changes.js';
+import {
+  type Batch,
+  batchOf,
+  commitAll,
+  isFailure,
+  moved,
+  readReplaced,
+  reserve,
+} from '../changes.js';
 import { fencePath } from '../keys.js';
 import type { Check, Ledger, StoredJob } from '../ledger.js';
 import { observedCommit } from '../observed.js';
@@ -18,6 +26,7 @@ import { readRules } from '../rules.js';
 import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
 import { type Isolation, isolationOf } from './isolation.js';
 import { type Allowance, Limiter } from './limiter.js';
+import type { Listeners } from './listeners.js';
 import type { Presence } from './presence.js';
 import type { Slots } from './slots.js';
 import { Task } from './task.js';
@@ -25,6 +34,7 @@ import type { Turns } from './turns.js';
 
 export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
   readonly concurrency: number;
+  readonly listeners: Listeners;
   readonly slots: Slots;
   readonly turns: Turns;
   /** From then on, no job starts. */
@@ -156,6 +166,8 @@ export class Claims {
   }
 
   async #exchange(): Promise<void> {
+    const { listeners } = this.#parts;
+    if (listeners.reacting) await listeners.reacting;
     // Only the turn of another worker delays a step.
     const delayMs = this.#stepInMs;
     if (delayMs > 0 && delayMs !== Infinity) await this.#look();
@@ -187,7 +199,10 @@ export class Claims {
   #roomIn({ count, bytes, operationsLeft }: Batch): number {
     if (bytes > 0) {
       const { records, limits } = this.#ledger;
-      const isWaiting = this.#endings.slice(0, count).some(({ to }) => to?.state === 'waiting');
+      const endings = this.#endings.slice(0, count);
+      // Whoever hears of a failure may still remove the next job, or end the process.
+      if (this.#parts.listeners.has('failed') && endings.some(isFailure)) return 0;
+      const isWaiting = endings.some(({ to }) => to?.state === 'waiting');
       if (isWaiting || bytes > Math.min(records.spareBytes, limits.commitBytesMax / 2)) return 0;
     }
     return Math.floor(operationsLeft / operationsOfClaim);
@@ -205,6 +220,8 @@ export class Claims {
     const result = await this.#commit(batch, allowance);
     if (result === undefined) return false;
     const { moved: entries = [], hasMore = false } = result;
+    const { listeners } = this.#parts;
+    if (listeners.reacting) await listeners.reacting;
     this.#take(entries.map((entry) => this.#ledger.jobOf(entry)));
     if (atMs !== undefined) await this.#limiter.correct({ atMs, count: limit }, entries.length);
     return hasMore;
@@ -296,9 +313,10 @@ export class Claims {
     const sent = new Set(this.#endings.slice(0, this.#sentCount));
     this.#endings = this.#endings.filter(({ job }) => owned.has(job.key)).map(dropReplaced);
     this.#sentCount = 0;
-    this.#take(jobs.filter(({ key }) => !known.has(key)));
     for (const { job } of gone) this.#parts.onLeave(job);
     await Promise.all(gone.map((ending) => ending.onGone?.(sent.has(ending))));
+    await this.#parts.listeners.reacting;
+    this.#take(jobs.filter(({ key }) => !known.has(key)));
   }
 
   #take(jobs: readonly StoredJob[]): void {

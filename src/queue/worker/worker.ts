@@ -10,7 +10,6 @@ import { checkOptions } from '../../options/options.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
 import { CallDeadline } from '../../time/call-deadline.js';
 import { onAbort } from '../../time/on-abort.js';
-import { throwLater } from '../../time/real-timers.js';
 import { timedOut } from '../../time/waiting.js';
 import type { Adder } from '../adder.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
@@ -23,6 +22,7 @@ import type { FailedBounds } from '../upkeep/trimming.js';
 import { Upkeep } from '../upkeep/upkeep.js';
 import type { Tell } from './attempt.js';
 import { Claims } from './claims.js';
+import { Listeners } from './listeners.js';
 import { Presence } from './presence.js';
 import { Slots } from './slots.js';
 import { turnToStart } from './start-line.js';
@@ -50,6 +50,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   readonly #hurry = new AbortController();
   readonly #warned = new Set<string>();
   readonly #slots = new Slots();
+  readonly #listeners = new Listeners(this);
   readonly #ended: Promise<void>;
   #presence: Presence | undefined;
   #isStoreClosed = false;
@@ -111,17 +112,18 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       await Promise.race([emptied, aborted(this.#hurry.signal)]);
       await this.#interrupt(emptied);
     }
-    this.#tell('close');
+    this.#listeners.tell('close');
   }
 
   /** Returns when the worker is closed, or has lost its lease. */
   async #serve(presence: Presence, onStart: () => void): Promise<void> {
     const { ledger } = this.#parts;
     const report = (error: unknown): void => this.#report(error);
-    const tell: Tell = (event, ...args) => this.#tell(event, ...args);
+    const listeners = this.#listeners;
+    const tell: Tell = (event, ...args) => listeners.tell(event, ...args);
     const closing = this.#closing.signal;
     const turns = new Turns(ledger.limits.turnsMax);
-    const parts = { ...this.#parts, presence, tell, turns, slots: this.#slots };
+    const parts = { ...this.#parts, presence, tell, listeners, turns, slots: this.#slots };
     const claims = new Claims({ ...parts, closing, report, onLeave: (job) => upkeep.hearEnd(job) });
     const upkeep: Upkeep = new Upkeep({ ...parts, claims });
     void upkeep.start().then(onStart);
@@ -167,7 +169,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
 
   /** An event `error` without a listener would end the process. */
   #report(error: unknown): void {
-    if (this.listenerCount('error') > 0) this.#tell('error', error);
+    if (this.#listeners.has('error')) this.#listeners.tell('error', error);
     else this.#warn(error);
   }
 
@@ -178,15 +180,6 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     const advice = "Listen to the worker's event 'error' to get each one.";
     const said = `A worker of the queue ${JSON.stringify(this.#parts.ledger.name)} has met ${code}`;
     process.emitWarning(`${said}: ${message}`, { code: 'BALSA_WORKER_ERROR', detail: advice });
-  }
-
-  /** A listener that throws is an uncaught exception, as anywhere. It does not end a task. */
-  #tell(event: string, ...args: unknown[]): void {
-    try {
-      this.emit(event, ...args);
-    } catch (error) {
-      throwLater(error);
-    }
   }
 }
 
