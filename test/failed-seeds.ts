@@ -25,6 +25,7 @@ export const failedSeeds = {
   'generated queue': [2, 42, 62, 376, 457, 462, 786, 1_300, 2_019, 573_900_006],
   'generated cache': [105, 136, 137],
   'generated processes': [],
+  'generated in other hosts': [],
   'generated on a real etcd': [],
   'generated store on etcd': [2, 1_031],
   'generated queue on etcd': [],

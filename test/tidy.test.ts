@@ -80,6 +80,11 @@ const held: readonly Held[] = [
     rule: rules.noOwnPlatform,
     where: (path) => isProduct(path) && path !== 'src/runtime/platform.ts',
   },
+  {
+    title: 'nothing depends on the class, the timing or the settled results of the global Promise',
+    rule: rules.noGlobalPromise,
+    where: isProduct,
+  },
   { title: 'pure modules do their work in the call', rule: rules.noLater, where: isPure },
   {
     title: 'the core and the loop of a replica never wait',

@@ -13,6 +13,7 @@
  *     caller 1, caller 2, caller 3 | mark | code 1 goes on, code 2 goes on, code 3 goes on
  */
 import { tracesComputedNames } from '../runtime/engine.js';
+import { inMicrotask } from '../runtime/promises.js';
 
 /** Runs one piece of code at a time, under a name of its own. */
 export interface Runner {
@@ -38,7 +39,7 @@ export class Nesting {
   /** From now until `release` or `abandon`, `isInside` finds the calls of the runner's code. */
   take(): Runner {
     const runner = this.#spare.pop() ?? this.#add();
-    if (!this.#isMarkQueued) void Promise.resolve().then(this.#pass);
+    if (!this.#isMarkQueued) void inMicrotask(this.#pass);
     this.#isMarkQueued = true;
     runner.mark = this.#mark;
     this.#running += 1;

@@ -1,6 +1,7 @@
 /** Errors that every engine gives in the same words. */
 import { RaftError } from '../errors.js';
 import { invalidOption } from '../options/options.js';
+import { inMicrotask } from '../runtime/promises.js';
 import type { LeaseId } from './store.js';
 
 /** `oldest`: the oldest revision that is still available. */
@@ -75,7 +76,7 @@ export function stopped(outcome: 'rejected' | 'unknown'): RaftError {
  * that is rejected without one, and that takes several times as long as a write.
  */
 export function rejectSoon(reason: unknown): Promise<never> {
-  return new Promise((_, reject) => void Promise.resolve().then(() => reject(reason)));
+  return new Promise((_, reject) => void inMicrotask(() => reject(reason)));
 }
 
 /** The promise of a call, which rejects if the call throws. */

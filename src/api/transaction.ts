@@ -5,7 +5,10 @@
  *                        ^                               │
  *                        └── with the current values ────┘
  */
+
+import { RaftError } from '../errors.js';
 import { callback, checkOption, invalidOption } from '../options/options.js';
+import { isThenable } from '../runtime/promises.js';
 import type { Clock } from '../time/clock.js';
 import { Interruption } from '../time/interruption.js';
 import type { BalsaTransaction } from './balsa-store.js';
@@ -144,7 +147,7 @@ class Runs<T> implements RunOwner {
       // An error may come from old values. So what was read is checked, but nothing is written.
       if (hasFailed) run.writes.clear();
       let step = this.#finish(run);
-      if (step instanceof Promise) step = await step;
+      if (isThenable(step)) step = await step;
       if (step === undefined && hasFailed) throw result;
       if (step === undefined) return result as T;
       known = step;
@@ -153,6 +156,8 @@ class Runs<T> implements RunOwner {
 
   #begin(known: Known): TransactionRun {
     this.#interruption.throwIfReached();
+    // Only `#lost` clears it, when the store has said that nothing was written.
+    if (this.#write !== undefined) throw brokenCommit('may have written');
     this.#run?.release();
     this.#run = new TransactionRun(this, known);
     this.#progress.runs += 1;
@@ -317,6 +322,7 @@ class Runs<T> implements RunOwner {
       (result) => {
         this.#progress.isCommitting = false;
         this.#isAnswered = true;
+        if (typeof result.succeeded !== 'boolean') throw brokenCommit('has no verdict');
         return result.succeeded ? this.#won(run, result) : this.#lost(run, guards, result);
       },
       (error) => {
@@ -378,6 +384,11 @@ class Runs<T> implements RunOwner {
     const mustWait = key !== undefined && writes.size > 0 && this.#contender.lost(key);
     return (mustWait && (await this.#waitFor(key, now))) || { observations, from, isAlone };
   }
+}
+
+function brokenCommit(found: string): RaftError {
+  const message = `a transaction cannot run again, because its commit ${found}`;
+  return new RaftError('RAFT_BROKEN_INVARIANT', message);
 }
 
 /** Nobody needs to look at anything older. */

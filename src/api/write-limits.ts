@@ -3,6 +3,7 @@
 import { orNothing, RaftError } from '../errors.js';
 import { invalidOption } from '../options/options.js';
 import { codecNames } from '../protocol/once-record.js';
+import { isThenable } from '../runtime/promises.js';
 import type { BalsaStore, StoreInfo } from './balsa-store.js';
 import type { OutstandingBytes } from './client-limits.js';
 import type { Codec } from './codec.js';
@@ -33,7 +34,7 @@ const highest: SizeLimits = { valueBytesMax: 2 ** 24, writeBytesMax: 2 ** 24 };
 export function toldBy(source: unknown): StoreInfo | undefined {
   const info = orNothing(() => (source as BalsaStore).info?.());
   // A proxy may make every method asynchronous.
-  if (info instanceof Promise) info.catch(() => undefined);
+  if (isThenable(info)) info.then(undefined, () => undefined);
   return isInfo(info) ? info : undefined;
 }
 

@@ -2,6 +2,7 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { Value } from '../api/store.js';
 import { nowMs } from '../feature/ambient.js';
+import { isThenable } from '../runtime/promises.js';
 import { bytesIn, unpack } from './format/payload.js';
 import {
   expiryOf,
@@ -97,7 +98,7 @@ export class Reader {
   #peekAt(storeKey: string): StoredRecord | undefined {
     const stored = this.#space.store.peek(storeKey);
     // A proxy may make every method asynchronous.
-    if (stored instanceof Promise) throw stored.catch(() => undefined);
+    if (isThenable(stored)) throw stored.then(undefined, () => undefined);
     return this.#space.fromValue(stored);
   }
 

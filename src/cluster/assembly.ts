@@ -22,6 +22,7 @@ import type { NodeNotice } from '../replica/node/node.js';
 import type { StorageNotice } from '../replica/node/refused-node.js';
 import { EventHub } from '../runtime/events.js';
 import { atExit } from '../runtime/exit.js';
+import { allSettled } from '../runtime/promises.js';
 import type { Access } from '../sharing/gateway/record.js';
 import { type ClusterEvent, eventKinds } from '../status/event.js';
 import { assertSyncAllowed } from '../storage/directory/directory-lock.js';
@@ -301,7 +302,7 @@ export class Assembly implements AsyncDisposable {
       this.assertOpen();
       if (this.failures.has(id)) await this.#data?.retry(id);
     }
-    const starts = await Promise.allSettled(ids.map((id) => this.supervisor.restart(id)));
+    const starts = await allSettled(ids.map((id) => this.supervisor.restart(id)));
     // A change of members may have removed some of them meanwhile.
     const { table, leaving } = this.members;
     const staying = ids.filter((id) => table.withId(id) !== undefined && !leaving.has(id));

@@ -5,6 +5,7 @@
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { NodeAnswer, NodeCall, NodeCalls } from '../replica/node/node-calls.js';
 import { savingMsMax } from '../replica/node/saving-limit.js';
+import { allSettled } from '../runtime/promises.js';
 import type { ClusterMembers } from './members.js';
 import type { ResolvedOptions } from './options.js';
 
@@ -41,7 +42,7 @@ async function askAll<Name extends keyof NodeCalls>(
 ): Promise<NodeAnswer<Name>[]> {
   const awake = members.nodes.filter(({ actor }) => !supervisor.space.isPaused(actor));
   const calls = awake.map(async ({ id }) => supervisor.child(id).call(name, args, { timeoutMs }));
-  const results = await Promise.allSettled(calls);
+  const results = await allSettled(calls);
   return results.flatMap((one) =>
     one.status === 'fulfilled' ? [one.value as NodeAnswer<Name>] : [],
   );

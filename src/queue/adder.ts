@@ -7,6 +7,7 @@ import { failureOf, settledBy } from '../api/write-outcome.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { newToken } from '../feature/ambient.js';
 import { checkOwn } from '../feature/arguments.js';
+import { allSettled } from '../runtime/promises.js';
 import { onAbort } from '../time/on-abort.js';
 import { Room } from './changes.js';
 import { addWithin } from './edits.js';
@@ -305,7 +306,7 @@ function overloaded(waitingBytesMax: number): RaftError {
 
 /** If one part fails, so do all behind it. */
 async function joined(sent: readonly Promise<AddResult[]>[]): Promise<AddResult[]> {
-  const parts = await Promise.allSettled(sent);
+  const parts = await allSettled(sent);
   const results = parts.flatMap((part) => (part.status === 'fulfilled' ? part.value : []));
   const failure = parts.find((part) => part.status === 'rejected');
   if (failure) throw withCount(failure.reason, results.length);

@@ -41,6 +41,8 @@ const alone = [
   /^releases\/surface\./,
   // It would make its group the last one to end.
   /^package\./,
+  // It runs the store's suite four times, and keeps an etcd.
+  /^host\/runtimes\//,
   // Each builds whole applications, so CI can give it to another part.
   /^package\/(?:next|next-example|nitro)\./,
 ];

@@ -67,6 +67,11 @@ export const noOwnPlatform: Rule = forbids(
   'ask for a fact of src/runtime/platform.ts',
 );
 
+export const noGlobalPromise: Rule = forbids(
+  /\binstanceof Promise\b|[=(]\s*await Promise\.allSettled\b|\bPromise\.resolve\(\)\.then\b/,
+  'the host may have replaced Promise; use src/runtime/promises.ts',
+);
+
 export const noOwnChance: Rule = forbids(
   /\bMath\.random\b|\brandomUUID\b|\brandomBytes\b|\bgetRandomValues\b/,
   'take a Prng (src/prng.ts), so that one seed fixes the run',

@@ -1,6 +1,8 @@
 /**
  * The behavior of actors that live on messages: one handler for each kind.
  */
+
+import { isThenable } from '../../runtime/promises.js';
 import type { ActorContext, Behavior } from '../behavior.js';
 import { rejected } from '../failure.js';
 import { actorRef, type Handlers } from './message.js';
@@ -52,7 +54,7 @@ function handle(handlers: Handlers, delivered: Delivered): void {
   try {
     const handler = handlerOf(handlers, message);
     const result = handler(message, { sender: actorRef(sender), isAsked });
-    if (!(result instanceof Promise)) answer(result);
+    if (!isThenable(result)) answer(result);
     else if (isAsked) result.then(answer, fail);
   } catch (error) {
     if (!isAsked) throw error;

@@ -15,6 +15,7 @@ import { isPlain } from '../../cache/format/keys.js';
 import type { CacheScan } from '../../cache/scan.js';
 import type { Cache } from '../../cache/types.js';
 import { invalidValue } from '../../options/options.js';
+import { allSettled } from '../../runtime/promises.js';
 import { expiryAfter, hashedKey, inGroups, isHashed, readKeysMax } from '../namespace.js';
 import type { Entries, PlainEntries, WatchedKeys } from './entries.js';
 
@@ -118,7 +119,7 @@ export class CachedEntries<T> implements Entries<T>, WatchedKeys {
 
   /** The change has begun, so the writes of the cache keep the order of the calls. */
   async #withoutPlain<R>(keys: readonly string[], change: Promise<R>): Promise<R> {
-    const [changed, removed] = await Promise.allSettled([change, this.#removePlain(keys)]);
+    const [changed, removed] = await allSettled([change, this.#removePlain(keys)]);
     if (changed.status === 'rejected') throw changed.reason;
     if (removed.status === 'rejected') throw failureOf(removed.reason, 'unknown');
     return changed.value;

@@ -3,6 +3,7 @@ import * as level from 'abstract-level';
 import type { Call } from '../../api/bounds/bounded-call.js';
 import type { CallLimit } from '../../api/bounds/call-limit.js';
 import type { KeyRange, Store } from '../../api/store.js';
+import { allSettled } from '../../runtime/promises.js';
 
 /** A revision that the store remembers for a range, until it is closed. */
 export class HeldRevision {
@@ -18,7 +19,7 @@ export class HeldRevision {
   }
 
   async close(): Promise<void> {
-    const [held] = await Promise.allSettled([this.revision]);
+    const [held] = await allSettled([this.revision]);
     const closing = this.#scan?.return?.();
     // After a timeout, the first step of the scan may still be under way.
     if (held.status === 'fulfilled') await closing;

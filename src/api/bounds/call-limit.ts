@@ -7,6 +7,7 @@
 import timers from 'node:timers';
 import { RaftError } from '../../errors.js';
 import { type Option, optional, whole } from '../../options/options.js';
+import { inMicrotask } from '../../runtime/promises.js';
 import { CallDeadline } from '../../time/call-deadline.js';
 import { type Clock, systemClock } from '../../time/clock.js';
 import { onAbort } from '../../time/on-abort.js';
@@ -125,8 +126,7 @@ export class CallLimit {
     };
     const deadline = new CallDeadline({ clock: callClock, signals: [signal], timeoutMs, late });
     this.#latest = { deadline, timeoutMs, signal, calls: 0 };
-    // Fake timers may replace `queueMicrotask`.
-    void Promise.resolve().then(() => {
+    void inMicrotask(() => {
       this.#latest = undefined;
     });
     return this.#latest;

@@ -1,5 +1,6 @@
 /** A lease and a lock of a store in this process, as their holder sees them. */
 import type { Lease, LeaseId, Lock } from '../../api/store.js';
+import { inMicrotask } from '../../runtime/promises.js';
 
 interface HoldingParts {
   /** Asks the nodes to end it. */
@@ -62,7 +63,7 @@ export class Holding {
   #end(atNodes: () => Promise<void>): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
     // The write leaves this thread only after the listeners of the signal have run.
-    this.#closing = Promise.resolve().then(atNodes);
+    this.#closing = inMicrotask(atNodes);
     this.#onEnd();
     this.#controller?.abort();
     return this.#closing;

@@ -9,6 +9,7 @@ import type { Key, StoreEntry } from '../../api/store.js';
 import { bufferCopyOf } from '../../protocol/bytes.js';
 import { leaseName, overdueMs } from '../../protocol/entry.js';
 import { writeUtf8 } from '../../protocol/text.js';
+import { isThenable } from '../../runtime/promises.js';
 import { isAbsent, isOutdated, isUnreadable, type StoreReader } from '../../store/reader.js';
 import { decode } from '../batches/answers.js';
 import type { ClientBounds } from '../bounds.js';
@@ -70,7 +71,7 @@ export class MemoryReads {
       const found = look(revision);
       if (found === unreadable) return ask();
       // A list that is not complete waits already.
-      const isEarly = mustWait && !(found instanceof Promise);
+      const isEarly = mustWait && !isThenable(found);
       return unlessAborted(isEarly ? this.#budget.wait(found) : found, signal);
     }
     const past = revision || (this.#reader?.begin() ? this.#reader.present : 0);

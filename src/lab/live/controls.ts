@@ -5,6 +5,7 @@
 
 import { assertNever, RaftError } from '../../errors.js';
 import type { LinkOptions } from '../../network/rule.js';
+import { allSettled } from '../../runtime/promises.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { Order, OrderResult } from '../recording/live.js';
 import type { Access } from '../recording/store-view.js';
@@ -230,7 +231,7 @@ export class Controls implements AsyncDisposable {
   async #healAll(): Promise<string> {
     await this.#cluster.heal();
     const rest = [...this.#faults.keys()];
-    const healed = await Promise.allSettled(rest.map((fault) => this.#heal(fault)));
+    const healed = await allSettled(rest.map((fault) => this.#heal(fault)));
     for (const result of healed) if (result.status === 'rejected') throw result.reason;
     return 'All faults are healed.';
   }

@@ -10,6 +10,7 @@ import {
   optional,
   text,
 } from '../../options/options.js';
+import { isThenable } from '../../runtime/promises.js';
 import { inside } from './ambient/ambient.js';
 import { notedStore } from './calls/noted-store.js';
 import { ClientFaults } from './faults/client-faults.js';
@@ -100,7 +101,7 @@ export function simOf(bed: TestBed, log: FaultLog): Sim {
       bed.assertRunning();
       checkOption(text('a name'), 'name', name);
       // Both would always count as true.
-      if (typeof condition === 'function' || typeof Object(condition).then === 'function') {
+      if (typeof condition === 'function' || isThenable(condition)) {
         throw invalidValue('condition', condition, 'its result, such as true or false');
       }
       bed.sometimes.set(name, bed.sometimes.get(name) || Boolean(condition));

@@ -9,6 +9,7 @@
 import type { Change as KeyChange } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
 import { nowMs } from '../../feature/ambient.js';
+import { allSettled } from '../../runtime/promises.js';
 import { commitAll, dueStateOf, passed } from '../changes.js';
 import { isDelta } from '../counters.js';
 import * as keys from '../keys.js';
@@ -63,7 +64,7 @@ export class Upkeep {
   /** The tasks begin when the first steps have ended. A late one would cancel their timers. */
   async start(): Promise<void> {
     const { report, revision, signal } = this.#parts.presence;
-    const steps = await Promise.allSettled([
+    const steps = await allSettled([
       this.#recovery.step(),
       this.#promote(this.#parts.ledger.limits.firstPages),
       this.#groups.admit(),

@@ -6,6 +6,7 @@ import { type ControlMethods, callMethod } from '../../actor/control.js';
 import type { Delivered } from '../../actor/messages/messenger.js';
 import type { ErrorRecord } from '../../errors.js';
 import type { MemberChange, Raft } from '../../raft/index.js';
+import { isThenable } from '../../runtime/promises.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { LogTail } from '../log-tail.js';
@@ -68,7 +69,7 @@ export function answerCall(calls: ControlMethods, { message, answer, fail }: Del
   try {
     const [name, ...args] = (message as Parameters<NodeHandlers['call']>[0]).call;
     const result = callMethod(calls, name, args);
-    if (result instanceof Promise) result.then(answer, fail);
+    if (isThenable(result)) result.then(answer, fail);
     else answer(result);
   } catch (error) {
     fail(error);

@@ -16,6 +16,7 @@ import {
 import type { ClientSetup } from '../../client/setup.js';
 import { isRaftError, packError } from '../../errors.js';
 import { EventHub } from '../../runtime/events.js';
+import { inMicrotask } from '../../runtime/promises.js';
 import { type SharedEvent, sharedEventKinds } from '../../status/shared-event.js';
 import { slotsMax } from '../../store/memory/published.js';
 import { StoreReader } from '../../store/reader.js';
@@ -351,7 +352,7 @@ export class Peer<Store extends EmbeddedClient> {
 
   /** A listener may call the store, which is reading its mail now. */
   #passOn(event: SharedEvent): void {
-    void Promise.resolve().then(() => this.events.emit(event));
+    void inMicrotask(() => this.events.emit(event));
   }
 
   #noteFailures(failures: readonly NodeFailure[]): void {

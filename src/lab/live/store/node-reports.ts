@@ -1,5 +1,6 @@
 /** Chooses the node that answers a question about the store, and asks it. */
 import { RaftError } from '../../../errors.js';
+import { allSettled } from '../../../runtime/promises.js';
 import type { Presence } from '../../../sharing/socket/presence.js';
 import type { NodeStatus, ReportQuery, Reports } from '../../../status/status.js';
 import { calendarMs } from '../../../time/clock.js';
@@ -31,7 +32,7 @@ export class NodeReports {
     const asked = this.#running.map(async ({ id }) => {
       return { node: id, ...(await this.#cluster.reports.report(id, ['usage', {}], limit)) };
     });
-    const results = await Promise.allSettled(asked);
+    const results = await allSettled(asked);
     return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
   }
 

@@ -6,6 +6,7 @@
 import { createHook } from 'node:async_hooks';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
+import { inMicrotask } from '../../../runtime/promises.js';
 import { mainProcess } from '../../../time/clock.js';
 import { afterDelay, afterInput, realScheduler, unfaked } from '../../../time/real-timers.js';
 import type { Surroundings } from './context.js';
@@ -149,7 +150,7 @@ function timeoutSignal(_: Surroundings, [delayMs]: unknown[]): AbortSignal {
 
 function microtask(surroundings: Surroundings, [callback]: unknown[]): void {
   const run = checked(callback);
-  void Promise.resolve().then(() => {
+  void inMicrotask(() => {
     try {
       run();
     } catch (error) {

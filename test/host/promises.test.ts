@@ -1,0 +1,38 @@
+/** `runtimes/` has the real libraries that replace `Promise`. */
+import test from 'ava';
+import { connect, createCluster } from '../../src/index.js';
+import { runProgram } from './program.js';
+
+test('a replaced global Promise changes no result', async (t) => {
+  t.deepEqual(JSON.parse(await runProgram('other-promise', [])), {
+    runs: 1,
+    nested: 'RAFT_INVALID_OPTION',
+    added: 1_500,
+    answer: 'awaited',
+  });
+});
+
+const oddAnswers = {
+  'has no verdict': (commit) => commit.then(() => ({})),
+  'cannot be awaited': (commit) => Object.defineProperty(commit, 'then', { value: () => ({}) }),
+};
+
+for (const [what, spoil] of Object.entries(oddAnswers)) {
+  test(`a transaction whose commit ${what} fails, and does not run again`, async (t) => {
+    await using cluster = await createCluster({ size: 1, threads: 0 });
+    await using store = await connect(await cluster.port());
+    const commit = store.keyWrites.commit.bind(store.keyWrites);
+    store.keyWrites.commit = (...args) => spoil(commit(...args));
+    let runs = 0;
+
+    const error = await t.throwsAsync(
+      store.transaction((tx) => {
+        runs += 1;
+        if (runs === 1) tx.increment('paid', 10);
+      }),
+    );
+
+    t.like(error, { code: 'RAFT_BROKEN_INVARIANT', details: { outcome: 'unknown' } });
+    t.deepEqual([runs, await store.increment('paid', 1)], [1, 11]);
+  });
+}
