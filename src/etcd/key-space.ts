@@ -67,6 +67,15 @@ export class KeySpace {
     return { key: this.ownKey('nothing'), rangeEnd: new Uint8Array(0) };
   }
 
+  /** All keys with the prefix, also those of balsa itself. */
+  get whole(): EtcdSpan {
+    const key = this.#prefix;
+    const last = key.at(-1);
+    if (last === undefined) return { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+    // No text in UTF-8 has the byte ff.
+    return { key, rangeEnd: Buffer.concat([key.subarray(0, -1), Uint8Array.of(last + 1)]) };
+  }
+
   span(span: KeySpan): EtcdSpan {
     if (isEmptySpan(span)) return this.nothing;
     const { start, end } = span;

@@ -41,33 +41,23 @@ export interface EtcdLimits {
   readonly leaseKeysMax: number;
   /** Older leases of TTLs are forgotten, and end by themselves. */
   readonly leasesMax: number;
-  /** Of the names of keys in memory. Beyond it, those of the oldest leases are forgotten. */
-  readonly namesBytesMax: number;
-  /** The age at which a lease is first checked for keys. */
+  /** The age at which a lease is first checked for keys, and the least pause between scans. */
   readonly firstCheckMs: number;
   /** A lease with less time left is not worth a request. */
   readonly shortLeaseMs: number;
-  /** Keys of one request that checks them. etcd accepts 128. */
-  readonly comparisonsMax: number;
   /** Keys of one request that moves them to another lease. Each is a transaction within it. */
   readonly movesMax: number;
 
-  // ── spare leases ──
-  /** If scans fail, older spare leases are forgotten, and end by themselves. */
-  readonly sparesMax: number;
-  /** A scan waits for one spare lease for so many keys of etcd, which bounds its cost for each. */
-  readonly keysPerSpare: number;
-  /** But it waits for a number of them within these two. */
-  readonly scanSparesMin: number;
-  readonly scanSparesMax: number;
-  /** A store that closes reads up to so many keys, however few spare leases it has. */
+  // ── empty leases ──
+  /** With so many, the next scan of the prefix begins without a pause. */
+  readonly emptyLeasesMax: number;
+  /** A store that closes scans a prefix of up to so many keys. */
   readonly closingKeysMax: number;
-  /** Of the first page of that scan, and of the later ones. */
+  /** Of the first page of that scan. Before 3.7, etcd loads their values, though it sends none. */
   readonly scanFirstKeys: number;
-  readonly scanPageBytes: number;
+  /** How often the keys of a lease are listed after the scan. */
+  readonly listRounds: number;
   readonly revokesAtOnce: number;
-  /** After slow renewals, up to so many leases are opened without trying a spare one. */
-  readonly skipsMax: number;
 
   // ── watches ──
   /** If more waits for the program, a stream ends. The watch opens another when it has read all. */
@@ -107,20 +97,14 @@ export const etcdLimits: EtcdLimits = {
   renewalsMax: 16,
   leaseKeysMax: 256,
   leasesMax: 16_384,
-  namesBytesMax: 8 * 2 ** 20,
   firstCheckMs: 2_000,
   shortLeaseMs: 60_000,
-  comparisonsMax: 128,
   movesMax: 100,
-  sparesMax: 16_384,
-  keysPerSpare: 16,
-  scanSparesMin: 16,
-  scanSparesMax: 8_192,
+  emptyLeasesMax: 4_096,
   closingKeysMax: 4_096,
-  scanFirstKeys: 64,
-  scanPageBytes: 2 ** 20,
-  revokesAtOnce: 16,
-  skipsMax: 255,
+  scanFirstKeys: 256,
+  listRounds: 5,
+  revokesAtOnce: 128,
   readAheadBytesMax: 4 * 2 ** 20,
   streamsMax: 100,
   pingsMax: 2,

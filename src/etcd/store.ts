@@ -113,7 +113,7 @@ export class EtcdStore extends StoreMethods {
     this.#connection = connection;
     const space = new KeySpace(options);
     const idempotencyKeys = exactlyOnce ? new IdempotencyKeys(connection, space) : undefined;
-    const ttlLeases = new TtlLeases(connection);
+    const ttlLeases = new TtlLeases(connection, space);
     const writer = new Writer({
       connection,
       space,

@@ -36,6 +36,8 @@ export class Exchange {
   readonly headers: IncomingHttpHeaders;
   /** Of the answers that were passed on. */
   answerBytes = 0;
+  /** Gets the text of each error that `pass` passes on. */
+  refused: (text: string) => void = ignore;
   readonly #stream: ServerHttp2Stream;
   readonly #etcd: ClientHttp2Session;
 
@@ -54,6 +56,9 @@ export class Exchange {
     upstream.on('trailers', (given) => {
       trailers = given;
     });
+    for (const event of ['response', 'trailers']) {
+      upstream.on(event, ({ 'grpc-message': text }) => text && this.refused(text));
+    }
     upstream.on('response', (headers) => {
       if (stream.closed) return;
       const endStream = 'grpc-status' in headers;
@@ -68,6 +73,19 @@ export class Exchange {
     if (request) upstream.end(request);
     else stream.pipe(upstream);
     return { hang: () => upstream.unpipe(stream) };
+  }
+
+  /** Shows each message of the request, also of a stream. Call `pass` in the same turn. */
+  listen(hear: (message: Buffer) => void): void {
+    let rest = Buffer.alloc(0);
+    this.#stream.on('data', (part: Buffer) => {
+      rest = Buffer.concat([rest, part]);
+      while (rest.length >= 5 && rest.length >= 5 + rest.readUInt32BE(1)) {
+        const end = 5 + rest.readUInt32BE(1);
+        hear(rest.subarray(5, end));
+        rest = rest.subarray(end);
+      }
+    });
   }
 
   /** Takes the request. The result gives it to etcd, whose answer is dropped. */

@@ -1,4 +1,4 @@
-/** Keys with `ttlMs` share leases of etcd, and never end early. Empty leases are used again. */
+/** Keys with `ttlMs` share leases of etcd, and never end early. Empty leases are revoked. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
@@ -174,7 +174,7 @@ function listingNoKeys(one: Exchange): unknown {
   });
 }
 
-soakWithEtcd('a lease is used again when it has no key left, and not before', async (t) => {
+soakWithEtcd('a lease is revoked when it has no key left, and not before', async (t) => {
   const [{ relay, store }, other] = [await behindRelay(t), await open(t)];
   relay.handler = listingNoKeys;
   const hours = (count) => ({ ttlMs: count * 3_600_000 });
@@ -182,46 +182,46 @@ soakWithEtcd('a lease is used again when it has no key left, and not before', as
   for (const [at, key] of keys.entries()) await store.set(key, 1, hours(at + 1));
   await store.set('gone beside kept', 1, hours(1));
   const [kept, replaced, deleted] = await Promise.all(keys.map((key) => leaseOf(store, key)));
-  const leaseFor = async (count) => {
-    await store.set('new', 1, hours(count));
-    return await leaseOf(store, 'new');
-  };
 
   await other.set('replaced', 2);
   await other.delete({ prefix: 'range/' });
   await other.delete('gone beside kept');
-  await eventually(() => relay.methods.filter((one) => one === 'LeaseTimeToLive').length >= 5);
 
-  await eventually(async () => (await leaseFor(2)) === replaced);
-  await eventually(async () => (await leaseFor(3)) === deleted);
-  t.true((await store.ttl('new')) >= hours(3).ttlMs - 1_000);
-  t.not(await leaseFor(1), kept);
+  await eventually(async () => !(await exists(replaced)) && !(await exists(deleted)));
+  await store.close();
+  t.true(await exists(kept));
   t.deepEqual(await other.getMany(keys), [1, 2, undefined]);
 });
 
-soakWithEtcd('spare leases that pile up are revoked, but not that of a moved key', async (t) => {
-  const [{ relay, store }, other] = [
-    await behindRelay(t),
-    await open(t, undefined, { prefix: '' }),
-  ];
-  relay.handler = listingNoKeys;
-  await store.set('from/key', 1, long);
-  await other
-    .atomic()
-    .move({ prefix: `${t.title}from/`, limit: 1 }, 'beyond/')
-    .commit();
-  const leases: string[] = [];
+for (const [where, isWithin] of [
+  ['within the prefix, though etcd lists no keys', true],
+  ['out of the prefix', false],
+] as const) {
+  soakWithEtcd(`a busy key keeps its lease when it was moved ${where}`, async (t) => {
+    const { relay, store } = await behindRelay(t);
+    const other = await open(t, undefined, { prefix: '' });
+    const to = isWithin ? `${t.title}to/` : 'beyond/';
+    if (isWithin) relay.handler = listingNoKeys;
+    await store.set('from/key', 0, long);
+    await other
+      .atomic()
+      .move({ prefix: `${t.title}from/`, limit: 1 }, to)
+      .commit();
+    await store.set('gone', 1, { ttlMs: 2 * long.ttlMs });
+    const empty = await leaseOf(store, 'gone');
+    await store.delete('gone');
+    let count = 0;
 
-  // Other tests have left keys, and a scan waits for one spare lease for every 16 keys.
-  for (let at = 0; at < 20 + (await other.count()) / 8; at += 1) {
-    await store.set('hot', at, { ttlMs: long.ttlMs + 5_000 * (at + 1) });
-    leases.push(await leaseOf(store, 'hot'));
-  }
+    await eventually(async () => {
+      await other.increment(`${to}key`);
+      count += 1;
+      return !(await exists(empty));
+    });
+    await store.close();
 
-  await eventually(async () => !(await exists(leases[0])));
-  t.is(await other.get('beyond/key'), 1);
-  t.is(await store.get('hot'), leases.length - 1);
-});
+    t.is(await other.get(`${to}key`), count);
+  });
+}
 
 soakWithEtcd(
   'a store that closes revokes its empty leases, unless a write may still come',

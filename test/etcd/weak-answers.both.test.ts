@@ -49,24 +49,24 @@ soak('the holder of a lease hears within a second that a hung leader has revoked
   t.true(lease.signal.aborted);
 });
 
-soak('a hung leader can end a key early only if its lease was renewed meanwhile', async (t) => {
+soak('a hung leader ends no key early that was written meanwhile', async (t) => {
   const { etcd, store, other } = await twoStores({ revokesOnWake: true });
   const ttlMs = 100_000;
-  await etcd.until(store.set('spare', 1, { ttlMs }));
-  await etcd.until(store.delete('spare'));
+  await etcd.until(store.set('gone', 1, { ttlMs }));
+  await etcd.until(store.delete('gone'));
   await etcd.pass(20_000);
   const wake = etcd.takeOut(etcd.leader, 'hung');
   await etcd.pass(10_000);
-  await etcd.until(store.has('renewed'));
+  await etcd.until(store.has('next'));
   await etcd.until(other.has('new'));
-  await etcd.until(store.set('renewed', 1, { ttlMs }));
+  await etcd.until(store.set('next', 1, { ttlMs }));
   await etcd.until(other.set('new', 1, { ttlMs }));
   await etcd.pass(75_000);
 
   wake();
   await etcd.pass(200);
 
-  t.deepEqual(await etcd.until(store.getMany(['renewed', 'new'])), [undefined, 1]);
+  t.deepEqual(await etcd.until(store.getMany(['next', 'new'])), [1, 1]);
 });
 
 soak('a stale read of a member that wakes ends the watches, as a restore does', async (t) => {

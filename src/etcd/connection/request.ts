@@ -128,11 +128,6 @@ export function leaseIs(key: Uint8Array, lease: LeaseId): Given<'Compare'> {
   return { target: target.lease, key, lease };
 }
 
-/** Holds if the key does not exist. */
-export function leaseIsNot(key: Uint8Array, lease: LeaseId): Given<'Compare'> {
-  return { ...leaseIs(key, lease), result: result.notEqual };
-}
-
 /** Holds if no key of the span was created after the revision. */
 export function createdUpTo(span: EtcdSpan, revision: number): Given<'Compare'> {
   const createRevision = revision + 1;

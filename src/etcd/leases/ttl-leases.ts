@@ -15,21 +15,19 @@ import type { LeaseId } from '../../api/store.js';
 import { CallDeadline } from '../../time/call-deadline.js';
 import type { Connection } from '../connection/connection.js';
 import { leaseIs } from '../connection/request.js';
+import type { KeySpace } from '../key-space.js';
 import { backgroundCall, grantLease, renewLease } from './lease.js';
-import { SpareLeases } from './spare-leases.js';
 import { marginMs, TtlLease, TtlPool } from './ttl-pool.js';
 
 export class TtlLeases {
   readonly #connection: Connection;
   readonly #pool: TtlPool;
-  readonly #spares: SpareLeases;
   /** The least time that etcd grants, once it has given more than was asked for. */
   #grantedMsMin = 0;
 
-  constructor(connection: Connection) {
+  constructor(connection: Connection, space: KeySpace) {
     this.#connection = connection;
-    this.#spares = new SpareLeases(connection);
-    this.#pool = new TtlPool(connection, this.#spares);
+    this.#pool = new TtlPool(connection, space);
   }
 
   /** A lease for the keys of a write that begins now. Count the end of the write in `ended`. */
@@ -44,28 +42,19 @@ export class TtlLeases {
     const shared = this.#pool.find(nowMs + ttlMs + marginMs, nowMs + grantedMs);
     if (shared) {
       shared.taken += 1;
-      this.#pool.noteKeys(shared, keys);
+      shared.keys += keys.length;
       if (shared.id === '') await this.#waitFor(shared, remaining());
       if (shared.id !== '') return shared;
       shared.ended += 1;
     }
     const lease = new TtlLease(this.#connection.clock.nowMs(), grantedMs);
     lease.taken = 1;
+    lease.keys = keys.length;
     this.#pool.add(lease);
-    this.#pool.noteKeys(lease, keys);
-    const granting = this.#grant(lease, remaining);
+    const granting = this.#grant(lease, grantedMs, remaining);
     lease.granting = granting.catch(() => this.#pool.forget(lease));
     await granting;
     return lease;
-  }
-
-  /** A write has put these keys on the lease, or may have. */
-  wrote(lease: TtlLease, keys: readonly Uint8Array[]): void {
-    lease.isWritten = true;
-    this.#pool.noteKeys(lease, keys);
-    // A replaced leader may still answer a renewal, and its successor does not know of that.
-    if ((lease.renewalTerm ?? Infinity) < this.#connection.raftTerm) lease.endMs = 0;
-    lease.renewalTerm = undefined;
   }
 
   /** Whether the keys of a write that was done by now would end early. */
@@ -97,7 +86,6 @@ export class TtlLeases {
   /** Resolves when the leases that are known to be empty are gone. Never rejects. */
   async close(): Promise<void> {
     await this.#pool.close();
-    await this.#spares.close();
   }
 
   /** The grant has the signal and the time limit of another write, so it may fail or hang. */
@@ -111,15 +99,9 @@ export class TtlLeases {
     await deadline.race(Promise.resolve(granting)).catch(() => undefined);
   }
 
-  async #grant(lease: TtlLease, remaining: () => CheckedCall): Promise<void> {
-    const { ttlMs } = lease;
-    const { raftTerm } = this.#connection;
-    const spare = await this.#spares.renew(ttlMs, remaining());
-    const granted = spare ?? (await grantLease(this.#connection, { ...remaining(), ttlMs }));
+  async #grant(lease: TtlLease, ttlMs: number, remaining: () => CheckedCall): Promise<void> {
+    const granted = await grantLease(this.#connection, { ...remaining(), ttlMs });
     if (granted.ttlMs > ttlMs) this.#grantedMsMin = granted.ttlMs;
-    if (spare) lease.renewalTerm = raftTerm;
-    lease.isWritten = spare !== undefined;
-    lease.ttlMs = granted.ttlMs;
     lease.id = granted.id;
     lease.endMs = granted.endMs;
   }
@@ -151,7 +133,7 @@ export class TtlLeases {
       const { responses } = await this.#connection.call('txn', { success }, backgroundCall);
       isMoved ||= responses.some(({ txn }) => txn?.succeeded);
     }
-    this.wrote(to, keys);
+    to.isWritten = true;
     // Its end is not counted: a repeat of these requests may still be under way.
     if (isMoved && this.isShort(to, ttlMs)) await this.prolong(to, ttlMs, keys);
   }

@@ -3,22 +3,18 @@
  * ones are of no use any more.
  *
  * etcd keeps a lease until its time is over, even if its keys were replaced long before. So the pool
- * checks each lease, ever more rarely, and hands it to `spare-leases.ts` if it seems to have no key.
- *
- * That is only a hint, and nothing is deleted because of it. etcd 3.4 and 3.5 leave a key out of the
- * list of its lease during each put, and a member that is behind does not know all keys. So the
- * pool also compares the keys that it knows, which is linearizable.
+ * checks each lease, ever more rarely, and hands it to `empty-leases.ts` if it seems to have no key.
+ * The checks go on until the lease is revoked, so they also repeat an attempt that has failed.
  */
 
 import type { LeaseId } from '../../api/store.js';
 import type { Timer } from '../../time/clock.js';
 import { wallOffsetMs } from '../../time/thread-time.js';
-import { type Connection, cleanUpCall } from '../connection/connection.js';
-import { leaseIsNot } from '../connection/request.js';
-import { nameOf } from '../key-space.js';
+import type { Connection } from '../connection/connection.js';
+import type { KeySpace } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
+import { EmptyLeases, listsNoKey } from './empty-leases.js';
 import { revokeLease } from './lease.js';
-import type { SpareLeases } from './spare-leases.js';
 
 /** A shared lease has this much more time than a key needs, for the way of its write. */
 export const marginMs = 200;
@@ -28,7 +24,6 @@ const sharedPart = 1 / 20;
 const sharedMs = { min: 1_000, max: 600_000 } as const;
 /** From the age of a lease at one check to that at the next. */
 const checkFactor = 8;
-const nameOverheadBytes = 48;
 
 export class TtlLease {
   /** Empty until etcd has answered. */
@@ -36,17 +31,12 @@ export class TtlLease {
   /** Resolves when etcd has answered, or nobody waits for that any more. */
   granting: Promise<unknown> | undefined;
   renewing: Promise<boolean> | undefined;
-  /** What a renewal gives it. */
-  ttlMs: number;
   /** It does not end before. */
   endMs: number;
-  /** For a spare lease until its first write: the term of etcd before its renewal. */
-  renewalTerm: number | undefined;
   /** The writes that have taken it, and those of them that can no longer reach etcd. */
   taken = 0;
   ended = 0;
-  /** The keys of those writes, by `nameOf`. `undefined` once the pool has forgotten them. */
-  names: Set<string> | undefined = new Set();
+  /** The keys of those writes. One that is written twice counts twice. */
   keys = 0;
   /** Whether it may ever have had a key. */
   isWritten = false;
@@ -58,7 +48,6 @@ export class TtlLease {
   constructor(beganMs: number, grantedMs: number) {
     const { min, max } = sharedMs;
     this.beganMs = beganMs;
-    this.ttlMs = grantedMs;
     this.endMs = beganMs + grantedMs;
     this.sharedUntilMs = beganMs + Math.min(max, Math.max(min, grantedMs * sharedPart));
     this.slot = slotOf(this.endMs);
@@ -68,20 +57,17 @@ export class TtlLease {
 export class TtlPool {
   readonly #connection: Connection;
   readonly #limits: EtcdLimits;
-  readonly #spares: SpareLeases;
+  readonly #empty: EmptyLeases;
   /** The oldest first. */
   readonly #all = new Set<TtlLease>();
   /** For each stretch of time, the newest lease that ends in it. */
   readonly #slots = new Map<number, TtlLease>();
-  /** Those that have `names`, the oldest first. */
-  readonly #named = new Set<TtlLease>();
-  #namesBytes = 0;
   #wallOffsetMs = wallOffsetMs();
 
-  constructor(connection: Connection, spares: SpareLeases) {
+  constructor(connection: Connection, space: KeySpace) {
     this.#connection = connection;
     this.#limits = connection.limits;
-    this.#spares = spares;
+    this.#empty = new EmptyLeases(connection, space);
   }
 
   /** A lease that ends within these times, and is neither old nor full. */
@@ -104,35 +90,17 @@ export class TtlPool {
 
   add(lease: TtlLease): void {
     this.#all.add(lease);
-    this.#named.add(lease);
     this.#slots.set(lease.slot, lease);
     this.#plan(lease, this.#limits.firstCheckMs);
     const [oldest] = this.#all.size > this.#limits.leasesMax ? this.#all : [];
     if (oldest) this.forget(oldest);
   }
 
-  /** These keys may be on the lease. */
-  noteKeys(lease: TtlLease, keys: readonly Uint8Array[]): void {
-    for (const key of keys) {
-      const name = nameOf(key);
-      if (lease.names?.has(name)) continue;
-      lease.keys += 1;
-      if (lease.names?.add(name)) this.#namesBytes += name.length + nameOverheadBytes;
-    }
-    const { namesBytesMax } = this.#limits;
-    if (this.#namesBytes <= namesBytesMax) return;
-    // A quarter at once, because a `Set` is slow to find its first member after many deletes.
-    for (const oldest of this.#named) {
-      if (this.#namesBytes <= 0.75 * namesBytesMax) return;
-      this.#forgetNames(oldest);
-    }
-  }
-
   forget(lease: TtlLease): void {
-    this.#forgetNames(lease);
     lease.timer?.[Symbol.dispose]();
     this.#all.delete(lease);
-    if (this.#slots.get(lease.slot) === lease) this.#slots.delete(lease.slot);
+    this.#empty.delete(lease.id);
+    this.#stopSharing(lease);
   }
 
   /**
@@ -149,13 +117,11 @@ export class TtlPool {
       if (!lease.isWritten) steps.push(revokeLease(this.#connection, lease.id));
       else if (lease.beganMs >= youngMs) steps.push(this.#check(lease));
     }
-    await Promise.allSettled(steps);
+    await this.#empty.close(Promise.allSettled(steps)).catch(() => undefined);
   }
 
-  #forgetNames(lease: TtlLease): void {
-    for (const name of lease.names ?? []) this.#namesBytes -= name.length + nameOverheadBytes;
-    lease.names = undefined;
-    this.#named.delete(lease);
+  #stopSharing(lease: TtlLease): void {
+    if (this.#slots.get(lease.slot) === lease) this.#slots.delete(lease.slot);
   }
 
   #plan(lease: TtlLease, ageMs: number): void {
@@ -181,31 +147,11 @@ export class TtlPool {
   }
 
   async #check(lease: TtlLease): Promise<void> {
-    const { id, ttlMs, taken, names } = lease;
-    // Only the list shows a key that another client has moved here, so it is read twice.
-    if ((await this.#listsKey(lease)) || (await this.#isOnAny(id, [...(names ?? [])]))) return;
-    if ((await this.#listsKey(lease)) || taken !== lease.taken || !this.#all.has(lease)) return;
-    this.forget(lease);
-    this.#spares.add({ id, ttlMs, endMs: lease.endMs }, { isReusable: names !== undefined });
-  }
-
-  async #listsKey(lease: TtlLease): Promise<boolean> {
-    const request = { id: lease.id, withKeys: true };
-    const { key } = await this.#connection.call('leaseTimeToLive', request, cleanUpCall);
-    return key.length > 0;
-  }
-
-  async #isOnAny(id: LeaseId, names: readonly string[]): Promise<boolean> {
-    const { comparisonsMax } = this.#limits;
-    for (let at = 0; at < names.length; at += comparisonsMax) {
-      const keys = names.slice(at, at + comparisonsMax).map((name) => Buffer.from(name, 'latin1'));
-      const compare = keys.map((key) => leaseIsNot(key, id));
-      // Without a read, etcd treats a transaction as serializable.
-      const failure = [{ range: { key: keys[0], countOnly: true } }];
-      const answer = await this.#connection.call('txn', { compare, failure }, cleanUpCall);
-      if (!answer.succeeded) return true;
-    }
-    return false;
+    const { id, taken } = lease;
+    const seemsEmpty = await listsNoKey(this.#connection, id);
+    if (!seemsEmpty || taken !== lease.taken || !this.#all.has(lease)) return;
+    this.#stopSharing(lease);
+    this.#empty.add(id, () => this.forget(lease));
   }
 }
 

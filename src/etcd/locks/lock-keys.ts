@@ -72,20 +72,32 @@ export interface KeyPage {
   readonly locks: ReadonlySet<KeyValue>;
 }
 
-/** All keys of a span at one revision; 0 stands for the present. There is at least one page. */
+/** `barePages`, and which of their keys are lock keys. */
 export async function* keyPages(
   read: RangeReader,
   span: EtcdSpan,
   atRevision: number,
   limits: EtcdLimits,
 ): AsyncGenerator<KeyPage> {
+  for await (const page of barePages(read, span, atRevision, limits)) {
+    yield { ...page, locks: await locksAmong(read, page.kvs, page.revision) };
+  }
+}
+
+/** All keys of a span at one revision; 0 stands for the present. There is at least one page. */
+export async function* barePages(
+  read: RangeReader,
+  span: EtcdSpan,
+  atRevision: number,
+  limits: EtcdLimits,
+): AsyncGenerator<Omit<KeyPage, 'locks'>> {
   let revision = atRevision;
   let limit = limits.pageKeys;
   for (let { key } = span; ; ) {
     const request = { ...span, key, revision, limit, keysOnly: true };
     const { header, kvs, more, count } = await read(request);
     revision ||= header?.revision ?? 0;
-    yield { revision, kvs, locks: await locksAmong(read, kvs, revision) };
+    yield { revision, kvs };
     const last = kvs.at(-1);
     if (!more || last === undefined) return;
     key = spanFrom(last.key, last.key).rangeEnd;

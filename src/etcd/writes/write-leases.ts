@@ -62,7 +62,7 @@ export class WriteLeases {
     for (const [ttlMs, lease] of this.#taken) {
       const keys = this.#keys.get(ttlMs);
       if (keys === undefined) continue;
-      ttlLeases.wrote(lease, keys);
+      lease.isWritten = true;
       if (ttlLeases.isShort(lease, ttlMs)) steps.push(ttlLeases.prolong(lease, ttlMs, keys));
     }
     if (steps.length === 0) return;

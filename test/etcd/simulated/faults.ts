@@ -76,9 +76,12 @@ export type FaultName = keyof typeof faults;
 
 /** No seed of a general search gets stale reads: no client can tell them from fresh ones. */
 export function drawWeaknesses(prng: Prng): Weaknesses {
+  const unlistedShare = prng.pick([0, 0.5, 1]);
+  const hidesLeases = prng.chance(1 / 3);
   return {
-    unlistedShare: prng.pick([0, 0.5, 1]),
-    hidesLeases: prng.chance(1 / 3),
+    // No version has both: the list is right from 3.6 on.
+    unlistedShare: hidesLeases ? 0 : unlistedShare,
+    hidesLeases,
     revokesOnWake: prng.chance(1 / 2),
     readsStaleOnWake: false,
   };

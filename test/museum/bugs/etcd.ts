@@ -13,10 +13,8 @@ const bugs: readonly Exhibit[] = [
     title: 'a lease is revoked because etcd lists no key for it',
     seen: 'balsa 0.4.0',
     edits: [
-      pool(' || (await this.#isOnAny(id, [...(names ?? [])]))', ''),
-      pool('(await this.#listsKey(lease)) || taken', 'taken'),
       pool(
-        'this.#spares.add({ id, ttlMs, endMs: lease.endMs }, { isReusable: names !== undefined });',
+        'this.#empty.add(id, () => this.forget(lease));',
         'await revokeLease(this.#connection, id);',
       ),
     ],

@@ -5,6 +5,7 @@ import { sized, test, times } from '../soak.js';
 import { DrivenEtcd } from './simulated/driven.js';
 import type { Weaknesses } from './simulated/etcd.js';
 import { refusal } from './simulated/keys.js';
+import { spansOutside } from './spans-outside.js';
 
 const monthMs = 30 * 86_400_000;
 /** What the manual allows. */
@@ -107,13 +108,13 @@ async function deleted({ etcd, store, at }: Second): Promise<void> {
   await etcd.set(store, `job/${at}`, monthMs);
 }
 
-for (const [name, step, leasesMax, revokes] of [
-  ['a key that is rewritten', hotKey, 6, false],
-  ['sessions that are touched', touched, 80, false],
-  ['keys that are deleted', deleted, 6, false],
-  ['writes that are refused', ({ etcd, store }) => etcd.setInVain(store, 'a', monthMs), 6, false],
-  ['keys whose TTLs change', changingTtl, 70, true],
-] satisfies [string, (second: Second) => unknown, number, boolean][]) {
+for (const [name, step, leasesMax] of [
+  ['a key that is rewritten', hotKey, 6],
+  ['sessions that are touched', touched, 80],
+  ['keys that are deleted', deleted, 6],
+  ['writes that are refused', ({ etcd, store }) => etcd.setInVain(store, 'a', monthMs), 6],
+  ['keys whose TTLs change', changingTtl, 70],
+] satisfies [string, (second: Second) => unknown, number][]) {
   sized(`leases stay few with ${name}, even if etcd lists no keys`, async (t) => {
     const etcd = new NotedEtcd(listsNoKeys);
     const seconds = times(100, 2_000);
@@ -123,7 +124,6 @@ for (const [name, step, leasesMax, revokes] of [
     t.deepEqual([...etcd.lost], []);
     t.true(etcd.leasesMost <= leasesMax, `${etcd.leasesMost} leases`);
     t.true(etcd.excessMs <= excessMsMax, `${etcd.excessMs} ms`);
-    if (!revokes) t.true((etcd.calls['leaseRevoke'] ?? 0) < 0.05 * seconds);
   });
 }
 
@@ -139,11 +139,11 @@ function mixed({ etcd, store, random }: Second): unknown {
 for (const [name, weak] of [
   ['lists the keys of a lease', {}],
   ['lists no keys', listsNoKeys],
-  ['lists no keys, and shows leases only with values', { ...listsNoKeys, hidesLeases: true }],
+  ['shows leases only with values', { hidesLeases: true }],
 ] as const) {
   sized(`no key that is moved ends early on an etcd that ${name}`, async (t) => {
     const etcd = new NotedEtcd(weak);
-    const open = () => etcd.client({}, { scanSparesMin: 4, scanFirstKeys: 16 }).store();
+    const open = () => etcd.client({}, { scanFirstKeys: 16 }).store();
     etcd.fill(40);
     // Keys also move between the pages of a scan, from the last one to the first.
     etcd.intercept = (method, { revision, limit }) => {
@@ -155,40 +155,119 @@ for (const [name, weak] of [
 
     t.deepEqual([...etcd.lost], []);
     t.true(etcd.calls['leaseRevoke'] > 0);
-    if (!weak.unlistedShare) t.true(etcd.excessMs <= excessMsMax, `${etcd.excessMs} ms`);
+    t.true(etcd.excessMs <= excessMsMax, `${etcd.excessMs} ms`);
   });
 }
 
 test.serial(
-  'a user who may not read all keys revokes no lease, and still reuses them',
+  'leases stay few without a read of a value, or of a key outside the prefix',
   async (t) => {
     const etcd = new NotedEtcd();
-    let denials = 0;
-    etcd.intercept = (method, { key }) => {
-      if (method !== 'range' || key[0] !== 0) return;
-      denials += 1;
-      throw refusal(7, 'permission denied');
+    const store = etcd.client().store({ prefix: 'app/' });
+    const wrong: string[] = [];
+    etcd.intercept = (method, request) => {
+      wrong.push(...spansOutside('app/', request));
+      if (method === 'range' && request.limit > 0 && !request.keysOnly) wrong.push('values');
     };
 
-    await run(etcd, 100, ({ store, at }) => etcd.set(store, 'hot', monthMs + 2_000 * (at % 20)), [
-      etcd.open(),
-    ]);
+    await run(
+      etcd,
+      40,
+      ({ random }) => etcd.until(store.set('a', 0, { ttlMs: anyTtl(random) })),
+      [],
+    );
 
-    t.true(etcd.leasesMost <= 20, `${etcd.leasesMost} leases`);
-    t.deepEqual([etcd.calls['leaseRevoke'], denials], [undefined, 1]);
+    t.deepEqual(wrong, []);
+    t.true(etcd.leasesMost <= 6, `${etcd.leasesMost} leases`);
   },
 );
 
-test.serial('a scan waits until it frees a lease for every 16 keys', async (t) => {
-  const etcd = new NotedEtcd();
-  etcd.fill(799);
-  const store = etcd.open();
+test.serial('a key that has left the prefix stays, if any one of six lists has it', async (t) => {
+  for (let right = 1; right <= 6; right += 1) {
+    const etcd = new NotedEtcd();
+    await etcd.until(etcd.client().store({ prefix: 'app/' }).set('a', 0, { ttlMs: monthMs }));
+    etcd.move('app/a', 'beyond');
+    // A put may hide its key until a linearizable read has waited for it.
+    let puts = 1;
+    etcd.intercept = (method, { limit }) => {
+      if (method === 'range' && !limit) puts += 1;
+      etcd.weak.unlistedShare = puts === right ? 0 : 1;
+    };
 
-  await run(etcd, 49, ({ at }) => etcd.set(store, 'hot', monthMs + 2_000 * at), []);
-  t.is(etcd.calls['leaseRevoke'], undefined);
-  await run(etcd, 4, ({ at }) => etcd.set(store, 'hot', 2 * monthMs + 2_000 * at), []);
+    await etcd.pass(10_000);
 
-  t.is(etcd.calls['leaseRevoke'], 50);
+    t.truthy(etcd.keys.get('beyond'), `list ${right}`);
+  }
+});
+
+test.serial('the list of a member that is behind proves nothing', async (t) => {
+  for (const list of [{ ttl: -1 }, { ttl: 1_000, header: { revision: 1, raftTerm: 1 } }]) {
+    const etcd = new NotedEtcd({ hidesLeases: true });
+    etcd.intercept = (method) => (method === 'leaseTimeToLive' ? list : undefined);
+    await etcd.set(etcd.open(), 'a', monthMs);
+
+    await etcd.pass(10_000);
+
+    t.truthy(etcd.keys.get('a'));
+  }
+});
+
+test.serial('the scan also finds the records of once', async (t) => {
+  const etcd = new NotedEtcd(listsNoKeys);
+  const store = etcd.client().store({ prefix: 'app/' });
+  await etcd.until(store.increment('a', 1, { once: 'first' }));
+
+  await etcd.pass(10_000);
+
+  t.is(await etcd.until(store.increment('a', 1, { once: 'first' })), 1);
+});
+
+test.serial('scans take a hundredth of the time, unless many leases wait', async (t) => {
+  const scansWith = async (emptyLeasesMax: number): Promise<number> => {
+    const etcd = new NotedEtcd();
+    const client = etcd.client({}, { emptyLeasesMax });
+    client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
+    let scans = 0;
+    etcd.intercept = (method, { limit }) => {
+      if (method === 'range' && limit > 0) scans += 1;
+    };
+    await run(etcd, 60, hotKey, [client.store()]);
+    return scans;
+  };
+
+  t.deepEqual([await scansWith(1_000), await scansWith(10)], [2, 6]);
+});
+
+test.serial('a lease is revoked later if its scan or its revoke has failed', async (t) => {
+  for (const failing of ['range', 'leaseRevoke']) {
+    const etcd = new NotedEtcd();
+    await etcd.set(etcd.open(), 'a', monthMs);
+    etcd.delete('a');
+    etcd.intercept = (method) => {
+      if (method === failing && etcd.clock.nowMs() < 10_000) throw refusal(15, 'corrupt cluster');
+    };
+
+    await etcd.pass(10_000);
+    t.is(etcd.leases.all.size, 1);
+    await etcd.pass(10_000);
+
+    t.is(etcd.leases.all.size, 0);
+  }
+});
+
+test.serial('no write gets a lease whose scan has begun', async (t) => {
+  const etcd = new NotedEtcd(listsNoKeys);
+  const client = etcd.client();
+  const store = client.store();
+  client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
+  await etcd.set(store, 'a', monthMs);
+  etcd.delete('a');
+  await etcd.pass(2_100);
+
+  await etcd.set(store, 'b', monthMs - 2_000);
+  await etcd.pass(10_000);
+
+  t.truthy(etcd.keys.get('b'));
 });
 
 test.serial(
@@ -211,71 +290,6 @@ test.serial(
   },
 );
 
-test.serial('few writes wait for a renewal if a proxy delays them all', async (t) => {
-  const etcd = new NotedEtcd();
-  const client = etcd.client();
-  client.hazards.add((way, method) => (way === 'request' && method === 'leaseKeepAlive' ? 450 : 0));
-  const waitsMs: number[] = [];
-  const timedSet = async ({ store }: Second): Promise<void> => {
-    const beganMs = etcd.clock.nowMs();
-    await etcd.set(store, 'hot', monthMs);
-    if (etcd.clock.nowMs() > beganMs) waitsMs.push(etcd.clock.nowMs() - beganMs);
-  };
-
-  await run(etcd, 200, timedSet, [client.store()]);
-
-  t.true(waitsMs.length <= 10, `${waitsMs.length} writes`);
-  t.is(Math.max(...waitsMs), 200);
-  t.true(etcd.leasesMost <= 20, `${etcd.leasesMost} leases`);
-});
-
-/** A store whose only lease has been spare for some seconds. */
-async function withSpareLease(): Promise<{ etcd: NotedEtcd; store: EtcdStore }> {
-  const etcd = new NotedEtcd();
-  const store = etcd.open();
-  await etcd.set(store, 'a', monthMs);
-  etcd.delete('a');
-  await etcd.pass(10_000);
-  return { etcd, store };
-}
-
-const fullTtl = monthMs / 1_000 + 1;
-
-test.serial('a key has its whole time if a replaced leader has renewed its lease', async (t) => {
-  const { etcd, store } = await withSpareLease();
-  etcd.intercept = (method, { id }) => {
-    if (method === 'put') etcd.term = 3;
-    return etcd.term === 2 && method.startsWith('lease') ? { id, ttl: fullTtl } : undefined;
-  };
-
-  await etcd.set(store, 'b', monthMs);
-  etcd.look();
-
-  t.like(etcd.calls, { leaseGrant: 1, leaseKeepAlive: 2 });
-  t.deepEqual([...etcd.lost], []);
-});
-
-test.serial('a spare lease that a renewal has not given its full time gets no key', async (t) => {
-  const { etcd, store } = await withSpareLease();
-  etcd.intercept = (method, { id }) =>
-    method === 'leaseKeepAlive' ? { id, ttl: fullTtl } : undefined;
-
-  await etcd.set(store, 'b', monthMs);
-  etcd.look();
-
-  t.deepEqual([[...etcd.lost], etcd.calls['leaseGrant']], [[], 2]);
-});
-
-test.serial('a spare lease that has ended is replaced by a new one', async (t) => {
-  const { etcd, store } = await withSpareLease();
-  for (const id of etcd.leases.all.keys()) etcd.revoke(id);
-
-  await etcd.set(store, 'b', monthMs);
-
-  t.like(etcd.calls, { leaseKeepAlive: 1, leaseGrant: 2 });
-  t.truthy(etcd.keys.get('b'));
-});
-
 test.serial('a lease that has ended early does not keep the timers busy', async (t) => {
   const etcd = new NotedEtcd();
   let timers = 0;
@@ -294,19 +308,6 @@ test.serial('a lease that has ended early does not keep the timers busy', async 
 
   t.is(etcd.calls['leaseKeepAlive'], 1);
   t.true(timers < 10, `${timers} timers`);
-});
-
-test.serial('a lease whose keys the store has forgotten is not renewed for others', async (t) => {
-  const etcd = new NotedEtcd(listsNoKeys);
-  const store = etcd.client({}, { namesBytesMax: 1_000 }).store();
-  await etcd.set(store, 'first', monthMs);
-  await etcd.pass(1_000);
-  await etcd.set(store, 'x'.repeat(1_000), 2 * monthMs);
-
-  await run(etcd, 10, hotKey, [store]);
-
-  t.true(etcd.excessMs <= excessMsMax, `${etcd.excessMs} ms`);
-  t.deepEqual([...etcd.lost], []);
 });
 
 test.serial('a store that closes revokes its empty leases, and no others', async (t) => {
