@@ -7,6 +7,8 @@ export interface EtcdLimits {
   // ── reads ──
   /** Bytes of a page of entries, as far as the last page tells how long entries are. */
   readonly pageBytesMax: number;
+  /** A longer page is refused, and read again with fewer keys (`reads/fitting-page.ts`). */
+  readonly answerBytesMax: number;
   /** Keys of a page without values. */
   readonly pageKeys: number;
   /** etcd walks through the rest of a range for each page. So a long scan gets longer pages. */
@@ -85,6 +87,7 @@ export interface EtcdLimits {
 export const etcdLimits: EtcdLimits = {
   requestsMax: 256,
   pageBytesMax: 4 * 2 ** 20,
+  answerBytesMax: 8 * 2 ** 20,
   pageKeys: 1_000,
   scanPagesMax: 16,
   pagesLoadedMax: 4,

@@ -10,8 +10,9 @@ import { openEtcdStore } from '../../src/etcd/store.js';
 import { Watch } from '../../src/etcd/watches/watch.js';
 import { WatchStream } from '../../src/etcd/watches/watch-stream.js';
 import type { RaftError } from '../../src/index.js';
-import { until } from '../store/suite/stage.js';
+import { all, until } from '../store/suite/stage.js';
 import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
+import { type Exchange, Relay } from './relay.js';
 
 const etcd = etcdOfFile(quickEtcd);
 const patient = { requestTimeoutMs: 60_000 };
@@ -45,6 +46,40 @@ withEtcd('a watch gets a delete of many keys beside a lock in one revision', asy
   t.like(await store.delete({ prefix: '' }), { deleted: count });
 
   t.is(countOf([(await watch.next()).value]), count);
+});
+
+/** A store behind a proxy, and the MiB of the longest answer that has passed it. */
+async function measured(t, prefix: string) {
+  const relay = await Relay.before(t, (await etcd()).addresses);
+  const exchanges: Exchange[] = [];
+  relay.handler = (one) => exchanges.push(one) && one.pass();
+  const store = await openEtcdStore(relay.url, { ...patient, prefix, codec: 'bytes' });
+  t.teardown(() => store.close());
+  const longestMib = () => Math.max(...exchanges.map((one) => one.answerBytes)) / 2 ** 20;
+  return { store, longestMib };
+}
+
+withEtcd('no page exceeds 8 MiB where large values follow small ones', async (t) => {
+  const { store, longestMib } = await measured(t, 'mixed/');
+  const keys = Array.from({ length: 180 }, (_, at) => `${100 + at}`);
+  for (const [at, key] of keys.entries()) {
+    await store.set(key, new Uint8Array(at >= 80 && at < 100 ? 2 ** 20 : 1));
+  }
+  const read = async (reverse) => (await all(store.entries({}, { reverse }))).map(({ key }) => key);
+
+  t.deepEqual([await read(false), await read(true)], [keys, keys.toReversed()]);
+  t.true(longestMib() <= 8, `${longestMib()} MiB`);
+});
+
+withEtcd('no answer exceeds 8 MiB where large values have the names of lock keys', async (t) => {
+  const { store, longestMib } = await measured(t, 'alike/');
+  await using lease = await store.lease({ ttlMs: 600_000 });
+  for (let at = 10; at < 50; at += 1) {
+    await store.set(`${at}/${lease.id}`, new Uint8Array((at % 2) * 2 ** 20), { leaseId: lease.id });
+  }
+
+  t.deepEqual([await store.count(), (await store.locks()).length], [20, 20]);
+  t.true(longestMib() <= 8, `${longestMib()} MiB`);
 });
 
 const small = etcdOfFile({ size: 1, flags: [...quickEtcd.flags, '--quota-backend-bytes=2000000'] });

@@ -8,8 +8,6 @@ import { SwitchingChannel } from '../transport/switching-channel.js';
 import type { GrpcPackage } from './grpc.js';
 
 const channelOptions = {
-  // An answer may hold many large values.
-  'grpc.max_receive_message_length': -1,
   // The waits between two attempts to connect. The defaults reach two minutes.
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
@@ -38,16 +36,21 @@ export class Dialer implements ChannelSource {
 
   /** Throws `RAFT_INVALID_OPTION` for credentials that cannot be used. */
   constructor(grpc: GrpcPackage, address: string, options: Omit<Target, 'address'>) {
-    const { credentials: given, httpProxy } = options;
+    const { credentials: given, httpProxy, answerBytesMax } = options;
     // grpc-js sends the host as the name of the server, and newer versions of Node.js refuse an IP
     // address there. So another name is sent, and the certificate is checked against the host.
     const host = address.replace(/^\[|\]?:\d+$/g, '');
     const isIp = process.getBuiltinModule('node:net').isIP(host) > 0;
     const name = given && isIp ? { 'grpc.ssl_target_name_override': 'etcd.invalid' } : {};
     this.#grpc = grpc;
-    this.#target = { address, credentials: given, httpProxy };
+    this.#target = { address, credentials: given, httpProxy, answerBytesMax };
     this.#credentials = given ? tlsOf(grpc, host, given) : grpc.credentials.createInsecure();
-    this.#options = { ...channelOptions, ...name, 'grpc.enable_http_proxy': Number(httpProxy) };
+    this.#options = {
+      ...channelOptions,
+      ...name,
+      'grpc.enable_http_proxy': Number(httpProxy),
+      'grpc.max_receive_message_length': answerBytesMax ?? -1,
+    };
     const variable = proxyVariables.find((one) => process.env[one]);
     const use = httpProxy ? 'is used, unless no_proxy names the host' : 'needs httpProxy: true';
     this.proxyNote = variable && `the proxy in ${variable} ${use}`;

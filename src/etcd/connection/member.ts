@@ -18,6 +18,7 @@ import {
   type ResponseOf,
 } from '../protobuf/messages.js';
 import { decode, encode } from '../protobuf/wire.js';
+import { isLongPage } from '../reads/fitting-page.js';
 import type { ChannelSource, Ended, GrpcChannel, GrpcStream } from '../transport/channel.js';
 import { WatchPool } from '../watches/watch-pool.js';
 import { Login } from './login.js';
@@ -42,7 +43,10 @@ export class EtcdMember {
   readonly #clock: Clock;
   readonly #dialer: ChannelSource;
   readonly #calls = new Set<{ cancel(): void }>();
+  readonly #dialPages: () => GrpcChannel;
   #client: GrpcChannel;
+  /** The connection of long pages, from the first one on. */
+  #pages: GrpcChannel | undefined;
   #dialedAtMs: number;
   readonly #redials = new ExponentialBackoff(redialMs);
   #isClosed = false;
@@ -52,6 +56,8 @@ export class EtcdMember {
     this.address = address;
     this.#clock = clock;
     this.#dialer = environment.dialerOf(address, options);
+    const { answerBytesMax } = environment.limits;
+    this.#dialPages = () => environment.dialerOf(address, { ...options, answerBytesMax }).dial();
     this.#client = this.#dialer.dial();
     this.#dialedAtMs = clock.nowMs();
     this.watches = new WatchPool(environment, this.#dialer);
@@ -109,6 +115,7 @@ export class EtcdMember {
     const nowMs = this.#clock.nowMs();
     if (this.#isClosed || nowMs < this.#dialedAtMs + this.#redials.pauseMs) return;
     this.#client.close();
+    this.#closePages();
     this.#client = this.#dialer.dial();
     this.#dialedAtMs = nowMs;
     this.#redials.next();
@@ -125,6 +132,7 @@ export class EtcdMember {
     this.#isClosed = true;
     this.cancel();
     this.#client.close();
+    this.#closePages();
   }
 
   async #send<Method extends MethodName>(
@@ -137,14 +145,23 @@ export class EtcdMember {
     const bytes = encode(requestName, request as object);
     const { leases } = request as Given<'Renewals'>;
     const options = { path, metadata, timeoutMs };
+    const client = method === 'range' ? this.#clientFor(request as object) : this.#client;
     const received = await new Promise<Buffer>((resolve, reject) => {
       const ended: Ended = (failure, answer) => {
         this.#calls.delete(call);
         listener?.[Symbol.dispose]();
+        // A load balancer may have led this connection to another member than the main one.
+        if (
+          !answer &&
+          client === this.#pages &&
+          !signal?.aborted &&
+          !this.explain(failure).isFinal
+        ) {
+          this.#closePages();
+        }
         if (answer) resolve(answer);
         else reject(this.#failed(failure, metadata, bytes));
       };
-      const client = this.#client;
       const call = leases
         ? renew(client.stream(options), leases, ended)
         : client.call(options, bytes, ended);
@@ -158,6 +175,17 @@ export class EtcdMember {
     }
     this.#redials.reset();
     return answer;
+  }
+
+  #clientFor(request: Given<'RangeRequest'>): GrpcChannel {
+    if (this.#isClosed || !isLongPage(request)) return this.#client;
+    this.#pages ??= this.#dialPages();
+    return this.#pages;
+  }
+
+  #closePages(): void {
+    this.#pages?.close();
+    this.#pages = undefined;
   }
 
   #failed(failure: unknown, metadata: Metadata, request: Buffer): unknown {

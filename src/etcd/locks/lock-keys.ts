@@ -14,6 +14,7 @@ import { answerIn } from '../failure.js';
 import { type EtcdSpan, nameOf, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
 import type { Given, Received } from '../protobuf/messages.js';
+import { fittingPage } from '../reads/fitting-page.js';
 
 export type KeyValue = Received<'KeyValue'>;
 export type RangeReader = (request: Given<'RangeRequest'>) => Promise<Received<'RangeResponse'>>;
@@ -58,8 +59,16 @@ export async function locksAmong(
   const ends = [suspects[0], suspects.at(-1)].map((kv) => (kv as KeyValue).key);
   const span = spanFrom(...(ends.sort(Buffer.compare) as [Uint8Array, Uint8Array]));
   for (let limit = hasLeases ? suspects.length + 1 : 1; ; limit *= 2) {
-    const { kvs: found, more } = await read({ ...span, ...emptyFirst, revision, limit });
-    if (more && found.at(-1)?.value.length === 0) continue;
+    const request = { ...span, ...emptyFirst, revision };
+    const page = await fittingPage(limit, (fewer) => read({ ...request, limit: fewer }));
+    const { kvs: found, more } = page;
+    if (more && found.at(-1)?.value.length === 0) {
+      if (page.limit === limit) continue;
+      // A longer page does not fit, and this order has no next page.
+      const halves = [suspects.splice(suspects.length >> 1), suspects];
+      const locks = await Promise.all(halves.map((half) => locksAmong(read, half, revision)));
+      return new Set(locks.flatMap((some) => [...some]));
+    }
     const names = new Set(found.filter(isLockKey).map(({ key }) => nameOf(key)));
     return new Set(suspects.filter(({ key }) => names.has(nameOf(key))));
   }
@@ -93,15 +102,18 @@ export async function* barePages(
 ): AsyncGenerator<Omit<KeyPage, 'locks'>> {
   let revision = atRevision;
   let limit = limits.pageKeys;
+  let limitMax = Number.POSITIVE_INFINITY;
   for (let { key } = span; ; ) {
-    const request = { ...span, key, revision, limit, keysOnly: true };
-    const { header, kvs, more, count } = await read(request);
+    const request = { ...span, key, revision, keysOnly: true };
+    const page = await fittingPage(limit, (fewer) => read({ ...request, limit: fewer }));
+    const { header, kvs, more, count } = page;
+    if (page.limit < limit) limitMax = page.limit;
     revision ||= header?.revision ?? 0;
     yield { revision, kvs };
     const last = kvs.at(-1);
     if (!more || last === undefined) return;
     key = spanFrom(last.key, last.key).rangeEnd;
-    limit = Math.max(limit, Math.ceil(count / limits.scanPagesMax));
+    limit = Math.min(limitMax, Math.max(limit, Math.ceil(count / limits.scanPagesMax)));
   }
 }
 

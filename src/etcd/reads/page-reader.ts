@@ -5,9 +5,11 @@ import { codecs } from '../../api/codec.js';
 import type { Page, PageQuery } from '../../api/operation.js';
 import type { Connection } from '../connection/connection.js';
 import { entryOf, keyOf, type Reading } from '../entry.js';
+import { answerIn } from '../failure.js';
 import { despiteCompaction, type RangeReader } from '../locks/lock-keys.js';
 import { countWithoutLocks, type PageRequest, pageWithoutLocks } from '../locks/range-filter.js';
 import type { Received } from '../protobuf/messages.js';
+import { fittingPage } from './fitting-page.js';
 import { ReverseReader } from './reverse-reader.js';
 
 export class PageReader {
@@ -15,6 +17,8 @@ export class PageReader {
   readonly #reading: Reading;
   /** All pages of one range are read with the same call. */
   readonly #reverseReaders = new WeakMap<ReadCall, ReverseReader>();
+  /** After a page that was too long, large values lie ahead. So the next pages only double. */
+  readonly #nextLimits = new WeakMap<ReadCall, number>();
   #entryBytes = 2 ** 16;
 
   constructor(connection: Connection, reading: Reading) {
@@ -22,7 +26,16 @@ export class PageReader {
     this.#reading = reading;
   }
 
-  async read(query: PageQuery, call: ReadCall & Partial<CheckedRange>): Promise<Page> {
+  read(query: PageQuery, call: ReadCall & Partial<CheckedRange>): Promise<Page> {
+    if (call.consistency !== 'stale') return this.#read(query, call);
+    return this.#read(query, call).catch((error) => {
+      // Behind a load balancer, the revision may come from a member that is further ahead.
+      if (answerIn(error) !== 'future') throw error;
+      return this.#read(query, { ...call, consistency: 'linearizable' });
+    });
+  }
+
+  async #read(query: PageQuery, call: ReadCall & Partial<CheckedRange>): Promise<Page> {
     const { revision, what } = query;
     const { space } = this.#reading;
     const { limits } = this.#connection;
@@ -74,7 +87,22 @@ export class PageReader {
     });
   }
 
-  #page(
+  async #page(
+    request: PageRequest,
+    query: PageQuery,
+    call: ReadCall,
+    fitting: number,
+  ): Promise<Received<'RangeResponse'>> {
+    if (request.limit === 1) return await this.#inOrder(request, query, call, fitting);
+    const first = Math.min(request.limit, this.#nextLimits.get(call) ?? request.limit);
+    const page = await fittingPage(first, (limit) =>
+      this.#inOrder({ ...request, limit }, query, call, limit < first ? limit : fitting),
+    );
+    if (page.limit < request.limit) this.#nextLimits.set(call, 2 * page.limit);
+    return page;
+  }
+
+  #inOrder(
     request: PageRequest,
     { isReverse }: PageQuery,
     call: ReadCall,

@@ -35,10 +35,10 @@ class ChannelServer {
   }
 
   #dial({ id, target }: Extract<ChannelOrder, { kind: 'dial' }>): void {
-    const { address, credentials: given, httpProxy } = target;
+    const { address, credentials: given } = target;
     const entries = Object.entries(given ?? {}).map(([name, pem]) => [name, pem && bufferOf(pem)]);
     const credentials = given && Object.fromEntries(entries);
-    this.#channels.set(id, new Dialer(this.#grpc, address, { credentials, httpProxy }).dialHere());
+    this.#channels.set(id, new Dialer(this.#grpc, address, { ...target, credentials }).dialHere());
     this.#watchState(id);
   }
 

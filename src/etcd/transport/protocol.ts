@@ -7,6 +7,8 @@ export const asIs = (bytes: Buffer): Buffer => bytes;
 /** Where a connection leads. */
 export interface Target extends Pick<ResolvedEtcdOptions, 'credentials' | 'httpProxy'> {
   readonly address: string;
+  /** A longer answer fails before it is received. Default: no limit. */
+  readonly answerBytesMax?: number | undefined;
 }
 
 /** Channels and requests have numbers from one series. */

@@ -52,8 +52,8 @@ export class SimulatedClient {
       limitClock: clock,
       limits,
       seen: new Map(),
-      dialerOf: (address) => ({
-        dial: () => new SimulatedChannel(this, this.#members.get(address)),
+      dialerOf: (address, { answerBytesMax }) => ({
+        dial: () => new SimulatedChannel(this, this.#members.get(address), answerBytesMax),
       }),
       newMetadata: () => new Metadata(),
     };
@@ -194,11 +194,13 @@ class SimulatedChannel implements GrpcChannel {
   isConnected = false;
   readonly #client: SimulatedClient;
   readonly #member: Member;
+  readonly #answerBytesMax: number;
   readonly #streams = new Set<SimulatedStream>();
   #connecting: Timer | undefined;
   #isClosed = false;
 
-  constructor(client: SimulatedClient, member: Member) {
+  constructor(client: SimulatedClient, member: Member, answerBytesMax = Infinity) {
+    this.#answerBytesMax = answerBytesMax;
     this.#client = client;
     this.#member = member;
   }
@@ -207,7 +209,9 @@ class SimulatedChannel implements GrpcChannel {
     const stream = this.stream(request);
     stream.on('error', ended).on('data', (answer) => {
       stream.finish();
-      ended(undefined, answer);
+      if (answer.length <= this.#answerBytesMax) return ended(undefined, answer);
+      const sizes = `${answer.length} vs ${this.#answerBytesMax}`;
+      ended({ code: 8, details: `Received message larger than max (${sizes})` });
     });
     stream.write(bytes);
     return stream;

@@ -4,6 +4,7 @@ import type { SmallValues } from '../../small-limits.js';
 
 export const smallEtcdLimits: SmallValues<EtcdLimits> = {
   pageBytesMax: [1, 100],
+  answerBytesMax: [100, 1_000],
   pageKeys: [1, 2, 5],
   scanPagesMax: [1, 2],
   pagesLoadedMax: [1, 2],

@@ -1,0 +1,49 @@
+/** Long pages have a bound in bytes, and a connection of their own. */
+import test from 'ava';
+import { RaftError } from '../../src/errors.js';
+import { etcdLimits } from '../../src/etcd/limits.js';
+import { barePages } from '../../src/etcd/locks/lock-keys.js';
+import { all } from '../store/suite/stage.js';
+import { DrivenEtcd } from './simulated/driven.js';
+import { refusal } from './simulated/keys.js';
+
+test('the pages of a long scan stop growing when one is too large', async (t) => {
+  const limits: number[] = [];
+  const read = async ({ limit }) => {
+    limits.push(limit);
+    if (limit > 20_000) throw new RaftError('RAFT_VALUE_TOO_LARGE', 'too large');
+    return { kvs: [{ key: Buffer.of(1) }], more: limits.length < 4, count: 1_280_000 };
+  };
+
+  await all(barePages(read, { key: Buffer.of(1), rangeEnd: Buffer.of(2) }, 1, etcdLimits));
+
+  t.deepEqual(limits, [1_000, 80_000, 10_000, 10_000]);
+});
+
+test.serial('a stale range goes on if its next page reaches a member that is behind', async (t) => {
+  const etcd = new DrivenEtcd();
+  const store = etcd.client({}, { pageBytesMax: 1 }).store();
+  await etcd.until(store.setMany([...'abc'].map((key) => [key, 1])));
+  etcd.before = (_, { serializable, revision }) => {
+    if (serializable && revision) throw refusal(11, 'mvcc: required revision is a future revision');
+  };
+
+  t.is((await etcd.until(all(store.entries({}, { consistency: 'stale' })))).length, 3);
+});
+
+test.serial('the connection of pages is replaced if it alone leads to a hung member', async (t) => {
+  const etcd = new DrivenEtcd();
+  const client = etcd.client({ members: [etcd.leader] });
+  const store = await etcd.until(client.open());
+  const { dialerOf } = client.environment;
+  const hung = etcd.members[1];
+  etcd.takeOut(hung, 'hung');
+  client.environment.dialerOf = (_, options) => {
+    client.environment.dialerOf = dialerOf;
+    return etcd.client().environment.dialerOf(hung.address, options);
+  };
+
+  t.deepEqual(await etcd.until(all(store.entries({}))), []);
+  await etcd.until(store.close());
+  t.is(client.channels.size, 0);
+});
