@@ -35,7 +35,6 @@ import { decodeAt } from './stored-value.js';
 import { type Found, lockOfRange, RangeRead, rangeQueryOf } from './transaction-range.js';
 import { folded, valueAfter, type Write } from './transaction-writes.js';
 import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
-import { outcomeSaidBy } from './write-outcome.js';
 
 /** What a run needs of its store. */
 export interface RunEngine extends Pick<Holder, 'hold'>, WriteLimits {
@@ -423,12 +422,6 @@ async function ask(
 export function tooMany(what: 'reads' | 'writes', count: string, most: number): RaftError {
   const expected = `at most ${most} in one transaction of this store`;
   return invalidOption(what, `are ${count}`, expected);
-}
-
-/** Whether a commit was refused for its bytes, or for its number of operations. */
-export function isRefusedForSize(error: unknown): boolean {
-  if (outcomeSaidBy(error) !== 'rejected') return false;
-  return isRaftError(error, 'RAFT_VALUE_TOO_LARGE') || isRaftError(error, 'RAFT_INVALID_OPTION');
 }
 
 function needsStore(written: Write | undefined): boolean {

@@ -23,7 +23,6 @@ import { rejectSoon } from './refusal.js';
 import type { TransactionOptions } from './store.js';
 import { guardsOf, isIn, isUnder, lockOfRange, type RangeGuard } from './transaction-range.js';
 import {
-  isRefusedForSize,
   type Known,
   lookAt,
   type RunEngine,
@@ -33,7 +32,7 @@ import {
 } from './transaction-run.js';
 import { Progress } from './transaction-timeout.js';
 import { keyOfWrite, valueAfter } from './transaction-writes.js';
-import { failureOf, outcomeSaidBy, settledBy } from './write-outcome.js';
+import { failureOf, isRefusedForSize, outcomeSaidBy, settledBy } from './write-outcome.js';
 import { OnceUse } from './writes/once.js';
 
 /** What a transaction needs of its store. */

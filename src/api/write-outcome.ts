@@ -88,3 +88,9 @@ export async function settledBy(
     throw error;
   }
 }
+
+/** Whether a commit was refused for its bytes, or for its number of operations. */
+export function isRefusedForSize(error: unknown): boolean {
+  if (outcomeSaidBy(error) !== 'rejected') return false;
+  return isRaftError(error, 'RAFT_VALUE_TOO_LARGE') || isRaftError(error, 'RAFT_INVALID_OPTION');
+}

@@ -41,6 +41,8 @@ export interface Change {
   readonly isCancelled?: boolean;
   /** Default: an active job may have. */
   readonly hasProgress?: boolean;
+  /** The caller deletes the key `alone/…` later. */
+  readonly keepsMark?: boolean;
   /** Called once the change is known to be stored. */
   readonly onCommit?: () => void;
 }
@@ -164,13 +166,14 @@ export class JobWriter {
     return this.#ledger.prefix + path;
   }
 
-  #depart({ job, to, isCompleted, isCancelled, hasProgress = true }: Change): void {
+  #depart({ job, to, isCompleted, isCancelled, keepsMark, hasProgress = true }: Change): void {
     const { state } = job;
     if (state === 'completed') return;
     this.#count(departureOf(state === 'active' ? 'waiting' : state, isCompleted));
     if (state === 'active') {
       if (hasProgress) this.#writes.delete(this.#ledger.besideOf(job, 'progress'));
-      if (mayBeSpared(job.record)) this.#writes.delete(this.#ledger.besideOf(job, 'alone'));
+      if (mayBeSpared(job.record) && !keepsMark)
+        this.#writes.delete(this.#ledger.besideOf(job, 'alone'));
       if (isCancelled) this.#tellWorker(job);
     }
     if (isSuccessor(job)) this.#erase(nextPath + job.id);

@@ -10,6 +10,7 @@ test.serial(
     await queue.addMany([1, 2], { group: 'g', attemptsMax: 1, keepMs: 60_000 });
 
     await work('a', (job) => {
+      t.false(Object.hasOwn(job, 'progress'));
       const names = Object.getOwnPropertyNames(Object.getPrototypeOf(job));
       for (const name of names.filter((one) => !ofJob.includes(one))) job[name] = 1;
       Object.assign(job, { progress: job.progress + job.data });

@@ -2,7 +2,7 @@
 
 import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { Bounds } from '../../api/bounds/call-limit.js';
-import { outcomeSaidBy } from '../../api/write-outcome.js';
+import { isRefusedForSize, outcomeSaidBy } from '../../api/write-outcome.js';
 import { nowMs } from '../../feature/ambient.js';
 import { fitted, moved, reserve } from '../changes.js';
 import { timeIn } from '../keys.js';
@@ -10,7 +10,7 @@ import type { Ledger, StoredJob } from '../ledger.js';
 import { observedCall } from '../observed.js';
 import { brief, headBytes, type JobRecord, jobErrorOf, lost } from '../records.js';
 import { isStoreFull, withoutResult, withResult } from '../results.js';
-import { JobWriter, type Target } from '../writer.js';
+import { JobWriter, mayBeSpared, type Target } from '../writer.js';
 import type { FinishCode } from './job.js';
 import { type Presence, takenOver } from './presence.js';
 import { persist } from './task.js';
@@ -25,6 +25,8 @@ export interface FinishOwner {
   checkOwned(): void;
   /** The key of the job is gone. */
   missing(): Promise<void>;
+  /** As `Entrant.mark`. */
+  mark(isAlone: boolean): Promise<void>;
 }
 
 /**
@@ -65,9 +67,7 @@ export class Finish {
       reserveBytes: keepMs || group ? headBytes + provisional.resultBytes : 0,
       ...bounds,
     } as object;
-    const running = observedCall('job.finish', () =>
-      this.#ledger.store.transaction((tx) => this.#complete(tx, code), options),
-    ).then(
+    const running = observedCall('job.finish', () => this.#transact(code, options)).then(
       (result) => {
         this.isDone = true;
         return result;
@@ -91,8 +91,23 @@ export class Finish {
     for (const key of this.#keys) await persist(this.#presence, () => this.#storeAt(key, value));
   }
 
+  /** A last attempt has one more key to delete. If the code needs that room, the key goes afterwards. */
+  #transact<R>(code: FinishCode<R>, options: { readonly timeoutMs?: number }): Promise<R> {
+    const { store } = this.#ledger;
+    const first = store.transaction((tx) => this.#complete(tx, code), options);
+    if (!mayBeSpared(this.#owner.stored.record)) return first;
+    const endMs = options.timeoutMs && nowMs() + options.timeoutMs;
+    return first.catch(async (error: unknown) => {
+      if (!isRefusedForSize(error)) throw error;
+      const rest = { ...options, ...(endMs && { timeoutMs: Math.max(1, endMs - nowMs()) }) };
+      const result = await store.transaction((tx) => this.#complete(tx, code, true), rest);
+      void this.#owner.mark(false);
+      return result;
+    });
+  }
+
   /** No later claim has the key of this one. So it commits only if nobody has taken the job away. */
-  async #complete<R>(tx: BalsaTransaction, code: FinishCode<R>): Promise<R> {
+  async #complete<R>(tx: BalsaTransaction, code: FinishCode<R>, keepsMark = false): Promise<R> {
     const [ledger, owner] = [this.#ledger, this.#owner];
     const { stored: job, hasProgress } = owner;
     this.#isCommitting = false;
@@ -103,7 +118,7 @@ export class Finish {
     // An earlier call, whose outcome was unknown, may have completed it.
     if (isGone) throw takenOver(job);
     const writer = JobWriter.within(tx, ledger);
-    writer.change({ job, isCompleted: true, hasProgress });
+    writer.change({ job, isCompleted: true, hasProgress, keepsMark });
     writer.flush();
     const value = await code(tx);
     if (job.record.keepMs) {

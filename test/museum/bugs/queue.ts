@@ -70,7 +70,7 @@ const bugs: readonly Exhibit[] = [
     title: '`finish` commits its effect, and a later commit ends the job',
     seen: 'every queue in a second store (dual write)',
     edits: [
-      finish('writer.change({ job, isCompleted: true, hasProgress });', ''),
+      finish('writer.change({ job, isCompleted: true, hasProgress, keepsMark });', ''),
       attempt(
         'onEnd(this, undefined);\n',
         'onEnd(this, { job: this.stored, isCompleted: true });\n',
