@@ -1,4 +1,2 @@
-/** A target of `#grpc` (`src/etcd/connection/grpc.ts`): Nitro has not found the package. */
-export function importByName() {
-  throw new Error('the bundle does not contain it');
-}
+/** A target of `#grpc-or-absent` (`src/etcd/connection/grpc.ts`): Nitro has not found the package. */
+export const Client = undefined;

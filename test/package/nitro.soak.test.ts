@@ -33,16 +33,25 @@ for (const { title, settings, hasGrpc } of [
   });
 }
 
-test.serial(
-  'Rollup builds without gRPC, with a plugin that crashes at an alias of it',
-  async (t) => {
-    const config = `import { nodeResolve } from 'node-resolve-15';
-    export default { input: 'app.js', output: { dir: 'out' }, plugins: [nodeResolve()] };`;
-    const all = { ...apps, 'rollup.config.js': config };
-    const cwd = await application(t, { framework: 'nitro', files: all, hasGrpc: false });
+/** These versions of the plugin crash at an alias of a missing package. */
+for (const [version, options] of [
+  [15, '{}'],
+  [16, "{ exportConditions: ['node'] }"],
+  // As in Nitro 3.0.0.
+  [16, "{ exportConditions: ['node'], mainFields: ['main'] }"],
+]) {
+  test.serial(
+    `Rollup builds without gRPC, with node-resolve ${version} and ${options}`,
+    async (t) => {
+      const config = `import { nodeResolve } from 'node-resolve-${version}';
+    const plugins = [nodeResolve(${options})];
+    export default { input: 'app.js', output: { dir: 'out' }, treeshake: ${version === 15}, plugins };`;
+      const all = { ...apps, 'rollup.config.js': config };
+      const cwd = await application(t, { framework: 'nitro', files: all, hasGrpc: false });
 
-    await run(cwd, process.execPath, 'node_modules/rollup/dist/bin/rollup', '--config');
+      await run(cwd, process.execPath, 'node_modules/rollup/dist/bin/rollup', '--config');
 
-    t.is((await run(cwd, process.execPath, 'out/app.js')).stdout, 'served served\n');
-  },
-);
+      t.is((await run(cwd, process.execPath, 'out/app.js')).stdout, 'served served\n');
+    },
+  );
+}

@@ -33,10 +33,12 @@ export async function loadGrpc(
  * With `noExternals`, Nitro fails at an import that it cannot resolve, even within `try`. So the
  * import goes through `#grpc` in package.json, whose conditions lead to:
  *
- * - the package, for Node.js, and for Nitro (`module`, `node`, and a mode), which bundles it;
- * - `build/grpc/absent.js`, if Nitro finds no package, and tries again with `import` and `require`;
- * - `build/grpc/by-name.js`, for other bundlers. The option `externals` of webpack needs the real
- *   name, and Rollup's node-resolve up to 16.0.1 crashes at an alias of a missing package.
+ * - the package, for Node.js;
+ * - `build/grpc/by-name.js`, for most bundlers. The option `externals` of webpack needs the real
+ *   name, and Rollup's node-resolve up to 16.0.1 crashes at an alias of a missing package;
+ * - `build/grpc/choice.js`, for the conditions of Nitro (`module`, `node`, and a mode). It sends
+ *   Rollup and Vite to `by-name.js`, and Nitro to `#grpc-or-absent`. That is the package, or
+ *   `absent.js` if Nitro finds none, and tries again with `import` and `require`.
  */
 async function importGrpc(): Promise<GrpcPackage> {
   const name = '@grpc/grpc-js';
