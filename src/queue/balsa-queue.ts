@@ -1,5 +1,6 @@
 /** What the queues of balsa offer beside `Queue`, `Job` and `Worker`, which a mock may implement alone. */
 import type { Value } from '../api/store.js';
+import type { PassedOn } from './passed-on.js';
 import type {
   Job,
   JobChangeOptions,
@@ -15,7 +16,14 @@ import type {
 } from './types.js';
 
 /** The `job` of a handler. */
-export interface BalsaJob<T = Value> extends Job<T> {
+export interface BalsaJob<T = Value> extends WithExtras<Job<T>> {}
+
+/** Leaves out a member that a program has declared on `Job` with another type. */
+type WithExtras<Base> = Base & {
+  [K in keyof JobExtras as JobExtras extends Pick<Job, K & keyof Job> ? K : never]: JobExtras[K];
+};
+
+interface JobExtras {
   /** The group of the job, if it has one. */
   readonly group: string | undefined;
 
@@ -51,16 +59,22 @@ export interface BalsaWorkerEvents<T = Value> extends WorkerEvents<T> {
 
 /** What `work` returns. */
 export interface BalsaWorker<T = Value> extends Worker<T> {
+  /** @hidden The compiler compares overloads without their `E`, so a mock of `Worker` fits. */
+  on<_ extends keyof BalsaWorkerEvents>(event: never, listener: never): this;
   /** Adds a listener. */
   on<E extends keyof BalsaWorkerEvents>(
     event: E,
     listener: (...args: BalsaWorkerEvents<T>[E]) => void,
   ): this;
+  /** @hidden As for `on`. */
+  once<_ extends keyof BalsaWorkerEvents>(event: never, listener: never): this;
   /** Adds a listener for the next such event. */
   once<E extends keyof BalsaWorkerEvents>(
     event: E,
     listener: (...args: BalsaWorkerEvents<T>[E]) => void,
   ): this;
+  /** @hidden As for `on`. */
+  off<_ extends keyof BalsaWorkerEvents>(event: never, listener: never): this;
   /** Removes a listener. */
   off<E extends keyof BalsaWorkerEvents>(
     event: E,
@@ -96,6 +110,13 @@ export interface BalsaQueueMetrics extends QueueMetrics {
 export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   /** As `Queue.work`. The handler can also report progress, and snooze its job. */
   work(handler: BalsaJobHandler<T, R>, options?: WorkOptions): BalsaWorker<T>;
+  /** For a handler whose type of job has its own `progress`, `snooze` or `group`. */
+  work(
+    handler: (job: Job<T>) => ReturnType<BalsaJobHandler<T, R>>,
+    options?: WorkOptions,
+  ): BalsaWorker<T>;
+  // `Parameters` and `call` see the last signature.
+  work(handler: BalsaJobHandler<T, R>, options?: WorkOptions): BalsaWorker<T>;
 
   /** As `Queue.jobs`. It also lists the completed jobs that are kept. */
   jobs(state: JobState | 'completed', options?: PageOptions): Promise<JobPage<T, R>>;
@@ -106,6 +127,8 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   /** As `Queue.metrics`, with the numbers of completed and failed jobs. */
   metrics(options?: QueueCallOptions): Promise<BalsaQueueMetrics>;
 
+  /** @hidden For wrappers. */
+  result(id: never, options?: PassedOn): Promise<R>;
   /**
    * Waits until a job with `keepMs` is completed, and resolves to what its handler has returned.
    * Rejects with the job's error if it fails for good, and with `RAFT_NO_JOB` if it does not exist,
@@ -116,9 +139,10 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
    * const url = await reports.result(id, { timeoutMs: 60_000 });
    */
   result(id: string, options?: QueueCallOptions): Promise<R>;
-  // With such a second signature, a method also compiles as the callback of `map`.
   result(id: string): Promise<R>;
 
+  /** @hidden For wrappers. */
+  cancel(id: never, options?: PassedOn): Promise<boolean>;
   /**
    * Removes a waiting, delayed or running job. The signal of a running one aborts with
    * `RAFT_JOB_CANCELLED`, and its `finish` is refused. Resolves to false for any other job.

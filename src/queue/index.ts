@@ -12,6 +12,7 @@ import { queueLimits } from './limits.js';
 import { allMetrics, namesIn, prometheusOf } from './metrics.js';
 import { observedCall } from './observed.js';
 import { queueOf } from './open.js';
+import type { PassedOn } from './passed-on.js';
 import type { QueueCallOptions, QueueOptions } from './types.js';
 
 export type * from './balsa-queue.js';
@@ -36,6 +37,8 @@ export function openQueue<T = Value, R = unknown>(
   return queueOf<T, R>(store, name, options, queueLimits);
 }
 
+/** @hidden For wrappers. */
+export function listQueues(store: never, options?: PassedOn): Promise<string[]>;
 /** The names of the queues that have had a job, a schedule or a worker since their last `clear`. */
 export function listQueues(store: BalsaStore, options?: QueueCallOptions): Promise<string[]>;
 /** The same as a callback, as in `stores.map(listQueues)`. */
@@ -47,6 +50,8 @@ export async function listQueues(store: BalsaStore, options?: QueueCallOptions):
   );
 }
 
+/** @hidden For wrappers. */
+export function queuePrometheus(store: never, options?: PassedOn): Promise<string>;
 /** The metrics of all queues as text for Prometheus. Append it to that of the store. */
 export function queuePrometheus(store: BalsaStore, options?: QueueCallOptions): Promise<string>;
 /** The same as a callback, as in `stores.map(queuePrometheus)`. */

@@ -1,6 +1,7 @@
 /** The public face of a queue. docs/guide/queues.md explains it. */
 import type { BalsaTransaction } from '../api/balsa-store.js';
 import type { Value } from '../api/store.js';
+import type { PassedOn } from './passed-on.js';
 
 /** The options of `openQueue`. */
 export interface QueueOptions {
@@ -306,9 +307,10 @@ export interface Queue<T = Value, R = unknown> {
    */
   schedule(name: string, cron: string, options?: ScheduleOptions<T>): Promise<void>;
 
+  /** @hidden For wrappers. */
+  unschedule(name: never, options?: PassedOn): Promise<boolean>;
   /** Deletes a schedule, but not the jobs that it has added. Resolves to false if there is none. */
   unschedule(name: string, options?: QueueCallOptions): Promise<boolean>;
-  // With such a second signature, a method also compiles as the callback of `map`.
   unschedule(name: string): Promise<boolean>;
 
   /** Lists the schedules by name. */
@@ -320,6 +322,8 @@ export interface Queue<T = Value, R = unknown> {
   /** The counts, and the age of the oldest due job. */
   metrics(options?: QueueCallOptions): Promise<QueueMetrics>;
 
+  /** @hidden For wrappers. */
+  job(id: never, options?: PassedOn): Promise<JobInfo<T, R> | undefined>;
   /** Reads a job. Resolves to `undefined` if it is unknown, removed, or completed and not kept. */
   job(id: string, options?: QueueCallOptions): Promise<JobInfo<T, R> | undefined>;
   job(id: string): Promise<JobInfo<T, R> | undefined>;
@@ -327,6 +331,8 @@ export interface Queue<T = Value, R = unknown> {
   /** Reads a page of the jobs in one state. */
   jobs(state: JobState, options?: PageOptions): Promise<JobPage<T, R>>;
 
+  /** @hidden For wrappers. */
+  retry(id: never, options?: PassedOn): Promise<boolean>;
   /**
    * Makes a failed or delayed job due now. A failed one gets all its attempts again. Resolves to
    * false for any other job.

@@ -139,13 +139,104 @@ const queues = `
   options.state satisfies q.JobState | undefined;
 `;
 
-test('the types accept what programs for earlier releases wrote', async (t) => {
-  const files = { 'app.mts': program, 'wrappers.mts': wrappers, 'queues.mts': queues };
-  const cwd = await unpacked(t, files);
-  link(cwd, '@types/node');
-  const compiler = join(root, 'node_modules/typescript/bin/tsc');
-  const words =
-    '--noEmit --strict --target es2022 --types node --module nodenext app.mts wrappers.mts queues.mts';
+const queueHead = `
+  import type { BalsaStore } from 'balsa';
+  import * as q from 'balsa/queue';
 
-  await t.notThrowsAsync(run(cwd, process.execPath, compiler, ...words.split(' ')));
-});
+  declare const store: BalsaStore, fake: q.Queue<string>, fakeWorker: q.Worker<string>;
+  const mails = q.openQueue<string>(store, 'mails');
+`;
+
+/** It compiles against the types of 0.4.0. */
+const aroundQueues = `${queueHead}
+  ({
+    ...fake,
+    retry: (...words) => mails.retry(...words),
+    job: (...words) => fake.job(...words),
+    unschedule: (name, ...rest) => mails.unschedule(name, ...rest),
+    work: (...words) => mails.work(...words),
+    counts: (...words) => mails.counts(...words),
+  }) satisfies q.Queue<string>;
+  ((...words) => q.listQueues(...words)) satisfies typeof q.listQueues;
+  ((...words) => q.queuePrometheus(...words)) satisfies typeof q.queuePrometheus;
+  (...words: Parameters<q.Queue['retry']>): [string] => words;
+
+  let worker = mails.work(() => {});
+  worker = fakeWorker;
+
+  interface Counted extends q.Job<string> { progress?: number; group?: string[] }
+  mails.work((job: Counted) => (job.progress = 1));
+`;
+
+/** So does this. It changes `Job` for its whole program. */
+const augmented = `${queueHead}
+  declare module 'balsa/queue' {
+    interface Job<T> { progress: number; snooze?: boolean }
+  }
+  mails.work((job) => [(job.progress += 1), (job.snooze = true)]);
+`;
+
+/** It compiles against the types of 0.5.0. */
+const laterQueues = `${queueHead}
+  const sums = q.openQueue<string, number>(store, 'sums');
+  const worker = sums.work(async (job) => (await job.progress(1), job.group ? 1 : job.snooze(1)));
+  worker.on('completed', (job, result) => [job.data.length, result]);
+  worker.on('failed', (...words) => words[2] === 'failed');
+  const handler: Parameters<typeof sums.work>[0] = ({ snooze }) => snooze(1);
+  ({ ...sums, work: (...words) => sums.work(...words) }) satisfies typeof sums;
+  ({ ...sums, work: (given) => sums.work((job) => given(job)) }) satisfies typeof sums;
+  ({ ...worker, on: (event, listener) => worker.on(event, listener) }) satisfies typeof worker;
+  ({ ...fake, retry: (id, how?: q.JobChangeOptions) => fake.retry(id, how) }) satisfies typeof fake;
+  ({ ...fake, counts: (options) => fake.counts(options) }) satisfies typeof fake;
+  (await Promise.all(['a'].map(sums.result, sums))) satisfies number[];
+  [store].map(q.listQueues);
+  (options: Required<q.JobOptions>): { keepMs: number | undefined } => options;
+  interface Logged extends q.BalsaJob<string> { log: string }
+  mails.work((job) => (job as Logged).log);
+  // @ts-expect-error
+  await mails.retry('a', { timeout: 1 });
+  // @ts-expect-error
+  sums.work(() => 'no number');
+  // @ts-expect-error
+  worker.on('done', () => {});
+`;
+
+/** What docs/upgrading.md advises where 0.4.0 and 0.5.0 contradict each other. */
+const remedies = `${queueHead}
+  const plain: q.Queue<string> = q.openQueue(store, 'mails');
+  ((queue = plain) => queue)(fake);
+  interface Counted extends q.Job<string> { progress: number }
+  plain.work((job) => ((job as Counted).progress = 1));
+  mails.work((job: q.Job<string>) => [((job as Counted).progress = 1), { group: 1, ...job }]);
+  const some: Required<Pick<q.JobOptions, 'priority' | 'attemptsMax'>> = { priority: 0, attemptsMax: 1 };
+  interface Own extends Omit<q.JobOptions, 'group'> { group: number }
+  interface Logging extends Omit<BalsaStore, 'info'> { info(line: string): void }
+  const advice: Partial<Record<import('balsa').ErrorCode, string>> = { RAFT_TIMEOUT: 'wait' };
+  declare const log: (job: q.Job<string>, error: unknown) => void;
+  fakeWorker.on('failed', (job, error) => log(job, error));
+  await Promise.resolve(1).then(() => mails.counts());
+`;
+
+for (const [title, programs] of Object.entries({
+  'what programs for earlier releases wrote': {
+    program,
+    wrappers,
+    queues,
+    aroundQueues,
+    laterQueues,
+    remedies,
+  },
+  'members that a program has declared on Job': { augmented },
+})) {
+  test(`the types accept ${title}`, async (t) => {
+    const files = Object.fromEntries(
+      Object.entries(programs).map(([name, text]) => [`${name}.mts`, text]),
+    );
+    const cwd = await unpacked(t, files);
+    link(cwd, '@types/node');
+    const compiler = join(root, 'node_modules/typescript/bin/tsc');
+    const words = '--noEmit --strict --target es2022 --types node --module nodenext'.split(' ');
+
+    await t.notThrowsAsync(run(cwd, process.execPath, compiler, ...words, ...Object.keys(files)));
+  });
+}

@@ -38,7 +38,7 @@ interface Reader extends Compiler {
 }
 
 export function declarationOf(name: TypeName, symbol: TypeSymbol, reader: Reader): Declaration {
-  const node = symbol.declarations[0]?.resolve() as Node;
+  const node = shownNodesOf(symbol)[0] as Node;
   return {
     ...name,
     ...docstringOf(isVariableDeclaration(node) ? node.parent.parent : node),
@@ -57,10 +57,17 @@ export function isOwn({ declarations }: TypeSymbol): boolean {
   return declarations.some(({ path }) => !/node_modules|^bundled:/.test(path));
 }
 
+/** `@hidden` marks a signature that is there only for the compiler. */
+function shownNodesOf({ declarations }: TypeSymbol): Node[] {
+  return declarations
+    .map((one) => one.resolve() as Node)
+    .filter((node) => !docBefore(node).startsWith('@hidden'));
+}
+
 function shapeOf(name: TypeName, symbol: TypeSymbol, node: Node, reader: Reader): Shape {
   if (isFunctionDeclaration(node)) {
     // The last declaration of an overloaded function is its implementation.
-    const overloads = symbol.declarations.slice(0, -1).map((one) => one.resolve() as Node);
+    const overloads = shownNodesOf(symbol).slice(0, -1);
     const nodes = overloads.length > 0 ? overloads : [node];
     return { kind: 'function', signatures: nodes.map((one) => signatureOf(one, reader)) };
   }
@@ -100,7 +107,7 @@ function objectOf(
   const inherited = new Map<string, { from: TypeName; names: string[] }>();
   const properties = checker.getPropertiesOfType(type);
   for (const property of properties.filter(isOwn)) {
-    const own = property.declarations[0]?.resolve();
+    const own = shownNodesOf(property)[0];
     // The compiler calls `Symbol.dispose` `__@dispose@123`.
     if (own === undefined || !isPublic(own) || property.name.startsWith('__@')) continue;
     const base = promised.findLast(({ name }) => name === property.name)?.declarations[0];

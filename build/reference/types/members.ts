@@ -40,11 +40,14 @@ interface Declared extends Node {
   readonly dotDotDotToken?: Node;
 }
 
-/** Whether programs may use it. `@internal` marks what is public only for other modules. */
+/**
+ * Whether programs may use it. `@internal` marks what is public only for other modules, and
+ * `@hidden` a signature that is there only for the compiler.
+ */
 export function isPublic(node: Declared): boolean {
   const isHidden = ((node.modifierFlags ?? 0) & ModifierFlags.NonPublicAccessibilityModifier) !== 0;
   return (
-    !isHidden && !node.name?.getText().startsWith('#') && !docBefore(node).includes('@internal')
+    !isHidden && !node.name?.getText().startsWith('#') && !/@internal|@hidden/.test(docBefore(node))
   );
 }
 
