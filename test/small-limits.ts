@@ -15,7 +15,7 @@ export { drawLimits, type SmallValues };
 export function smallBoundsOf(seed: number): Partial<SimBounds> {
   // Sessions with a name would lose answers even without a fault, as the limits allow.
   let bounds = withoutBound(drawBounds(new Prng(seed).fork('bounds')), 'namedBytes');
-  // Among crowded sessions, a move that does not fit would wait until others count as silent.
+  // Among crowded sessions, a failed write that does not fit would wait until others count as silent.
   if (bounds.allBytes) bounds = withoutBound(withoutBound(bounds, 'sessionBytes'), 'leastBytes');
   // With a request for each deleted key, the scans of a queue would outlast the limits of its tests.
   return bounds.pageLooksMax ? { ...bounds, pageLooksMax: 10 * bounds.pageLooksMax + 20 } : bounds;

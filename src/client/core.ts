@@ -3,7 +3,6 @@
 import { codecs } from '../api/codec.js';
 import { ReadBudget } from '../api/read-budget.js';
 import type { EngineOptions } from '../api/store-methods.js';
-import { ownerName } from '../protocol/frames.js';
 import { StoreReader } from '../store/reader.js';
 import { nextTick } from '../time/clock.js';
 import { Batcher } from './batches/batcher.js';
@@ -82,7 +81,7 @@ export function coreOf(setup: ClientSetup): ClientCore {
     routes,
     lapses: new Lapses(silence, requests.clock),
     machines,
-    owner: peer?.owner ?? ownerName(setup.run ?? '', actor.id, actor.space.incarnation(actor.id)),
+    owner: requests.owner,
     ttlSlackMs: () => (hasOldHost() ? (setup.tickMs ?? 0) : 0),
     hasMajority: () => requests.routing.hasLivingMajority && !failures?.lostMajority(),
     hasOldHost,

@@ -12,7 +12,8 @@
  * There is an outcome for each command. If all of them ended `ok` without a value, nothing follows
  * the header. `index` is the log index of the batch; for reads, that of the state that they saw.
  * `revision` is the store's revision before the batch, or the revision that was read. Every write that
- * changes it takes the next one (`outcome.ts`).
+ * changes it takes the next one (`outcome.ts`). If a batch has outcomes for its first calls only, the
+ * others were not done, and the client sends them again.
  *
  * A note in UTF-8 may follow an answer with `outcome.full` (`store/room/room-note.ts`). `bytes` does
  * not count it, so clients of earlier releases pass it over, and no session keeps it.
@@ -71,6 +72,17 @@ export class AnswerWriter {
   /** Length of the answer so far. */
   get byteLength(): number {
     return this.#at - answerStart;
+  }
+
+  /** Of the values so far, with their padding. */
+  get valueBytes(): number {
+    return this.#isPlain ? 0 : this.byteLength - headerBytes - this.#count * outcomeBytes;
+  }
+
+  /** Removes the outcomes that were added since the answer had these figures. One has a value. */
+  returnTo({ count, valueBytes }: Pick<AnswerWriter, 'count' | 'valueBytes'>): void {
+    this.#count = count;
+    this.#at = answerStart + headerBytes + count * outcomeBytes + valueBytes;
   }
 
   begin(): void {

@@ -50,7 +50,8 @@ export const op = {
   cas: 3,
   /**
    * Opens a session. The key is its name, or empty. With arguments, which are empty, it continues
-   * an evicted session of that name. Logs of data format 2 have none.
+   * an evicted session of that name. Logs of data format 2 have none. From data format 7 on, a
+   * session without a name has its thread as the value. Arguments then: its id if it is open, or 0.
    */
   register: 4,
   /** Arguments: the revision to read. */
@@ -113,8 +114,8 @@ export const op = {
   /** Ends the holder of the lock that the key names. Arguments: its token, or 0 for any. */
   breakLock: 25,
   /**
-   * Ends all leases and locks of the thread that the key names. Arguments: 1 if nobody saw it end.
-   * Then each of them lasts for its `ttlMs`.
+   * Ends all leases, locks and sessions of the thread that the key names. Arguments: 1 if nobody saw
+   * it end. Then its sessions stay, and each of the others lasts for its `ttlMs`.
    */
   leave: 26,
   /** Reads a page of the locks that are held. Arguments: the shard at which it begins. */
@@ -135,7 +136,10 @@ export const op = {
   timeLeft: 31,
   /** Within a commit. The key names a lock. Arguments: the token that its holder must have. */
   checkLock: 32,
-  /** Leaves revisions out (`store/commands/revision-skip.ts`). Arguments: the one to go on from. */
+  /**
+   * Leaves revisions out (`store/commands/revision-skip.ts`). Arguments: the one to go on from, and
+   * from data format 7 on a 1, which ends all sessions without a name.
+   */
   skip: 33,
   /** As `set`, but a key that exists keeps its TTL or its lease. Arguments: `ifRevision`. */
   update: 34,

@@ -4,7 +4,7 @@ import { RaftError } from '../errors.js';
 import type { EntryKind } from '../raft/index.js';
 
 /** Every identity, segment, snapshot and export that is written says this number. */
-export const dataFormat = 6;
+export const dataFormat = 7;
 
 /** From this format on, a cluster has a socket, and its directories record their limits. */
 export const sharedFormat = 3;
@@ -16,7 +16,7 @@ export const settingsFormat = 4;
 export const replayedFormat = 6;
 
 /** The numbers that files of balsa have. Those of format 2 say 1. */
-export const writtenVersions: readonly number[] = [1, 3, 4, 5, dataFormat];
+export const writtenVersions: readonly number[] = [1, 3, 4, 5, 6, dataFormat];
 
 export function isKnownVersion(version: number): boolean {
   return writtenVersions.includes(version);

@@ -17,7 +17,7 @@ import { doCommand } from './commands/dispatch.js';
 import { doPlainSet } from './commands/plain-set.js';
 import { expire, nextEndMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
-import { mustDefer } from './sessions/answer-limits.js';
+import { AnswerMeter, roomFor } from './sessions/deferral.js';
 import type { Session } from './sessions/session.js';
 import { presentRules } from './settings.js';
 import type { State } from './state.js';
@@ -35,6 +35,8 @@ interface OpenEntry extends EntryPosition {
   commands: number;
   stage: 'next' | 'open' | 'commands' | 'answer';
   session: Session | undefined;
+  /** Only while the answer has little room. */
+  meter: AnswerMeter | undefined;
   /** The revision before the batch. */
   revision: number;
   answer: Uint8Array | undefined;
@@ -95,6 +97,7 @@ export class EntryApplier {
       commands: 0,
       stage: 'next',
       session: undefined,
+      meter: undefined,
       revision: 0,
       answer: undefined,
       work: undefined,
@@ -124,7 +127,7 @@ export class EntryApplier {
       } else if (entry.stage === 'open') {
         entry.work = this.#openBatch(entry);
       } else if (entry.stage === 'commands') {
-        entry.work = this.#doNext(entry.index) ?? this.#endBatch(entry);
+        entry.work = this.#doNext(entry) ?? this.#endBatch(entry);
       } else {
         entry.stage = 'next';
         entry.answered?.(entry.answer as Uint8Array);
@@ -157,10 +160,11 @@ export class EntryApplier {
     const { sessions, time, contents } = this.#state;
     entry.session = clientId === 0 ? undefined : sessions.open(clientId, batch, time.sessionMs);
     entry.answer = clientId === 0 ? undefined : this.#earlierAnswer(entry.session, entry.index);
-    entry.answer ??= entry.session && this.#deferral(entry.session, entry.index);
     entry.stage = entry.answer === undefined ? 'commands' : 'answer';
     if (entry.answer !== undefined) return this.#publisher.publish();
     entry.revision = contents.records.revision;
+    const room = entry.session ? roomFor(entry.session, batch, this.#state) : Infinity;
+    entry.meter = room < Infinity ? new AnswerMeter(this.#state, this.#answer, room) : undefined;
     this.#answer.begin();
     return undefined;
   }
@@ -168,10 +172,14 @@ export class EntryApplier {
   #endBatch(entry: OpenEntry): Work | undefined {
     const batch = this.#reader;
     const { firstSerial, count } = batch;
-    const { session } = entry;
+    const { session, meter } = entry;
+    meter?.dropExcess();
+    const applied = meter ? this.#answer.count : count;
+    if (meter && applied === 0) this.#answer.push(outcome.deferred);
     const answer = copyOf(this.#answer.finish(entry.index, entry.revision));
     // A batch without commands has no serial number.
     if (session && count > 0) this.#state.sessions.keep(session, firstSerial, answer);
+    if (session && applied > 0 && applied < count) this.#deferRest(session, applied, entry.index);
     const isOwn = batch.op === op.clock || batch.op === op.limit || batch.op === op.skip;
     if (count === 1 && isOwn) entry.commands -= 1;
     entry.answer = answer;
@@ -187,22 +195,19 @@ export class EntryApplier {
     return this.#refuse(batch, index, outcome.answeredLongAgo);
   }
 
-  /** The answer to a new batch that has to wait (`sessions/answer-limits.ts`). */
-  #deferral(session: Session, index: number): Uint8Array | undefined {
-    const batch = this.#reader;
-    const { sessions } = this.#state;
-    if (!sessions.defers || !mustDefer(session, batch, this.#state)) return undefined;
-    const answer = this.#refuse({ count: 1 }, index, outcome.deferred);
-    sessions.keep(session, batch.firstSerial, answer);
-    return answer;
+  /** No later batch may overtake the rest of this one, so the session keeps a deferral for it. */
+  #deferRest(session: Session, applied: number, index: number): void {
+    const deferral = this.#refuse({ count: 1 }, index, outcome.deferred);
+    this.#state.sessions.keep(session, this.#reader.firstSerial + applied, deferral);
   }
 
   /** Does commands up to the end of the batch, or up to work that may pause. Returns that work. */
-  #doNext(index: number): Work | undefined {
+  #doNext({ index, meter }: OpenEntry): Work | undefined {
     const batch = this.#reader;
     const answer = this.#answer;
     const state = this.#state;
     while (batch.nextCommand()) {
+      if (meter !== undefined && !meter.admits(batch)) break;
       if (doPlainSet(state.contents, batch)) {
         answer.push(outcome.ok);
       } else {

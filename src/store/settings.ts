@@ -41,7 +41,7 @@ export interface StoreSettings extends StoreLimits {
  * Raise it, with the data format, when a command is added or gets another result. Entries of earlier
  * rules must keep theirs, even a refusal, as `test/store/rules.test.ts` checks.
  */
-export const presentRules = 6;
+export const presentRules = 7;
 
 /** Logs before data format 4 were written with these defaults, so they must never change. */
 const limits = {

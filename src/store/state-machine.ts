@@ -261,6 +261,18 @@ export class StateMachine {
     return this.#state.lastRun;
   }
 
+  /** The threads whose end frees something: leases, or long answers. Each comes once. */
+  *owners(): Generator<string> {
+    const { watched } = this.#state.sessions.owners;
+    for (const owner of this.leases.owners) if (!watched.has(owner)) yield owner;
+    yield* watched;
+  }
+
+  /** Rises whenever a thread may have joined them. */
+  get ownersAdded(): number {
+    return this.leases.ownersAdded + this.#state.sessions.owners.added;
+  }
+
   get sessionCount(): number {
     return this.#state.sessions.size;
   }

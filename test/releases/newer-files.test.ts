@@ -9,7 +9,7 @@ import { bytesIn, unpack } from './fixtures/stored.js';
 
 /** Each changes one file, whose name has this end. */
 const newerFiles: Readonly<Record<string, (bytes: Buffer) => Uint8Array | string>> = {
-  '.json': () => JSON.stringify({ format: 7, layout: 'unknown' }),
+  '.json': () => JSON.stringify({ format: 8, layout: 'unknown' }),
   '.wal': (bytes) => Buffer.concat([withVersion(bytes, 8), bytes.subarray(32)]),
   // No flipped bit makes this number, so it counts without a checksum.
   '.snapshot': (bytes) => bytes.fill(10, 8, 9),
@@ -50,7 +50,7 @@ for (const [end, change] of Object.entries(newerFiles)) {
 
 test('a newer export is refused, and makes no directory', async (t) => {
   const { folder, dataDir, exported } = unpack(t, '015d181-closed');
-  writeFileSync(exported, readFileSync(exported).fill(7, 8, 9));
+  writeFileSync(exported, readFileSync(exported).fill(8, 8, 9));
   const before = bytesIn(folder);
 
   const restoring = createCluster({ dataDir: join(folder, 'new'), restoreFrom: exported });

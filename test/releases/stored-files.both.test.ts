@@ -22,6 +22,7 @@ const directories: Readonly<Record<string, ClusterOptions>> = {
   '30e91bd-closed': {},
   '30e91bd-refused': {},
   '93bf763-replayed': {},
+  'f8e6013-deferred': {},
 };
 
 /** Threads do not change how a file is read, so one directory and one export stand for all. */
@@ -40,8 +41,8 @@ for (const [name, options] of Object.entries(directories)) {
 
     // Earlier releases refuse any identity and any segment that says this.
     for (const [file, bytes] of bytesIn(dataDir)) {
-      if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 6, file);
-      else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 6, file);
+      if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 7, file);
+      else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 7, file);
       else t.regex(file, /\.snapshot$|\bballast$/);
     }
   });
@@ -102,6 +103,7 @@ for (const name of [
   '059256b-limits',
   '30e91bd-closed',
   '93bf763-replayed',
+  'f8e6013-deferred',
 ]) {
   test.serial(`the export ${name} is restored whole, and stays as it is`, async (t) => {
     const { exported, expected } = unpack(t, name);

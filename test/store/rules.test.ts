@@ -5,7 +5,8 @@
 import { createHash } from 'node:crypto';
 import test from 'ava';
 import { Prng } from '../../src/prng.js';
-import { op } from '../../src/protocol/command.js';
+import { commandFlag, firstFlagsOffset, op } from '../../src/protocol/command.js';
+import { storeBounds } from '../../src/store/bounds.js';
 import { presentRules } from '../../src/store/settings.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, type Command, clock, del, move, payloadOf, set } from '../protocol/batches.js';
@@ -104,6 +105,31 @@ for (const { format, replayFormat, answers } of replays) {
     t.is(answersOf(machine, settings, laterCommandsOf).slice(0, 16), answers);
   });
 }
+
+test('a log of data format 6 has the same batches deferred as in its release', (t) => {
+  const shares = { sessionBytes: 600, allBytes: 900, reserveEndBytes: 1_500, leastBytes: 200 };
+  const bounds = { ...storeBounds, ...shares, keptBytes: 300, uncountedBytes: 64, silenceMs: 100 };
+  const machine = new StateMachine({}, { bounds });
+  const [prng, hash] = [new Prng(1), createHash('sha256')];
+  const begin = { ...clock('run'), value: { rules: 6, machines: [] } };
+  apply(machine, 1, { commands: [begin] });
+  apply(machine, 2, { commands: Array(12).fill({ kind: 'register', key: '', value: 'thread' }) });
+
+  for (let index = 3; index <= 1_000; index += 1) {
+    const firstSerial = 10 * index;
+    const stamp = {
+      clientId: prng.int(1, 12),
+      firstSerial,
+      lowestSerial: prng.pick([1, firstSerial]),
+    };
+    const commands = [...laterCommandsOf(prng), ...commandsOf(prng)];
+    const payload = payloadOf([{ ...stamp, commands, timeMs: 5 * index }]);
+    payload.bytes[firstFlagsOffset] |= commandFlag.mayDefer;
+    machine.apply(payload, { index, term: 1 }, (answer) => hash.update(answer));
+  }
+
+  t.is(hash.digest('hex').slice(0, 16), 'ff530b267a1825cb', 'computed by release 0.5.0');
+});
 
 test('the first entry of this release makes all commands known, and an older log can be recovered', (t) => {
   const machine = new StateMachine({}, { replayFormat: 3 });

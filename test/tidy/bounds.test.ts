@@ -73,9 +73,9 @@ test('the pages of the limits have the value of each bound that a user can meet'
   });
   const ofParameters = [
     ['| for one client', simBounds.sessionBytes],
-    ['might pass its', simBounds.allBytes],
-    ['might have more than', simBounds.reserveEndBytes],
-    ['might have more than', simBounds.leastBytes],
+    ['a batch stops at', simBounds.allBytes],
+    ['each client has only', simBounds.reserveEndBytes],
+    ['each client has only', simBounds.leastBytes],
     ['the oldest answers are dropped', simBounds.namedBytes],
     ['the oldest answers are dropped', simBounds.keptBytes],
     ['of answers loses none', simBounds.uncountedBytes],

@@ -51,6 +51,7 @@ const storedChecksums = {
   '8a61e6b-json': '0667c400eb035dc1',
   '8a61e6b-rewritten': '2ce205a9d166f7d5',
   '93bf763-replayed': '792d87ca0a0efc34',
+  'f8e6013-deferred': '6e9e577944b42cf7',
 };
 
 /** Of the names and bytes of all files below a folder. */

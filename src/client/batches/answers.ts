@@ -12,21 +12,14 @@ import { RaftError } from '../../errors.js';
 import { invalidOption } from '../../options/options.js';
 import type { AnswerReader } from '../../protocol/answer.js';
 import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.js';
-import {
-  BatchReader,
-  batchAlignment,
-  batchField,
-  batchHeaderBytes,
-  op,
-  roundUp,
-} from '../../protocol/command.js';
+import { op } from '../../protocol/command.js';
 import { EntryReader, isLeftOut, leaseName } from '../../protocol/entry.js';
-import { readHeaderBytes } from '../../protocol/frames.js';
 import { keyTextAt } from '../../protocol/key-text.js';
 import { type Outcome, outcome, outcomeName } from '../../protocol/outcome.js';
 import { decodeValue, type Value } from '../../protocol/value.js';
 import { machineThrew, refusedForGood, resultLost, sessionExpired, storeFull } from '../failure.js';
 import type { Answer, Batch } from './batch.js';
+import { callsIn, sentCommand } from './remainder.js';
 
 export class CommandAnswer implements Answer {
   readonly outcome: Outcome;
@@ -57,8 +50,8 @@ export interface WholeRead {
 }
 
 /**
- * Settles the calls of a write. False, with nothing settled, if the session has expired: the
- * commands were not applied.
+ * Settles the writes that are answered. False, with nothing settled, if the session has expired:
+ * the commands were not applied.
  */
 export function answerWrites(batch: Batch, reader: AnswerReader): boolean {
   if (batch.codes[0] === op.claim) {
@@ -66,16 +59,16 @@ export function answerWrites(batch: Batch, reader: AnswerReader): boolean {
     if (reader.next()) batch.resolves[0]?.(answersOf(reader));
     return true;
   }
-  if (reader.count !== batch.commands) {
-    if (batch.options.serial === undefined) throw refusedForGood(batch, 'malformed');
+  if (reader.count !== batch.commands && batch.options.serial !== undefined) {
     reader.next();
     batch.rejects[0]?.(reader.outcome === outcome.claimed ? givenUp() : nameOfAnother());
     return true;
   }
+  const calls = callsIn(batch, reader.count);
   const { index, isPlain } = reader;
   const { codes, resolves } = batch;
   let { revision } = reader;
-  if (isPlain && batch.isOfSets) {
+  if (isPlain && batch.isOfSets && calls === codes.length) {
     for (const resolve of resolves) {
       revision += 1;
       resolve({ succeeded: true, revision, index } satisfies SetResult);
@@ -84,7 +77,7 @@ export function answerWrites(batch: Batch, reader: AnswerReader): boolean {
   }
   reader.next();
   if (reader.outcome === outcome.sessionExpired) return false;
-  for (let at = 0; at < codes.length; at += 1) {
+  for (let at = 0; at < calls; at += 1) {
     if (takesRevision(reader.outcome)) revision += 1;
     const commit = batch.commits?.[at];
     if (reader.outcome !== outcome.ok || commit?.hasMove) answerCall(batch, at, reader, revision);
@@ -150,34 +143,9 @@ export function answerReads(batch: Batch, reader: AnswerReader, codec: Codec): v
   }
 }
 
-/** Takes the first reads out of a batch, so that the others can be sent again. */
-export function dropReads(batch: Batch, count: number): void {
-  const { memory } = batch;
-  const first = readHeaderBytes + batchHeaderBytes;
-  const from = roundUp(sentRead(batch, count - 1).argumentsEnd, 4);
-  const to = roundUp(sentRead(batch, batch.commands - 1).argumentsEnd, 4);
-  const end = first + memory.copy(memory, first, from, to);
-  batch.byteLength = roundUp(end, batchAlignment);
-  batch.commands -= count;
-  memory.fill(0, end, batch.byteLength);
-  memory.writeUInt32LE(batch.byteLength - readHeaderBytes, readHeaderBytes + batchField.byteLength);
-  memory.writeUInt32LE(batch.commands, readHeaderBytes + batchField.count);
-  for (const calls of [batch.codes, batch.resolves, batch.rejects]) calls.splice(0, count);
-  batch.fragments = undefined;
-}
-
 function keyOfRead(batch: Batch, at: number): Uint8Array {
-  const { keyStart, keyEnd } = sentRead(batch, at);
+  const { keyStart, keyEnd } = sentCommand(batch, at);
   return batch.memory.subarray(keyStart, keyEnd);
-}
-
-/** A reader at one command of the bytes that were sent. */
-function sentRead({ memory, byteLength }: Batch, at: number): BatchReader {
-  const sent = new BatchReader();
-  sent.reset({ bytes: memory, start: readHeaderBytes, end: byteLength });
-  sent.nextBatch();
-  for (let position = 0; position <= at; position += 1) sent.nextCommand();
-  return sent;
 }
 
 /** All answers of a batch. The reader stands at the first one. */

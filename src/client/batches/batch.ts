@@ -22,10 +22,11 @@ import { BatchWriter } from '../../protocol/batch-writer.js';
 import { type BatchStamp, batchHeaderBytes } from '../../protocol/command.js';
 import type { Consistency, RefusalReason } from '../../protocol/frames.js';
 import type { Outcome } from '../../protocol/outcome.js';
+import { EncodedValue } from '../../protocol/value.js';
 import type { NodeId } from '../../raft/index.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
 import { BatchQueue } from './batch-queue.js';
-import { ClientSession } from './client-session.js';
+import { ClientSession, type OwnCommand } from './client-session.js';
 
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;
@@ -157,12 +158,14 @@ export class Batch {
 export function batchOfOne(
   options: BatchOptions,
   deadlineMs: number,
-  { code, key = '' }: { readonly code: number; readonly key?: string },
+  { code, key = '', value, numbers }: OwnCommand,
 ): Batch {
-  const memory = Buffer.allocUnsafeSlow(batchHeaderBytes + 24 + 3 * key.length);
+  const memory = Buffer.allocUnsafeSlow(
+    batchHeaderBytes + 32 + 3 * key.length + (value?.length ?? 0),
+  );
   const writer = new BatchWriter();
   writer.reset(memory);
-  writer.add(code, key, undefined, key === '' ? undefined : []);
+  writer.add(code, key, value && new EncodedValue(value), numbers);
   const batch = new Batch(options, memory, deadlineMs);
   batch.byteLength = writer.finish(unstamped);
   batch.commands = 1;

@@ -14,6 +14,7 @@
  * batch that is answered.
  */
 import { type BatchStamp, followsNone, op } from '../../protocol/command.js';
+import { ownerRules } from '../../store/sessions/answer-limits.js';
 import { BatchQueue } from './batch-queue.js';
 
 /** What a session has to know of a batch (`batch.ts`). It changes only `previous`. */
@@ -29,6 +30,14 @@ interface NumberedBatch<Batch> {
     readonly session: unknown;
     previous: Batch | undefined;
   };
+}
+
+/** A command that the client itself sends. */
+export interface OwnCommand {
+  readonly code: number;
+  readonly key?: string;
+  readonly value?: Uint8Array;
+  readonly numbers?: readonly number[];
 }
 
 const none: readonly never[] = [];
@@ -52,11 +61,35 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   /** No batch with an old number is open, and `takeDoubts` has given out the others. */
   #hasAsked = false;
   #unconfirmedBytes = 0;
+  /** Whether the last registration has named the owner, and was answered. */
+  #owner: 'untold' | 'sent' | 'known' = 'untold';
 
   constructor(serialWindowMax: number, name = '') {
     this.#serialWindowMax = serialWindowMax;
     this.#window = serialWindowMax;
     this.name = name;
+  }
+
+  /** A session that a host of an earlier release has opened registers again, to name its owner. */
+  mustRegister(hostFormat: number): boolean {
+    return this.clientId === 0 || (this.#owner !== 'known' && this.#takesOwner(hostFormat));
+  }
+
+  beginRegistration(owner: string, hostFormat: number): OwnCommand {
+    const code = op.register;
+    if (this.name !== '') return { code, key: this.name, numbers: [] };
+    if (!this.#takesOwner(hostFormat)) return { code };
+    this.#owner = 'sent';
+    return { code, value: Buffer.from(owner), numbers: [this.clientId] };
+  }
+
+  registered(clientId: number): void {
+    this.clientId = clientId;
+    if (this.#owner === 'sent') this.#owner = 'known';
+  }
+
+  #takesOwner(hostFormat: number): boolean {
+    return this.name === '' && hostFormat >= ownerRules;
   }
 
   /** The lowest serial number that still needs an answer. */

@@ -23,12 +23,12 @@ import { op } from '../../protocol/command.js';
 import {
   clientFrame,
   leaderHintBytes,
+  ownerName,
   partHeaderBytes,
   refusalBytes,
   refusalReason,
 } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
-import { deferringRules } from '../../store/sessions/answer-limits.js';
 import { presentRules } from '../../store/settings.js';
 import { type Clock, systemClock, type Timer } from '../../time/clock.js';
 import { onAbort } from '../../time/on-abort.js';
@@ -50,12 +50,13 @@ import { type ResolvedClientOptions, resolveClientOptions } from '../options.js'
 import type { FailureBoard, NodeFailure } from '../routing/failure-board.js';
 import { Routing } from '../routing/routing.js';
 import type { ClientSetup } from '../setup.js';
-import { answerReads, answerRegistration, answerWrites, dropReads } from './answers.js';
+import { answerReads, answerRegistration, answerWrites } from './answers.js';
 import type { Background } from './background.js';
 import { type Batch, ClientRoute, Fragments, type LastWord } from './batch.js';
 import { BatchPool } from './batch-pool.js';
 import { refusalByHost } from './old-host.js';
 import { isSilent } from './patience.js';
+import { dropAnswered, hasRemainder } from './remainder.js';
 import { Sender, type SenderReport } from './sender.js';
 import { type ClaimSender, settleAhead, settleCall } from './settlement.js';
 
@@ -73,6 +74,8 @@ export class Requests {
   readonly usualRoute: ClientRoute;
   /** See `PeerSetup.hostFormat`. */
   readonly hostFormat: () => number;
+  /** Names the thread of this client for the leases and sessions that end with it. */
+  readonly owner: string;
   /** The newest revision that an answer has named. */
   newestRevision = 0;
   /** Gets the body of each `lock-news` frame. The bytes are valid only during the call. */
@@ -103,7 +106,7 @@ export class Requests {
 
   constructor(setup: ClientSetup) {
     const { actor, members, options, clock = systemClock, failures, peer, budget } = setup;
-    const { bounds = clientBounds } = setup;
+    const { bounds = clientBounds, run = '' } = setup;
     this.bounds = bounds;
     this.pool = new BatchPool(bounds);
     this.#hasHost = peer?.hasHost ?? (() => true);
@@ -122,8 +125,9 @@ export class Requests {
     this.#actor = actor;
     this.#failures = failures;
     const prng = new Prng(this.limits.seed).fork(actor.id);
-    const hostDefers = (): boolean => this.hostFormat() >= deferringRules;
-    this.#sender = new Sender({ actor, routing: this.routing, clock, prng, hostDefers, bounds });
+    this.owner = peer?.owner ?? ownerName(run, actor.id, actor.space.incarnation(actor.id));
+    const { routing, hostFormat, owner } = this;
+    this.#sender = new Sender({ actor, routing, clock, prng, hostFormat, owner, bounds });
     this.usualRoute = this.addRoute(undefined);
     this.#claims = {
       routeOf: ({ options: { route } }) => {
@@ -279,15 +283,14 @@ export class Requests {
       this.#registered(batch, answerRegistration(batch, reader));
     } else if (batch.options.isRead) {
       answerReads(batch, reader, this.#codec);
-      if (!batch.isWhole && reader.count < batch.commands) {
-        // The node has answered only the first reads, because their values are large.
-        dropReads(batch, reader.count);
-        this.#pendingCalls -= reader.count;
-        this.#sender.sendRemainder(batch);
-        return;
-      }
     } else if (!answerWrites(batch, reader)) {
       if (!this.#sender.expired(batch)) this.#fail(batch, sessionExpired(batch));
+      return;
+    }
+    if (hasRemainder(batch, reader.count)) {
+      this.#pendingCalls -= dropAnswered(batch, reader.count);
+      if (batch.options.isRead) this.#sender.sendRemainder(batch);
+      else this.#sender.deferred(batch);
       return;
     }
     this.#retire(batch);

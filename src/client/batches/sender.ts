@@ -15,6 +15,7 @@ import { bytesIn, viewOf } from '../../protocol/bytes.js';
 import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/command.js';
 import { clientFrame, type RefusalReason, readHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
+import { deferringRules } from '../../store/sessions/answer-limits.js';
 import type { Clock } from '../../time/clock.js';
 import type { ClientBounds } from '../bounds.js';
 import type { ClientActor, ClientLink } from '../client-actor.js';
@@ -39,8 +40,9 @@ export interface SenderParts {
   readonly bounds: ClientBounds;
   /** For the jitter of back-offs. */
   readonly prng: Prng;
-  /** Whether the release of the nodes can defer a batch. */
-  readonly hostDefers: () => boolean;
+  /** See `Requests`, for both. */
+  readonly hostFormat: () => number;
+  readonly owner: string;
 }
 
 /** Something that happened while batches were sent. */
@@ -204,7 +206,7 @@ export class Sender {
 
   /** The nodes have answered a registration. `clientId` is 0 if they have opened no session. */
   registered({ registers }: Batch, clientId: number): void {
-    if (registers) registers.clientId = clientId;
+    registers?.registered(clientId);
   }
 
   /**
@@ -324,7 +326,7 @@ export class Sender {
   /** False while the batch has to wait for its session, or for room in the window. */
   #takeSerials(route: ClientRoute, batch: Batch, nowMs: number): boolean {
     const { session } = route;
-    if (session.clientId === 0) {
+    if (session.mustRegister(this.#parts.hostFormat())) {
       if (session.registration === undefined) this.#register(route, batch, nowMs);
       return false;
     }
@@ -345,7 +347,7 @@ export class Sender {
 
   /** The numbers of a named session are the caller's, so its batches cannot get new ones. */
   #mayDefer({ name }: ClientSession<Batch>): boolean {
-    return name === '' && this.#parts.hostDefers();
+    return name === '' && this.#parts.hostFormat() >= deferringRules;
   }
 
   /** Lets the nodes forget long answers. If the frame is lost, they only keep them for longer. */
@@ -369,7 +371,8 @@ export class Sender {
     }
     this.#registrations += 1;
     const options = { ...waiting.options, signal: undefined };
-    const batch = batchOfOne(options, waiting.deadlineMs, { code: op.register, key: name });
+    const command = route.session.beginRegistration(this.#parts.owner, this.#parts.hostFormat());
+    const batch = batchOfOne(options, waiting.deadlineMs, command);
     batch.registers = route.session;
     route.session.registration = batch;
     this.#reports.push({ kind: 'registering', batch });

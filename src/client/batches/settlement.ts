@@ -59,8 +59,11 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
   if (code === outcome.sessionExpired || code === outcome.answeredLongAgo) {
     throw sessionExpired(batch);
   }
+  // The batch was claimed, or deferred before this call.
+  if (first >= answers.length) return { done: false, revision: undefined };
   const commit = batch.commits?.[at];
-  if (commit && answers.length === batch.commands && resultOutcomes.has(code)) {
+  const isOwn = answers.length === batch.commands || batch.options.serial === undefined;
+  if (commit && isOwn && resultOutcomes.has(code)) {
     const result = orNothing(() => commit.resultOf(answers.slice(first, first + commit.commands)));
     return {
       done: result?.succeeded === true,

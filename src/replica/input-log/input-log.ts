@@ -87,7 +87,7 @@ export type InputRecord =
   | { readonly kind: 'end'; readonly atMs: number };
 
 /** The format of the records. Input logs of another format are refused. */
-export const inputLogFormat = 8;
+export const inputLogFormat = 9;
 
 export type BeginRecord = Extract<InputRecord, { kind: 'begin' }>;
 

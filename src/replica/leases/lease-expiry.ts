@@ -4,7 +4,7 @@
  *
  *     it begins to lead                    its first batch has the run, the calendar and settings
  *     something ends while nobody writes   the leader proposes a batch without commands
- *     a thread has ended                   the leader ends the leases and locks of that thread
+ *     a thread has ended                   the leader ends its leases, locks and sessions
  *     a peer has ended                     the same, when the gateway says so
  *     a fault has made a client silent     the leader ends each of its leases after its `ttlMs`
  */
@@ -196,25 +196,25 @@ export class LeaseExpiry {
   }
 
   #mustLook(ticks: number): boolean {
-    const { ownersAdded } = this.#options.machine.leases;
+    const { ownersAdded } = this.#options.machine;
     const hasNew = ownersAdded !== this.#ownersAdded && !this.isBehind;
     return this.#mayBeOrphaned || hasNew || ticks >= this.#nextLook;
   }
 
-  /** Threads that have ended, and still have leases. */
+  /** Threads that have ended, and still have leases or long answers. */
   #orphans(ticks: number): string[] {
-    const { leases } = this.#options.machine;
+    const { machine } = this.#options;
     const [unknown, ended] = [this.#unknown, this.#ended];
     // A late command may have given a lease to a thread whose end was applied.
-    if (leases.ownersAdded !== this.#ownersAdded) ended.clear();
+    if (machine.ownersAdded !== this.#ownersAdded) ended.clear();
     this.#unknown = new Map();
     this.#ended = new Set();
     this.#nextLook = Number.POSITIVE_INFINITY;
     this.#mayBeOrphaned = false;
-    this.#ownersAdded = leases.ownersAdded;
+    this.#ownersAdded = machine.ownersAdded;
     const { endedOwnersMax } = this.#options.bounds;
     const orphans: string[] = [];
-    for (const owner of leases.owners) {
+    for (const owner of machine.owners()) {
       if (!ended.has(owner)) {
         if (!this.#hasEnded(owner, ticks, unknown)) continue;
         this.#mayBeOrphaned ||= orphans.length === endedOwnersMax;

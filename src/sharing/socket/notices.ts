@@ -22,7 +22,7 @@ import type { HostRun, ProcessRun } from './presence.js';
  * Raise it with every change of a notice, a frame, a command or an answer that the last release
  * would misread. A client ignores notices and fields of the gateway that it does not know.
  */
-export const protocolVersion = 3;
+export const protocolVersion = 4;
 /** That of releases 0.2.0 and 0.3.0. Their nodes decide no `once`, and know one commit in a batch. */
 export const oldestProtocol = 1;
 
@@ -159,7 +159,8 @@ export function protocolFor({ protocol, newestProtocol = protocol }: Hello): num
 /** The data format of the release that a host runs. It says which commands the host knows. */
 export function formatOfHost({ protocol, pid }: Welcome): number {
   if (protocol === oldestProtocol) return pid === undefined ? 3 : 4;
-  return protocol === 2 ? 5 : 6;
+  if (protocol === 2) return 5;
+  return protocol === 3 ? 6 : 7;
 }
 
 /**

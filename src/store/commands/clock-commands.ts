@@ -2,6 +2,7 @@
 
 import type { AnswerWriter } from '../../protocol/answer.js';
 import { type BatchReader, op } from '../../protocol/command.js';
+import { isPeerOwner } from '../../protocol/frames.js';
 import { outcome } from '../../protocol/outcome.js';
 import { noQuota } from '../capacity.js';
 import { expire, nextEndMs } from '../expiry.js';
@@ -43,6 +44,7 @@ function* beginRun(state: State, command: BatchReader): Work {
   contents.staged = undefined;
   // The threads of the last run were alive until its last batch.
   yield* contents.leases.orphanAll(lastRun === undefined ? time.nowMs : lastMs, budget);
+  yield* state.sessions.endAll((owner) => owner !== '' && !isPeerOwner(owner), budget);
   yield* expire(state);
 }
 

@@ -5,8 +5,8 @@
  * counts as one command.
  */
 
-import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import type { AnswerWriter } from '../../protocol/answer.js';
+import { type BatchReader, op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { explain } from '../queries/explain.js';
 import type { State } from '../state.js';
@@ -18,6 +18,7 @@ import { changeKey, deleteSpan, isForKeys, problemWith } from './key-commands.js
 import { doForLeases, isForLeases } from './lease-commands.js';
 import { loggedMachine } from './logged-machine.js';
 import { answerFull, exceeds } from './quota.js';
+import { register } from './register-command.js';
 import { skipRevisions } from './revision-skip.js';
 
 /**
@@ -64,13 +65,13 @@ function doOther(
   if (command.op === op.clock || command.op === op.calendar)
     return setClock(state, command, answer);
   if (command.op === op.adopt) return adoptImport(state, command, index, answer);
+  if (command.op === op.skip && command.clientId === 0) return skip(state, command, answer);
   const { contents, time } = state;
   if (command.op === op.command) doForMachine(state, command, index, answer);
   else if (command.op === op.register && command.clientId === 0) register(state, command, answer);
   else if (command.op === op.claim) answer.push(outcome.claimed);
   else if (command.op === op.stage) answer.push(stagePart(contents, command, time.nowMs));
   else if (command.op === op.limit) setLimit(state, command, answer);
-  else if (command.op === op.skip && command.clientId === 0) skip(state, command, answer);
   else answer.push(outcome.refused);
   return undefined;
 }
@@ -98,17 +99,10 @@ function* doForSpan({ contents, budget }: State, command: BatchReader, answer: A
   answer.push(code, contents.result);
 }
 
-function register({ sessions, time }: State, command: BatchReader, answer: AnswerWriter): void {
-  const session = command.has(commandFlag.hasArguments)
-    ? sessions.resume(command.key(), time.sessionMs)
-    : sessions.register(command.key(), time.sessionMs);
-  if (session === undefined) answer.push(outcome.full);
-  else answer.push(outcome.registered, numbersAsBytes(session.clientId, session.highest));
-}
-
-function skip({ contents }: State, command: BatchReader, answer: AnswerWriter): void {
-  skipRevisions(contents.records, command.argument(0));
+function* skip(state: State, command: BatchReader, answer: AnswerWriter): Work {
+  skipRevisions(state.contents.records, command.argument(0));
   answer.push(outcome.done);
+  if (command.argument(1) === 1) yield* state.sessions.endAll(() => true, state.budget);
 }
 
 function setLimit({ contents }: State, command: BatchReader, answer: AnswerWriter): void {

@@ -62,7 +62,12 @@ export function doForLeases(
 function* leave(state: State, command: BatchReader, answer: AnswerWriter): Work {
   const { leases } = state.contents;
   const rows = leases.of(command.key());
-  if (command.argument(0) === 0) return yield* end(state, rows, answer);
+  if (command.argument(0) === 0) {
+    state.sessions.endOwner(command.key());
+    return yield* end(state, rows, answer);
+  }
+  // It may come back, so it keeps its answers. Its next batch has it watched again.
+  state.sessions.owners.watched.delete(command.key());
   for (const lease of rows) {
     leases.orphan(state.time.nowMs, lease);
     if (state.budget.spend(leaseSteps)) yield;

@@ -1,6 +1,7 @@
 /**
  * A restore or a recovery loses writes, but programs remember their revisions and fencing tokens.
- * So the log of the new cluster begins with a command that skips them.
+ * So the log of the new cluster begins with a command that skips them. No client of the old cluster
+ * can reach the new one, so it also ends the sessions without a name.
  *
  *     … history of the backup │ gap: no read, no watch │ new writes …
  *
@@ -24,7 +25,7 @@ export function skipEntry(last: Pick<Entry, 'index' | 'term'>, calendarMs: numbe
   const bytes = Buffer.alloc(batchHeaderBytes + 32);
   const writer = new BatchWriter();
   writer.reset(bytes);
-  writer.add(op.skip, '', undefined, [Math.floor(calendarMs - epochMs) * revisionsPerMs]);
+  writer.add(op.skip, '', undefined, [Math.floor(calendarMs - epochMs) * revisionsPerMs, 1]);
   const payload = bytes.subarray(
     0,
     writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 }),

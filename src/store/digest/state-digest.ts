@@ -77,8 +77,9 @@ function digestSessions(sessions: SessionTable, digest: Digest, { hasMachines }:
   digest.number(sessions.lastClientId);
   return (function* () {
     let bytes = 0;
-    for (const { clientId, usedAtMs, floor, highest, answers } of snapshot) {
+    for (const { clientId, owner, usedAtMs, floor, highest, answers } of snapshot) {
       for (const number of [clientId, Math.floor(usedAtMs), floor, highest]) digest.number(number);
+      if (owner) digest.text(owner);
       for (const [firstSerial, answer] of answers) {
         digest.number(firstSerial);
         if (hasMachines) digest.all(answer);

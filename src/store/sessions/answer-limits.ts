@@ -5,18 +5,17 @@
  * that its client has not confirmed, and then its next batch is _deferred_: it is not applied, and
  * its answer says so. All later batches are deferred too, until the client has confirmed that
  * answer. The client then sends them again, in their order and under new serial numbers.
+ * While all sessions together keep too much, a batch may also be deferred in part (`deferral.ts`).
  *
  * The numbers here decide results, so they belong to the rules (`settings.ts`).
  */
-import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
-import { resultBytesMax } from '../../protocol/custom-machine.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
-import type { Contents } from '../contents.js';
-import { valueBytesOf } from '../keys/version.js';
 import type { Session } from './session.js';
 
 /** The first rules that defer batches. */
 export const deferringRules = 6;
+/** The first rules whose sessions have owners. Only such a session gets a batch deferred in part. */
+export const ownerRules = 7;
 
 export interface AnswerLimits {
   /** Of one session. The batch that passes it is still applied. */
@@ -27,9 +26,9 @@ export interface AnswerLimits {
   readonly namedBytes: number;
   /** Of those that may lose answers, while all are crowded. The others free theirs by themselves. */
   readonly keptBytes: number;
-  /** Up to this, crowded sessions may fill their `sessionBytes`. So a few dead ones stop nobody. */
+  /** Up to this, crowded sessions may fill their `sessionBytes`. So a few hung ones stop nobody. */
   readonly reserveEndBytes: number;
-  /** Of one session above that, with what its next answer may take. One move fits. */
+  /** Of one session above that, with its next answer. One move fits. */
   readonly leastBytes: number;
   /** A session with no more than this never loses an answer. `sessionsMax` bounds all of those. */
   readonly uncountedBytes: number;
@@ -68,51 +67,7 @@ export function mayLoseAnswers(
   return name !== '' || byteLength > deferredBytesMax || silentMs > limits.silenceMs;
 }
 
-interface DeferringState {
-  readonly contents: Contents;
-  readonly sessions: { readonly allBytes: number };
-  readonly bounds: AnswerLimits;
-}
-
-/** Whether a new batch has to wait. The reader stands before its first command, and stays there. */
-export function mustDefer(
-  session: Session,
-  batch: BatchReader,
-  { contents, sessions, bounds }: DeferringState,
-): boolean {
-  const isOver = session.isDeferred || session.byteLength > bounds.sessionBytes;
-  if (!isOver && sessions.allBytes <= bounds.allBytes) return false;
-  const mayDefer = batch.nextCommand() && batch.has(commandFlag.mayDefer);
-  batch.rewind();
-  if (!mayDefer) return false;
-  const { sessionBytes, reserveEndBytes, leastBytes } = bounds;
-  const bytesMax = sessions.allBytes > reserveEndBytes ? leastBytes : sessionBytes;
-  return isOver || session.byteLength + valueBytesFor(batch, contents) > bytesMax;
-}
-
-/** About what the values in the answer take if all its conditions fail, and all its moves are full. */
-function valueBytesFor(batch: BatchReader, contents: Contents): number {
-  const { records } = contents;
-  let bytes = 0;
-  while (batch.nextCommand()) {
-    if (batch.op === op.move) bytes += moveBytesMax;
-    else if (batch.op === op.command) bytes += resultBytesMax;
-    else if (hasCondition(batch)) {
-      const version = records.newest(contents.keyOf(batch));
-      if (version !== 0) bytes += valueBytesOf(records.memory, version);
-    }
-  }
-  batch.rewind();
-  return bytes;
-}
-
-function hasCondition(command: BatchReader): boolean {
-  switch (command.op) {
-    case op.set:
-    case op.update:
-    case op.delete:
-      return command.has(commandFlag.hasArguments) && command.argument(0) >= 0;
-    default:
-      return [op.cas, op.check, op.checkValue, op.once].some((code) => code === command.op);
-  }
+/** What a session may keep, while all sessions without a name keep `allBytes`. */
+export function shareOf(allBytes: number, limits: AnswerLimits): number {
+  return allBytes > limits.reserveEndBytes ? limits.leastBytes : limits.sessionBytes;
 }

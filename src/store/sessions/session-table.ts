@@ -10,6 +10,9 @@
  * have such limits for themselves. An evicted session loses its answers, but leaves its highest
  * number behind until its time is over (`evicted-names.ts`). So its repeats are refused, and not
  * done again. `answer-limits.ts` bounds the bytes of the answers.
+ *
+ * A session without a name also ends with its owner. Its id is never given again, so a batch that
+ * is still on its way is refused.
  */
 
 import { type StoreBounds, storeBounds } from '../bounds.js';
@@ -18,6 +21,7 @@ import type { Budget, Work } from '../work.js';
 import { countedBytesOf, deferringRules, mayLoseAnswers } from './answer-limits.js';
 import { EvictedNames } from './evicted-names.js';
 import { type BatchSerials, Session, type SessionCopy, type SessionRow } from './session.js';
+import { SessionOwners } from './session-owners.js';
 
 /** The sessions of one moment. Their rows are made while they are read. */
 export interface SessionsSnapshot extends Iterable<SessionRow> {
@@ -29,6 +33,7 @@ class Group {
   /** From least to most recently used; a Map keeps the order of insertion. */
   readonly sessions: Map<number, Session> = new Map();
   readonly named: Map<string, Session> = new Map();
+  readonly owners: SessionOwners = new SessionOwners();
   /** Above it, whole sessions are evicted. Only rules before `deferringRules` have such a limit. */
   bytesMax = Infinity;
   #byteLength = 0;
@@ -60,26 +65,40 @@ class Group {
   use(session: Session, nowMs: number): Session {
     session.usedAtMs = nowMs;
     if (session === this.#newest) return session;
-    this.remove(session);
-    return this.add(session, nowMs);
+    this.#newest = session;
+    this.sessions.delete(session.clientId);
+    this.sessions.set(session.clientId, session);
+    return session;
   }
 
   open(session: Session, batch: BatchSerials, serialWindowMax: number): void {
     this.#count(session, -1);
     session.open(batch, serialWindowMax);
     this.#count(session, 1);
+    this.#watch(session);
   }
 
   remove(session: Session): void {
     this.sessions.delete(session.clientId);
     this.named.delete(session.name);
     this.#count(session, -1);
+    this.owners.remove(session);
+  }
+
+  own(session: Session, owner: string): void {
+    this.owners.add(session, owner);
+    this.#watch(session);
+  }
+
+  #watch(session: Session): void {
+    if (countedBytesOf(session, this.#bounds) > 0) this.owners.watch(session);
   }
 
   keep(session: Session, firstSerial: number, answer: Uint8Array): void {
     this.#count(session, -1);
     session.keep(firstSerial, answer);
     this.#count(session, 1);
+    this.#watch(session);
   }
 
   get countedBytes(): number {
@@ -219,6 +238,29 @@ export class SessionTable {
     return Object.assign(session, { floor: before.serial + 1, highest: before.serial });
   }
 
+  get owners(): SessionOwners {
+    return this.#unnamed.owners;
+  }
+
+  /** Gives a session its owner, unless it has one, has a name, or is gone. */
+  own(clientId: number, owner: string): void {
+    const session = this.#unnamed.sessions.get(clientId);
+    if (session) this.#unnamed.own(session, owner);
+  }
+
+  /** The owner has ended, so nobody will ask for its answers. */
+  endOwner(owner: string): void {
+    for (const session of this.owners.of(owner)) this.#unnamed.remove(session);
+  }
+
+  /** The same for many. `hasEnded` is asked about each session without a name. */
+  *endAll(hasEnded: (owner: string) => boolean, budget: Budget): Work {
+    for (const session of this.#unnamed.sessions.values()) {
+      if (hasEnded(session.owner)) this.#unnamed.remove(session);
+      if (budget.spend()) yield;
+    }
+  }
+
   /** Forgets some evicted names whose time is over. Call it for each entry of the log. */
   sweep(index: number, nowMs: number): void {
     if (this.evicted.size > 0) this.evicted.sweep(index, nowMs - this.#limits.sessionTtlMs);
@@ -267,6 +309,7 @@ export class SessionTable {
     const session =
       group.sessions.get(row.clientId) ??
       group.add(Object.assign(new Session(row), { floor, highest }), usedAtMs);
+    group.own(session, row.owner ?? '');
     for (const [firstSerial, answer] of row.answers) group.keep(session, firstSerial, answer);
   }
 

@@ -25,6 +25,8 @@ export interface SessionRow {
   readonly clientId: number;
   /** Empty for a session without a name. */
   readonly name: string;
+  /** Absent if it has none. */
+  readonly owner?: string;
   readonly usedAtMs: number;
   readonly floor: number;
   readonly highest: number;
@@ -40,6 +42,8 @@ export interface SessionCopy extends Omit<SessionRow, 'answers'> {
 export class Session {
   readonly clientId: number;
   readonly name: string;
+  /** The thread of its client, as leases name it. Empty with a name, and before data format 7. */
+  owner = '';
   usedAtMs: number;
   /** Numbers below it are forgotten. Never goes back. */
   floor = 1;
@@ -63,13 +67,13 @@ export class Session {
 
   /** Two flat lists are copied much faster than a list of pairs. */
   get copy(): SessionCopy {
-    const { clientId, name, usedAtMs, floor, highest } = this;
+    const { clientId, name, owner, usedAtMs, floor, highest } = this;
     const [serials, answers] = [[...this.#answers.keys()], [...this.#answers.values()]];
     if (this.#newest !== undefined) {
       serials.push(this.#newestSerial);
       answers.push(this.#newest);
     }
-    return { clientId, name, usedAtMs, floor, highest, serials, answers };
+    return { clientId, name, usedAtMs, floor, highest, serials, answers, ...(owner && { owner }) };
   }
 
   /** The highest number that has named a batch. */

@@ -22,7 +22,7 @@ import { StoreTime, type TimeRow } from '../store-time.js';
 import { contentsReaderOf, contentsSnapshotOf, type EntriesWriter } from './contents-snapshot.js';
 
 /** The version of a snapshot. Earlier ones from 6 on differ only by what they cannot have. */
-const version = 10;
+const version = 11;
 const versionMin = 6;
 
 /** The beginning of a snapshot. */

@@ -132,12 +132,18 @@ test('a notice is an object with a kind, and another version or cluster is refus
   t.notThrows(meet({ clusterId: undefined, settings: { nodes: ['n2', 'n1'] } }));
   t.throws(meet({ protocol: 2 }), { code: 'RAFT_WRONG_SERVER', message: /version 1 .* version 2/ });
   t.notThrows(meet({ newestProtocol: 2 }));
-  const spoken = [{}, { newestProtocol: 2 }, { newestProtocol: 3 }, { newestProtocol: 4 }];
+  const spoken = [{}, { newestProtocol: 2 }, { newestProtocol: 3 }, { newestProtocol: 5 }];
   t.deepEqual(
     spoken.map((hello) => protocolFor({ protocol: 1, ...hello })),
-    [1, 2, 3, 3],
+    [1, 2, 3, 4],
   );
-  const hosts = [{ protocol: 1 }, { protocol: 1, pid: 7 }, { protocol: 2, pid: 7 }];
-  t.deepEqual([...hosts, { protocol: protocolVersion }].map(formatOfHost), [3, 4, 5, dataFormat]);
+  const hosts = [{ protocol: 1 }, { protocol: 1, pid: 7 }, { protocol: 2 }, { protocol: 3 }];
+  t.deepEqual([...hosts, { protocol: protocolVersion }].map(formatOfHost), [
+    3,
+    4,
+    5,
+    6,
+    dataFormat,
+  ]);
   t.throws(meet({ clusterId: 'b' }), { code: 'RAFT_STORAGE_LOST' });
 });

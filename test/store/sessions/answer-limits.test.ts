@@ -1,9 +1,10 @@
-/** The bytes of the answers that sessions keep, under the present rules. */
+/** The bytes of the answers that sessions keep, under the present rules. Without `own`, a client is of 0.5.0. */
 import test from 'ava';
 import { AnswerReader, AnswerWriter } from '../../../src/protocol/answer.js';
 import { copyOf } from '../../../src/protocol/bytes.js';
 import { commandFlag, firstFlagsOffset } from '../../../src/protocol/command.js';
 import { outcome, outcomeName } from '../../../src/protocol/outcome.js';
+import { EncodedValue } from '../../../src/protocol/value.js';
 import { Session } from '../../../src/store/sessions/session.js';
 import { presentRules } from '../../../src/store/settings.js';
 import { StateMachine } from '../../../src/store/state-machine.js';
@@ -17,6 +18,8 @@ const adding = [{ kind: 'increment', key: 'sum', value: 1 }];
 class Nodes {
   machine = new StateMachine();
   nowMs = 0;
+  /** Of the last answer. */
+  outcomes = 0;
   #index = 0;
 
   constructor(names: string[], rules = presentRules) {
@@ -28,6 +31,17 @@ class Nodes {
   /** The first outcome. A client with `isOld` understands no deferral. */
   send(clientId, firstSerial, commands, { lowestSerial = 1, isOld = false } = {}): string {
     return this.#apply({ clientId, firstSerial, lowestSerial, commands }, !isOld);
+  }
+
+  /** A command without a session. */
+  do(command): void {
+    this.#apply({ commands: [command] });
+  }
+
+  /** Opens a session with an owner, or gives one to an open session. */
+  own(owner: string, clientId = 0): void {
+    const value = new EncodedValue(Buffer.from(owner));
+    this.do({ kind: 'register', key: '', value, args: [clientId] });
   }
 
   /** Goes on with a machine that has read a snapshot. */
@@ -50,6 +64,7 @@ class Nodes {
       const bytes = Buffer.from(answer.buffer, answer.byteOffset, answer.length);
       reader.reset({ bytes, start: 0, end: bytes.length });
     });
+    this.outcomes = reader.count;
     reader.next();
     return outcomeName(reader.outcome);
   }
@@ -163,3 +178,46 @@ test('a session that loses its answers keeps its deferrals, so no later batch ov
 
   t.like(session, { floor: 2, isDeferred: true, oldestIndex: Infinity });
 });
+
+test('a crowded session gets as many calls done as fit, and nothing overtakes the rest', (t) => {
+  const nodes = new Nodes(Array(6).fill(''));
+  for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
+  nodes.own('run 1 1', 6);
+  const batch = [...adding, ...failing(20), ...adding];
+
+  for (const attempt of ['first', 'repeat']) {
+    t.deepEqual([nodes.send(6, 1, batch), nodes.outcomes], ['ok', 9], attempt);
+  }
+  t.is(nodes.send(6, 23, adding), 'deferred');
+  t.is(nodes.machine.entries().get('sum'), 1);
+
+  nodes.send(6, 24, Array(2_000).fill({ kind: 'command', key: '', value: 1 }), {
+    lowestSerial: 24,
+  });
+  t.is(nodes.outcomes, 2_000, 'the commands of a machine count by their real answers');
+});
+
+const peer = '@0123456789abcdef';
+
+for (const [end, command, left] of [
+  ['the end of a thread', { kind: 'leave', key: 'run 1 1' }, [1, 2, 4]],
+  ['the end of a process', { kind: 'leave', key: peer }, [1, 2, 3]],
+  ['a process that may still live', { kind: 'leave', key: peer, args: [1] }, [1, 2, 3, 4]],
+  ['another leader', clock('run'), [1, 2, 3, 4]],
+  ['a restart', clock('next'), [1, 2, 4]],
+  ['a restore', { kind: 'skip', key: '', args: [0, 1] }, [1]],
+  ['a restore by 0.5.0', { kind: 'skip', key: '', args: [0] }, [1, 2, 3, 4]],
+]) {
+  test(`after ${end}, just those sessions stay that may be used, and no repeat is done`, (t) => {
+    const nodes = new Nodes(['name', '']);
+    for (const owner of ['run 1 1', peer]) nodes.own(owner);
+    const answered = () => [1, 2, 3, 4].filter((id) => nodes.send(id, 1, adding) === 'ok');
+    answered();
+    nodes.restore();
+
+    nodes.do(command);
+
+    t.deepEqual(answered(), left);
+    t.is(nodes.machine.entries().get('sum'), 4);
+  });
+}

@@ -122,10 +122,16 @@ function changedOf(wanted: SimBounds): Partial<SimBounds> {
   return Object.fromEntries(changed.map((name) => [name, bounds[name]]));
 }
 
+/** A tiny `allBytes` defers nothing, unless short answers count and fill a session's share. */
+function withCrowding(bounds: Partial<SimBounds>): Partial<SimBounds> {
+  if (bounds.allBytes === undefined) return bounds;
+  return changedOf({ ...simBounds, uncountedBytes: 0, sessionBytes: 100, ...bounds });
+}
+
 /** Keeps the relations between the defaults that the code relies on. */
 function fitted(bounds: SimBounds): SimBounds {
   const { allBytes, namedBytes, sessionBytes, leastBytes } = bounds;
-  // A move does not fit then. It waits until idle clients have confirmed, and dead ones are silent.
+  // A failed condition does not fit then. It waits until other clients have confirmed or are silent.
   const waitsForRoom =
     allBytes < simBounds.allBytes && Math.min(sessionBytes, leastBytes) < simBounds.leastBytes;
   return {
@@ -141,7 +147,7 @@ function fitted(bounds: SimBounds): SimBounds {
  * Most of these have room and time, so that `checks/lost-calls.ts` can blame the bounds.
  */
 export function withSmallBounds(prng: Prng, scenario: Scenario): Scenario {
-  const { applyStepsMax, ...bounds } = drawBounds(prng);
+  const { applyStepsMax, ...bounds } = withCrowding(drawBounds(prng));
   const options = { ...scenario.options, bounds, ...(applyStepsMax && { applyStepsMax }) };
   if (prng.chance(0.2)) return { ...scenario, options };
   const restarts = (options.restarts ?? []).map(({ sessionsMax: _, store: __, ...rest }) => rest);

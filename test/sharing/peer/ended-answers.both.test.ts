@@ -1,0 +1,72 @@
+/** The answers of real processes end with them. An export shows which ones the nodes keep. */
+import { readFileSync, rmSync } from 'node:fs';
+import { createCluster } from '../../../src/index.js';
+import { balsaHere } from '../../cli/in-process.js';
+import { soak, test } from '../../soak.js';
+import { until } from '../../until.js';
+import { machineOf } from './puppet.js';
+
+/** The answer is too short to be confirmed before the next write. */
+async function leaveAnswer(store): Promise<void> {
+  const value = 'the kept value'.padEnd(5_000);
+  await store.set('long', value, { ifAbsent: true });
+  await store.cas('long', 0, 1);
+}
+
+async function keptAnswers({ dataDir }): Promise<number> {
+  rmSync(`${dataDir}.balsa`, { force: true });
+  await balsaHere(['snapshot', 'export', `${dataDir}.balsa`, '--data-dir', dataDir]);
+  return readFileSync(`${dataDir}.balsa`, 'latin1').split('the kept value').length - 2;
+}
+
+const ends = {
+  'is killed': (one) => one.kill(),
+  closes: (one) => one.run((store) => store.close()),
+  exits: (one) => void one.run(() => process.exit()),
+};
+
+for (const [how, end] of Object.entries(ends)) {
+  for (const who of ['guest', 'host']) {
+    soak(`a ${who} that ${how} leaves no answer, and a frozen guest keeps its own`, async (t) => {
+      const machine = machineOf(t, { size: 1 });
+      const host = who === 'host' ? await machine.fork() : undefined;
+      const store = await machine.open();
+      const [ending, frozen] = [host ?? (await machine.fork()), await machine.fork()];
+      for (const one of [ending, frozen]) await one.run(leaveAnswer);
+      frozen.child.kill('SIGSTOP');
+      t.is(await keptAnswers(machine), 2);
+
+      await end(ending);
+      await until(async () => store.isHost && (await keptAnswers(machine)) < 2);
+
+      await store.set('later', 1);
+      t.is(await keptAnswers(machine), 1);
+    });
+  }
+
+  soak(`the only process of a store ${how}, and the next start frees its answers`, async (t) => {
+    const machine = machineOf(t);
+    const first = await machine.fork();
+    await first.run(leaveAnswer);
+
+    await end(first);
+    const store = await machine.open();
+
+    t.true(await until(async () => store.isHost && (await keptAnswers(machine)) === 0));
+  });
+}
+
+test.serial('neither a restart nor a restore keeps the answers of the earlier run', async (t) => {
+  const [shared, plain] = [machineOf(t, { size: 1, threads: 0 }), machineOf(t)];
+  const options = { size: 1, threads: 0, dataDir: plain.dataDir };
+  const store = await shared.open();
+  await leaveAnswer(store);
+  t.is(await keptAnswers(shared), 1);
+
+  for (const start of [{ restoreFrom: `${shared.dataDir}.balsa` }, {}]) {
+    await using cluster = await createCluster({ ...options, ...start });
+    await leaveAnswer(cluster);
+
+    t.is(await keptAnswers(plain), 1);
+  }
+});
