@@ -18,7 +18,8 @@ export function assertTimersAreVirtual(): void {
   throw new RaftError(
     'RAFT_SIMULATION_FAILED',
     `simulate does not understand the timers of this runtime (Node.js ${process.version}), ` +
-      'so no seed has run; use a newer balsa, or another version of Node.js',
+      'so no seed has run; load no library that replaces Promise, such as zone.js, ' +
+      'or else use a newer balsa, or another version of Node.js',
     { cause: cause ?? trial.error },
   );
 }
