@@ -7,8 +7,8 @@ import { groupsOf } from './groups.js';
 
 export const everyRun = ['quick', 'checks', 'programs', 'failed-seeds'];
 
-/** The releases whose processes can share a store with ours: 0.2.0, 0.3.0 and 0.4.0. */
-const sharingReleases = ['059256b', '30e91bd', '93bf763'];
+/** The releases whose processes can share a store with ours: 0.2.0 to 0.5.0. */
+const sharingReleases = ['059256b', '30e91bd', '93bf763', 'f8e6013'];
 
 /** They take minutes under an emulator, or build an earlier release from the history of git. */
 export const releaseOnly = [
@@ -20,6 +20,12 @@ export const releaseOnly = [
 export const newestFolders = [
   ...['protocol', 'storage', 'legacy', 'client/codec', 'releases/stored-', 'package/source-maps'],
   ...['host', 'lab/test', 'clock'],
+];
+
+/** A change that touches these tests can break those of the last release. */
+const publicFolders = [
+  ...['actor/', 'adapters/', 'cache/', 'cli/', 'cluster/', 'etcd/', 'host/', 'lab/', 'queue/'],
+  ...['releases/', 'sharing/', 'store/'],
 ];
 
 /** A search for moved seeds takes time, and each shard has a time limit of its own. */
@@ -34,6 +40,7 @@ export function rotatingJobs(paths) {
   const shards = Array.from({ length: museumShards }, (_, at) => `${at + 1}/${museumShards}`);
   return new Map([
     ['newest', newestFolders],
+    [`old-tests:${sharingReleases.at(-1)}`, publicFolders],
     ...['oldest', 'newest', 'bun', 'deno'].map((name) => [`platforms:${name}`, ['platforms/']]),
     ...shards.map((shard) => [`museum:${shard}`, ['museum/']]),
     ...Array.from(groupsOf(paths, { mode: '1' }), ([group, files]) => [`soak:${group}`, files]),

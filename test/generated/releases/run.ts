@@ -2,10 +2,8 @@
  * Runs the generated programs on processes of this checkout and of an earlier release, which it
  * builds from git: node dist/test/generated/releases/run.js COMMIT [SEEDS] [FIRST_SEED]
  */
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+
+import { buildRelease } from '../../releases/checkout.js';
 import { programs } from '../programs.js';
 import { thisCheckout as newer, runMixed } from './mixed.js';
 import { checkOldWorkers } from './old-workers.js';
@@ -20,13 +18,7 @@ const lengths = {
 const openers = { queue: 'openQueue', cache: 'openCache' };
 
 const [commit, count = '10', first = '1'] = process.argv.slice(2);
-const older = mkdtempSync(join(tmpdir(), 'balsa-release-'));
-process.on('exit', () => rmSync(older, { recursive: true, force: true, maxRetries: 5 }));
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
-
-const input = execFileSync('git', ['archive', commit], { cwd: newer, maxBuffer: 2 ** 30 });
-execFileSync('tar', ['-x', '-C', older], { input });
-execFileSync('npm', ['ci', '--no-audit', '--no-fund'], { cwd: older, stdio: 'inherit' });
+const older = buildRelease(commit);
 
 for (const [name, program] of Object.entries(programs)) {
   if (name in openers && !offersOf(older)({ method: openers[name], args: [] })) continue;
