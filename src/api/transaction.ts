@@ -155,7 +155,7 @@ class Runs<T> implements RunOwner {
 
   #begin(known: Known): TransactionRun {
     this.#interruption.throwIfReached();
-    // Only `#lost` clears it, when the store has said that nothing was written.
+    // It is cleared only when the store has said that nothing was written.
     if (this.#write !== undefined) throw brokenCommit('may have written');
     this.#run?.release();
     this.#run = new TransactionRun(this, known);
