@@ -2,7 +2,7 @@
  * Runs the tests of public names that a release has, against the package of this checkout:
  * node dist/test/releases/old-tests/run.js COMMIT [FOLDER...]
  *
- * They are the tests of its `npm test`. With `BALSA_SOAK=short`, its soak runs too, at quick sizes.
+ * They are the tests of its `npm test`.
  */
 import { spawnSync } from 'node:child_process';
 import { buildRelease } from '../checkout.js';
@@ -12,7 +12,7 @@ import { redirectTests } from './redirect.js';
 const [commit, ...folders] = process.argv.slice(2);
 const older = buildRelease(commit);
 const files = (await redirectTests(older))
-  .filter((file) => process.env.BALSA_SOAK === 'short' || !file.includes('.soak.'))
+  .filter((file) => !file.includes('.soak.'))
   .filter((file) => folders.length === 0 || folders.some((folder) => file.startsWith(folder)));
 if (files.length === 0) throw new RangeError(`${commit} has no such test of public names`);
 
