@@ -92,5 +92,9 @@ export async function settledBy(
 /** Whether a commit was refused for its bytes, or for its number of operations. */
 export function isRefusedForSize(error: unknown): boolean {
   if (outcomeSaidBy(error) !== 'rejected') return false;
-  return isRaftError(error, 'RAFT_VALUE_TOO_LARGE') || isRaftError(error, 'RAFT_INVALID_OPTION');
+  if (!isRaftError(error, 'RAFT_INVALID_OPTION')) return isRaftError(error, 'RAFT_VALUE_TOO_LARGE');
+  const { option } = error.details;
+  // etcd's own refusal names no option.
+  if (option === undefined) return error.message.includes('too many operations');
+  return option === 'reads' || option === 'writes';
 }

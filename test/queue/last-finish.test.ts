@@ -21,3 +21,21 @@ test.serial(
     t.deepEqual(await otherKeysOf(store), []);
   }),
 );
+
+test.serial(
+  'the finish of a last attempt does not run again after a wrong option',
+  staged(async (t, { queue, work, drained }) => {
+    const runs = [];
+    await queue.add(1, { backoffMs: 0 });
+
+    await work('a', ({ attempt, finish }) =>
+      finish((tx) => {
+        runs.push(attempt);
+        tx.set('a', 1, { ttlMs: -1 });
+      }),
+    );
+    await drained();
+
+    t.deepEqual(runs, [1, 2, 3]);
+  }),
+);
