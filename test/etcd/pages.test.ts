@@ -3,6 +3,7 @@ import test from 'ava';
 import { RaftError } from '../../src/errors.js';
 import { etcdLimits } from '../../src/etcd/limits.js';
 import { barePages } from '../../src/etcd/locks/lock-keys.js';
+import { fittingPage } from '../../src/etcd/reads/fitting-page.js';
 import { all } from '../store/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
 import { refusal } from './simulated/keys.js';
@@ -46,4 +47,14 @@ test.serial('the connection of pages is replaced if it alone leads to a hung mem
   t.deepEqual(await etcd.until(all(store.entries({}))), []);
   await etcd.until(store.close());
   t.is(client.channels.size, 0);
+});
+
+test('a page of values that is too large is followed by a short one', async (t) => {
+  const limits: number[] = [];
+
+  await fittingPage({ limit: 4_000 }, async (limit) => {
+    if (limits.push(limit) === 1) throw new RaftError('RAFT_VALUE_TOO_LARGE', 'too large');
+  });
+
+  t.deepEqual(limits, [4_000, 4]);
 });

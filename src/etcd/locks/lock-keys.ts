@@ -60,7 +60,9 @@ export async function locksAmong(
   const span = spanFrom(...(ends.sort(Buffer.compare) as [Uint8Array, Uint8Array]));
   for (let limit = hasLeases ? suspects.length + 1 : 1; ; limit *= 2) {
     const request = { ...span, ...emptyFirst, revision };
-    const page = await fittingPage(limit, (fewer) => read({ ...request, limit: fewer }));
+    const page = await fittingPage({ ...request, limit }, (fewer) =>
+      read({ ...request, limit: fewer }),
+    );
     const { kvs: found, more } = page;
     if (more && found.at(-1)?.value.length === 0) {
       if (page.limit === limit) continue;
@@ -105,7 +107,9 @@ export async function* barePages(
   let limitMax = Number.POSITIVE_INFINITY;
   for (let { key } = span; ; ) {
     const request = { ...span, key, revision, keysOnly: true };
-    const page = await fittingPage(limit, (fewer) => read({ ...request, limit: fewer }));
+    const page = await fittingPage({ ...request, limit }, (fewer) =>
+      read({ ...request, limit: fewer }),
+    );
     const { header, kvs, more, count } = page;
     if (page.limit < limit) limitMax = page.limit;
     revision ||= header?.revision ?? 0;

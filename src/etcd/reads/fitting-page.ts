@@ -21,13 +21,14 @@ export function isLongPage({ limit = 0, keysOnly }: Given<'RangeRequest'>): bool
 
 /** Resolves to the page, with the limit at which it has fitted. */
 export async function fittingPage(
-  limit: number,
+  { limit, keysOnly }: { readonly limit: number; readonly keysOnly?: boolean | undefined },
   read: (limit: number) => Promise<Received<'RangeResponse'>>,
 ): Promise<Received<'RangeResponse'> & { readonly limit: number }> {
   try {
     return { ...(await read(limit)), limit };
   } catch (error) {
     if (limit <= 1 || !isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) throw error;
-    return await fittingPage(Math.ceil(limit / shrinkFactor), read);
+    const fewer = Math.min(Math.ceil(limit / shrinkFactor), keysOnly ? limit : shortPage.entries);
+    return await fittingPage({ limit: fewer, keysOnly }, read);
   }
 }

@@ -95,7 +95,7 @@ export class PageReader {
   ): Promise<Received<'RangeResponse'>> {
     if (request.limit === 1) return await this.#inOrder(request, query, call, fitting);
     const first = Math.min(request.limit, this.#nextLimits.get(call) ?? request.limit);
-    const page = await fittingPage(first, (limit) =>
+    const page = await fittingPage({ ...request, limit: first }, (limit) =>
       this.#inOrder({ ...request, limit }, query, call, limit < first ? limit : fitting),
     );
     if (page.limit < request.limit) this.#nextLimits.set(call, 2 * page.limit);
