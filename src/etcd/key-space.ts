@@ -67,6 +67,10 @@ export class KeySpace {
     return { key: this.ownKey('nothing'), rangeEnd: new Uint8Array(0) };
   }
 
+  get hasPrefix(): boolean {
+    return this.#prefix.length > 0;
+  }
+
   /** All keys with the prefix, also those of balsa itself. */
   get whole(): EtcdSpan {
     const key = this.#prefix;

@@ -53,12 +53,13 @@ export interface EtcdLimits {
   // ── empty leases ──
   /** With so many, the next scan of the prefix begins without a pause. */
   readonly emptyLeasesMax: number;
-  /** A store that closes scans a prefix of up to so many keys. */
+  /** A store that closes scans a prefix of up to so many keys for each empty lease. */
   readonly closingKeysMax: number;
   /** Of the first page of that scan. Before 3.7, etcd loads their values, though it sends none. */
   readonly scanFirstKeys: number;
-  /** How often the keys of a lease are listed after the scan. */
+  /** How often the keys of a lease are listed after the scan, at most. */
   readonly listRounds: number;
+  /** A lease takes more requests to revoke than to grant, so fewer would fall behind the writes. */
   readonly revokesAtOnce: number;
 
   // ── watches ──
@@ -107,7 +108,7 @@ export const etcdLimits: EtcdLimits = {
   closingKeysMax: 4_096,
   scanFirstKeys: 256,
   listRounds: 5,
-  revokesAtOnce: 128,
+  revokesAtOnce: 512,
   readAheadBytesMax: 4 * 2 ** 20,
   streamsMax: 100,
   pingsMax: 2,

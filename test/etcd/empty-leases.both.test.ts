@@ -190,7 +190,10 @@ test.serial('a key that has left the prefix stays, if any one of six lists has i
     // A put may hide its key until a linearizable read has waited for it.
     let puts = 1;
     etcd.intercept = (method, { limit }) => {
-      if (method === 'range' && !limit) puts += 1;
+      if (method === 'range' && !limit) {
+        puts += 1;
+        etcd.write({ put: etcd.keys.get('beyond') });
+      }
       etcd.weak.unlistedShare = puts === right ? 0 : 1;
     };
 
@@ -323,4 +326,41 @@ test.serial('a store that closes revokes its empty leases, and no others', async
   etcd.look();
 
   t.deepEqual([[...etcd.lost], etcd.leases.all.size], [[], 2]);
+});
+
+test.serial('one list after the scan is enough without a prefix, or without a write', async (t) => {
+  for (const prefix of ['', 'app/']) {
+    const etcd = new NotedEtcd();
+    await etcd.until(etcd.client().store({ prefix }).set('a', 0, { ttlMs: monthMs }));
+    etcd.delete(`${prefix}a`);
+    if (prefix === '') etcd.intercept = () => etcd.fill(1);
+
+    await etcd.pass(10_000);
+
+    t.like(etcd.calls, { leaseTimeToLive: 2, leaseRevoke: 1 });
+  }
+});
+
+test.serial('many empty leases end the pause after a slow scan of few keys', async (t) => {
+  const etcd = new NotedEtcd();
+  const client = etcd.client();
+  client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
+  const store = client.store();
+  await run(etcd, 5, hotKey, [store]);
+
+  for (let at = 0; at < 150; at += 1) await etcd.set(store, 'hot', monthMs + 5_000 * at);
+  await etcd.pass(10_000);
+
+  t.true(etcd.leases.all.size < 50, `${etcd.leases.all.size} leases`);
+});
+
+test.serial('a store that closes scans more keys for more empty leases', async (t) => {
+  const etcd = new NotedEtcd();
+  const store = etcd.client({}, { closingKeysMax: 10 }).store();
+  etcd.fill(25);
+  for (const months of [1, 2, 3, 4]) await etcd.set(store, 'hot', months * monthMs);
+
+  await etcd.until(store.close());
+
+  t.is(etcd.leases.all.size, 1);
 });

@@ -15,9 +15,10 @@
  *    3.7 on it shows no leases, but there the list is right.
  *
  * That leaves a key on 3.4 or 3.5 that a client has moved out of the prefix, and keeps rewriting. If
- * the user may not write that key, etcd refuses the revoke. Otherwise nothing within the prefix can
- * give a proof, so the list is read several times. The read before each one waits for the put that
- * is under way, so each list would have to hit the gap of another put.
+ * the user may not write that key, etcd refuses the revoke. If the revision of etcd is the same
+ * before and after a list, there was no put, and the list is right. Otherwise nothing within the
+ * prefix can give a proof, so the list is read several times. The read before each one waits for
+ * the put that is under way, so each list would have to hit the gap of another put.
  *
  * The proof does not cover a program that has noted the id, and names it in a write after the last
  * key has left. The manual warns of that.
@@ -37,6 +38,9 @@ import { revokeLease } from './lease.js';
 const pauseFactor = 100;
 /** A fault can make a cheap scan slow. */
 const pauseMsMax = 300_000;
+/** Load makes a cheap scan slow, too. So the pause ends when the revokes cost more than a scan. */
+const urgentLeasesMin = 128;
+const keysPerLease = 16;
 
 /** Whether etcd knows the lease, and lists no key for it. */
 export async function listsNoKey(connection: Connection, id: LeaseId): Promise<boolean> {
@@ -53,6 +57,7 @@ export class EmptyLeases {
   #waiting = new Map<LeaseId, () => void>();
   #sweeping: Promise<void> | undefined;
   #pauseEndMs = 0;
+  #scannedKeys = 0;
   #timer: Timer | undefined;
   #isStopped = false;
 
@@ -79,7 +84,7 @@ export class EmptyLeases {
     await Promise.all([adding, this.#sweeping]);
     if (this.#waiting.size === 0) return;
     const { count } = await this.#read({ ...this.#space.whole, countOnly: true });
-    if (count <= this.#connection.limits.closingKeysMax) await this.#sweep();
+    if (count <= this.#waiting.size * this.#connection.limits.closingKeysMax) await this.#sweep();
   }
 
   #plan(): void {
@@ -92,7 +97,8 @@ export class EmptyLeases {
     const sweep = (): void => {
       this.#sweeping = this.#sweep().then(next, next);
     };
-    const isUrgent = this.#waiting.size >= limits.emptyLeasesMax;
+    const worthScan = Math.max(urgentLeasesMin, this.#scannedKeys / keysPerLease);
+    const isUrgent = this.#waiting.size >= Math.min(worthScan, limits.emptyLeasesMax);
     const delayMs = isUrgent ? 0 : Math.max(0, this.#pauseEndMs - clock.nowMs());
     this.#timer?.[Symbol.dispose]();
     this.#timer = clock.setTimer(delayMs, sweep, { keepsAlive: false });
@@ -102,10 +108,12 @@ export class EmptyLeases {
     const { clock, limits } = this.#connection;
     const leases = this.#waiting;
     this.#waiting = new Map();
+    this.#scannedKeys = 0;
     const beganMs = clock.nowMs();
     try {
       const sizes = { ...limits, pageKeys: limits.scanFirstKeys };
       for await (const { kvs } of barePages(this.#read, this.#space.whole, 0, sizes)) {
+        this.#scannedKeys += kvs.length;
         for (const { lease } of kvs) leases.delete(lease);
       }
     } finally {
@@ -122,9 +130,14 @@ export class EmptyLeases {
 
   /** Those of the leases for which none of several lists has a key. */
   async #neverListed(ids: readonly LeaseId[]): Promise<readonly LeaseId[]> {
+    // Without a prefix, the scan has seen all keys.
+    const rounds = this.#space.hasPrefix ? this.#connection.limits.listRounds : 1;
     let left = ids;
-    for (let round = 0; round < this.#connection.limits.listRounds; round += 1) {
-      await this.#read({ key: this.#space.nothing.key });
+    let before: number | undefined;
+    for (let round = 0; round < rounds; round += 1) {
+      const { header } = await this.#read({ key: this.#space.nothing.key });
+      if (before !== undefined && header?.revision === before) break;
+      before = header?.revision;
       const lists = left.map((id) => listsNoKey(this.#connection, id).catch(() => false));
       const areEmpty = await Promise.all(lists);
       left = left.filter((_, at) => areEmpty[at]);
