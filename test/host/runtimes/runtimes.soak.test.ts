@@ -51,10 +51,7 @@ const nodeTest = {
 };
 
 const jest = {
-  prelude: `
-    jest.setTimeout(${hangMs / 2});
-    // Jest gives a test a copy of the process, which gets no events.
-    require('node:vm').runInThisContext('process').on('warning', (one) => process.emit('warning', one));`,
+  prelude: `jest.setTimeout(${hangMs / 2});`,
   words: ['node_modules/.bin/jest', '--config={ "testRegex": "host.test.cjs", "transform": {} }'],
   passed: /^Tests:.* (\d+) passed/m,
 };

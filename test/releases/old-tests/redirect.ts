@@ -13,7 +13,7 @@ const tools = [
   ...['platform', 'platformOf', 'jobErrorOf', 'methodTable', 'traitsOf', 'poolOptions'],
   ...['markedName', 'encode', 'decode', 'lanesOf', 'unfaked', 'commandsMaxOf', 'resultBytesMax'],
   ...['sayOutcome', 'keyOfWord', 'wordOfKey', 'storedOfInput', 'jsonOfStored', 'ageText', 'tell'],
-  ...['changeJobs', 'changeFailedJobs'],
+  ...['changeJobs', 'changeFailedJobs', 'mainProcess'],
 ];
 
 /** As the compiler writes them: each on one line. */

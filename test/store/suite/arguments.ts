@@ -1,5 +1,6 @@
 /** An argument is understood or refused. It never counts as empty because it cannot be read. */
 import { runInNewContext } from 'node:vm';
+import { mainProcess } from '../../../src/time/clock.js';
 import { impostors, withGetters } from '../../odd-objects.js';
 import { all, codeOf, type Fact } from './stage.js';
 
@@ -59,7 +60,7 @@ export function testArguments(fact: Fact): void {
   fact('delete({}) deletes all keys, and warns once', async (t, { store }) => {
     const { emitWarning } = process;
     const codes: string[] = [];
-    Reflect.deleteProperty(process, Symbol.for('balsa has warned of delete({})'));
+    Reflect.deleteProperty(mainProcess, Symbol.for('balsa has warned of delete({})'));
     process.emitWarning = (_, options) => void codes.push(options.code);
     t.teardown(() => void Object.assign(process, { emitWarning }));
 
