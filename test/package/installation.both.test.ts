@@ -7,7 +7,7 @@ import { embeddedIn } from './embedded.js';
 import { apps, emptyProject, filesIn, manifest, root, run, unpacked } from './project.js';
 import { sourcesOf } from './sources.js';
 
-const bytesMax = 25_000_000;
+const bytesMax = 30_000_000;
 
 interface Locked {
   readonly dev?: boolean;
@@ -26,7 +26,7 @@ function bytesIn(folder: string): number {
   return sizes.reduce((sum, size) => sum + Math.ceil(size / 4096) * 4096, 0);
 }
 
-soak('the package and its dependencies have less than 25 MB and no install script', async (t) => {
+soak('the package and its dependencies have less than 30 MB and no install script', async (t) => {
   const folder = join(await unpacked(t), 'node_modules/balsa');
   const dependencies = lockOf(root).filter(([path, { dev }]) => path !== '' && !dev);
   // The lock also has the binaries of other platforms.

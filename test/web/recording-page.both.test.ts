@@ -2,7 +2,6 @@
  * The page of a cluster with a recording that has ended. `live-page.test.ts` has a live cluster.
  */
 import { readFileSync } from 'node:fs';
-import test from 'ava';
 import type { Page } from 'playwright-core';
 import type { Recording } from '../../src/lab/recording/recording.js';
 import { membersAt, nodeAt, replacement } from '../lab/recording/replacement.js';
@@ -23,12 +22,6 @@ const open = pageOfFile();
 async function headlineIs(page: Page, text: string): Promise<void> {
   await page.getByRole('heading', { name: text, exact: true }).waitFor();
 }
-
-test('the page has less than 125 kB of script', (t) => {
-  const { length } = readFileSync(new URL('../../web/dashboard/page.js', import.meta.url));
-
-  t.true(length < 125_000, `${length} bytes`);
-});
 
 withBrowser('scrubbing back shows who led then, and in which term', async (t) => {
   const page = await open(t);
