@@ -10,6 +10,7 @@
  */
 import { checkMode, writeGroups } from './test/runner/groups.js';
 import { readTable } from './test/runner/parts.js';
+import { rebuild, watchSources } from './test/runner/rebuild.js';
 
 /**
  * `BALSA_SOAK` is `1` for the soak, `full` for all seeds, `failed` for no fresh seeds, and `short`
@@ -18,8 +19,17 @@ import { readTable } from './test/runner/parts.js';
 const mode = checkMode(process.env.BALSA_SOAK);
 const isSoak = mode !== undefined;
 
+const words = process.argv.slice(2);
 /** A command that names files, as `npx ava test/raft/reads.test.ts` does, runs all their tests. */
-const hasFiles = process.argv.slice(2).some((word) => /\btest[/\\]/.test(word));
+const hasFiles = words.some((word) => /\btest[/\\]|\.test\.ts/.test(word));
+const only = process.env.BALSA_ONLY;
+const testFiles = () => (hasFiles ? ['test/**/*.test.ts'] : writeGroups({ mode, only }));
+const files = testFiles();
+
+// ava reads this file once. So in watch mode, the process of each test builds.
+const isWatching = words.some((word) => /^(?:--watch(?:=true)?|-[a-z]*w[a-z]*)$/.test(word));
+const build = { withPackage: !hasFiles };
+if (!isWatching && !rebuild(build)) process.exit(1);
 
 /** Long groups run first, so that no core waits for one of them at the end. */
 const costs = Object.assign({}, ...readTable().parts);
@@ -30,9 +40,13 @@ function lengthOf(file) {
 }
 
 export default {
-  files: hasFiles ? ['test/**/*.test.ts'] : writeGroups({ mode, only: process.env.BALSA_ONLY }),
+  files,
+  ...(isWatching && { watchMode: { ignoreChanges: watchSources(testFiles) } }),
   extensions: ['ts', 'cjs'],
-  require: ['./test/runner/compiled.cjs', './dist/test/runner/property-seed.js'],
+  require: [
+    ['./test/runner/compiled.cjs', isWatching ? build : undefined],
+    './dist/test/runner/property-seed.js',
+  ],
   workerThreads: false,
   // Quick tests often wait for a timer, so more of them fit side by side.
   concurrency: isSoak ? 3 : 4,

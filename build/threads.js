@@ -6,7 +6,8 @@
  *     workers/gateway-bundle.cjs  the gateway for other processes
  */
 import { readFileSync } from 'node:fs';
-import { modulePart } from '../dist/src/replica/node/node-script.js';
+import { modulePart, writeBytecode } from '../dist/src/replica/node/node-script.js';
+import { bundle, commonJs, published } from './bundle.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
 
@@ -15,7 +16,7 @@ import { modulePart } from '../dist/src/replica/node/node-script.js';
  * `src/replica/node/node-script.ts` leaves that end out, and has a script.
  * @type {BuildOptions}
  */
-export const nodeFile = {
+const nodeFile = {
   entryPoints: ['dist/src/replica/node/node.js'],
   format: 'cjs',
   banner: { js: "(function (module, require, importModule) { 'use strict';" },
@@ -30,6 +31,33 @@ if (!import.meta.url.endsWith('#here')) await node.exports.runNode();
 ${modulePart.end}`,
   },
 };
+
+/** @param {string} folder */
+export async function buildNode(folder) {
+  await bundle({
+    ...published,
+    ...commonJs,
+    entryPoints: ['dist/workers/replica-start.js'],
+    outfile: `${folder}/workers/replica-start.cjs`,
+  });
+  return bundle({ ...published, ...nodeFile, outfile: `${folder}/workers/replica-bundle.js` });
+}
+
+/** @param {string} folder */
+export function buildGateway(folder) {
+  return bundle({
+    ...published,
+    format: 'cjs',
+    entryPoints: ['dist/workers/gateway.js'],
+    outfile: `${folder}/workers/gateway-bundle.cjs`,
+  });
+}
+
+/** The threads of the tests. With bytecode, a cluster starts in about half the time. */
+export async function buildTestThreads() {
+  await Promise.all([buildNode('dist'), buildGateway('dist')]);
+  writeBytecode();
+}
 
 /**
  * The code of a thread that starts from a data URL. Stack traces show `name` instead of that URL.

@@ -1,5 +1,5 @@
 /**
- * A target of `#grpc` (`src/etcd/connection/grpc.ts`). Rollup and Nitro have the same conditions,
- * but only Rollup reads the field `module` in the package.json of a folder.
+ * A target of `#grpc` (`src/etcd/connection/grpc.ts`). Export conditions cannot tell Rollup from
+ * Nitro. So this imports a folder: Rollup follows `module` in its package.json, and Nitro `main`.
  */
 export { importByName } from './by-field';

@@ -98,7 +98,7 @@ function packageStamp(): string {
   return checksumOf(paths.map((path) => `${path} ${statSync(path).mtimeMs}`).join());
 }
 
-/** Unpacks the archive of `npm pack`, which all tests share. Each compilation removes it. */
+/** Unpacks the archive of `npm pack`, which all tests share. It is removed with lib/. */
 async function addBalsa(cwd: string): Promise<string> {
   const words = ['pack', '--ignore-scripts', '--no-update-notifier', '--pack-destination'];
   const packed = await cached(join(root, 'dist/test/archives', packageStamp()), (draft) =>

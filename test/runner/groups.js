@@ -4,7 +4,7 @@
  * A process needs a second to load and compile balsa, which is more than most files need for their
  * tests. So ava gets one generated file for each folder, and that file loads the others.
  */
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -122,7 +122,6 @@ export function groupsOf(paths, command) {
 export function writeGroups(command) {
   const groups = groupsOf(testPaths(), command);
   const folder = `dist/groups/${command.mode === undefined ? 'quick' : 'soak'}`;
-  rmSync(root + folder, { recursive: true, force: true });
   return Array.from(groups, ([name, files]) => {
     const path = `${folder}/${name}.cjs`;
     const runner = JSON.stringify(`${root}dist/test/runner/shared-process.js`);

@@ -53,10 +53,13 @@ export const testedBy = [
   ['test/projects/', ['adapters/', 'host/', 'package', 'platforms/', 'releases/']],
   ['.ci/', ['runner/']],
   // The runner loads every test, though none imports it.
-  ...['compiled', 'groups', 'property', 'shared'].map((name) => [`test/runner/${name}`, ['']]),
+  ...['compiled', 'groups', 'property', 'rebuild', 'shared'].map((name) => [
+    `test/runner/${name}`,
+    [''],
+  ]),
   ...['ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md'].map((path) => [path, ['docs.']]),
   // The checks of every run read these.
-  ...['biome.json', 'knip.json', '.git'].map((path) => [path, []]),
+  ...['biome.json', 'knip.config.js', '.git'].map((path) => [path, []]),
 ];
 
 /**

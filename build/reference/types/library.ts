@@ -1,4 +1,5 @@
 /** Asks the compiler for all exports of the package, and for the types that they name. */
+import { createRequire } from 'node:module';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Node, SourceFile } from 'typescript/unstable/ast';
@@ -13,24 +14,15 @@ import { declarationOf, isOwn } from './declaration.js';
 import type { Declaration, Entry, Library, TypeName } from './model.js';
 import { docOfFile, typeParametersOf } from './syntax.js';
 
+// The list is JavaScript, which the compiler does not copy to dist/.
+const listed: readonly { readonly specifier: string; readonly module: string }[] = createRequire(
+  import.meta.url,
+)('../../../../build/entries.js').entries;
+
 /** The source of each entry of the package, by the name that programs import. */
-export const entryFiles: Readonly<Record<string, string>> = {
-  balsa: 'src/index',
-  'balsa/actor': 'src/actor/index',
-  'balsa/cache': 'src/cache/index',
-  'balsa/chaos': 'src/lab/index',
-  'balsa/dashboard': 'src/lab/live/index',
-  'balsa/express-rate-limit': 'src/adapters/express-rate-limit',
-  'balsa/express-session': 'src/adapters/express-session',
-  'balsa/fastify-session': 'src/adapters/fastify-session',
-  'balsa/keyv': 'src/adapters/keyv',
-  'balsa/level': 'src/adapters/level/index',
-  'balsa/queue': 'src/queue/index',
-  'balsa/raft': 'src/raft/index',
-  'balsa/socket.io': 'src/adapters/socket-io/index',
-  'balsa/test': 'src/lab/test/index',
-  'balsa/unstorage': 'src/adapters/unstorage/index',
-};
+export const entryFiles: Readonly<Record<string, string>> = Object.fromEntries(
+  listed.map(({ specifier, module }) => [specifier, `src/${module}`]),
+);
 
 /** Parts of a type that the reference shows as a whole. */
 const unlisted = ['ReceivedLoad'];

@@ -5,6 +5,8 @@
  * They are the tests of its `npm test`.
  */
 import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { buildRelease } from '../checkout.js';
 import { exceptions } from './exceptions.js';
 import { redirectTests } from './redirect.js';
@@ -15,6 +17,9 @@ const files = (await redirectTests(older))
   .filter((file) => !file.includes('.soak.'))
   .filter((file) => folders.length === 0 || folders.some((folder) => file.startsWith(folder)));
 if (files.length === 0) throw new RangeError(`${commit} has no such test of public names`);
+
+// Otherwise its ava may build its own package again.
+writeFileSync(join(older, 'build.js'), '');
 
 console.log(`${files.length} test files of ${commit} run against this package`);
 const others = Object.values(exceptions).flatMap((titles) =>

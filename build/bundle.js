@@ -1,0 +1,64 @@
+/** Runs esbuild on what the compiler has left in dist/. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { basename, dirname, relative } from 'node:path';
+import { build } from 'esbuild';
+import { noticeComment, packagesIn } from './notices.js';
+
+/** @typedef {import('esbuild').BuildOptions} BuildOptions */
+
+/** @type {BuildOptions} */
+export const common = {
+  bundle: true,
+  platform: 'node',
+  target: 'node20.19',
+  format: 'esm',
+  logLevel: 'warning',
+};
+
+/** @type {BuildOptions} */
+export const published = {
+  ...common,
+  // Modules before CommonJS: webpack warns of each `require` that it cannot follow.
+  mainFields: ['module', 'main'],
+  legalComments: 'eof',
+  sourcemap: 'external',
+  sourcesContent: false,
+};
+
+/** @type {BuildOptions} */
+export const commonJs = {
+  format: 'cjs',
+  define: { 'import.meta.url': 'fileUrl' },
+  banner: {
+    // A bundler that makes an ES module of it leaves no `__filename`.
+    js:
+      "'use strict'; const fileUrl = typeof __filename === 'string' ? " +
+      "require('node:url').pathToFileURL(__filename).href : undefined;",
+  },
+};
+
+/** The folders of all packages that have code in lib/. */
+export const bundled = new Set();
+
+/**
+ * Runs esbuild and writes its files. A file ends with the licences of the packages in it, so they
+ * go with every copy. Resolves to the folders of those packages.
+ * @param {BuildOptions} options
+ * @param {(text: string) => string[]} alsoOf More packages whose licence a file carries.
+ */
+export async function bundle(options, alsoOf = () => []) {
+  const { metafile, outputFiles } = await build({ ...options, metafile: true, write: false });
+  for (const { path, text } of outputFiles) {
+    const packages = packagesIn([metafile.outputs[relative('.', path).replaceAll('\\', '/')]]);
+    for (const folder of packages) bundled.add(folder);
+    const notices = [...new Set([...alsoOf(text), ...packages])];
+    let content = text;
+    if (/\.(?:c?js|css)$/.test(path)) {
+      if (notices.length > 0) content += noticeComment(notices);
+      if (options.sourcemap) content += `//# sourceMappingURL=${basename(path)}.map\n`;
+    }
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, content, { mode: text.startsWith('#!') ? 0o755 : 0o644 });
+  }
+  return packagesIn(Object.values(metafile.outputs));
+}

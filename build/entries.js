@@ -1,0 +1,34 @@
+/**
+ * The entries of the package. The build, the reference and knip read this list, and
+ * `npm run entries` writes it into package.json and tsconfig.json.
+ */
+
+/**
+ * @typedef {object} Entry
+ * @property {string} name Of its files in lib/src/.
+ * @property {string} specifier What a program imports.
+ * @property {string} module Below src/, without an extension.
+ * @property {'cluster' | 'alone' | 'feature'} kind It contains a cluster, is of use without one, or
+ *   uses a store and contains none of its code.
+ */
+
+/** @type {readonly Entry[]} */
+export const entries = [
+  ['index', 'index', 'cluster'],
+  ['actor', 'actor/index', 'alone'],
+  ['cache', 'cache/index', 'feature'],
+  ['chaos', 'lab/index', 'alone'],
+  ['dashboard', 'lab/live/index', 'cluster'],
+  ['express-rate-limit', 'adapters/express-rate-limit', 'feature'],
+  ['express-session', 'adapters/express-session', 'feature'],
+  ['fastify-session', 'adapters/fastify-session', 'feature'],
+  ['keyv', 'adapters/keyv', 'feature'],
+  ['level', 'adapters/level/index', 'feature'],
+  ['queue', 'queue/index', 'feature'],
+  ['raft', 'raft/index', 'alone'],
+  ['socket.io', 'adapters/socket-io/index', 'feature'],
+  ['test', 'lab/test/index', 'cluster'],
+  ['unstorage', 'adapters/unstorage/index', 'feature'],
+].map(([name, module, kind]) => {
+  return { name, module, kind, specifier: name === 'index' ? 'balsa' : `balsa/${name}` };
+});

@@ -1,0 +1,147 @@
+/**
+ * Makes what the package has:
+ *
+ *     lib/       the program of dist/ in few files, with types; ES modules have maps
+ *     examples/  the examples, because Node.js runs no TypeScript in node_modules
+ *
+ * The thread of a node and a page must work without any other file. So they contain the packages
+ * that they use, and their licences. All other code imports the dependencies in package.json.
+ */
+import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { bundle, bundled, common, commonJs, published } from './bundle.js';
+import { writeDeclarations } from './declarations.js';
+import { embed } from './embedded.js';
+import { entries } from './entries.js';
+import { noticeFile } from './notices.js';
+import { buildPages } from './pages.js';
+import { splitForCommonJs, withWholeLibrary } from './shared-code.js';
+import { lastFileOfPackage } from './sources.js';
+import { buildGateway, buildNode, threadText, withoutMap } from './threads.js';
+
+const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
+
+/** The commands and threads that use much of the library. They share its files. */
+const programs = [
+  'src/cli/main',
+  'src/cli/chistributed',
+  'src/cli/balsa-node',
+  'workers/directory-host',
+  'workers/load',
+  'workers/run-script',
+  'workers/simulate',
+  'workers/solo',
+];
+
+/** What the commands load with `import()`. To esbuild, these are entries too. */
+const lateModules = ['src/cli/chi/batch-run', 'src/cli/chi/session'];
+
+/** Those with files of their own: they use little of it, or measure how long it takes to load. */
+const smallPrograms = ['workers/etcd-channels', 'workers/job', 'workers/mailbox-peer'];
+
+const adapter = 'comlink/dist/esm/node-adapter.mjs';
+
+/**
+ * The files of Comlink for each kind of module. Jest cannot require an ES module, and Node.js is
+ * slow to import CommonJS.
+ *
+ * Comlink keeps its transfer handlers in one table. If a program added one to the table that balsa
+ * uses, the nodes could not read their calls. Programs get the plain file, so balsa takes the other.
+ */
+const comlink = {
+  module: { comlink: 'comlink/dist/esm/comlink.min.mjs', [adapter]: adapter },
+  commonJs: {
+    comlink: 'comlink/dist/umd/comlink.min.js',
+    [adapter]: 'comlink/dist/umd/node-adapter.js',
+  },
+};
+
+/** Builds the threads and the pages, which the library embeds. */
+async function buildEmbedded() {
+  const checkFile = 'dist/workers/check-bundle.js';
+  const [node, gateway, check, pages] = await Promise.all([
+    buildNode('lib'),
+    buildGateway('lib'),
+    bundle({ ...common, entryPoints: ['dist/workers/check-history.js'], outfile: checkFile }),
+    buildPages(),
+  ]);
+  const thread = (path, name, packages) => ({ text: threadText(path, name), packages });
+  return embed({
+    NODE_THREAD: thread('lib/workers/replica-bundle.js', 'balsa-node-thread', node),
+    GATEWAY_THREAD: thread('lib/workers/gateway-bundle.cjs', 'balsa-gateway-thread', gateway),
+    CHECK_THREAD: thread(checkFile, 'balsa-check-thread', check),
+    WEB_FILES: pages,
+  });
+}
+
+/** @param {ReturnType<typeof embed>} embedded */
+async function buildLibrary(embedded) {
+  const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
+  const packages = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
+  const external = [manifest.name, ...packages, ...Object.keys(manifest.imports)];
+  const library = { ...published, outdir: 'lib', external };
+  // Chunks lie in src/, too: `src/built-file.ts` counts on it.
+  const chunks = { splitting: true, chunkNames: 'src/[name]-[hash]' };
+  const define = { ...version, ...embedded.define };
+  // Node.js prints the line of an uncaught error.
+  const lineLimit = 400;
+  const modules = { ...library, alias: comlink.module, define: version };
+  const required = {
+    ...library,
+    ...commonJs,
+    define: { ...define, ...commonJs.define },
+    lineLimit,
+    sourcemap: false,
+    outExtension: { '.js': '.cjs' },
+  };
+  const withCluster = entriesOf('cluster');
+  const sharing = [...withCluster, ...[...programs, ...lateModules].map(programAt)];
+  const shared = { ...chunks, define, plugins: [withWholeLibrary(sharing.map((file) => file.in))] };
+  const entryPoints = [...withCluster, ...entriesOf('alone'), ...programs.map(programAt)];
+  const split = splitForCommonJs({
+    ...library,
+    ...shared,
+    entryPoints: withCluster,
+    alias: comlink.commonJs,
+  });
+  const builds = [
+    { ...modules, ...shared, lineLimit, entryPoints },
+    { ...modules, ...chunks, entryPoints: entriesOf('feature') },
+    { ...modules, ...chunks, entryPoints: smallPrograms.map(programAt) },
+    split.then((options) => ({ ...required, ...options })),
+    // In CommonJS, a call into another chunk goes through a getter. So these stay in one piece.
+    {
+      ...required,
+      entryPoints: [...entriesOf('alone'), ...entriesOf('feature')],
+      alias: comlink.commonJs,
+    },
+  ];
+  await Promise.all(builds.map(async (options) => bundle(await options, embedded.packagesIn)));
+}
+
+/** @param {string} out */
+function programAt(out) {
+  return { in: `dist/${out}.js`, out };
+}
+
+/** @param {import('./entries.js').Entry['kind']} kind */
+function entriesOf(kind) {
+  return entries
+    .filter((entry) => entry.kind === kind)
+    .map(({ name, module }) => ({ in: `dist/src/${module}.js`, out: `src/${name}` }));
+}
+
+function copyExamples() {
+  const names = readdirSync('examples', { recursive: true, encoding: 'utf8' });
+  for (const name of names.filter((name) => name.endsWith('.ts'))) {
+    const compiled = `examples/${name.replace(/ts$/, 'js')}`;
+    writeFileSync(compiled, withoutMap(`dist/${compiled}`));
+  }
+}
+
+export async function buildPackage() {
+  await buildLibrary(await buildEmbedded());
+  cpSync('build/grpc', 'lib/src/grpc', { recursive: true });
+  writeDeclarations(Object.fromEntries(entries.map(({ name, module }) => [name, `${module}.js`])));
+  copyExamples();
+  writeFileSync(lastFileOfPackage, noticeFile([...bundled].sort()));
+}

@@ -1,0 +1,20 @@
+/** Bundles web/ to dist/web/. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { bundle } from './bundle.js';
+
+/** Users save and share pages, so these carry the licence of balsa, too. */
+export async function buildPages() {
+  const outdir = 'dist/web';
+  const entryPoints = readdirSync('web', { recursive: true, encoding: 'utf8' })
+    .map((path) => path.replaceAll('\\', '/'))
+    .filter((path) => /\/page\.\w+$/.test(path))
+    .sort();
+  const pages = { outbase: 'web', outdir, loader: { '.html': 'copy' }, logLevel: 'warning' };
+  const small = { bundle: true, minify: true, charset: 'utf8' };
+  const options = { ...pages, ...small, entryPoints: entryPoints.map((path) => `web/${path}`) };
+  const packages = await bundle(options, () => ['.']);
+  const files = entryPoints
+    .map((path) => path.replace(/\.ts$/, '.js'))
+    .map((path) => [path, readFileSync(`${outdir}/${path}`, 'utf8')]);
+  return { text: JSON.stringify(Object.fromEntries(files)), packages };
+}

@@ -1,0 +1,112 @@
+/** Which sources differ from those that dist/ was built from. */
+import { hash } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/**
+ * @typedef {object} Source
+ * @property {string} checksum Of its text.
+ * @property {number} savedMs
+ * @typedef {ReadonlyMap<string, Source>} Sources By path.
+ */
+
+/** @param {string} path */
+export function inProject(path) {
+  return join(import.meta.dirname, '..', path);
+}
+
+export const sourceFolders = ['benchmarks', 'build', 'examples', 'src', 'test', 'web', 'workers'];
+/** The package is whole if this file exists. */
+export const lastFileOfPackage = inProject('lib/THIRD-PARTY-NOTICES.txt');
+
+/** A change of these may change every compiled file. */
+const settings = [
+  'build/compile.js',
+  'package-lock.json',
+  'package.json',
+  'test/tsconfig.json',
+  'tsconfig.json',
+];
+const looseFiles = ['build.js', 'LICENSE', ...settings];
+const note = inProject('dist/sources.json');
+
+/**
+ * Leaves out what is built or installed, and the backups and locks of editors.
+ * @param {string} folder
+ * @returns {string[]}
+ */
+function filesIn(folder) {
+  return readdirSync(inProject(folder), { withFileTypes: true }).flatMap((entry) => {
+    const path = `${folder}/${entry.name}`;
+    if (/^\.|^node_modules$|[~#]$/.test(entry.name)) return [];
+    if (entry.isDirectory()) return filesIn(path);
+    return /^examples\/.*\.js$/.test(path) ? [] : path;
+  });
+}
+
+/**
+ * @param {Sources} earlier Files that were not saved since then are not read again.
+ * @returns {Sources}
+ */
+export function readSources(earlier = new Map()) {
+  const sources = new Map();
+  for (const path of [...looseFiles, ...sourceFolders.flatMap(filesIn)]) {
+    const stats = statSync(inProject(path), { throwIfNoEntry: false });
+    if (!stats?.isFile()) continue;
+    const savedMs = stats.ctimeMs;
+    const known = earlier.get(path);
+    sources.set(
+      path,
+      known?.savedMs === savedMs
+        ? known
+        : { savedMs, checksum: hash('sha1', readFileSync(inProject(path))) },
+    );
+  }
+  return sources;
+}
+
+/** @returns {Record<string, string>} The checksums by path. An empty one fits no text. */
+function readNote() {
+  try {
+    return JSON.parse(readFileSync(note, 'utf8'));
+  } catch {
+    return {};
+  }
+}
+
+/** @param {[path: string, checksum: string][]} rows */
+function writeNote(rows) {
+  mkdirSync(inProject('dist'), { recursive: true });
+  writeFileSync(note, JSON.stringify(Object.fromEntries(rows)));
+}
+
+/**
+ * The paths that are new, edited or gone.
+ * @param {Sources} sources
+ * @returns {string[]}
+ */
+export function changedSources(sources) {
+  const built = readNote();
+  const all = [...new Set([...sources.keys(), ...Object.keys(built)])];
+  const changed = all.filter((path) => sources.get(path)?.checksum !== built[path]);
+  return changed.some((path) => settings.includes(path)) ? all : changed;
+}
+
+/**
+ * If the build fails or is killed, these count as changed, even after their edits are undone.
+ * @param {readonly string[]} paths
+ */
+export function noteUnbuilt(paths) {
+  writeNote([...Object.entries(readNote()), ...paths.map((path) => [path, ''])]);
+}
+
+/**
+ * A file that was saved during the build still counts as changed.
+ * @param {Sources} sources As they were before the build.
+ */
+export function noteBuilt(sources) {
+  const now = readSources(sources);
+  writeNote(
+    Array.from(sources, ([path, was]) => [path, now.get(path) === was ? was.checksum : '']),
+  );
+}

@@ -1,0 +1,48 @@
+/** Writes the entries into the files that cannot import them. With `--check`, it only compares. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { entries } from './entries.js';
+
+/** @param {import('./entries.js').Entry} entry */
+function exportOf({ name, specifier }) {
+  const files = (types, code) => ({
+    types: `./lib/src/${name}.${types}`,
+    default: `./lib/src/${name}.${code}`,
+  });
+  return [
+    specifier.replace('balsa', '.'),
+    { require: files('d.cts', 'cjs'), ...files('d.ts', 'js') },
+  ];
+}
+
+/**
+ * @param {string} path
+ * @param {(json: object) => void} change
+ */
+function update(path, change) {
+  const json = JSON.parse(readFileSync(path, 'utf8').trim());
+  const before = JSON.stringify(json);
+  change(json);
+  if (JSON.stringify(json) === before) return;
+  if (process.argv.includes('--check')) {
+    console.error(`${path} differs from build/entries.js; run \`npm run entries\``);
+    process.exitCode = 1;
+  } else {
+    writeFileSync(path, `${JSON.stringify(json, undefined, 2)}\n`);
+  }
+}
+
+update('package.json', (manifest) => {
+  // Such as `balsa/worker`, at which a program only points.
+  const plainFiles = Object.entries(manifest.exports).filter(([, to]) => typeof to === 'string');
+  manifest.exports = Object.fromEntries([...entries.map(exportOf), ...plainFiles]);
+  const types = entries
+    .filter(({ name }) => name !== 'index')
+    .map(({ name }) => [name, [`./lib/src/${name}.d.cts`]]);
+  const { worker } = manifest.typesVersions['*'];
+  manifest.typesVersions['*'] = { ...Object.fromEntries(types), worker };
+});
+
+update('tsconfig.json', ({ compilerOptions }) => {
+  const paths = entries.map(({ specifier, module }) => [specifier, [`./src/${module}.ts`]]);
+  compilerOptions.paths = Object.fromEntries(paths);
+});

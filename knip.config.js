@@ -1,0 +1,30 @@
+import { entries } from './build/entries.js';
+
+export default {
+  entry: [
+    'src/cli/{main,chistributed,balsa-node}.ts',
+    ...entries.map(({ module }) => `src/${module}.ts`),
+    'workers/*.ts',
+    'benchmarks/*.ts',
+    'web/*/page.ts',
+    'build/reference/write.ts',
+    'examples/**/*.ts',
+    'test/**/*.test.ts',
+    'test/**/fixtures/*.ts',
+    'test/runner/{groups.js,property-seed.ts,shared-process.ts}',
+    'test/generated/releases/{child,run}.ts',
+    'test/{museum/cache-seeds,museum/etcd-seeds,museum/queue-seeds,museum/score,platforms/run,releases/add-names,releases/largest/raise,releases/old-tests/run,tidy/count,web/take-pictures}.ts',
+  ],
+  project: [
+    'src/**/*.ts',
+    'workers/*.ts',
+    'web/**/*.ts',
+    'benchmarks/**/*.ts',
+    'examples/**/*.ts',
+    'test/**/*.ts',
+    'build/*.js',
+    'build/reference/**/*.ts',
+  ],
+  ignoreBinaries: ['wine', 'etcd', 'mkfifo', 'prlimit', 'redis-server', 'script', 'unshare'],
+  ignoreExportsUsedInFile: true,
+};
