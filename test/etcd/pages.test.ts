@@ -58,3 +58,20 @@ test('a page of values that is too large is followed by a short one', async (t) 
 
   t.deepEqual(limits, [4_000, 4]);
 });
+
+test.serial('the connection of pages is reused, unless a NAT may have forgotten it', async (t) => {
+  const etcd = new DrivenEtcd();
+  const client = etcd.client({ members: [etcd.leader] });
+  const store = await etcd.until(client.open());
+  const seen = new Set();
+  const counts: number[] = [];
+
+  for (const idleMs of [0, 9_000, 9_000, 11_000]) {
+    await etcd.pass(idleMs);
+    await etcd.until(all(store.entries({})));
+    for (const channel of client.channels) seen.add(channel);
+    counts.push(seen.size);
+  }
+
+  t.deepEqual([counts, client.channels.size], [[2, 2, 2, 3], 2]);
+});

@@ -32,6 +32,8 @@ export interface MemberCall {
 const loginTimeoutMs = 10_000;
 /** A connection is replaced at this age at the earliest. It doubles while nothing is answered. */
 const redialMs = { min: 250, max: 8_000 } as const;
+/** A NAT may forget an idle connection, and etcd allows no pings on one that has no request. */
+const pagesIdleMs = 10_000;
 
 export class EtcdMember {
   /** `HOST:PORT` */
@@ -47,6 +49,7 @@ export class EtcdMember {
   #client: GrpcChannel;
   /** The connection of long pages, from the first one on. */
   #pages: GrpcChannel | undefined;
+  #lastPageAtMs = 0;
   #dialedAtMs: number;
   readonly #redials = new ExponentialBackoff(redialMs);
   #isClosed = false;
@@ -179,6 +182,9 @@ export class EtcdMember {
 
   #clientFor(request: Given<'RangeRequest'>): GrpcChannel {
     if (this.#isClosed || !isLongPage(request)) return this.#client;
+    const nowMs = this.#clock.nowMs();
+    if (nowMs > this.#lastPageAtMs + pagesIdleMs) this.#closePages();
+    this.#lastPageAtMs = nowMs;
     this.#pages ??= this.#dialPages();
     return this.#pages;
   }
