@@ -173,7 +173,10 @@ test.serial(
     await run(
       etcd,
       40,
-      ({ random }) => etcd.until(store.set('a', 0, { ttlMs: anyTtl(random) })),
+      ({ random, at }) => {
+        if (at % 10 === 0) etcd.delete('app/a');
+        return etcd.until(store.set('a', 0, { ttlMs: anyTtl(random) }));
+      },
       [],
     );
 
@@ -234,7 +237,7 @@ test.serial('scans take a hundredth of the time, unless many leases wait', async
     etcd.intercept = (method, { limit }) => {
       if (method === 'range' && limit > 0) scans += 1;
     };
-    await run(etcd, 60, hotKey, [client.store()]);
+    await run(etcd, 60, deleted, [client.store()]);
     return scans;
   };
 
@@ -346,9 +349,10 @@ test.serial('many empty leases end the pause after a slow scan of few keys', asy
   const client = etcd.client();
   client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
   const store = client.store();
-  await run(etcd, 5, hotKey, [store]);
+  await run(etcd, 5, deleted, [store]);
 
   for (let at = 0; at < 150; at += 1) await etcd.set(store, 'hot', monthMs + 5_000 * at);
+  etcd.delete('hot');
   await etcd.pass(10_000);
 
   t.true(etcd.leases.all.size < 50, `${etcd.leases.all.size} leases`);
@@ -359,6 +363,8 @@ test.serial('a store that closes scans more keys for more empty leases', async (
   const store = etcd.client({}, { closingKeysMax: 10 }).store();
   etcd.fill(25);
   for (const months of [1, 2, 3, 4]) await etcd.set(store, 'hot', months * monthMs);
+  etcd.delete('hot');
+  await etcd.set(store, 'hot', 5 * monthMs);
 
   await etcd.until(store.close());
 

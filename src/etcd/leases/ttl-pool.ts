@@ -15,6 +15,7 @@ import type { KeySpace } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
 import { EmptyLeases, listsNoKey } from './empty-leases.js';
 import { revokeLease } from './lease.js';
+import { WrittenKeys } from './written-keys.js';
 
 /** A shared lease has this much more time than a key needs, for the way of its write. */
 export const marginMs = 200;
@@ -40,6 +41,8 @@ export class TtlLease {
   keys = 0;
   /** Whether it may ever have had a key. */
   isWritten = false;
+  /** Whether etcd has answered a check. */
+  isChecked = false;
   timer: Timer | undefined;
   readonly beganMs: number;
   readonly sharedUntilMs: number;
@@ -57,6 +60,7 @@ export class TtlLease {
 export class TtlPool {
   readonly #connection: Connection;
   readonly #limits: EtcdLimits;
+  readonly #written: WrittenKeys;
   readonly #empty: EmptyLeases;
   /** The oldest first. */
   readonly #all = new Set<TtlLease>();
@@ -67,7 +71,8 @@ export class TtlPool {
   constructor(connection: Connection, space: KeySpace) {
     this.#connection = connection;
     this.#limits = connection.limits;
-    this.#empty = new EmptyLeases(connection, space);
+    this.#written = new WrittenKeys(connection);
+    this.#empty = new EmptyLeases(connection, space, this.#written);
   }
 
   /** A lease that ends within these times, and is neither old nor full. */
@@ -96,10 +101,18 @@ export class TtlPool {
     if (oldest) this.forget(oldest);
   }
 
+  /** A write has put these keys on the lease. The revision is 0 if its outcome is unknown. */
+  wrote(lease: TtlLease, keys: readonly Uint8Array[], revision: number): void {
+    if (!lease.isWritten && this.#all.has(lease)) this.#written.begin(lease.id);
+    lease.isWritten = true;
+    this.#written.add(lease.id, keys, revision);
+  }
+
   forget(lease: TtlLease): void {
     lease.timer?.[Symbol.dispose]();
     this.#all.delete(lease);
     this.#empty.delete(lease.id);
+    this.#written.forget(lease.id);
     this.#stopSharing(lease);
   }
 
@@ -108,14 +121,13 @@ export class TtlPool {
    * key has ever shown its id, so no other client can use it. Never rejects.
    */
   async close(): Promise<void> {
-    const youngMs = this.#connection.clock.nowMs() - this.#limits.firstCheckMs;
     const steps: Promise<void>[] = [];
     this.#slots.clear();
     for (const lease of this.#all) {
       lease.timer?.[Symbol.dispose]();
       if (!this.#isIdle(lease)) continue;
       if (!lease.isWritten) steps.push(revokeLease(this.#connection, lease.id));
-      else if (lease.beganMs >= youngMs) steps.push(this.#check(lease));
+      else if (!lease.isChecked) steps.push(this.#check(lease));
     }
     await this.#empty.close(Promise.allSettled(steps)).catch(() => undefined);
   }
@@ -149,8 +161,11 @@ export class TtlPool {
   async #check(lease: TtlLease): Promise<void> {
     const { id, taken } = lease;
     const seemsEmpty = await listsNoKey(this.#connection, id);
+    lease.isChecked = true;
     if (!seemsEmpty || taken !== lease.taken || !this.#all.has(lease)) return;
     this.#stopSharing(lease);
+    // If its writes were all refused, it has no keys to read, and needs no scan.
+    if (!lease.isWritten) this.#written.begin(id);
     this.#empty.add(id, () => this.forget(lease));
   }
 }
