@@ -50,10 +50,14 @@ export function afterInBackground(ms: number, callback: () => void): Cancel {
   return () => clearRealTimeout(timer);
 }
 
-/** Resolves when all microtasks have run, also those that they queue. */
+/**
+ * Resolves when all microtasks have run, also those that they queue. Each `await` of a bluebird
+ * promise takes a turn of the event loop instead, and nothing tells when the last has run. So it
+ * also outlasts four of those in a row.
+ */
 export async function afterMicrotasks(): Promise<void> {
+  for (let turn = 0; turn < 4; turn += 1) await Promise.resolve();
   // Only a tick that a microtask has queued comes after the others.
-  await undefined;
   await new Promise((resolve) => realNextTick(resolve));
 }
 

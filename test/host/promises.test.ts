@@ -8,6 +8,7 @@ test('a replaced global Promise changes no result', async (t) => {
     runs: 1,
     nested: 'RAFT_INVALID_OPTION',
     added: 1_500,
+    started: 1,
     answer: 'awaited',
   });
 });

@@ -200,7 +200,7 @@ export class Claims {
     if (bytes > 0) {
       const { records, limits } = this.#ledger;
       const endings = this.#endings.slice(0, count);
-      // Whoever hears of a failure may still remove the next job, or end the process.
+      // Claim nothing yet: a `failed` listener may remove the next job, or exit the process.
       if (this.#parts.listeners.has('failed') && endings.some(isFailure)) return 0;
       const isWaiting = endings.some(({ to }) => to?.state === 'waiting');
       if (isWaiting || bytes > Math.min(records.spareBytes, limits.commitBytesMax / 2)) return 0;
