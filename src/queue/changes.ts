@@ -79,21 +79,31 @@ function runsAgain({ job, to }: Change): boolean {
 /**
  * A job with a successor must not run again: a claim might be faster than the succession. Resolves
  * to a function that makes such a change remove its job.
+ *
+ * A successor replaces only a job that was claimed before it. Another one has taken the id without
+ * seeing the successor (docs/internals/queue.md), and keeps its attempts.
  */
 export async function readReplaced(
-  { store, prefix }: Ledger,
+  ledger: Ledger,
   changes: readonly Change[],
 ): Promise<<C extends Change>(change: C) => C> {
   const again = changes.filter(runsAgain);
-  const keys = again.map(({ job }) => prefix + nextPath + job.id);
-  const successors = keys.length > 0 ? await store.getMany(keys) : [];
-  const replaced = new Set(again.filter((_, at) => successors[at] !== undefined));
-  return (change) => (replaced.has(change) ? { ...change, to: undefined } : change);
+  const keys = again.map(({ job }) => ledger.prefix + nextPath + job.id);
+  const successors = keys.length > 0 ? await ledger.store.getMany(keys) : [];
+  const reads = again
+    .filter((_, at) => successors[at] !== undefined)
+    .map(async (change) => [change, await ledger.read(nextPath + change.job.id)] as const);
+  const nexts = new Map(await Promise.all(reads));
+  return (change) => {
+    const nextRevision = nexts.get(change)?.revision ?? 0;
+    const isReplaced = nextRevision >= change.job.revision;
+    return isReplaced ? { ...change, to: undefined } : { ...change, nextRevision };
+  };
 }
 
 /**
  * It fails as a whole if one of its jobs has changed since it was read, or one of the `fences`, or
- * if a job with a successor would run again.
+ * if a replaced job would run again.
  */
 export function batchOf(ledger: Ledger, changes: readonly Change[], fences?: Check[]): Batch {
   const write = ledger.store.atomic<BalsaAtomic>();
@@ -108,7 +118,10 @@ export function batchOf(ledger: Ledger, changes: readonly Change[], fences?: Che
     count += 1;
     bytes += size;
     if (!fences || !change.isOwned) write.check(change.job);
-    if (runsAgain(change)) write.check({ key: ledger.prefix + nextPath + change.job.id });
+    if (runsAgain(change)) {
+      const key = ledger.prefix + nextPath + change.job.id;
+      write.check({ key, revision: change.nextRevision ?? 0 });
+    }
     writeChange({ ledger, write, writer }, change, size);
   }
   writer.flush();

@@ -14,7 +14,7 @@ import { type Change, JobWriter } from './writer.js';
 
 export interface Found {
   readonly job: StoredJob | undefined;
-  /** The job that takes the place of `job` as soon as that no longer runs. */
+  /** The job that takes the place of `job` as soon as that has ended. */
   readonly successor: StoredJob | undefined;
 }
 

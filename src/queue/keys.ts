@@ -140,6 +140,11 @@ export function hasEnded({ state }: Place): boolean {
   return state === 'failed' || state === 'completed';
 }
 
+/** Whether the job runs, or will run. Until it has ended, it keeps its id, and a successor waits. */
+export function isPending(job: Place | undefined): boolean {
+  return job !== undefined && !hasEnded(job);
+}
+
 /** Its number of digits comes first, so a longer number sorts later. */
 function sortable(number: number): string {
   const digits = number.toString(36);

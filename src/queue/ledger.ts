@@ -7,6 +7,7 @@ import type { StoreTraits } from '../feature/traits.js';
 import { Counters } from './counters.js';
 import {
   generatedId,
+  isPending,
   nextPath,
   type Place,
   pathsOf,
@@ -150,7 +151,7 @@ export class Ledger {
     }
   }
 
-  /** The job that an id stands for. Once a job no longer runs, that is its successor. */
+  /** The job that an id stands for. Once a job has ended, that is its successor. */
   async current(id: string): Promise<StoredJob | undefined> {
     const keys = [`${this.prefix}id/${id}`, this.prefix + nextPath + id];
     for (let seen: string | undefined; ; ) {
@@ -159,7 +160,7 @@ export class Ledger {
       if (`${path} ${next}` === seen) return path ? await this.find(id) : undefined;
       seen = `${path} ${next}`;
       const job = await (path ? this.#follow(path as string) : this.#findGenerated(id));
-      const found = next && job?.state !== 'active' ? await this.at(next as string) : job;
+      const found = next && !isPending(job) ? await this.at(next as string) : job;
       if (found) return found;
     }
   }

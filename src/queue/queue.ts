@@ -25,7 +25,7 @@ import type {
 import { retried } from './changes.js';
 import { type Decide, edit, editWithin, removalsOf } from './edits.js';
 import { checkCursor, jobInfo, jobPage, stateOf } from './infos.js';
-import { hasEnded, workerPath } from './keys.js';
+import { isPending, workerPath } from './keys.js';
 import type { Ledger, StoredJob, WorkerRecord } from './ledger.js';
 import { metricsOf } from './metrics.js';
 import * as tables from './options.js';
@@ -155,7 +155,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
 
   async retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
     return await this.#edit(id, changeOf(options), () => ({ job, successor }) => {
-      const change = job && !successor ? retried(job) : undefined;
+      const change = job && (!successor || isPending(job)) ? retried(job) : undefined;
       return change && { changes: [change] };
     });
   }
@@ -163,7 +163,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   async remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
     const { state, ...call } = checkOption(known.remove, '', options);
     return await this.#edit(id, call, (ledger) => async ({ job, successor }) => {
-      const shown = job?.state === 'active' ? job : (successor ?? job);
+      const shown = isPending(job) ? job : (successor ?? job);
       if (shown === undefined || (state ?? stateOf(shown)) !== stateOf(shown)) return undefined;
       return (await workerOf(ledger, job)) ? undefined : { changes: removalsOf(successor, job) };
     });
@@ -171,7 +171,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
 
   async cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
     return await this.#edit(id, changeOf(options), (ledger) => async ({ job, successor }) => {
-      if (!successor && (!job || hasEnded(job))) return undefined;
+      if (!successor && !isPending(job)) return undefined;
       const worker = await workerOf(ledger, job);
       if (worker && isOld(worker)) throw ignoredBy(ledger, worker, 'cancel');
       const isCancelled = worker !== undefined;

@@ -1,7 +1,11 @@
 /** An id takes one read of a transaction, although a successor has a second key. */
+import { traitsOf } from '../../src/feature/traits.js';
+import { commitAll } from '../../src/queue/changes.js';
 import { openQueue } from '../../src/queue/index.js';
 import { nextPath, prefixOf } from '../../src/queue/keys.js';
-import { onEachStore } from '../adapters/stores.js';
+import { Ledger } from '../../src/queue/ledger.js';
+import { hourMs, onEachStore } from '../adapters/stores.js';
+import { until } from '../until.js';
 import { upTo } from './cases.js';
 
 /** All that is left of an id between the end of its job and the succession. */
@@ -40,4 +44,49 @@ onEachStore('the last read of a transaction guards an id', async (t, store) => {
 
   t.deepEqual(runs, [true, false]);
   t.like(await queue.counts(), { waiting: 1 });
+});
+
+/** Plays a worker that completes a replaced job, and stops before the succession. */
+async function leaveSuccessor(store): Promise<void> {
+  const [queue, ledger] = [openQueue(store, 'q'), new Ledger(store, 'q', traitsOf(store))];
+  const { prefix } = ledger;
+  await queue.add('first', { id: 'a' });
+  await store
+    .atomic()
+    .move({ prefix: `${prefix}waiting/`, limit: 1 }, `${prefix}active/w/0/`)
+    .commit();
+  await queue.add('successor', { id: 'a', replace: true });
+  await commitAll(ledger, [{ job: await ledger.find('a'), isCompleted: true }]);
+}
+
+/** The transaction has no room to check for the successor, which appears before it commits. */
+async function addBesideSuccessor(t, store, options) {
+  const queue = openQueue(store, 'q');
+  await store.transaction(async (tx) => {
+    await tx.getMany(upTo(store.info().operationsMax - 1).map(String));
+    t.like(await queue.add('added', { ...options, id: 'a', tx }), { added: true });
+    await leaveSuccessor(store);
+  });
+  return queue;
+}
+
+onEachStore('a job that was added beside a successor gets all its attempts', async (t, store) => {
+  const queue = await addBesideSuccessor(t, store, { attemptsMax: 3, backoffMs: 1 });
+  const ran = [];
+
+  await using _ = queue.work(({ data }) => {
+    ran.push(data);
+    if (data === 'added') throw new Error('no');
+  });
+  await until(() => ran.includes('successor'));
+
+  t.deepEqual(ran, ['added', 'added', 'added', 'successor']);
+});
+
+onEachStore('an id stands for the job that was added beside its successor', async (t, store) => {
+  const queue = await addBesideSuccessor(t, store, { delayMs: hourMs });
+
+  t.like(await queue.job('a'), { data: 'added', state: 'delayed' });
+  t.false(await queue.remove('a', { state: 'waiting' }));
+  t.true(await queue.retry('a'));
 });

@@ -1,11 +1,11 @@
 /**
- * Lets a successor replace its job, once that no longer runs. The end of a job does not do
+ * Lets a successor replace its job, once that has ended. The end of a job does not do
  * this, so it costs other jobs nothing. Instead, the workers watch the keys `meta/next/ID`.
  */
 import { nowMs } from '../../feature/ambient.js';
 import { passed } from '../changes.js';
 import { type Edit, edit, type Found, removalsOf } from '../edits.js';
-import { nextPath } from '../keys.js';
+import { isPending, nextPath } from '../keys.js';
 import { Task } from '../worker/task.js';
 import { lineOf } from '../writer.js';
 import type { UpkeepScope } from './scope.js';
@@ -60,7 +60,7 @@ export class Successors {
 }
 
 function succession({ job, successor }: Found): Edit | undefined {
-  if (successor === undefined || job?.state === 'active') return undefined;
+  if (successor === undefined || isPending(job)) return undefined;
   const isDelayed = (successor.record.dueAt ?? 0) > nowMs();
   const change = passed(successor, isDelayed ? 'delayed' : lineOf(successor.rank));
   return { changes: [...removalsOf(job), change] };
