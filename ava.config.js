@@ -5,16 +5,18 @@
  *     NAME.soak.test.ts  npm run soak
  *     NAME.both.test.ts  both, with other tests or sizes (test/soak.ts)
  *
+ * `npm test` leaves the tests with `@slow` in their titles to `npm run test:slow`.
+ *
  * The files of a folder share a process (test/runner/groups.js). `BALSA_ONLY=raft,lab/sim` runs
- * only the files whose path below test/ begins like that.
+ * only the files whose path below test/ begins like that, with their slow tests.
  */
 import { checkMode, writeGroups } from './test/runner/groups.js';
-import { readTable } from './test/runner/parts.js';
+import { readParts } from './test/runner/parts.js';
 import { rebuild, watchSources } from './test/runner/rebuild.js';
 
 /**
- * `BALSA_SOAK` is `1` for the soak, `full` for all seeds, `failed` for no fresh seeds, and `short`
- * for all tests at quick sizes.
+ * `BALSA_SOAK` is `1` for the soak, `full` for all seeds, `failed` for those of every run of CI,
+ * and `short` for all tests at quick sizes.
  */
 const mode = checkMode(process.env.BALSA_SOAK);
 const isSoak = mode !== undefined;
@@ -28,25 +30,25 @@ const files = testFiles();
 
 // ava reads this file once. So in watch mode, the process of each test builds.
 const isWatching = words.some((word) => /^(?:--watch(?:=true)?|-[a-z]*w[a-z]*)$/.test(word));
+const loader = './test/runner/compiled.cjs';
 const build = { withPackage: !hasFiles };
 if (!isWatching && !rebuild(build)) process.exit(1);
 
 /** Long groups run first, so that no core waits for one of them at the end. */
-const costs = Object.assign({}, ...readTable().parts);
-function lengthOf(file) {
-  const group = /\/groups\/\w+\/(.*)\.cjs$/.exec(file.replaceAll('\\', '/'))?.[1];
-  if (isSoak) return costs[`soak:${group}`] ?? 0;
-  return Number(['cli', 'cluster', 'lab', 'store', 'sharing', 'actor'].includes(group));
+const longestFirst = isSoak
+  ? readParts().map((jobs) => jobs.flatMap((job) => /^soak:(.*)/.exec(job)?.[1] ?? []))
+  : [['cluster', 'lab/test', 'cli', 'lab', 'store', 'client', 'lab/sim', 'modules', 'sharing']];
+const ranks = new Map(longestFirst.flatMap((groups) => groups.map((group, at) => [group, at])));
+function rankOf(file) {
+  return ranks.get(/\/groups\/\w+\/(.*)\.cjs$/.exec(file.replaceAll('\\', '/'))?.[1]) ?? ranks.size;
 }
 
 export default {
   files,
   ...(isWatching && { watchMode: { ignoreChanges: watchSources(testFiles) } }),
+  match: hasFiles || isSoak || only ? [] : ['!*@slow*'],
   extensions: ['ts', 'cjs'],
-  require: [
-    ['./test/runner/compiled.cjs', isWatching ? build : undefined],
-    './dist/test/runner/property-seed.js',
-  ],
+  require: [isWatching ? [loader, build] : loader, './dist/test/runner/property-seed.js'],
   workerThreads: false,
   // Quick tests often wait for a timer, so more of them fit side by side.
   concurrency: isSoak ? 3 : 4,
@@ -59,5 +61,5 @@ export default {
   // For tests that hang: no test of any process has ended for so long. With the full counts, one
   // test has thousands of seeds.
   timeout: mode === 'full' ? '60m' : '5m',
-  sortTestFiles: (a, b) => lengthOf(b) - lengthOf(a),
+  sortTestFiles: (a, b) => rankOf(a) - rankOf(b),
 };

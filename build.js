@@ -45,9 +45,9 @@ if (changed.length > 0) {
   if (!compile(changed)) process.exit(1);
   if (isProductChanged) {
     // These import from dist/.
-    const { buildTestThreads } = await import('./build/threads.js');
+    const { buildGateway, buildNode } = await import('./build/threads.js');
     const { buildPages } = await import('./build/pages.js');
-    await Promise.all([buildTestThreads(), buildPages()]);
+    await Promise.all([buildNode('dist'), buildGateway('dist'), buildPages()]);
   }
   noteBuilt(sources);
 }

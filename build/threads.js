@@ -6,7 +6,7 @@
  *     workers/gateway-bundle.cjs  the gateway for other processes
  */
 import { readFileSync } from 'node:fs';
-import { modulePart, writeBytecode } from '../dist/src/replica/node/node-script.js';
+import { modulePart } from '../dist/src/replica/node/node-script.js';
 import { bundle, commonJs, published } from './bundle.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
@@ -51,12 +51,6 @@ export function buildGateway(folder) {
     entryPoints: ['dist/workers/gateway.js'],
     outfile: `${folder}/workers/gateway-bundle.cjs`,
   });
-}
-
-/** The threads of the tests. With bytecode, a cluster starts in about half the time. */
-export async function buildTestThreads() {
-  await Promise.all([buildNode('dist'), buildGateway('dist')]);
-  writeBytecode();
 }
 
 /**

@@ -6,7 +6,7 @@
  *     npm run release-check  the full count of fixed seeds
  *
  * The last two also run each seed that has ever failed. So does every run of CI, with
- * `BALSA_SOAK=failed`.
+ * `BALSA_SOAK=failed`, and it adds a few fresh seeds of the generated programs.
  */
 import { createRequire } from 'node:module';
 import { failedSeeds, type Program } from './failed-seeds.js';
@@ -17,6 +17,8 @@ export type Depth = 'quick' | 'failed' | 'rotating' | 'full';
 export interface SeedCounts {
   readonly quick: number;
   readonly full: number;
+  /** So many seeds, chosen by the checksum, are in every run of CI. Default 0. */
+  readonly fresh?: number;
   /** The first of the fixed seeds. Default 1. */
   readonly first?: number;
 }
@@ -37,16 +39,17 @@ function seedsFrom(first: number, count: number): number[] {
 
 /** `turn` is the rotation. Each has seeds of its own, which are above the fixed ones. */
 export function chooseSeeds(
-  { quick, full, first = 1 }: SeedCounts,
+  { quick, full, fresh = 0, first = 1 }: SeedCounts,
   run: { readonly depth: Depth; readonly turn: () => number; readonly failed: readonly number[] },
 ): number[] {
   if (run.depth === 'quick') return seedsFrom(first, quick);
   // The quick seeds reach what a test wants to have seen.
   const seeds = [...run.failed, ...seedsFrom(first, quick)];
   if (run.depth === 'full') seeds.push(...seedsFrom(first, full));
-  if (run.depth === 'rotating') {
-    seeds.push(...seedsFrom(100_000 * (1 + (run.turn() % 40_000)), shareOf(full)));
-  }
+  const firstOfTurn = (): number => 100_000 * (1 + (run.turn() % 40_000));
+  if (run.depth === 'rotating') seeds.push(...seedsFrom(firstOfTurn(), shareOf(full)));
+  // These follow the seeds of the soak, which the same run of CI may have too.
+  if (run.depth === 'failed') seeds.push(...seedsFrom(firstOfTurn() + shareOf(full), fresh));
   return [...new Set(seeds)];
 }
 

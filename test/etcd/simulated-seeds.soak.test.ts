@@ -4,9 +4,9 @@ import { seedsOf } from '../seeds.js';
 import { runGenerated } from './simulated/generated.js';
 
 const seeds = {
-  store: seedsOf('generated store on etcd', { quick: 1, full: 240 }),
-  queue: seedsOf('generated queue on etcd', { quick: 1, full: 60 }),
-  cache: seedsOf('generated cache on etcd', { quick: 1, full: 60 }),
+  store: seedsOf('generated store on etcd', { quick: 1, fresh: 1, full: 240 }),
+  queue: seedsOf('generated queue on etcd', { quick: 1, fresh: 1, full: 60 }),
+  cache: seedsOf('generated cache on etcd', { quick: 1, fresh: 1, full: 60 }),
 };
 
 for (const name of ['store', 'queue', 'cache'] as const) {

@@ -5,9 +5,9 @@ import { runEmbedded } from './embedded.js';
 import { programs } from './programs.js';
 
 const seeds = {
-  store: seedsOf('generated store', { quick: 1, full: 600 }),
-  queue: seedsOf('generated queue', { quick: 1, full: 800 }),
-  cache: seedsOf('generated cache', { quick: 1, full: 200 }),
+  store: seedsOf('generated store', { quick: 1, fresh: 2, full: 600 }),
+  queue: seedsOf('generated queue', { quick: 1, fresh: 2, full: 800 }),
+  cache: seedsOf('generated cache', { quick: 1, fresh: 2, full: 200 }),
 };
 
 /** A test ends at its first failure, which should not hide the hundreds of seeds behind it. */

@@ -11,7 +11,7 @@ import { until } from '../until.js';
 
 const require = createRequire(join(root, 'test/runner/'));
 const { filesOf, testPaths } = require('./groups.js');
-const { readTable } = require('./parts.js');
+const { readParts } = require('./parts.js');
 
 const soakFiles = filesOf(testPaths(), { mode: '1' });
 
@@ -83,25 +83,32 @@ test.serial('the turns together run each job once, and each runs the fixed ones'
   const { write, run } = repositoryOf(t);
   const runs = [];
 
-  for (const [at] of readTable().parts.entries()) {
+  for (const [at] of readParts().entries()) {
     write('.ci/turn', `${at + 1}\n`);
     runs.push(await run([], { BALSA_ONLY: 'raft' }));
   }
 
   for (const { status, output, called } of runs) {
     t.is(status, 0, output);
-    t.regex(output, /times npm cit.*\n(?:==.*\n)?\d+ passed, 0 failed\n$/);
-    for (const call of ['npm cit [ ]', 'biome check', 'npm start', 'ava [failed lab/sim/']) {
+    t.regex(output, /\d+ s in all.*\n\d+ passed, 0 failed\n$/);
+    for (const call of [
+      'npm cit [ ]',
+      'test:slow [ ]',
+      '--shard 2/50',
+      'biome check',
+      'npm start',
+      'ava [failed lab/sim/',
+    ]) {
       t.true(called.includes(call), call);
     }
   }
   t.deepEqual(runs.flatMap(({ soaked }) => soaked).sort(), soakFiles);
   const others = runs.flatMap(
-    ({ called }) => called.match(/--shard \S+|run\.js \w+|\[short/g) ?? [],
+    ({ called }) => called.match(/--shard \d\/4|run\.js \w+|\[short/g) ?? [],
   );
   t.deepEqual(others.sort(), [
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', '[short'],
-    ...['run.js bun', 'run.js deno', 'run.js node', 'run.js node'],
+    ...['run.js bun', 'run.js deno', 'run.js f8e6013', 'run.js node', 'run.js node'],
   ]);
 });
 
@@ -121,8 +128,8 @@ test.serial('a wrong name, commit or turn, or a job in no part, is refused at on
   await refuses([], /\.ci\/turn has "next"/);
   write('test/new/a.soak.test.ts');
   await refuses([], /soak:new is in no part/);
-  write('.ci/parts.json', '{ "everyRun": { "quick": "100" }, "parts": [] }');
-  await refuses([], /parts\.json cannot be read: a cost is not a number/);
+  write('.ci/parts.json', '["newest"]');
+  await refuses([], /parts\.json cannot be read: expected a list of parts/);
 });
 
 test.serial('--since sees both places of a moved file, and one that git lacks', async (t) => {
@@ -137,7 +144,7 @@ test.serial('--since sees both places of a moved file, and one that git lacks', 
   mkdirSync(join(cwd, 'src/adapters'));
   git('mv', 'src/etcd/größe.ts', 'src/adapters/größe.ts');
   git('commit', '--quiet', '--no-gpg-sign', '--message', 'second');
-  t.deepEqual(await foldersSince('HEAD~1'), ['adapters', 'etcd']);
+  t.deepEqual(await foldersSince('HEAD~1'), ['adapters', 'etcd', 'generated', 'museum']);
   write('test/host/fixtures/a new one.ts');
   rmSync(join(cwd, 'src/adapters'), { recursive: true });
   t.deepEqual(await foldersSince('HEAD'), ['adapters', 'host']);

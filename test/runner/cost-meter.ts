@@ -1,14 +1,5 @@
-/**
- * Adds the CPU time of each test file of a process to the file that `BALSA_COSTS` names, and the
- * time that the whole group has taken to the file of that name with `.groups`.
- */
+/** Adds the CPU time of each test file of a process to the file that `BALSA_COSTS` names. */
 import { appendFileSync, readFileSync } from 'node:fs';
-
-export interface Group {
-  readonly name: string;
-  /** Below test/. */
-  readonly files: readonly string[];
-}
 
 const tests = new URL('../../../test/', import.meta.url);
 
@@ -41,13 +32,11 @@ export class CostMeter {
   readonly #secondsByTitle = new Map<string, number>();
   #beganAt = 0;
 
-  constructor({ name, files }: Group) {
+  /** The paths are below test/. */
+  constructor(files: readonly string[]) {
     const output = this.#output;
     if (output === undefined) return;
-    process.on('exit', () => {
-      appendFileSync(output, this.#lines(files));
-      appendFileSync(`${output}.groups`, `${process.uptime().toFixed(1)} ${name}\n`);
-    });
+    process.on('exit', () => appendFileSync(output, this.#lines(files)));
   }
 
   begin(): void {

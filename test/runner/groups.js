@@ -125,7 +125,7 @@ export function writeGroups(command) {
   return Array.from(groups, ([name, files]) => {
     const path = `${folder}/${name}.cjs`;
     const runner = JSON.stringify(`${root}dist/test/runner/shared-process.js`);
-    const text = `module.exports = require(${runner}).load(${JSON.stringify({ name, files })});\n`;
+    const text = `module.exports = require(${runner}).load(${JSON.stringify(files)});\n`;
     mkdirSync(dirname(root + path), { recursive: true });
     writeFileSync(root + path, text);
     return path;

@@ -5,7 +5,7 @@
  */
 import { groupsOf } from './groups.js';
 
-export const everyRun = ['quick', 'checks', 'programs', 'failed-seeds'];
+export const everyRun = ['quick', 'slow', 'checks', 'programs', 'seeds', 'mutants'];
 
 /** The releases whose processes can share a store with ours: 0.2.0 to 0.5.0. */
 const sharingReleases = ['059256b', '30e91bd', '93bf763', 'f8e6013'];
@@ -48,13 +48,13 @@ export function rotatingJobs(paths) {
 }
 
 /**
- * The files of the job `failed-seeds`: those that run a program which has such a seed, and those
- * that are named after the job.
+ * The files of the job `seeds`: those that run a program with a seed that has failed, those that
+ * ask for `fresh` seeds, and those named `failed-seeds`.
  * @param {ReadonlyMap<string, string>} texts Of the files of the soak.
  * @param {Readonly<Record<string, readonly number[]>>} failedSeeds
  * @returns {string[]}
  */
-export function filesWithFailedSeeds(texts, failedSeeds) {
+export function filesOfSeedsJob(texts, failedSeeds) {
   const files = [...texts.keys()];
   const programs = Object.keys(failedSeeds).filter((program) => failedSeeds[program].length > 0);
   const running = programs.flatMap((program) => {
@@ -63,5 +63,8 @@ export function filesWithFailedSeeds(texts, failedSeeds) {
     if (found.length > 0) return found;
     throw new RangeError(`no file of the soak calls seedsOf('${program}', …)`);
   });
-  return files.filter((file) => running.includes(file) || /(?:^|\/)failed-seeds\./.test(file));
+  const hasFresh = (file) => /seedsOf\([^)]*\bfresh:/.test(texts.get(file));
+  return files.filter(
+    (file) => running.includes(file) || hasFresh(file) || /(?:^|\/)failed-seeds\./.test(file),
+  );
 }

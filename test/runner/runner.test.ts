@@ -62,6 +62,17 @@ test('a rotation has a twentieth of the seeds, new ones, and those that have fai
   t.deepEqual(seeds('full', 1), [77, ...Array.from({ length: 40 }, (_, at) => at + 1)]);
 });
 
+test('every run of CI has fresh seeds, which are not those of the soak', (t) => {
+  const seeds = (turn) =>
+    chooseSeeds(
+      { quick: 1, fresh: 2, full: 40 },
+      { depth: 'failed', turn: () => turn, failed: [] },
+    );
+
+  t.deepEqual(seeds(0), [1, 100_002, 100_003]);
+  t.deepEqual(seeds(1), [1, 200_002, 200_003]);
+});
+
 test('the checksum follows the code, and not its line ends or stray files', (t) => {
   const sumOf = (files) => {
     const folder = directoryOf(t);

@@ -2,14 +2,14 @@
 import { createRequire } from 'node:module';
 import { setImmediate } from 'node:timers';
 import test from 'ava';
-import { CostMeter, type Group } from './cost-meter.js';
+import { CostMeter } from './cost-meter.js';
 
 const require = createRequire(import.meta.url);
 
 /** Declares the tests of a group. */
-export function load(group: Group): unknown {
-  const meter = new CostMeter(group);
-  const compiled = group.files.map((file) => `../${file.replace(/ts$/, 'js')}`);
+export function load(files: readonly string[]): unknown {
+  const meter = new CostMeter(files);
+  const compiled = files.map((file) => `../${file.replace(/ts$/, 'js')}`);
   if (compiled.length === 1) return import(compiled[0] ?? '');
   // ava accepts tests only in the tick of the first one. `require` throws if a file would await.
   for (const file of compiled) require(file);

@@ -5,17 +5,17 @@ import { everyRun, releaseOnly } from './jobs.js';
  * The jobs that names stand for. A name is a job, the number of a part, or a kind such as `soak`.
  * Without a name: all for a release, and else those of every run and the part of the turn.
  * @param {readonly string[]} names
- * @param {{ parts: readonly object[], part: number, isFull: boolean }} run
+ * @param {{ parts: readonly string[][], part: number, isFull: boolean }} run
  * @returns {string[]}
  */
 export function jobsOf(names, { parts, part, isFull }) {
-  const usual = [...everyRun, ...parts.flatMap(Object.keys)];
+  const usual = [...everyRun, ...parts.flat()];
   const all = [...usual, ...releaseOnly];
-  if (names.length === 0) return isFull ? all : [...everyRun, ...Object.keys(parts[part - 1])];
+  if (names.length === 0) return isFull ? all : [...everyRun, ...parts[part - 1]];
   return names.flatMap((name) => {
     if (all.includes(name)) return name;
     const found = /^\d+$/.test(name)
-      ? Object.keys(parts[Number(name) - 1] ?? {})
+      ? (parts[Number(name) - 1] ?? [])
       : (isFull ? all : usual).filter((job) => job.startsWith(`${name}:`));
     if (found.length > 0) return found;
     const kinds = [...new Set(all.map((job) => job.split(':')[0]))].join(', ');

@@ -2,9 +2,13 @@
 import { execFileSync } from 'node:child_process';
 import { posix } from 'node:path';
 
+/** The generated programs and the mutants run all modules but these. */
+const unmodelled = /^src\/(?:adapters|cli|format|lab\/(?:chistributed|live|load|measure))\//;
+const modelTests = ['generated/', 'etcd/simulated-seeds', 'museum/'];
+
 /**
  * A change in `src/NAME` touches `test/NAME`. This table has the other folders of test/ that a path
- * touches; the first row that fits counts. A path without a row or a folder touches all.
+ * touches; every row that fits counts. A path without a row or a folder touches all.
  */
 export const testedBy = [
   ['src/actor/', ['host/']],
@@ -12,9 +16,8 @@ export const testedBy = [
   ['src/api/', ['store/', 'client/', 'cluster/calls/', 'etcd/', 'adapters/', 'lab/test/']],
   ['src/cache/', ['adapters/', 'package/next']],
   ['src/cli/', ['etcd/commands', 'etcd/migrate', 'releases/', 'package', 'docs.']],
-  ['src/cache/', ['museum/']],
-  ['src/client/', ['store/', 'cluster/calls/', 'sharing/', 'lab/sim/', 'lab/test/', 'museum/']],
-  ['src/cluster/', ['host/', 'sharing/', 'releases/', 'lab/sim/', 'museum/']],
+  ['src/client/', ['store/', 'cluster/calls/', 'sharing/', 'lab/sim/', 'lab/test/']],
+  ['src/cluster/', ['host/', 'sharing/', 'releases/', 'lab/sim/']],
   ['src/etcd/connection/grpc', ['package/bundled', 'package/next', 'package/nitro']],
   ['src/format/', ['cli/bench/']],
   ['src/lab/live/', ['web/', 'cli/lab/']],
@@ -22,34 +25,32 @@ export const testedBy = [
   ['src/lab/measure/', ['cli/bench/']],
   ['src/lab/recording/', ['web/', 'lab/sim/']],
   ['src/lab/check/', ['lab/sim/', 'web/', 'cli/lab/']],
-  ['src/lab/faults/', ['lab/sim/', 'lab/test/', 'museum/', 'cli/lab/']],
-  ['src/lab/sim/', ['lab/test/', 'storage/owner/', 'museum/', 'cli/lab/']],
+  ['src/lab/faults/', ['lab/sim/', 'lab/test/', 'cli/lab/']],
+  ['src/lab/sim/', ['lab/test/', 'storage/owner/', 'cli/lab/']],
   ['src/lab/chistributed/', ['cli/chi/']],
   ['src/legacy/', ['releases/']],
   ['src/memory/', ['actor/', 'store/', 'cluster/limits/']],
   ['src/network/', ['cluster/faults/', 'lab/sim/']],
   ['src/print/', ['print.', 'lab/live/', 'cli/store/', 'options']],
   ['src/protocol/', ['store/', 'releases/']],
-  ['src/raft/', ['replica/', 'lab/sim/', 'museum/']],
-  ['src/replica/', ['cluster/faults/', 'cluster/limits/', 'lab/sim/', 'museum/']],
+  ['src/raft/', ['replica/', 'lab/sim/']],
+  ['src/replica/', ['cluster/faults/', 'cluster/limits/', 'lab/sim/']],
   ['src/runtime/', ['host/', 'package', 'platforms/']],
-  [
-    'src/queue/',
-    ['cli/store/queue', 'cli/bench/queue', 'museum/', 'package/queue', 'sharing/peer/express'],
-  ],
-  ['src/sharing/', ['cli/running/', 'lab/sim/', 'museum/']],
+  ['src/queue/', ['cli/store/queue', 'cli/bench/queue', 'package/queue', 'sharing/peer/express']],
+  ['src/sharing/', ['cli/running/', 'lab/sim/']],
   ['src/status/', ['cli/running/', 'lab/live/']],
-  ['src/storage/', ['cluster/directories/', 'releases/', 'lab/sim/', 'museum/']],
-  ['src/store/', ['cluster/calls/', 'releases/', 'lab/sim/', 'museum/']],
+  ['src/storage/', ['cluster/directories/', 'releases/', 'lab/sim/']],
+  ['src/store/', ['cluster/calls/', 'releases/', 'lab/sim/']],
   ['src/system/', ['storage/', 'sharing/', 'platforms/']],
   ['src/time/', ['host/', 'lab/test/', 'clock']],
   ['benchmarks/', ['cli/bench/']],
-  ['build', ['package', 'platforms/']],
+  ['build', ['package', 'platforms/', 'runner/']],
   ['examples/', ['docs.', 'package', 'cli/chi/', 'lab/chistributed/', 'lab/test/', 'sharing/']],
   ['web/', ['web/', 'lab/live/']],
   ['docs/museum.json', ['museum/']],
   ['docs/', ['docs.', 'recipes.', 'lab/test/', 'storage/owner/']],
   ['README.md', ['docs.', 'package']],
+  ['test/generated/', modelTests],
   ['test/projects/', ['adapters/', 'host/', 'package', 'platforms/', 'releases/']],
   ['.ci/', ['runner/']],
   // The runner loads every test, though none imports it.
@@ -92,11 +93,13 @@ export function changedSince(commit, cwd) {
  * @returns {string[]}
  */
 function foldersOf(path, entries) {
-  const row = testedBy.find(([start]) => path.startsWith(start))?.[1];
+  const rows = testedBy.filter(([start]) => path.startsWith(start)).map(([, folders]) => folders);
   const own = placesOf(path).find((folder) => entries.some((test) => test.startsWith(folder)));
-  if (own !== undefined) return [own, ...(row ?? [])];
+  if (own !== undefined) rows.push([own]);
   // Other code of the tests touches only the files that use it.
-  return row ?? (/^test\/.*\.ts$/.test(path) ? [] : ['']);
+  if (rows.length === 0) return /^test\/.*\.ts$/.test(path) ? [] : [''];
+  if (path.startsWith('src/') && !unmodelled.test(path)) rows.push(modelTests);
+  return rows.flat();
 }
 
 /**

@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import test from 'ava';
+import { exhibits } from '../museum/exhibits.js';
 import { root } from '../package/project.js';
 
 const require = createRequire(join(root, 'test/runner/'));
@@ -52,6 +53,29 @@ test('a change of the build touches the applications of Next.js and Nitro', (t) 
     const found = touchedTests([path], withThem).filter((test) => test.startsWith('package/'));
     t.deepEqual(found, applications, path);
   }
+});
+
+test('a change of a file that has a mutant touches the mutants and the generated programs', (t) => {
+  const models = ['etcd/simulated-seeds.soak', 'generated/embedded.both', 'museum/museum'];
+  const all = new Map(testPaths().map((path) => [path, '']));
+  const mutated = exhibits.flatMap(({ edits }) => edits.map(({ file }) => `src/${file}`));
+
+  for (const path of new Set(mutated)) {
+    const found = touchedTests([path], all);
+    t.deepEqual(
+      models.filter((name) => !found.includes(`${name}.test.ts`)),
+      [],
+      path,
+    );
+  }
+});
+
+test('every row of the table counts, also after another one that fits', (t) => {
+  const all = new Map(testPaths().map((path) => [path, '']));
+
+  const found = touchedTests(['docs/museum.json'], all);
+
+  t.true(found.includes('museum/museum.test.ts') && found.includes('docs.both.test.ts'));
 });
 
 test('the table of what a change touches names only folders that exist', (t) => {
