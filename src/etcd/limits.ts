@@ -51,11 +51,7 @@ export interface EtcdLimits {
   readonly movesMax: number;
 
   // ── empty leases ──
-  /** The store remembers so many keys of its newest leases. An older lease needs a scan. */
-  readonly writtenKeysMax: number;
-  /** Of those keys in one request. */
-  readonly keyReadsMax: number;
-  /** With so many empty leases, the next scan of the prefix begins without a pause. */
+  /** With so many, the next scan of the prefix begins without a pause. */
   readonly emptyLeasesMax: number;
   /** A store that closes scans a prefix of up to so many keys for each empty lease. */
   readonly closingKeysMax: number;
@@ -108,8 +104,6 @@ export const etcdLimits: EtcdLimits = {
   firstCheckMs: 2_000,
   shortLeaseMs: 60_000,
   movesMax: 100,
-  writtenKeysMax: 16_384,
-  keyReadsMax: 128,
   emptyLeasesMax: 4_096,
   closingKeysMax: 4_096,
   scanFirstKeys: 256,

@@ -173,10 +173,7 @@ test.serial(
     await run(
       etcd,
       40,
-      ({ random, at }) => {
-        if (at % 10 === 0) etcd.delete('app/a');
-        return etcd.until(store.set('a', 0, { ttlMs: anyTtl(random) }));
-      },
+      ({ random }) => etcd.until(store.set('a', 0, { ttlMs: anyTtl(random) })),
       [],
     );
 
@@ -237,7 +234,7 @@ test.serial('scans take a hundredth of the time, unless many leases wait', async
     etcd.intercept = (method, { limit }) => {
       if (method === 'range' && limit > 0) scans += 1;
     };
-    await run(etcd, 60, deleted, [client.store()]);
+    await run(etcd, 60, hotKey, [client.store()]);
     return scans;
   };
 
@@ -349,10 +346,9 @@ test.serial('many empty leases end the pause after a slow scan of few keys', asy
   const client = etcd.client();
   client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
   const store = client.store();
-  await run(etcd, 5, deleted, [store]);
+  await run(etcd, 5, hotKey, [store]);
 
   for (let at = 0; at < 150; at += 1) await etcd.set(store, 'hot', monthMs + 5_000 * at);
-  etcd.delete('hot');
   await etcd.pass(10_000);
 
   t.true(etcd.leases.all.size < 50, `${etcd.leases.all.size} leases`);
@@ -363,10 +359,24 @@ test.serial('a store that closes scans more keys for more empty leases', async (
   const store = etcd.client({}, { closingKeysMax: 10 }).store();
   etcd.fill(25);
   for (const months of [1, 2, 3, 4]) await etcd.set(store, 'hot', months * monthMs);
-  etcd.delete('hot');
-  await etcd.set(store, 'hot', 5 * monthMs);
 
   await etcd.until(store.close());
 
   t.is(etcd.leases.all.size, 1);
+});
+
+test.serial('a store that closes during any step still revokes the lease', async (t) => {
+  for (let afterMs = 1_800; afterMs < 2_400; afterMs += 30) {
+    const etcd = new NotedEtcd();
+    const client = etcd.client();
+    const store = client.store({ prefix: 'app/' });
+    await etcd.set(store, 'a', monthMs);
+    await etcd.until(store.set('a', 1));
+    client.hazards.add((way) => (way === 'request' ? 50 : 0));
+    await etcd.pass(afterMs);
+
+    await etcd.until(store.close());
+
+    t.is(etcd.leases.all.size, 0, `after ${afterMs} ms`);
+  }
 });

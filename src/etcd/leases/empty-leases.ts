@@ -11,19 +11,17 @@
  * 1. etcd lists no key for the lease. A linearizable read comes first, and a list of an older term
  *    does not count. `move` puts before it deletes, so it leaves no gap. From etcd 3.6 on that is
  *    enough. But 3.4 and 3.5 leave a key out of the list during a put of that key.
- * 2. The keys that the store has written with the lease were all replaced (`written-keys.ts`). Or
- *    else a scan of the prefix at one revision finds no key with the lease. Neither reads values. So
- *    from 3.7 on they show no leases, but there the list is right.
+ * 2. A scan of the prefix at one revision finds no key with the lease. It reads no values. So from
+ *    3.7 on it shows no leases, but there the list is right.
  *
- * The scan misses a key on 3.4 or 3.5 that a client has moved out of the prefix, and keeps rewriting.
- * If the user may not write that key, etcd refuses the revoke. If the revision of etcd is the same
- * before and after a list, there was no put, and the list is right. Otherwise there is no proof:
- * within the prefix, the move looks like a delete, and the puts like those of any other key. So the
- * list is read several times. The read before each one waits for the put that is under way, so each
- * list would have to hit the gap of another put.
+ * That leaves a key on 3.4 or 3.5 that a client has moved out of the prefix, and keeps rewriting. If
+ * the user may not write that key, etcd refuses the revoke. If the revision of etcd is the same
+ * before and after a list, there was no put, and the list is right. Otherwise nothing within the
+ * prefix can give a proof, so the list is read several times. The read before each one waits for
+ * the put that is under way, so each list would have to hit the gap of another put.
  *
- * The proof does not cover a program that has noted the id, and names it in a later write. The
- * manual warns of that.
+ * The proof does not cover a program that has noted the id, and names it in a write after the last
+ * key has left. The manual warns of that.
  *
  * A transaction could compare the lease of all keys instead of the scan. But etcd would load the
  * whole prefix at once, and again for each lease.
@@ -35,10 +33,7 @@ import { type Connection, cleanUpCall } from '../connection/connection.js';
 import type { KeySpace } from '../key-space.js';
 import { barePages, type RangeReader } from '../locks/lock-keys.js';
 import { revokeLease } from './lease.js';
-import type { WrittenKeys } from './written-keys.js';
 
-/** The leases of so long a time share the reads of their keys. */
-const batchMs = 100;
 /** The pause after a scan is so many times its duration, which bounds its share of etcd's time. */
 const pauseFactor = 100;
 /** A fault can make a cheap scan slow. */
@@ -54,39 +49,28 @@ export async function listsNoKey(connection: Connection, id: LeaseId): Promise<b
   return list.key.length === 0 && list.ttl >= 0 && (list.header?.raftTerm ?? 0) >= raftTerm;
 }
 
-/** Leases that seem empty, each with what to call when it is revoked. */
-type Candidates = Map<LeaseId, () => void>;
-
 export class EmptyLeases {
   readonly #connection: Connection;
   readonly #space: KeySpace;
   readonly #read: RangeReader;
-  readonly #written: WrittenKeys;
-  /** The leases whose keys are read next. */
-  #batch: Candidates = new Map();
-  #batchTimer: Timer | undefined;
-  readonly #batches = new Set<Promise<void>>();
-  /** The leases for the next sweep. */
-  #waiting: Candidates = new Map();
+  /** The leases for the next sweep, each with what to call when it is revoked. */
+  #waiting = new Map<LeaseId, () => void>();
   #sweeping: Promise<void> | undefined;
   #pauseEndMs = 0;
   #scannedKeys = 0;
   #timer: Timer | undefined;
   #isStopped = false;
 
-  constructor(connection: Connection, space: KeySpace, written: WrittenKeys) {
+  constructor(connection: Connection, space: KeySpace) {
     this.#connection = connection;
     this.#space = space;
-    this.#written = written;
     this.#read = (request) => connection.call('range', request, cleanUpCall);
   }
 
   /** Tries once to revoke a lease. No write with it may be under way, or begin later. */
   add(id: LeaseId, revoked: () => void): void {
-    if (this.#waiting.has(id)) return;
-    const { clock } = this.#connection;
-    this.#batch.set(id, revoked);
-    this.#batchTimer ??= clock.setTimer(batchMs, () => this.#flush(), { keepsAlive: false });
+    this.#waiting.set(id, revoked);
+    this.#plan();
   }
 
   delete(id: LeaseId): void {
@@ -97,32 +81,10 @@ export class EmptyLeases {
   async close(adding: Promise<unknown>): Promise<void> {
     this.#isStopped = true;
     this.#timer?.[Symbol.dispose]();
-    await adding;
-    this.#flush();
-    await Promise.all([...this.#batches, this.#sweeping]);
+    await Promise.all([adding, this.#sweeping]);
     if (this.#waiting.size === 0) return;
     const { count } = await this.#read({ ...this.#space.whole, countOnly: true });
     if (count <= this.#waiting.size * this.#connection.limits.closingKeysMax) await this.#sweep();
-  }
-
-  #flush(): void {
-    const batch = this.#revokeReplaced(this.#batch).finally(() => this.#batches.delete(batch));
-    this.#batches.add(batch);
-    this.#batch = new Map();
-    this.#batchTimer?.[Symbol.dispose]();
-    this.#batchTimer = undefined;
-  }
-
-  /** The other leases wait for a sweep. Never rejects. */
-  async #revokeReplaced(leases: Candidates): Promise<void> {
-    const replaced = new Set(await this.#written.replacedAmong([...leases.keys()]).catch(() => []));
-    for (const [id, revoked] of leases) if (!replaced.has(id)) this.#waiting.set(id, revoked);
-    this.#plan();
-    const revokes = Array.from(replaced, async (id) => {
-      if (!(await listsNoKey(this.#connection, id))) return;
-      await revokeLease(this.#connection, id).then(leases.get(id));
-    });
-    await Promise.allSettled(revokes);
   }
 
   #plan(): void {

@@ -57,11 +57,6 @@ export class TtlLeases {
     return lease;
   }
 
-  /** A write has put these keys on the lease. The revision is 0 if its outcome is unknown. */
-  wrote(lease: TtlLease, keys: readonly Uint8Array[], revision: number): void {
-    this.#pool.wrote(lease, keys, revision);
-  }
-
   /** Whether the keys of a write that was done by now would end early. */
   isShort(lease: TtlLease, ttlMs: number): boolean {
     return lease.endMs < this.#connection.clock.nowMs() + ttlMs;
@@ -138,7 +133,7 @@ export class TtlLeases {
       const { responses } = await this.#connection.call('txn', { success }, backgroundCall);
       isMoved ||= responses.some(({ txn }) => txn?.succeeded);
     }
-    this.wrote(to, keys, 0);
+    to.isWritten = true;
     // Its end is not counted: a repeat of these requests may still be under way.
     if (isMoved && this.isShort(to, ttlMs)) await this.prolong(to, ttlMs, keys);
   }

@@ -15,7 +15,6 @@ import type { KeySpace } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';
 import { EmptyLeases, listsNoKey } from './empty-leases.js';
 import { revokeLease } from './lease.js';
-import { WrittenKeys } from './written-keys.js';
 
 /** A shared lease has this much more time than a key needs, for the way of its write. */
 export const marginMs = 200;
@@ -60,7 +59,6 @@ export class TtlLease {
 export class TtlPool {
   readonly #connection: Connection;
   readonly #limits: EtcdLimits;
-  readonly #written: WrittenKeys;
   readonly #empty: EmptyLeases;
   /** The oldest first. */
   readonly #all = new Set<TtlLease>();
@@ -71,8 +69,7 @@ export class TtlPool {
   constructor(connection: Connection, space: KeySpace) {
     this.#connection = connection;
     this.#limits = connection.limits;
-    this.#written = new WrittenKeys(connection);
-    this.#empty = new EmptyLeases(connection, space, this.#written);
+    this.#empty = new EmptyLeases(connection, space);
   }
 
   /** A lease that ends within these times, and is neither old nor full. */
@@ -101,18 +98,10 @@ export class TtlPool {
     if (oldest) this.forget(oldest);
   }
 
-  /** A write has put these keys on the lease. The revision is 0 if its outcome is unknown. */
-  wrote(lease: TtlLease, keys: readonly Uint8Array[], revision: number): void {
-    if (!lease.isWritten && this.#all.has(lease)) this.#written.begin(lease.id);
-    lease.isWritten = true;
-    this.#written.add(lease.id, keys, revision);
-  }
-
   forget(lease: TtlLease): void {
     lease.timer?.[Symbol.dispose]();
     this.#all.delete(lease);
     this.#empty.delete(lease.id);
-    this.#written.forget(lease.id);
     this.#stopSharing(lease);
   }
 
@@ -164,8 +153,6 @@ export class TtlPool {
     lease.isChecked = true;
     if (!seemsEmpty || taken !== lease.taken || !this.#all.has(lease)) return;
     this.#stopSharing(lease);
-    // If its writes were all refused, it has no keys to read, and needs no scan.
-    if (!lease.isWritten) this.#written.begin(id);
     this.#empty.add(id, () => this.forget(lease));
   }
 }

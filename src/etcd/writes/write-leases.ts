@@ -55,14 +55,14 @@ export class WriteLeases {
     return this.#taken;
   }
 
-  /** The write was done at this revision, or may be done. Never rejects. */
-  async done(revision = 0): Promise<void> {
+  /** The write was done, or may be. Never rejects. */
+  async done(): Promise<void> {
     const { connection, ttlLeases } = this.#parts;
     const steps: Promise<void>[] = [];
     for (const [ttlMs, lease] of this.#taken) {
       const keys = this.#keys.get(ttlMs);
       if (keys === undefined) continue;
-      ttlLeases.wrote(lease, keys, revision);
+      lease.isWritten = true;
       if (ttlLeases.isShort(lease, ttlMs)) steps.push(ttlLeases.prolong(lease, ttlMs, keys));
     }
     if (steps.length === 0) return;

@@ -88,7 +88,7 @@ export class Writer {
         });
       try {
         const written = await write();
-        if (written.succeeded) await leases.done(written.revision);
+        if (written.succeeded) await leases.done();
         leases.giveBack();
         return written;
       } catch (error) {

@@ -20,8 +20,6 @@ export const smallEtcdLimits: SmallValues<EtcdLimits> = {
   firstCheckMs: [10, 300],
   shortLeaseMs: [500, 3_000],
   movesMax: [1, 2],
-  writtenKeysMax: [0, 3],
-  keyReadsMax: [1, 2],
   emptyLeasesMax: [1, 4],
   closingKeysMax: [0, 3],
   scanFirstKeys: [1, 2],
