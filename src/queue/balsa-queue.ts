@@ -18,8 +18,12 @@ import type {
 /** The `job` of a handler. */
 export interface BalsaJob<T = Value> extends WithExtras<Job<T>> {}
 
+/** A mapped type turns methods into properties, which a subclass cannot override as methods. */
+type WithExtras<Base> = Base &
+  (JobExtras extends Pick<Job, keyof JobExtras & keyof Job> ? JobExtras : FittingExtras);
+
 /** Leaves out a member that a program has declared on `Job` with another type. */
-type WithExtras<Base> = Base & {
+type FittingExtras = {
   [K in keyof JobExtras as JobExtras extends Pick<Job, K & keyof Job> ? K : never]: JobExtras[K];
 };
 

@@ -193,6 +193,8 @@ const laterQueues = `${queueHead}
   (options: Required<q.JobOptions>): { keepMs: number | undefined } => options;
   interface Logged extends q.BalsaJob<string> { log: string }
   mails.work((job) => (job as Logged).log);
+  declare const MockJob: new () => q.BalsaJob;
+  class QuietJob extends MockJob { override async progress() {} }
   // @ts-expect-error
   await mails.retry('a', { timeout: 1 });
   // @ts-expect-error
