@@ -101,14 +101,15 @@ export class Adder {
   }
 
   /** Writes a job behind all that were added before `position` was read. Returns its id. */
-  write(writer: JobWriter, job: NewJob, position: number, isSuccessor = false): string {
+  write(writer: JobWriter, job: NewJob, position: number, replaces?: string): string {
     const { body, fields, priority, isDelayed } = job;
     const rank =
       rankOf(priority, position, this.#serial++, this.#token) + this.#suffixOf(body.group);
     const id = fields.id ?? generatedId(rank, fields.dueAt);
     // With the key `id/ID`, `result` has one key to watch.
     const record = body.keepMs ? { ...body, ...fields, id } : { ...body, ...fields };
-    if (isSuccessor) writer.add(rank, { state: 'blocked', record, isSuccessor });
+    if (replaces)
+      writer.add(rank, { state: 'blocked', record: { ...record, replaces }, isSuccessor: true });
     else writer.add(rank, { state: isDelayed ? 'delayed' : lineOf(rank), record });
     return id;
   }

@@ -7,6 +7,7 @@ import { groupIn, nextPath } from './keys.js';
 import type { Check, Ledger, StoredJob } from './ledger.js';
 import { observedCommit } from './observed.js';
 import { brief, headBytes, type JobRecord, without } from './records.js';
+import { isReplacedBy } from './succession.js';
 import type { JobError } from './types.js';
 import {
   type Change,
@@ -79,9 +80,6 @@ function runsAgain({ job, to }: Change): boolean {
 /**
  * A job with a successor must not run again: a claim might be faster than the succession. Resolves
  * to a function that makes such a change remove its job.
- *
- * A successor replaces only a job that was claimed before it. Another one has taken the id without
- * seeing the successor (docs/internals/queue.md), and keeps its attempts.
  */
 export async function readReplaced(
   ledger: Ledger,
@@ -92,13 +90,13 @@ export async function readReplaced(
   const successors = keys.length > 0 ? await ledger.store.getMany(keys) : [];
   const reads = again
     .filter((_, at) => successors[at] !== undefined)
-    .map(async (change) => [change, await ledger.read(nextPath + change.job.id)] as const);
-  const nexts = new Map(await Promise.all(reads));
-  return (change) => {
-    const nextRevision = nexts.get(change)?.revision ?? 0;
-    const isReplaced = nextRevision >= change.job.revision;
-    return isReplaced ? { ...change, to: undefined } : { ...change, nextRevision };
-  };
+    .map(async (change) => {
+      const { value, revision } = await ledger.read<string>(nextPath + change.job.id);
+      const isReplaced = isReplacedBy(change.job, value ? await ledger.at(value) : undefined);
+      return [change, isReplaced ? { to: undefined } : { nextRevision: revision }] as const;
+    });
+  const updates = new Map(await Promise.all(reads));
+  return (change) => ({ ...change, nextRevision: 0, ...updates.get(change) });
 }
 
 /**

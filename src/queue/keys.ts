@@ -32,8 +32,8 @@ export const featurePrefix = 'balsa-queue/';
 
 export const rootPrefix = 'balsa-queue/v1/';
 
-/** Version 2 adds keys and fields to version 1, and shares its prefix, so both can have workers. */
-export const keysVersion = 2;
+/** Each version only adds keys and fields, and keeps the prefix, so all can have workers. */
+export const keysVersion = 3;
 
 export const workerPath = 'meta/worker/';
 export const schedulePath = 'meta/schedule/';
@@ -140,7 +140,7 @@ export function hasEnded({ state }: Place): boolean {
   return state === 'failed' || state === 'completed';
 }
 
-/** Whether the job runs, or will run. Until it has ended, it keeps its id, and a successor waits. */
+/** Whether the job runs, or will run. */
 export function isPending(job: Place | undefined): boolean {
   return job !== undefined && !hasEnded(job);
 }

@@ -7,7 +7,6 @@ import type { StoreTraits } from '../feature/traits.js';
 import { Counters } from './counters.js';
 import {
   generatedId,
-  isPending,
   nextPath,
   type Place,
   pathsOf,
@@ -17,6 +16,7 @@ import {
 } from './keys.js';
 import { type QueueLimits, queueLimits } from './limits.js';
 import { type JobRecord, Records } from './records.js';
+import { keepsId } from './succession.js';
 import type { JobCounts } from './types.js';
 
 /** A key as it was read, for the check of a commit. The revision of an absent key is 0. */
@@ -160,8 +160,9 @@ export class Ledger {
       if (`${path} ${next}` === seen) return path ? await this.find(id) : undefined;
       seen = `${path} ${next}`;
       const job = await (path ? this.#follow(path as string) : this.#findGenerated(id));
-      const found = next && !isPending(job) ? await this.at(next as string) : job;
-      if (found) return found;
+      if (job && (!next || job.state === 'active')) return job;
+      const successor = next ? await this.at(next as string) : undefined;
+      if (successor) return keepsId(job, successor) ? job : successor;
     }
   }
 

@@ -33,6 +33,7 @@ import { Replacer } from './replacer.js';
 import { resultOf } from './results.js';
 import { changeRules, ignoredBy, isOld, readRules, refuseOldWorkers } from './rules.js';
 import { declare, readSchedules, scheduleInfoOf, undeclare } from './schedules.js';
+import { keepsId } from './succession.js';
 import type * as api from './types.js';
 import type { FailedBounds } from './upkeep/trimming.js';
 import { QueueWorker } from './worker/worker.js';
@@ -155,7 +156,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
 
   async retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
     return await this.#edit(id, changeOf(options), () => ({ job, successor }) => {
-      const change = job && (!successor || isPending(job)) ? retried(job) : undefined;
+      const change = job && keepsId(job, successor) ? retried(job) : undefined;
       return change && { changes: [change] };
     });
   }
@@ -163,7 +164,7 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   async remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
     const { state, ...call } = checkOption(known.remove, '', options);
     return await this.#edit(id, call, (ledger) => async ({ job, successor }) => {
-      const shown = isPending(job) ? job : (successor ?? job);
+      const shown = keepsId(job, successor) ? job : successor;
       if (shown === undefined || (state ?? stateOf(shown)) !== stateOf(shown)) return undefined;
       return (await workerOf(ledger, job)) ? undefined : { changes: removalsOf(successor, job) };
     });

@@ -42,6 +42,8 @@ export interface JobRecord extends JobBody {
   readonly result?: Packed;
   /** The job is completed by `finish`, and its handler on this worker has yet to return. */
   readonly worker?: string;
+  /** Of a successor: the rank of the job that it replaces. Default: any job with its id. */
+  readonly replaces?: string;
 }
 
 /** A body, and a bound on the bytes of a new record with it. */

@@ -69,10 +69,10 @@ export class Replacer {
   #decide(next: NewJob): Decide {
     return async ({ job, successor }) => {
       const position = await this.#adder.positionFor('replace');
-      const isSuccessor = job?.state === 'active';
+      const replaces = job?.state === 'active' ? job.rank : undefined;
       return {
-        changes: removalsOf(successor, isSuccessor ? undefined : job),
-        add: (writer) => this.#adder.write(writer, next, position, isSuccessor),
+        changes: removalsOf(successor, replaces ? undefined : job),
+        add: (writer) => this.#adder.write(writer, next, position, replaces),
       };
     };
   }

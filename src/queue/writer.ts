@@ -43,7 +43,7 @@ export interface Change {
   readonly hasProgress?: boolean;
   /** The caller deletes the key `alone/…` later. */
   readonly keepsMark?: boolean;
-  /** Of the key `meta/next/ID`, if that is older than the job, and so does not replace it. */
+  /** Of the key `meta/next/ID`, if that successor replaces another job than this one. */
   readonly nextRevision?: number;
   /** Called once the change is known to be stored. */
   readonly onCommit?: () => void;

@@ -96,35 +96,45 @@ for (const codec of stored.codecs) {
     return store;
   }
 
-  for (const version of [1, 2]) {
+  for (const version of [1, 2, 3]) {
     soak(`the keys of version ${version} open and run (${codec})`, async (t) => {
       await checkQueue(t, await opened(t, version, /mails/), stored.calendarOf(t));
     });
   }
 
-  soak(`the results, groups and rules of version 2 open and hold (${codec})`, async (t) => {
-    const queue = openQueue(await opened(t, 2, /exports/), 'exports');
-    stored.calendarOf(t)(startMs + 3 * dayMs);
-    t.deepEqual(
-      await Promise.all([queue.result('done'), queue.isPaused(), queue.limits(), queue.counts()]),
-      ['a url', true, { activeMax: 2 }, { waiting: 2, delayed: 1, active: 1, failed: 0 }],
+  for (const version of [2, 3]) {
+    soak(
+      `the results, groups and rules of version ${version} open and hold (${codec})`,
+      async (t) => {
+        const queue = openQueue(await opened(t, version, /exports/), 'exports');
+        stored.calendarOf(t)(startMs + 3 * dayMs);
+        t.deepEqual(
+          await Promise.all([
+            queue.result('done'),
+            queue.isPaused(),
+            queue.limits(),
+            queue.counts(),
+          ]),
+          ['a url', true, { activeMax: 2 }, { waiting: 2, delayed: 1, active: 1, failed: 0 }],
+        );
+        t.like(await queue.schedules(), [{ name: 'nightly', overlap: 'skip' }]);
+        await queue.unschedule('nightly');
+
+        const started = [];
+        const worker = queue.work(({ data }) => void started.push(data));
+        await until(async () => (await queue.job('page'))?.data === 'successor');
+        await queue.resume();
+        await drained(queue);
+        await worker.close();
+
+        t.deepEqual(started.toSorted(), ['behind', 'snoozed', 'successor']);
+        t.true(started.indexOf('snoozed') < started.indexOf('behind'));
+      },
     );
-    t.like(await queue.schedules(), [{ name: 'nightly', overlap: 'skip' }]);
-    await queue.unschedule('nightly');
-
-    const started = [];
-    const worker = queue.work(({ data }) => void started.push(data));
-    await until(async () => (await queue.job('page'))?.data === 'successor');
-    await queue.resume();
-    await drained(queue);
-    await worker.close();
-
-    t.deepEqual(started.toSorted(), ['behind', 'snoozed', 'successor']);
-    t.true(started.indexOf('snoozed') < started.indexOf('behind'));
-  });
+  }
 
   // If this fails after a release, keep the fixture, and follow docs/formats.md.
-  register(`the queue writes the keys and records of version 2 (${codec})`, async (t) => {
+  register(`the queue writes the keys and records of version 3 (${codec})`, async (t) => {
     const { store } = await withJobs(t, { codec });
     const worker = await stored.writeExports(store);
     t.teardown(() => worker.close({ signal: AbortSignal.abort() }));

@@ -3,9 +3,11 @@
  * this, so it costs other jobs nothing. Instead, the workers watch the keys `meta/next/ID`.
  */
 import { nowMs } from '../../feature/ambient.js';
-import { passed } from '../changes.js';
+import { moved } from '../changes.js';
 import { type Edit, edit, type Found, removalsOf } from '../edits.js';
-import { isPending, nextPath } from '../keys.js';
+import { nextPath } from '../keys.js';
+import { without } from '../records.js';
+import { keepsId } from '../succession.js';
 import { Task } from '../worker/task.js';
 import { lineOf } from '../writer.js';
 import type { UpkeepScope } from './scope.js';
@@ -60,8 +62,9 @@ export class Successors {
 }
 
 function succession({ job, successor }: Found): Edit | undefined {
-  if (successor === undefined || isPending(job)) return undefined;
+  if (successor === undefined || keepsId(job, successor)) return undefined;
   const isDelayed = (successor.record.dueAt ?? 0) > nowMs();
-  const change = passed(successor, isDelayed ? 'delayed' : lineOf(successor.rank));
+  const record = without(successor.record, 'replaces');
+  const change = moved(successor, isDelayed ? 'delayed' : lineOf(successor.rank), record);
   return { changes: [...removalsOf(job), change] };
 }
