@@ -11,6 +11,7 @@ import { optionRow } from '../build/reference/options/option-row.js';
 import { anchorOf } from '../build/reference/pages/markdown.js';
 import { phraseTable } from '../build/reference/pages/phrase-table.js';
 import { whole } from '../src/options/options.js';
+import { lazy } from './lazy.js';
 
 // The pages are made as on another machine. So a default that shows the machine makes them stale.
 Object.assign(os, { availableParallelism: () => 61, tmpdir: () => '/elsewhere' });
@@ -20,9 +21,10 @@ const { createProgram } = await import('../src/cli/command-line.js');
 const { createOutput } = await import('../src/cli/terminal/terminal.js');
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const { pages, problems } = await makeReference(root);
+const reference = lazy(() => makeReference(root));
 
-test('the reference is up to date; if not, run `npm run reference`', (t) => {
+test('the reference is up to date; if not, run `npm run reference` @slow', async (t) => {
+  const { pages } = await reference();
   const files = readdirSync(join(root, 'docs/reference')).map((file) => `docs/reference/${file}`);
 
   const stale = files.filter((path) => readFileSync(join(root, path), 'utf8') !== pages.get(path));
@@ -31,11 +33,13 @@ test('the reference is up to date; if not, run `npm run reference`', (t) => {
   t.deepEqual(stale, []);
 });
 
-test('every export and member has a description, and every option its default and range', (t) => {
+test('every export and member has a description, and every option its default and range @slow', async (t) => {
+  const { problems } = await reference();
   t.deepEqual(problems, []);
 });
 
-test('the link of a type or a method leads to the heading that has its name', (t) => {
+test('the link of a type or a method leads to the heading that has its name @slow', async (t) => {
+  const { pages } = await reference();
   const headings = new Map<string, string>();
   for (const [path, text] of pages) {
     for (const [, title = ''] of text.replace(/^```\w.*?^```$/gms, '').matchAll(/^#+ (.*)/gm)) {
@@ -63,7 +67,8 @@ test('the link of a type or a method leads to the heading that has its name', (t
   t.deepEqual(wrong, []);
 });
 
-test('a method of a store names the types that lack it, and one of a cluster those that share it', (t) => {
+test('a method of a store names the types that lack it, and one of a cluster those that share it @slow', async (t) => {
+  const { pages } = await reference();
   const text = `${pages.get('docs/reference/store.md')}${pages.get('docs/reference/cluster.md')}`;
   const sections = text.split(/^#+ /m);
   const of = (head: string) => {
@@ -83,7 +88,8 @@ function seen(text: string): string {
   return text.replace(/\[((?:`[^`]*`|[^[\]`])*)\]\([^)]*\)/g, '$1').replace(/[`\\]/g, '');
 }
 
-test('a table cell is one phrase of at most 90 characters', (t) => {
+test('a table cell is one phrase of at most 90 characters @slow', async (t) => {
+  const { pages } = await reference();
   const rows = [...pages.values()].flatMap((text) => text.match(/^\|(?! -).*/gm) ?? []);
   const cells = rows.flatMap((row) => row.split(/(?<!\\)\|/).map((cell) => seen(cell.trim())));
 
@@ -134,7 +140,8 @@ test('a few rows are a list, with their defaults', (t) => {
   t.is(text, '- a: T; default: 3. First. Second.\n- b: T; required. Third.\n- c: Fourth.');
 });
 
-test('every flag of a command is in its table, or in the shared table that it links to', (t) => {
+test('every flag of a command is in its table, or in the shared table that it links to @slow', async (t) => {
+  const { pages } = await reference();
   const sections = (pages.get('docs/reference/commands.md') ?? '').split(/^#+ (?=`balsa|Shared)/m);
   const at = (anchor: string) => sections.find((one) => anchorOf(one.split('\n')[0]) === anchor);
   const flagsIn = (text = '') => text.match(/(?<=^[|-] `(?:-\w, )?)--[\w-]+/gm) ?? [];

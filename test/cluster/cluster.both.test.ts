@@ -35,7 +35,7 @@ soak('no election timeout passes at the start, nor when the leader has died', as
 });
 
 test.serial('delete, cas, setMany and getMany say what they did', async (t) => {
-  await using cluster = await createCluster(quick);
+  await using cluster = await createCluster({ ...quick, threads: 0 });
 
   t.true((await cluster.cas('k', undefined, 1)).succeeded);
   t.false((await cluster.cas('k', undefined, 2)).succeeded);
@@ -77,7 +77,7 @@ for (const size of [1, 2, 5, 7]) {
 }
 
 test.serial('weaker reads are served when asked for by name', async (t) => {
-  await using cluster = await createCluster(quick);
+  await using cluster = await createCluster({ ...quick, threads: 0 });
   const { index } = await cluster.set('k', 'v');
   await cluster.waitForApplied(index);
   const leader = await cluster.waitForLeader();
@@ -89,7 +89,7 @@ test.serial('weaker reads are served when asked for by name', async (t) => {
 });
 
 test.serial('leadership goes where it is sent (dissertation §3.10)', async (t) => {
-  await using cluster = await createCluster(quick);
+  await using cluster = await createCluster({ ...quick, threads: 0 });
   const leader = await cluster.waitForLeader();
   await cluster.set('k', 1);
   const target = cluster.nodes.find((node) => node !== leader) as string;
@@ -163,7 +163,7 @@ test.serial('a node that was started again does not pass for the leader that it 
 test.serial(
   'waiting for what was applied wants a node that runs, and one that exists',
   async (t) => {
-    await using cluster = await createCluster(quick);
+    await using cluster = await createCluster({ ...quick, threads: 0 });
     const { index } = await cluster.set('k', 1);
 
     await cluster.waitForApplied(index, { nodes: cluster.nodes });

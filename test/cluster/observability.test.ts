@@ -9,7 +9,7 @@ import { type ClusterEvent, createCluster } from '../../src/index.js';
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 
 test.serial('the metrics follow the text format of Prometheus', async (t) => {
-  await using cluster = await createCluster({ name: 'a "b"\\\n', nodes: ['n1', 'n2'] });
+  await using cluster = await createCluster({ name: 'a "b"\\\n', nodes: ['n1', 'n2'], threads: 0 });
   await cluster.set('k', 1);
 
   const text = await cluster.prometheus();
@@ -36,7 +36,7 @@ test.serial('diagnostics_channel tells of events and calls', async (t) => {
   asyncEnd.subscribe(hearCall);
   t.teardown(() => unsubscribe('balsa:event', hear));
   t.teardown(() => asyncEnd.unsubscribe(hearCall));
-  await using cluster = await createCluster({ size: 1, name: 'seen' });
+  await using cluster = await createCluster({ size: 1, name: 'seen', threads: 0 });
 
   const result = await cluster.set('k', 1);
   await cluster.getMany(['k'], { node: 'n1' });
@@ -65,7 +65,7 @@ test.serial('NODE_DEBUG=balsa prints the events', async (t) => {
 });
 
 test.serial('console.log shows a cluster and a client in a few lines', async (t) => {
-  await using cluster = await createCluster({ name: 'orders' });
+  await using cluster = await createCluster({ name: 'orders', threads: 0 });
   await cluster.set('k', 1);
   const leader = await cluster.waitForLeader();
 
@@ -87,7 +87,7 @@ test.serial('console.log shows a cluster and a client in a few lines', async (t)
 });
 
 test.serial('the leader knows how long each lease lasts', async (t) => {
-  await using cluster = await createCluster({ size: 1 });
+  await using cluster = await createCluster({ size: 1, threads: 0 });
   const lease = await cluster.lease({ ttlMs: 70_000 });
   await cluster.set('k', 1, { ttlMs: 80_000 });
   const { leaseId = '' } = (await cluster.entry('k')) ?? {};

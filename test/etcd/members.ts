@@ -3,6 +3,7 @@ import test from 'ava';
 import { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
 import type { EtcdStore } from '../../src/etcd/store.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
+import { needing } from '../slow.js';
 import { soak } from '../soak.js';
 import { until } from '../until.js';
 import { isInstalled } from './installed.js';
@@ -11,10 +12,10 @@ import { isInstalled } from './installed.js';
 export const isEtcdInstalled: boolean = isInstalled('etcd');
 
 /** A test that runs if etcd is installed. */
-export const withEtcd: typeof test.serial.skip = isEtcdInstalled ? test.serial : test.serial.skip;
+export const withEtcd: typeof test.serial.skip = needing(isEtcdInstalled);
 
 /** The same for `soak` of test/soak.ts. */
-export const soakWithEtcd: typeof soak = isEtcdInstalled ? soak : test.serial.skip;
+export const soakWithEtcd: typeof soak = needing(isEtcdInstalled, soak);
 
 export interface EtcdPlan {
   readonly size: number;
@@ -31,15 +32,16 @@ export const quickEtcd: Required<EtcdPlan> = {
 export function etcdOfFile(plan: EtcdPlan = { size: 3 }): () => Promise<EtcdMembers> {
   let starting: Promise<EtcdMembers> | undefined;
   const giveUp = new AbortController();
-  const directory = new ScratchDirectory();
+  let directory: ScratchDirectory | undefined;
   test.after.always(async () => {
     giveUp.abort();
     const members = await starting?.catch(() => undefined);
     await members?.[Symbol.asyncDispose]();
-    directory[Symbol.dispose]();
+    directory?.[Symbol.dispose]();
   });
   const { signal } = giveUp;
   return () => {
+    directory ??= new ScratchDirectory();
     starting ??= EtcdMembers.start({ ...plan, directory: directory.path, signal });
     return starting;
   };

@@ -18,7 +18,7 @@ function batchesOf(all: number[]): number[][] {
 
 for (const [name, program] of Object.entries(programs)) {
   for (const [at, batch] of batchesOf(seeds[name]).entries()) {
-    const title = `embedded: random calls of a ${name} make progress, and fit the model`;
+    const title = `embedded: random calls of a ${name} make progress, and fit the model @slow`;
     sized(at === 0 ? title : `${title}, from seed ${batch[0]} on`, async (t) => {
       const rounds = times(12, 40);
       let played = 0;

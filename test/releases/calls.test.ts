@@ -56,7 +56,7 @@ test.serial('content picks messages by their fields, or by a function', async (t
 });
 
 test.serial('a content function that throws is reported, and the cluster goes on', async (t) => {
-  await using cluster = await createCluster();
+  await using cluster = await createCluster({ threads: 0 });
   const errors: unknown[] = [];
   process.setUncaughtExceptionCaptureCallback((error) => errors.push(error));
   t.teardown(() => process.setUncaughtExceptionCaptureCallback(null));

@@ -6,13 +6,14 @@ import { createCluster } from '../../src/index.js';
 import { balsa } from '../cli/balsa.js';
 import { balsaHere } from '../cli/in-process.js';
 import { directoryOf } from '../directory.js';
+import { needing } from '../slow.js';
 import { soak, test } from '../soak.js';
 
 const etcdFile = process.env['PATH']
   ?.split(':')
   .map((folder) => join(folder, 'etcd'))
   .find(existsSync);
-const withEtcd = etcdFile ? soak : test.serial.skip;
+const withEtcd = needing(etcdFile, soak);
 
 /** The page that `balsa bench report` writes for these words. */
 async function reportOf(t: ExecutionContext, words: string): Promise<string> {

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { balsaHere } from '../cli/in-process.js';
 import { isInstalled } from '../etcd/installed.js';
+import { needing } from '../slow.js';
 import { soak, test } from '../soak.js';
 
 const list = new URL('../../../test/releases/json-fields.txt', import.meta.url);
@@ -80,7 +81,7 @@ for (const block of readFileSync(list, 'utf8').trim().split(/\n\n/)) {
   const [command = '', ...lines] = block.split('\n');
   const words = command.split(' ').slice(1);
   const register = /replay|reelection/.test(command) ? test.serial : soak;
-  const run = command.includes('etcd') && !hasEtcd ? test.serial.skip : register;
+  const run = command.includes('etcd') ? needing(hasEtcd, register) : register;
   run(`${command} prints the fields of every release`, async (t) => {
     const { exitCode, stdout, stderr } = await balsaHere(words);
 

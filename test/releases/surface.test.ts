@@ -1,13 +1,18 @@
 import test from 'ava';
+import { lazy } from '../lazy.js';
 import { compareSurface, differenceOf } from './surface.js';
 
-const { gone, unlisted } = await compareSurface();
+const compared = lazy(compareSurface);
 
-test('every public name of every release is still there', (t) => {
+test('every public name of every release is still there @slow', async (t) => {
+  const { gone } = await compared();
+
   t.deepEqual(gone, [], 'Programs use these names. Keep them, and mark them as @deprecated.');
 });
 
-test('every public name is listed in surface.txt', (t) => {
+test('every public name is listed in surface.txt @slow', async (t) => {
+  const { unlisted } = await compared();
+
   t.deepEqual(unlisted, [], 'If these names are meant to be public for good: npm run surface');
 });
 

@@ -20,7 +20,18 @@ const kinds = {
 const largeFolders = ['cli', 'cluster', 'lab'];
 
 /** Their quick tests take less time than the start of a process, so they join the loose files. */
-const smallFolders = ['benchmarks', 'format', 'legacy', 'package', 'runner'];
+const smallFolders = [
+  'benchmarks',
+  'format',
+  'host',
+  'legacy',
+  'museum',
+  'package',
+  'runner',
+  'system',
+  'tidy',
+  'web',
+];
 
 /** Files that have a process of their own. */
 const alone = [
@@ -33,18 +44,20 @@ const alone = [
   // They work, or keep an etcd, until their process ends.
   /^store\/virtual-store\./,
   /^(?:etcd\/.*|generated\/etcd)\.soak\./,
-  // They would share the stores of adapters/stores.ts.
-  /^adapters\/.*\.both\./,
   // It keeps a core busy for long, in other processes.
   /^store\/get-model\//,
-  // They await before they declare their tests.
-  /^releases\/surface\./,
-  // It would make its group the last one to end.
-  /^package\./,
   // It runs the store's suite four times, and keeps an etcd.
   /^host\/runtimes\//,
   // Each builds whole applications, so CI can give it to another part.
   /^package\/(?:next|next-example|nitro)\./,
+];
+
+/** These have one only in the soak. */
+const aloneInSoak = [
+  // They would share the stores of adapters/stores.ts.
+  /^adapters\/.*\.both\./,
+  // It would make its group the last one to end.
+  /^package\./,
 ];
 
 /**
@@ -66,7 +79,8 @@ export function checkMode(mode) {
  * @returns {string}
  */
 export function groupOf(path, mode) {
-  if (alone.some((pattern) => pattern.test(path))) return path.replace(/\.test\.ts$/, '');
+  const patterns = mode === undefined ? alone : [...alone, ...aloneInSoak];
+  if (patterns.some((pattern) => pattern.test(path))) return path.replace(/\.test\.ts$/, '');
   const [top, ...rest] = path.split('/');
   if (rest.length === 0) return 'modules';
   if (mode !== undefined) return largeFolders.includes(top) ? dirname(path) : top;

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system/file-system.js';
 import { directoryOf } from '../directory.js';
+import { needing } from '../slow.js';
 
 test('a directory is made with those above it, and may be there already', (t) => {
   const path = join(directoryOf(t), 'a', 'b', 'c');
@@ -22,7 +23,7 @@ test('a file stays where a directory is wanted, there or above', (t) => {
   t.throws(() => nodeFileSystem.makeDirectory(join(path, 'below')), { code: 'ENOTDIR' });
 });
 
-const onLinux = process.platform === 'linux' ? test : test.skip;
+const onLinux = needing(process.platform === 'linux', test);
 
 onLinux('where no directory can be made there is an error, not a loop', (t) => {
   t.throws(() => nodeFileSystem.makeDirectory('/proc/nothing/here'), { code: 'ENOENT' });

@@ -14,7 +14,7 @@ import { testConformance } from './conformance.js';
 const root = mkdtempSync(join(tmpdir(), 'balsa-file-'));
 let directories = 0;
 
-test.after.always(() => rmSync(root, { recursive: true, force: true }));
+process.on('exit', () => rmSync(root, { recursive: true, force: true }));
 
 /** Open since the last place was made: nobody closes what a killed process had open. */
 const opened: OpenFile[] = [];

@@ -9,6 +9,7 @@ import { QueuedFileSystem, readAhead } from '../../src/storage/file-system/queue
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { directoryOf } from '../directory.js';
+import { needing } from '../slow.js';
 import { makeEntry } from './model.js';
 
 const sizes = { directoryId: 1, segmentBytes: 65_536, entryBytesMax: 8_192 };
@@ -183,7 +184,7 @@ test('a draft whose rename waits in the queue gives no space to the next draft',
   await t.notThrowsAsync(queue.flush());
 });
 
-const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;
+const onLinux = needing(process.platform === 'linux');
 
 onLinux('a thread that ends while it reads ahead leaves no file open', async (t) => {
   const directory = fs.realpathSync(directoryOf(t));

@@ -37,7 +37,7 @@ function watchCalls(): { readonly calls: string[] } & Disposable {
 }
 
 const root = mkdtempSync(join(tmpdir(), 'balsa-calls-'));
-test.after.always(() => rmSync(root, { recursive: true, force: true }));
+process.on('exit', () => rmSync(root, { recursive: true, force: true }));
 
 test.serial('nothing is acknowledged before its fdatasync returned (pitfall 38)', (t) => {
   const directory = join(root, 'node');

@@ -43,10 +43,8 @@ export interface StoreUnderTest {
 
 function factOf(name: string, { open, supports }: StoreUnderTest, register: Register): Fact {
   return (title, check, needs) => {
-    if (needs && !supports[needs]) {
-      test.serial.skip(`${name}: ${title} (needs ${needs})`, () => undefined);
-      return;
-    }
+    // This kind of store does not offer it.
+    if (needs && !supports[needs]) return;
     register(`${name}: ${title}`, async (t) => {
       const clients: Store[] = [];
       const openOne = async (): Promise<Store> => {

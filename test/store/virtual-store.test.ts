@@ -4,6 +4,7 @@ import test from 'ava';
 import { EmbeddedClient } from '../../src/client/embedded-client.js';
 import { SimulatedCluster } from '../../src/lab/sim/cluster.js';
 import { usualOptions } from '../client/simulated.js';
+import { slow } from '../slow.js';
 import { testStore } from './suite.js';
 
 const cluster = new SimulatedCluster({
@@ -26,7 +27,11 @@ async function live(): Promise<void> {
   cluster.discard();
 }
 
-const life = live();
+// ava runs no hook if no test is chosen, so only a hook may start what a hook ends.
+let life: Promise<void> | undefined;
+test.before(() => {
+  life = live();
+});
 test.after.always(async () => {
   isOver = true;
   await life;
@@ -47,4 +52,5 @@ testStore('virtual time', {
     ttlMsMin: 50,
     clock: cluster.time,
   },
+  register: slow(),
 });

@@ -1,21 +1,20 @@
 /** A real browser for the tests of one file. It ends with them. */
 import { existsSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
-import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
+import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import type { Json } from '../../src/lab/check/json.js';
 import { webPage } from '../../src/lab/check/page/web-page.js';
 import type { PageData } from '../../src/lab/recording/live.js';
 import type { Recording } from '../../src/lab/recording/recording.js';
+import { needing } from '../slow.js';
 import { soak } from '../soak.js';
 import { executablePath } from './executable.js';
 
 /** Without Chromium, these tests are skipped. */
-export const withBrowser: typeof test.serial.skip = existsSync(executablePath)
-  ? test.serial
-  : test.serial.skip;
+export const withBrowser: typeof test.serial.skip = needing(existsSync(executablePath));
 
 /** The same for `soak` of test/soak.ts. */
-export const soakWithBrowser: typeof soak = existsSync(executablePath) ? soak : test.serial.skip;
+export const soakWithBrowser: typeof soak = needing(existsSync(executablePath), soak);
 
 /** Nobody answers there but the test. */
 export const address = 'http://balsa.test/?token=1';
@@ -28,7 +27,9 @@ export function pageOfFile(): (
   let starting: Promise<Browser> | undefined;
   test.after.always(async () => (await starting)?.close());
   return async (t, options) => {
-    starting ??= chromium.launch({ executablePath });
+    starting ??= import('playwright-core').then(({ chromium }) =>
+      chromium.launch({ executablePath }),
+    );
     const page = await (await starting).newPage(options);
     const errors: string[] = [];
     page.on('pageerror', (error) => errors.push(String(error.stack)));

@@ -9,7 +9,7 @@ import { openNodeDirectory } from '../../../src/cli/chi/node-directory.js';
 
 const home = mkdtempSync(join(tmpdir(), 'balsa-'));
 process.env['TMPDIR'] = home;
-test.after.always(() => rmSync(home, { recursive: true }));
+process.on('exit', () => rmSync(home, { recursive: true }));
 
 function node(name: string, peers: readonly string[], port = 23_311): NodeArguments {
   const endpoint = `tcp://127.0.0.1:${port}`;

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { directoryOf } from '../../directory.js';
 import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.js';
+import { needing } from '../../slow.js';
 import { soak, test } from '../../soak.js';
 import { balsa, lineWith, start } from '../balsa.js';
 import { closedPlace, placeAt } from './stores.js';
@@ -147,7 +148,7 @@ soak('only its program upgrades a directory with a custom machine', async (t) =>
   t.deepEqual(bytesIn(dataDir), before);
 });
 
-const asRoot = process.geteuid?.() === 0 ? soak : test.serial.skip;
+const asRoot = needing(process.geteuid?.() === 0, soak);
 const nobody = 65_534;
 
 function ownersIn(directory: string): number[] {
@@ -159,7 +160,7 @@ function ownersIn(directory: string): number[] {
 const isReadable =
   spawnSync('test', ['-r', fileURLToPath(import.meta.url)], { uid: nobody, gid: nobody }).status ===
   0;
-const asRootForOwner = isReadable ? asRoot : test.serial.skip;
+const asRootForOwner = needing(isReadable && process.geteuid?.() === 0, soak);
 
 asRootForOwner('root leaves no file of its own, even if it is killed', async (t) => {
   const place = await closedPlace(t, (cluster) => cluster.set('a', 1), { size: 3 });

@@ -8,6 +8,7 @@ import { interruptSelf } from '../../../src/cli/terminal/interruption.js';
 import { orNothing } from '../../../src/errors.js';
 import { directoryOf } from '../../directory.js';
 import { pretend } from '../../pretence.js';
+import { needing } from '../../slow.js';
 import { until } from '../../until.js';
 
 function setVariables(t: ExecutionContext, variables: Record<string, string>): void {
@@ -68,7 +69,7 @@ test.serial('no word for a script becomes syntax of cmd.exe', (t) => {
   }
 });
 
-const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;
+const onLinux = needing(process.platform === 'linux');
 
 function isRunning(pid: string): boolean {
   return /\) [^Z]/.test(orNothing(() => readFileSync(`/proc/${pid}/stat`, 'utf8')) ?? '');

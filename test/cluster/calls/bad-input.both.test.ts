@@ -176,7 +176,7 @@ test.serial('without a quorum a request fails within its time limit, and says so
 test.serial(
   'one call more than may be under way is refused at once, the others are done',
   async (t) => {
-    await using cluster = await createCluster({ ...quick, outstandingMax: 10 });
+    await using cluster = await createCluster({ ...quick, outstandingMax: 10, threads: 0 });
 
     const calls = Array.from({ length: 11 }, (_, at) => cluster.set(`k${at}`, at));
     const [error] = await Promise.all([

@@ -85,7 +85,7 @@ for (const kind of ['memory', 'disk'] as const) {
 }
 
 test.serial('an export has what was acknowledged before it, whoever leads now', async (t) => {
-  await using cluster = await createCluster(small);
+  await using cluster = await createCluster({ ...small, threads: 0 });
   const leader = await cluster.waitForLeader();
   const next = cluster.nodes.find((id) => id !== leader) as string;
   const written = await cluster.set('k', 'v');

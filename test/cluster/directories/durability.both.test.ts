@@ -228,16 +228,16 @@ test.serial(
   'the second cluster on a data directory gets a clear error; the first one is unharmed',
   async (t) => {
     const dataDir = directoryOf(t);
-    await using cluster = await createCluster({ size: 1, dataDir });
+    await using cluster = await createCluster({ size: 1, dataDir, threads: 0 });
 
-    const error = await t.throwsAsync(() => createCluster({ size: 1, dataDir }), {
+    const error = await t.throwsAsync(() => createCluster({ size: 1, dataDir, threads: 0 }), {
       code: 'RAFT_STORAGE_LOCKED',
     });
 
     t.like(error, { details: { pid: process.pid } });
     await cluster.set('k', 1);
     await cluster.close();
-    await using next = await createCluster({ size: 1, dataDir });
+    await using next = await createCluster({ size: 1, dataDir, threads: 0 });
     t.is(await next.get('k'), 1);
   },
 );

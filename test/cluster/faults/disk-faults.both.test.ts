@@ -110,7 +110,7 @@ soak(
 );
 
 test.serial('a cluster without disks has none that could fail', async (t) => {
-  await using cluster = await createCluster();
+  await using cluster = await createCluster({ threads: 0 });
 
   const attempt = (): Promise<unknown> => cluster.disk('n1', { errorChance: 1 });
 

@@ -8,7 +8,7 @@ import { steadyCluster } from '../../lab/live/steady-cluster.js';
 const timing = { electionTimeout: { minMs: 800, maxMs: 1_600 } };
 
 test.serial('in slow motion the leader stays, and a write takes there and back', async (t) => {
-  await using cluster = await createCluster({ size: 3, ...timing });
+  await using cluster = await createCluster({ size: 3, ...timing, threads: 0 });
   await cluster.set('k', 0);
   const { leaderId, currentTerm } = cluster.status();
   const seen: (SeenMessage & { readonly type: string })[] = [];

@@ -33,7 +33,12 @@ test.serial('machines and the store share a log, and no state', async (t) => {
 });
 
 test.serial('a machine that the cluster does not have is refused by name', async (t) => {
-  await using cluster = await createCluster({ ...quick, size: 1, machines: { in: ledger } });
+  await using cluster = await createCluster({
+    ...quick,
+    size: 1,
+    machines: { in: ledger },
+    threads: 0,
+  });
 
   const missing = { code: 'RAFT_WRONG_MACHINE', message: /no state machine 'out'; machines: in$/ };
   t.throws(() => cluster.machine('out'), missing);

@@ -2,6 +2,7 @@ import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readScript } from '../../../src/lab/chistributed/script.js';
 import { nodesStarted } from '../../../src/lab/chistributed/started-nodes.js';
+import { needing } from '../../slow.js';
 import { soak, test, times } from '../../soak.js';
 import { started, temporaryFolder, transcribe, transcribeLines } from './transcript.js';
 
@@ -62,7 +63,7 @@ test('a script that is missing or a directory ends the run with status 2', async
   }
 });
 
-const unlessRoot = process.getuid?.() === 0 ? test.skip : test;
+const unlessRoot = needing(process.getuid?.() !== 0, test);
 unlessRoot('a script without permission to read says so', async (t) => {
   await using folder = await temporaryFolder();
   const script = await folder.write('secret.chi', 'quit');

@@ -3,13 +3,14 @@ import { Projector } from '../../../src/lab/recording/scene.js';
 import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
+import { lazy } from '../../lazy.js';
 import { soak, test } from '../../soak.js';
 
 const scenario = drawScenario(7);
-const run = recordScenario(7, scenario);
+const run = lazy(() => recordScenario(7, scenario));
 
 soak('a seed goes the same way whether it is recorded or not', async (t) => {
-  const recorded = await run;
+  const recorded = await run();
   const { digest } = await runScenario(scenario);
 
   t.is(recorded.digest, digest);
@@ -17,7 +18,7 @@ soak('a seed goes the same way whether it is recorded or not', async (t) => {
 });
 
 test('the recording of a seed shows its nodes, logs, messages, faults and calls', async (t) => {
-  const { recording, history } = await run;
+  const { recording, history } = await run();
 
   const projector = new Projector(recording.events);
   const last = projector.sceneAt(projector.endsAt);
@@ -66,7 +67,7 @@ soak('the recording of a seed with changes has the members of each moment', asyn
 });
 
 test('every won election names the leader that its term has in the end', async (t) => {
-  const { recording, counts } = await run;
+  const { recording, counts } = await run();
 
   const won = recording.events.filter((event) => event.kind === 'election' && event.step === 'won');
 

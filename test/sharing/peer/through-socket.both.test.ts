@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { openStore } from '../../../src/open-store.js';
 import { systemClock } from '../../../src/time/clock.js';
+import { slow } from '../../slow.js';
 import { soak, test } from '../../soak.js';
 import { testStore } from '../../store/suite.js';
 
@@ -34,6 +35,6 @@ for (const codec of ['balsa', 'json'] as const) {
     },
     supports: { ...supports, clock: systemClock, peek: false, anyValue: codec === 'balsa' },
     registerLong: soak,
-    register: codec === 'balsa' ? test.serial : soak,
+    register: codec === 'balsa' ? slow(test.serial) : soak,
   });
 }

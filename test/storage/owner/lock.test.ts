@@ -9,6 +9,7 @@ import test, { type ExecutionContext } from 'ava';
 import { lockDirectory } from '../../../src/storage/owner/lock.js';
 import { nodeSystem } from '../../../src/system/node-system.js';
 import { directoryOf } from '../../directory.js';
+import { needing } from '../../slow.js';
 
 const fixture = fileURLToPath(new URL('../fixtures/hold-directory.js', import.meta.url));
 const locked = { code: 'RAFT_STORAGE_LOCKED' };
@@ -75,7 +76,7 @@ const container = ['unshare', '--pid', '--net', '--ipc', '--fork', '--kill-child
 const hasContainers =
   process.platform === 'linux' &&
   spawnSync('unshare', [...container.slice(1), 'true']).status === 0;
-const inContainers = hasContainers ? test.serial : test.serial.skip;
+const inContainers = needing(hasContainers);
 
 inContainers(
   'a process in another container holds its directory as long as it lives',

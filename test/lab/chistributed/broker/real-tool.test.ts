@@ -17,7 +17,7 @@ const executable = fileURLToPath(
   new URL('../../../../../lib/src/cli/balsa-node.js', import.meta.url),
 );
 
-const title = 'the real chistributed starts, drives, fails and restarts our nodes';
+const title = 'the real chistributed starts, drives, fails and restarts our nodes @slow';
 
 if (source === undefined) {
   test.skip(`${title} (skipped: CHISTRIBUTED_SRC does not name its source)`, () => {});
