@@ -88,17 +88,20 @@ const firstPages = ['README.md', 'docs/guide/keys.md'];
 
 for (const page of withExamples) {
   const register = firstPages.includes(page.path) ? test.serial : soak;
-  register(`the examples of ${page.path} do what they say`, runAll, page);
+  register(`the examples of ${page.path} do what they say @slow`, runAll, page);
 }
 
-test.serial('examples/embed.ts moves money while the leader dies, and loses none', async (t) => {
-  const path = fileURLToPath(new URL('../examples/embed.js', import.meta.url));
+test.serial(
+  'examples/embed.ts moves money while the leader dies, and loses none @slow',
+  async (t) => {
+    const path = fileURLToPath(new URL('../examples/embed.js', import.meta.url));
 
-  const { stdout } = await promisify(execFile)(process.execPath, [path], { timeout });
+    const { stdout } = await promisify(execFile)(process.execPath, [path], { timeout });
 
-  t.deepEqual(stdout.trimEnd().split('\n').slice(-3), [
-    'ann has 30, after 10 transfers',
-    'bob has 70, after 10 transfers',
-    'the session is over: undefined',
-  ]);
-});
+    t.deepEqual(stdout.trimEnd().split('\n').slice(-3), [
+      'ann has 30, after 10 transfers',
+      'bob has 70, after 10 transfers',
+      'the session is over: undefined',
+    ]);
+  },
+);

@@ -137,7 +137,7 @@ for (const [kind, program] of [
     (async () => ${showing})()`,
   ],
 ] as const) {
-  test(`a program in ${kind} shows its cluster on a page, and ends with it`, async (t) => {
+  test(`a program in ${kind} shows its cluster on a page, and ends with it @slow`, async (t) => {
     const { stdout } = await run(root, 'node', `--input-type=${kind}`, '-e', program);
 
     t.is(stdout, '200\n');

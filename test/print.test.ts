@@ -123,19 +123,22 @@ const printers: Record<string, [lengthMax: number, print: (value) => string | Pr
   'a table of jobs': [120, (data) => tableOfJobs([{ ...job, data }])[1]],
 };
 
-test.serial('each printer stops at its length, whatever the shape of the value', async (t) => {
-  for (const [shape, make] of Object.entries(values)) {
-    const value = make();
-    for (const [name, [lengthMax, print]] of Object.entries(printers)) {
-      visits = 0;
+test.serial(
+  'each printer stops at its length, whatever the shape of the value @slow',
+  async (t) => {
+    for (const [shape, make] of Object.entries(values)) {
+      const value = make();
+      for (const [name, [lengthMax, print]] of Object.entries(printers)) {
+        visits = 0;
 
-      const { length } = await print(value);
+        const { length } = await print(value);
 
-      t.true(length > 0 && length <= lengthMax, `${name}, ${shape}: ${length} characters`);
-      t.true(visits <= 20 * lengthMax, `${name}, ${shape}: ${visits} visits`);
+        t.true(length > 0 && length <= lengthMax, `${name}, ${shape}: ${length} characters`);
+        t.true(visits <= 20 * lengthMax, `${name}, ${shape}: ${visits} visits`);
+      }
     }
-  }
-});
+  },
+);
 
 test.serial('a huge BigInt is shown by its size, and a shorter one by its digits', (t) => {
   t.is(previewOf({ n: -(1n << 4_000_000n) }), '{ n: BigInt { digitsMin: 10000 } }');

@@ -100,7 +100,7 @@ soak('the test that passes its signal to simulate runs under node:test', async (
   t.regex(await node(projectOf(t), 'orders.test.mjs'), /pass 1/);
 });
 
-test.serial('the program that opens a store runs without an etcd', async (t) => {
+test.serial('the program that opens a store runs without an etcd @slow', async (t) => {
   t.is(await node(projectOf(t), 'app.mjs'), 'hello\n');
 });
 
@@ -108,7 +108,7 @@ const fail = (): never => {
   throw new Error('the mail server is down');
 };
 
-test.serial('a job that runs alone and throws lets the next thread take over', async (t) => {
+test.serial('a job that runs alone and throws lets the next thread take over @slow', async (t) => {
   await using cluster = await createCluster();
   const runAlone = functionOf('runAlone');
 

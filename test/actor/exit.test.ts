@@ -6,7 +6,7 @@ import test from 'ava';
 
 const run = promisify(execFile);
 
-test('a disposed supervisor leaves no thread, timer, port or listener behind', async (t) => {
+test('a disposed supervisor leaves no thread, timer, port or listener behind @slow', async (t) => {
   const program = fileURLToPath(new URL('./fixtures/leaves-nothing.js', import.meta.url));
 
   // Fails with a signal if the program has to be ended.
@@ -16,7 +16,7 @@ test('a disposed supervisor leaves no thread, timer, port or listener behind', a
   t.is(stderr, '');
 });
 
-test('no thread has an open waitAsync when it ends, which could crash Node.js 20', async (t) => {
+test('no thread has an open waitAsync when it ends, which could crash Node.js 20 @slow', async (t) => {
   const program = fileURLToPath(new URL('./fixtures/open-waits.js', import.meta.url));
 
   const { stdout } = await run(process.execPath, [program], { timeout: 60_000 });

@@ -105,7 +105,7 @@ test.serial('a guest can be asked by its peers and by the supervisor', async (t)
 });
 
 test.serial(
-  'a guest in another thread talks to actors without passing through this one',
+  'a guest in another thread talks to actors without passing through this one @slow',
   async (t) => {
     await using supervisor = new Supervisor();
     const { actor } = await supervisor.start({ id: 'a', worker });
@@ -170,7 +170,7 @@ test.serial(
 );
 
 test.serial(
-  'an id is not used again while a peer may still hold its old links (pitfall 41)',
+  'an id is not used again while a peer may still hold its old links (pitfall 41) @slow',
   async (t) => {
     await using supervisor = new Supervisor();
     const { actor } = await supervisor.start({ id: 'a', worker });
@@ -190,7 +190,7 @@ test.serial(
 );
 
 test.serial(
-  'the death of an actor rejects what a guest in another thread asked of it',
+  'the death of an actor rejects what a guest in another thread asked of it @slow',
   async (t) => {
     await using supervisor = new Supervisor();
     const { actor } = await supervisor.start({ id: 'a', worker });

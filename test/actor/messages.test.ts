@@ -217,7 +217,7 @@ test.serial('an ask rejects at once when the actor is down, and when it dies', a
 });
 
 test.serial(
-  'the death of an actor settles what its peers in other threads asked of it',
+  'the death of an actor settles what its peers in other threads asked of it @slow',
   async (t) => {
     const { supervisor, ref } = await one();
     await using _supervisor = supervisor;
@@ -247,7 +247,7 @@ test.serial('a restarted actor answers what is asked of its new incarnation', as
 });
 
 test.serial(
-  'an answer for a dead incarnation does not reach its successor (pitfall 41)',
+  'an answer for a dead incarnation does not reach its successor (pitfall 41) @slow',
   async (t) => {
     const { supervisor, ref } = await one();
     await using _supervisor = supervisor;
@@ -340,7 +340,7 @@ test.serial('answers that find their ring full wait, keep their order, and arriv
   t.deepEqual(order, numbers);
 });
 
-test.serial('an answer too large for the way back rejects the ask', async (t) => {
+test.serial('an answer too large for the way back rejects the ask @slow', async (t) => {
   const { supervisor, ref } = await one();
   await using _supervisor = supervisor;
   const b = await supervisor.start({ id: 'b', worker });

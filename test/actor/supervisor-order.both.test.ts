@@ -15,36 +15,44 @@ function spec(id: string, more: Partial<ChildSpec> = {}, data: ObligingData = {}
   return { id, worker, data, ...more };
 }
 
-test.serial('one-for-all stops the siblings in reverse and starts all in order', async (t) => {
-  await using supervisor = supervise({ strategy: 'one-for-all' });
-  await supervisor.startAll([spec('a'), spec('b'), spec('c'), spec('d', { restart: 'temporary' })]);
-  // One that was down before stays down.
-  const { actor } = await supervisor.start(spec('e', { restart: 'transient' }));
-  const down = eventOf(supervisor, 'down', 'e');
-  supervisor.tell(obligingRef(actor), { kind: 'exit' });
-  await down;
-  const events = recorded(supervisor);
-  const ready = eventOf(supervisor, 'ready', 'c');
+test.serial(
+  'one-for-all stops the siblings in reverse and starts all in order @slow',
+  async (t) => {
+    await using supervisor = supervise({ strategy: 'one-for-all' });
+    await supervisor.startAll([
+      spec('a'),
+      spec('b'),
+      spec('c'),
+      spec('d', { restart: 'temporary' }),
+    ]);
+    // One that was down before stays down.
+    const { actor } = await supervisor.start(spec('e', { restart: 'transient' }));
+    const down = eventOf(supervisor, 'down', 'e');
+    supervisor.tell(obligingRef(actor), { kind: 'exit' });
+    await down;
+    const events = recorded(supervisor);
+    const ready = eventOf(supervisor, 'ready', 'c');
 
-  await supervisor.crash('b');
-  await ready;
+    await supervisor.crash('b');
+    await ready;
 
-  t.deepEqual(events, [
-    'down b',
-    'down d',
-    'down c',
-    'down a',
-    'restarting a',
-    'restarting b',
-    'restarting c',
-    'started a',
-    'ready a',
-    'started b',
-    'ready b',
-    'started c',
-    'ready c',
-  ]);
-});
+    t.deepEqual(events, [
+      'down b',
+      'down d',
+      'down c',
+      'down a',
+      'restarting a',
+      'restarting b',
+      'restarting c',
+      'started a',
+      'ready a',
+      'started b',
+      'ready b',
+      'started c',
+      'ready c',
+    ]);
+  },
+);
 
 soak('one-for-all gives the group up when it dies too often', async (t) => {
   await using supervisor = supervise({ strategy: 'one-for-all', intensity: 1, periodMs: 60_000 });
@@ -186,7 +194,7 @@ soak('an actor sees the deaths of its peers', async (t) => {
   t.deepEqual(await supervisor.ask(ref, { kind: 'downs' }), [1, 2]);
 });
 
-test.serial('monitors end when they are disposed', async (t) => {
+test.serial('monitors end when they are disposed @slow', async (t) => {
   await using supervisor = supervise();
   await supervisor.start(spec('a'));
   let deaths = 0;

@@ -185,7 +185,7 @@ test.serial('a restart during the first start waits for it', async (t) => {
 });
 
 test.serial(
-  'a child that was prepared is down until its restart, and then like any other',
+  'a child that was prepared is down until its restart, and then like any other @slow',
   async (t) => {
     await using supervisor = supervise();
     const events = recorded(supervisor);
@@ -235,7 +235,7 @@ test.serial('a pause stops an actor, a resume lets it go on where it was', async
   t.is(supervisor.child('a').incarnation, 1);
 });
 
-test.serial('a paused actor can be crashed, and its successor is not paused', async (t) => {
+test.serial('a paused actor can be crashed, and its successor is not paused @slow', async (t) => {
   await using supervisor = supervise();
   const { actor } = await supervisor.start(spec('a'));
   await supervisor.pause('a');
@@ -285,7 +285,7 @@ for (const [type, kind, isBack] of [
 }
 
 test.serial(
-  'an actor that exits with an error is restarted, and its monitors see the error',
+  'an actor that exits with an error is restarted, and its monitors see the error @slow',
   async (t) => {
     await using supervisor = supervise();
     const { actor } = await supervisor.start(spec('a', { restart: 'transient' }));
@@ -302,7 +302,7 @@ test.serial(
 );
 
 test.serial(
-  'a child that dies too often is given up, and its monitors are told (OTP intensity)',
+  'a child that dies too often is given up, and its monitors are told (OTP intensity) @slow',
   async (t) => {
     await using supervisor = supervise({ intensity: 2, periodMs: 60_000 });
     const events = recorded(supervisor);
@@ -364,7 +364,7 @@ soak('deaths older than the period count neither for giving up nor for the wait'
   t.deepEqual(waits, [1, 1, 1]);
 });
 
-test.serial('restarts wait longer and longer', async (t) => {
+test.serial('restarts wait longer and longer @slow', async (t) => {
   await using supervisor = supervise({ backoff: { initialMs: 1, factor: 3, maxMs: 5 } });
   const waits: number[] = [];
   supervisor.subscribe((event) => {

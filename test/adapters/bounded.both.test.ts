@@ -68,7 +68,7 @@ soakOnEachStore('with bytesMax, unstorage lists, clears and watches any key', as
   t.deepEqual(events.remove.sort(), [...below, ...beside].sort());
 });
 
-onEachStore('with bytesMax, an entry ends with its TTL', async (t, store) => {
+onEachStore('with bytesMax, an entry ends with its TTL @slow', async (t, store) => {
   const pass = holdCalendar(t);
   const adapter = new KeyvStore(store, { bytesMax });
   const driver = balsaDriver({ store, bytesMax, ttl: 3_600 });
@@ -118,7 +118,7 @@ onEachStore('no entry is stale after bytesMax is given or taken away', async (t,
   }
 });
 
-test.serial('two adapters share one bound, and a watch hears of the evictions', async (t) => {
+test.serial('two adapters share one bound, and a watch hears of the evictions @slow', async (t) => {
   await using store = await openStore(options);
   const [one, other] = [0, 1].map(() => balsaDriver({ store, bytesMax: 32_768 }));
   t.teardown(one.dispose);

@@ -101,7 +101,7 @@ function load(sessions: SessionStore, id: string) {
   return new Promise((resolve) => sessions.load(id, (_error, session) => resolve(session)));
 }
 
-onEachStore('no slow request undoes any kind of logout', async (t, store) => {
+onEachStore('no slow request undoes any kind of logout @slow', async (t, store) => {
   const pass = holdCalendar(t);
   const [one, other] = [new SessionStore(store), new SessionStore(store)];
   const beginnings = {
@@ -230,7 +230,7 @@ onEachStore('clear deletes the sessions of one namespace', async (t, store) => {
   }
 });
 
-onEachStore('all, length and clear reach very many sessions', async (t, store, kind) => {
+onEachStore('all, length and clear reach very many sessions @slow', async (t, store, kind) => {
   const sessions = new SessionStore(store);
   // A page of a scan has 1,000 entries.
   const hundreds = kind === 'cluster' ? times(11, 100) : 11;

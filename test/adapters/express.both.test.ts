@@ -147,7 +147,7 @@ function limited(namespace: string, options: object): Express {
   });
 }
 
-test('two applications together let as many requests pass as the limit says', async (t) => {
+test('two applications together let as many requests pass as the limit says @slow', async (t) => {
   const urls = [await serve(t, limited('api', {})), await serve(t, limited('api', {}))];
 
   const responses = await Promise.all(Array.from({ length: 30 }, (_, at) => fetch(urls[at % 2])));

@@ -71,7 +71,7 @@ onEachStore('the store deletes ended entries that nobody reads', async (t, store
 });
 
 onEachStore(
-  'setMany and deleteMany take more keys than a store at once',
+  'setMany and deleteMany take more keys than a store at once @slow',
   async (t, store, kind) => {
     const keyv = keyvOn(store);
     // Each write waits for etcd by itself, which takes long on a busy machine.

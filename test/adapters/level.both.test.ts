@@ -28,7 +28,7 @@ function isInside(key: Buffer, { gt, gte, lt, lte }: Record<string, Buffer>): bo
   return isAbove && (lte ? key.compare(lte) <= 0 : !lt || key.compare(lt) < 0);
 }
 
-onEachStore('ranges, seek and clear agree with a list in byte order', async (t, store) => {
+onEachStore('ranges, seek and clear agree with a list in byte order @slow', async (t, store) => {
   const db = new BalsaLevel(store, binary);
   const keys = fc.uniqueArray(bytes, {
     selector: (key) => key.toString('hex'),
@@ -84,7 +84,7 @@ onEachStore('reads do not see the writes that are called behind them', async (t,
   await db.close();
 });
 
-onEachStore('a batch that is too large is refused whole, or split', async (t, store) => {
+onEachStore('a batch that is too large is refused whole, or split @slow', async (t, store) => {
   const [whole, split] = [new BalsaLevel(store), new BalsaLevel(store, { splitBatches: true })];
   const many = [...puts(1_500), { type: 'del', key: String(1e6) }];
   const large = puts(5, 'x'.repeat(400_000));

@@ -78,19 +78,24 @@ test.serial('the table of calls has each method of the adapters and the queue', 
   );
 });
 
-test.serial('each call ends at its timeout if no node answers, and works afterwards', async (t) => {
-  await withRetry(async (store, freeze) => {
-    const all = async (): Promise<Ending[]> =>
-      (await Promise.all([callAdapters(store, timeoutMs), callQueue(store, { timeoutMs })])).flat();
-    const thaw = freeze();
-    const frozen = await all();
-    thaw();
-    await sleep(5_000);
-    const failed = (await all()).filter(({ error }) => error && error.code !== 'ENOENT');
+test.serial(
+  'each call ends at its timeout if no node answers, and works afterwards @slow',
+  async (t) => {
+    await withRetry(async (store, freeze) => {
+      const all = async (): Promise<Ending[]> =>
+        (
+          await Promise.all([callAdapters(store, timeoutMs), callQueue(store, { timeoutMs })])
+        ).flat();
+      const thaw = freeze();
+      const frozen = await all();
+      thaw();
+      await sleep(5_000);
+      const failed = (await all()).filter(({ error }) => error && error.code !== 'ENOENT');
 
-    t.deepEqual([notTimedOut(frozen), late(frozen), failed], [[], [], []]);
-  });
-});
+      t.deepEqual([notTimedOut(frozen), late(frozen), failed], [[], [], []]);
+    });
+  },
+);
 
 test.serial('a queue has a default timeout, and each of its calls can be aborted', async (t) => {
   await withRetry(async (store, freeze) => {
@@ -150,7 +155,7 @@ test.serial('without a timeout, a wrapper of a store gets no further options', a
 });
 
 test.serial(
-  'the timeout counts for all steps, and a call that has written is unknown',
+  'the timeout counts for all steps, and a call that has written is unknown @slow',
   async (t) => {
     await withRetry(async (store) => {
       const slow = wrapped(store, ['set'], async (call) => await sleep(600, await call()));
@@ -295,7 +300,7 @@ test.serial('an add that has timed out in a transaction leaves no job in it', as
   });
 });
 
-test.serial('finish and close end at their timeouts if no node answers', async (t) => {
+test.serial('finish and close end at their timeouts if no node answers @slow', async (t) => {
   await withRetry(async (store, freeze) => {
     const jobs = openQueue(store, 'q', { callTimeoutMs: timeoutMs });
     await jobs.add(1);

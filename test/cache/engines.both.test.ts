@@ -44,7 +44,7 @@ onEachStore('a value comes back as it was, under any key or tag', async (t, stor
   );
 });
 
-onEachStore('a cache stays within its bound, and evicts nothing else', async (t, store) => {
+onEachStore('a cache stays within its bound, and evicts nothing else @slow', async (t, store) => {
   const bytesMax = 100_000;
   const handles = [cacheOf(store, bytesMax), cacheOf(store, bytesMax)];
   await store.set('login', store.info().codec === 'bytes' ? Buffer.from('ann') : 'ann');

@@ -103,21 +103,24 @@ for (const [name, replace] of Object.entries(large)) {
   });
 }
 
-test.serial('a lower bound holds from the first write on, also for older handles', async (t) => {
-  const store = await storeOf(t);
-  const old = cacheOf(store, bytesMax);
-  await flood(old, 'old', 150);
+test.serial(
+  'a lower bound holds from the first write on, also for older handles @slow',
+  async (t) => {
+    const store = await storeOf(t);
+    const old = cacheOf(store, bytesMax);
+    await flood(old, 'old', 150);
 
-  await cacheOf(store, 20_000).set('new', 1);
+    await cacheOf(store, 20_000).set('new', 1);
 
-  t.true((await storedBytes(store)) <= 20_000);
-  await flood(old, 'more', 50);
-  t.true((await storedBytes(store)) <= 20_000);
-  t.false(await old.set('large', 'x'.repeat(15_000)));
-  t.like(await old.stats(), { bytesMax: 20_000 });
-  await flood(cacheOf(store, bytesMax), 'raised', 100);
-  t.true((await storedBytes(store)) > 100_000);
-});
+    t.true((await storedBytes(store)) <= 20_000);
+    await flood(old, 'more', 50);
+    t.true((await storedBytes(store)) <= 20_000);
+    t.false(await old.set('large', 'x'.repeat(15_000)));
+    t.like(await old.stats(), { bytesMax: 20_000 });
+    await flood(cacheOf(store, bytesMax), 'raised', 100);
+    t.true((await storedBytes(store)) > 100_000);
+  },
+);
 
 soak('a handle that only reads lowers the bound, too', async (t) => {
   const store = await storeOf(t);

@@ -67,7 +67,7 @@ soak('after loadWaitMs a second load runs, and fills the key', (t) =>
   ),
 );
 
-test.serial('loads that hang never block a key for good', (t) =>
+test.serial('loads that hang never block a key for good @slow', (t) =>
   virtually(
     async ({ cache }) => {
       for (const _ of [1, 2, 3]) void cache.getOrLoad('k', never);
@@ -113,7 +113,7 @@ test.serial('callers that share a load get copies of its value', async (t) => {
   }
 });
 
-test.serial('while the store is down, callers get their values in time', async (t) => {
+test.serial('while the store is down, callers get their values in time @slow', async (t) => {
   const errors = new Set();
   const onError = ({ code }) => errors.add(code);
 

@@ -185,7 +185,7 @@ test('balsa help COMMAND is balsa COMMAND --help', async (t) => {
   t.deepEqual(long, short);
 });
 
-test('the process itself ends with the exit code, and says why on standard error', async (t) => {
+test('the process itself ends with the exit code, and says why on standard error @slow', async (t) => {
   const ended = await balsa(['bench', '--nodes', '0']);
 
   t.is(ended.exitCode, 2);

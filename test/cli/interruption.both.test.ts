@@ -25,7 +25,7 @@ const signals = [
 
 for (const [signal, exitCode, verb] of signals) {
   const register = signal === 'SIGINT' ? test.serial : soak;
-  register(`${signal} closes the cluster and ends with ${exitCode}, quietly`, async (t) => {
+  register(`${signal} closes the cluster and ends with ${exitCode}, quietly @slow`, async (t) => {
     const running = await startedUntil(verb);
 
     running.process.kill(signal);

@@ -271,7 +271,7 @@ test('a request that no ring can hold is refused', async (t) => {
   t.is(call.summary, 'RAFT_VALUE_TOO_LARGE rejected');
 });
 
-test('thousands of batches of one call wait in little memory', async (t) => {
+test('thousands of batches of one call wait in little memory @slow', async (t) => {
   await using cluster = new FakeCluster();
   cluster.node('n1').isPaused = true;
   const before = process.memoryUsage().arrayBuffers;

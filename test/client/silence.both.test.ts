@@ -38,7 +38,7 @@ soak('a silent client does not read shared memory', async (t) => {
   t.is(a.store.peek('key'), 1);
 });
 
-test('a silent client loses each lease after its own ttlMs, and is the first to know', async (t) => {
+test('a silent client loses each lease after its own ttlMs, and is the first to know @slow', async (t) => {
   const { world, a, b, pass, finish, cut } = await open();
   const lock = await finish(a.store.lock('short', { ttlMs: 500 }));
   const lease = await finish(a.store.lease({ ttlMs: 2_000 }));

@@ -127,7 +127,7 @@ test.serial('events tell what happens to a node, in order', async (t) => {
   t.true(seen.indexOf(`node-started ${leader}`) > seen.indexOf(`node-down ${leader}`));
 });
 
-test.serial('status shows a paused node, and metrics count what happened', async (t) => {
+test.serial('status shows a paused node, and metrics count what happened @slow', async (t) => {
   await using cluster = await createCluster(quick);
   const leader = await cluster.waitForLeader();
   await cluster.set('k', 1);

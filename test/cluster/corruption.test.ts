@@ -54,7 +54,7 @@ test.serial('two of five nodes that differ are both stopped', async (t) => {
 });
 
 test.serial(
-  'a start finds a stored difference, and the node stays out until a rebuild',
+  'a start finds a stored difference, and the node stays out until a rebuild @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     const options = optionsOf({ dataDir, corruptionCheckMs: 0 });
@@ -85,21 +85,24 @@ test.serial(
   },
 );
 
-test.serial('without a majority for one state all nodes are reported, and go on', async (t) => {
-  const [dataDir, file] = [directoryOf(t), join(directoryOf(t), 'export')];
-  await using cluster = await createCluster(optionsOf({ dataDir }));
+test.serial(
+  'without a majority for one state all nodes are reported, and go on @slow',
+  async (t) => {
+    const [dataDir, file] = [directoryOf(t), join(directoryOf(t), 'export')];
+    await using cluster = await createCluster(optionsOf({ dataDir }));
 
-  const events = await damage(cluster, { wrong: 3, events: 3, isStopped: false });
+    const events = await damage(cluster, { wrong: 3, events: 3, isStopped: false });
 
-  t.deepEqual(events.map(({ nodeId }) => nodeId).sort(), cluster.nodes);
-  t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
-  t.regex((await balsaHere(['status', '--data-dir', dataDir])).stdout, /no state has a majority/);
-  await cluster.exportSnapshot(file);
-  await using restored = await createCluster(optionsOf({ restoreFrom: file }));
-  await restored.waitForConverged();
-});
+    t.deepEqual(events.map(({ nodeId }) => nodeId).sort(), cluster.nodes);
+    t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
+    t.regex((await balsaHere(['status', '--data-dir', dataDir])).stdout, /no state has a majority/);
+    await cluster.exportSnapshot(file);
+    await using restored = await createCluster(optionsOf({ restoreFrom: file }));
+    await restored.waitForConverged();
+  },
+);
 
-test.serial('compaction, restarts, snapshots and a new node cause no alarm', async (t) => {
+test.serial('compaction, restarts, snapshots and a new node cause no alarm @slow', async (t) => {
   await using cluster = await createCluster(
     optionsOf({ entryBytesMax: 2 ** 17, checkpointBytes: 2 ** 19 }),
   );

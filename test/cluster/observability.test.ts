@@ -52,7 +52,7 @@ test.serial('diagnostics_channel tells of events and calls', async (t) => {
   ]);
 });
 
-test.serial('NODE_DEBUG=balsa prints the events', async (t) => {
+test.serial('NODE_DEBUG=balsa prints the events @slow', async (t) => {
   const program = `import { createCluster } from 'balsa'; await (await createCluster()).close();`;
 
   const { stderr } = await promisify(execFile)(

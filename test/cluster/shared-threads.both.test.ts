@@ -232,20 +232,23 @@ soak('a shared thread never blocks, because its event loop reports the syncs', a
   t.not(await waitsWith(3), 0, 'the thread of a single node does block');
 });
 
-test.serial('a thread that gets the actor id of a removed node reaches the others', async (t) => {
-  await using cluster = await createCluster({ ...quick, size: 2, threads: 1 });
-  await cluster.removeNode('n1');
-  const ids = [];
+test.serial(
+  'a thread that gets the actor id of a removed node reaches the others @slow',
+  async (t) => {
+    await using cluster = await createCluster({ ...quick, size: 2, threads: 1 });
+    await cluster.removeNode('n1');
+    const ids = [];
 
-  // The id is free a moment after the removal, and a new client takes the id that was freed last.
-  while (!ids.includes(1)) {
-    const workerData = { port: await cluster.port() };
-    const thread = new Worker(new URL('fixtures/pinging-thread.js', import.meta.url), {
-      workerData,
-    });
-    t.teardown(() => thread.terminate());
-    ids.push(...(await once(thread, 'message')));
-  }
+    // The id is free a moment after the removal, and a new client takes the id that was freed last.
+    while (!ids.includes(1)) {
+      const workerData = { port: await cluster.port() };
+      const thread = new Worker(new URL('fixtures/pinging-thread.js', import.meta.url), {
+        workerData,
+      });
+      t.teardown(() => thread.terminate());
+      ids.push(...(await once(thread, 'message')));
+    }
 
-  t.is(await cluster.get('pings'), ids.length);
-});
+    t.is(await cluster.get('pings'), ids.length);
+  },
+);

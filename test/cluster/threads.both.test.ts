@@ -123,7 +123,7 @@ soak('a port that is opened while its cluster closes never waits', async (t) => 
   );
 });
 
-test.serial('a process that embeds a cluster exits when it closes it', async (t) => {
+test.serial('a process that embeds a cluster exits when it closes it @slow', async (t) => {
   const { stdout } = await run(process.execPath, [
     fileURLToPath(fixture('embedding.js')),
     'closes',

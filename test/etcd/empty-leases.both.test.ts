@@ -141,7 +141,7 @@ for (const [name, weak] of [
   ['lists no keys', listsNoKeys],
   ['shows leases only with values', { hidesLeases: true }],
 ] as const) {
-  sized(`no key that is moved ends early on an etcd that ${name}`, async (t) => {
+  sized(`no key that is moved ends early on an etcd that ${name} @slow`, async (t) => {
     const etcd = new NotedEtcd(weak);
     const open = () => etcd.client({}, { scanFirstKeys: 16 }).store();
     etcd.fill(40);

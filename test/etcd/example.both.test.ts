@@ -12,7 +12,7 @@ const etcd = etcdOfFile();
 
 const guests = Array.from({ length: seats.length + 2 }, (_, at) => `guest ${at}`);
 
-test.serial('each seat is sold once, whoever comes at the same time', async (t) => {
+test.serial('each seat is sold once, whoever comes at the same time @slow', async (t) => {
   await using store = await openStore();
 
   const sold = await Promise.all(guests.map((guest) => reserve(store, guest)));
@@ -27,7 +27,7 @@ async function sell(names: readonly string[], url?: string): Promise<string[]> {
   return stdout.trim().split('\n');
 }
 
-test.serial('without a variable the program keeps its data in the process', async (t) => {
+test.serial('without a variable the program keeps its data in the process @slow', async (t) => {
   t.deepEqual(await sell(['ann', 'bob']), ['ann: seat/1', 'bob: seat/2']);
   t.deepEqual(await sell(['cid']), ['cid: seat/1']);
 });

@@ -49,7 +49,7 @@ async function readBackwards(given: readonly string[], limit: number) {
   return { read, expected: keys.toReversed(), ...cost };
 }
 
-test('every key is read once, in descending order, whatever its bytes', async (t) => {
+test('every key is read once, in descending order, whatever its bytes @slow', async (t) => {
   const unit = fc.constantFrom('\0', '\x01', 'a', 'b', '\xfe', '\xff');
   const keys = fc.array(fc.string({ unit, minLength: 1, maxLength: 6 }), { size: 'medium' });
 

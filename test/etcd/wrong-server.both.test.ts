@@ -219,7 +219,7 @@ test.serial('a wrong URL or option is refused before anything is sent', async (t
   }
 });
 
-test.serial('without a URL, the store is embedded', async (t) => {
+test.serial('without a URL, the store is embedded @slow', async (t) => {
   await using store = await openStore();
 
   await store.set('a', 1);

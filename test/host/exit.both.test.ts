@@ -7,7 +7,7 @@ import { runProgram } from './program.js';
 
 for (const way of ['calls process.exit', 'throws', 'runs out of work', 'exits beside its thread']) {
   const register = way === 'calls process.exit' ? test.serial : soak;
-  register(`a program that ${way} leaves its write and no lock behind`, async (t) => {
+  register(`a program that ${way} leaves its write and no lock behind @slow`, async (t) => {
     const dataDir = directoryOf(t);
 
     const printed = await runProgram('exits', [dataDir, way]).catch(({ stdout }) => stdout.trim());

@@ -3,7 +3,7 @@ import test from 'ava';
 import { connect, createCluster } from '../../src/index.js';
 import { runProgram } from './program.js';
 
-test('a replaced global Promise changes no result', async (t) => {
+test('a replaced global Promise changes no result @slow', async (t) => {
   t.deepEqual(JSON.parse(await runProgram('other-promise', [])), {
     runs: 1,
     nested: 'RAFT_INVALID_OPTION',

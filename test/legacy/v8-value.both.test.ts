@@ -28,7 +28,7 @@ function released(value: unknown): Buffer {
   return stored(serializer.releaseBuffer().toString('hex'));
 }
 
-test('whatever V8 has written is read as the structured clone, and matches its value', (t) => {
+test('whatever V8 has written is read as the structured clone, and matches its value @slow', (t) => {
   const property = fc.property(anyValue, (value) => {
     const bytes = released(value);
 

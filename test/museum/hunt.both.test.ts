@@ -155,13 +155,16 @@ for (const exhibit of sharing) {
 
 for (const exhibit of pinned) {
   const register = exhibit === pinned[0] ? test.serial : soak;
-  register(`the scenario of ${exhibit.id} breaks something, and nothing without it`, async (t) => {
-    const { seed, invariant } = (await findByScenario(poolOf(t), exhibit, searchSeedsMax)) ?? {};
+  register(
+    `the scenario of ${exhibit.id} breaks something, and nothing without it @slow`,
+    async (t) => {
+      const { seed, invariant } = (await findByScenario(poolOf(t), exhibit, searchSeedsMax)) ?? {};
 
-    t.log(`seed ${seed}: ${invariant}`);
-    t.not(invariant, undefined);
-    t.is((await runScenario(reseeded(exhibit.scenario, seed))).violation, undefined);
-  });
+      t.log(`seed ${seed}: ${invariant}`);
+      t.not(invariant, undefined);
+      t.is((await runScenario(reseeded(exhibit.scenario, seed))).violation, undefined);
+    },
+  );
 }
 
 soak('without a bug the same seeds break nothing', async (t) => {

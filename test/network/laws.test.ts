@@ -183,7 +183,7 @@ function isConserved(sum: TrafficCounters, pending: number): boolean {
   return came === sum.delivered + sum.dropped + pending && sum.dropped === droppedBy;
 }
 
-test('nothing is lost or made up: submitted + duplicated = delivered + dropped + pending', (t) => {
+test('nothing is lost or made up: submitted + duplicated = delivered + dropped + pending @slow', (t) => {
   fc.assert(
     fc.property(anySteps, (steps) => {
       const run = new Run();
@@ -221,7 +221,7 @@ test('each frame ends once, delivered or dropped, and so does each copy that was
   );
 });
 
-test('the order of each link is kept under delay, loss, copies, bandwidth and partitions', (t) => {
+test('the order of each link is kept under delay, loss, copies, bandwidth and partitions @slow', (t) => {
   fc.assert(
     fc.property(orderlySteps, (steps) => {
       const run = new Run();
@@ -273,7 +273,7 @@ test('after healing everything that waited arrives at once and every link is cle
   );
 });
 
-test('a link is clean only if a frame sent now would pass untouched behind nothing', (t) => {
+test('a link is clean only if a frame sent now would pass untouched behind nothing @slow', (t) => {
   fc.assert(
     fc.property(anySteps, links, (steps, link) => {
       const run = new Run();

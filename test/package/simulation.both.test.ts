@@ -16,7 +16,7 @@ async function evaluate(code: string): Promise<string> {
 }
 
 for (const load of loads) {
-  test(`${load}('balsa/test') fails with the RaftError of both kinds, and writes its page`, async (t) => {
+  test(`${load}('balsa/test') fails with the RaftError of both kinds, and writes its page @slow`, async (t) => {
     const page = join(directoryOf(t), 'failure.html');
 
     const printed = await evaluate(`

@@ -124,7 +124,7 @@ function readPayload(payload: ByteRange, reader: BatchReader): Batch[] {
   return batches;
 }
 
-test('batches are read as they were written, whatever is in them', (t) => {
+test('batches are read as they were written, whatever is in them @slow', (t) => {
   const reader = new BatchReader();
   const property = fc.property(fc.array(batch, { maxLength: 4 }), (batches) => {
     const payload = payloadOf(batches);

@@ -117,7 +117,7 @@ function isSnapshotOfItsMoment(before: Step[], after: Step[]): void {
   assert.deepEqual(Buffer.from(snapshotOf(copy)), expected);
 }
 
-test('a snapshot is the state at its beginning, whatever is applied between its pieces', (t) => {
+test('a snapshot is the state at its beginning, whatever is applied between its pieces @slow', (t) => {
   const property = fc.property(steps, steps, isSnapshotOfItsMoment);
 
   t.notThrows(() => fc.assert(property, { numRuns: trials(20, 1_000) }));

@@ -41,7 +41,7 @@ soak('a value fits a limit of its size, and no smaller one', (t) => {
   t.notThrows(() => assertExact(codecs.bytes, new Uint8Array(9)));
 });
 
-test('the codec json writes what JSON.stringify writes, up to its limit', (t) => {
+test('the codec json writes what JSON.stringify writes, up to its limit @slow', (t) => {
   const named = { toJSON: (key: unknown) => [typeof key, key] };
   const cycle: unknown[] = [];
   cycle.push({ cycle });

@@ -188,7 +188,7 @@ function nest(levels: number, wrap: (value: unknown) => unknown = (value) => [va
   return value;
 }
 
-test('a value may have 1,000 levels of anything, and not one more', (t) => {
+test('a value may have 1,000 levels of anything, and not one more @slow', (t) => {
   for (const [name, wrap] of Object.entries(nestings)) {
     const bytes = encode(nest(1_000, wrap));
 

@@ -112,7 +112,7 @@ test('a worker that has lost its job cannot finish it, and works again later', (
     t.deepEqual(errors, ['RAFT_LEASE_ENDED']);
   }));
 
-test('a long job stays with its worker, and one that kills workers fails alone', (t) =>
+test('a long job stays with its worker, and one that kills workers fails alone @slow', (t) =>
   virtually(async ({ sim, on, queue }) => {
     await queue.addMany(['before', 'poison', 'after']);
     const done = [];
@@ -194,7 +194,7 @@ test('a claim whose answer is lost starts its job, once', (t) =>
     t.deepEqual([attempts, errors], [[1], ['unknown']]);
   }));
 
-test('a worker that reads its jobs again aborts one that the store no longer has', (t) =>
+test('a worker that reads its jobs again aborts one that the store no longer has @slow', (t) =>
   virtually(async ({ sim, on, queue, store }) => {
     const [started, next] = [gate<AbortSignal>(), gate()];
     const handler = (job) => {
@@ -245,7 +245,7 @@ test('a job with a generated id can add its successor, too', (t) =>
     t.deepEqual(added, [true, false]);
   }));
 
-test('many jobs that have lost two workers are all due within ten seconds', (t) =>
+test('many jobs that have lost two workers are all due within ten seconds @slow', (t) =>
   virtually(async ({ sim, on, queue }) => {
     await queue.addMany(Array(30).fill(0));
     const dying = (own) =>

@@ -16,21 +16,24 @@ const cases = [
   ['error', { keepMs: hourMs }, () => Symbol('no value')],
 ] as const;
 
-onEachStore('a worker that is closed after an event starts no further job', async (t, store) => {
-  for (const [at, [event, options, handler]] of cases.entries()) {
-    const queue = openQueue(store, `q${at}`);
-    const [, next] = await queue.addMany(['first', 'next'], options);
-    const ran = [];
-    const worker = queue.work((job) => ran.push(job.data) && handler(job));
+onEachStore(
+  'a worker that is closed after an event starts no further job @slow',
+  async (t, store) => {
+    for (const [at, [event, options, handler]] of cases.entries()) {
+      const queue = openQueue(store, `q${at}`);
+      const [, next] = await queue.addMany(['first', 'next'], options);
+      const ran = [];
+      const worker = queue.work((job) => ran.push(job.data) && handler(job));
 
-    await once(worker, event, { signal: AbortSignal.timeout(hangMs) });
-    for (let layer = 0; layer < 50; layer += 1) await undefined;
-    await worker.close();
+      await once(worker, event, { signal: AbortSignal.timeout(hangMs) });
+      for (let layer = 0; layer < 50; layer += 1) await undefined;
+      await worker.close();
 
-    t.deepEqual(ran, ['first'], `case ${at}`);
-    t.like(await queue.job(next), { state: 'waiting', attempts: 0 }, `case ${at}`);
-  }
-});
+      t.deepEqual(ran, ['first'], `case ${at}`);
+      t.like(await queue.job(next), { state: 'waiting', attempts: 0 }, `case ${at}`);
+    }
+  },
+);
 
 onEachStore('the commit of a failure that is heard claims no job', async (t, store) => {
   const queue = openQueue(store, 'q');

@@ -37,7 +37,7 @@ const removals = {
 };
 
 test.serial(
-  'result ends when its job is taken away, wherever that waits (BullMQ 2341, Bull 1371)',
+  'result ends when its job is taken away, wherever that waits (BullMQ 2341, Bull 1371) @slow',
   staged(async (t, { queue }) => {
     for (const [way, takeAway] of Object.entries(removals)) {
       await queue.add('first', { group: 'g' });

@@ -164,25 +164,30 @@ onEachStore('queues are listed, paged, measured and cleared one by one', async (
   t.is((await openQueue(store, 'a/b').counts()).waiting, 4);
 });
 
-onEachStore('the largest data goes through all states, with a long error', async (t, store) => {
-  const queue = openQueue(store, 'q');
-  const refusal = await t.throwsAsync(queue.addMany([1, 'x'.repeat(2 ** 24)]));
-  t.is(refusal.code, 'RAFT_VALUE_TOO_LARGE');
-  t.deepEqual(await queue.counts(), none);
+onEachStore(
+  'the largest data goes through all states, with a long error @slow',
+  async (t, store) => {
+    const queue = openQueue(store, 'q');
+    const refusal = await t.throwsAsync(queue.addMany([1, 'x'.repeat(2 ** 24)]));
+    t.is(refusal.code, 'RAFT_VALUE_TOO_LARGE');
+    t.deepEqual(await queue.counts(), none);
 
-  const data = 'x'.repeat(refusal.details.valueBytesMax - 8);
-  await queue.addMany([data, data], { delayMs: 1, attemptsMax: 2, backoffMs: 1 });
-  const worker = queue.work(() => Promise.reject(new Error('é'.repeat(9_000))), { concurrency: 2 });
-  const errors = [];
-  worker.on('error', (error) => errors.push(error));
-  await drained(queue);
-  await worker.close();
+    const data = 'x'.repeat(refusal.details.valueBytesMax - 8);
+    await queue.addMany([data, data], { delayMs: 1, attemptsMax: 2, backoffMs: 1 });
+    const worker = queue.work(() => Promise.reject(new Error('é'.repeat(9_000))), {
+      concurrency: 2,
+    });
+    const errors = [];
+    worker.on('error', (error) => errors.push(error));
+    await drained(queue);
+    await worker.close();
 
-  t.deepEqual(errors, []);
-  const { jobs } = await queue.jobs('failed');
-  const kept = jobs.map((job) => [job.data === data, job.attempts, job.error.message[0]]);
-  t.deepEqual(kept, Array(2).fill([true, 2, 'é']));
-});
+    t.deepEqual(errors, []);
+    const { jobs } = await queue.jobs('failed');
+    const kept = jobs.map((job) => [job.data === data, job.attempts, job.error.message[0]]);
+    t.deepEqual(kept, Array(2).fill([true, 2, 'é']));
+  },
+);
 
 onEachStore('results, progress, groups, replace and limits work together', async (t, store) => {
   const queue = openQueue(store, 'q');

@@ -4,7 +4,7 @@ import { settle, staged, upTo } from './cases.js';
 import { otherKeysOf } from './helpers.js';
 
 test.serial(
-  'the largest finish of a second attempt also fits in the last one, and leaves no key',
+  'the largest finish of a second attempt also fits in the last one, and leaves no key @slow',
   staged(async (t, { store, queue, work, drained }) => {
     // The job, its id and a counter take the other writes.
     const keys = upTo(store.info().operationsMax - 3).map(String);

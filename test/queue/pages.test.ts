@@ -17,7 +17,7 @@ async function listAll(queue, state: string, options: object) {
   return all;
 }
 
-test('in each state and for each page size, reverse lists the same jobs backwards', (t) =>
+test('in each state and for each page size, reverse lists the same jobs backwards @slow', (t) =>
   virtually(async ({ queue }) => {
     const held = gate();
     const five = (data: string, options = {}) => queue.addMany(Array(5).fill(data), options);

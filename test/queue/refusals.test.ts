@@ -135,7 +135,7 @@ test.serial('a worker whose store is closed says so once, even without a listene
   );
 });
 
-test('a long list is not overtaken, and each job begins with the context of work', async (t) => {
+test('a long list is not overtaken, and each job begins with the context of work @slow', async (t) => {
   await using store = await open();
   const queue = openQueue(store, 'q');
   const list = Array.from({ length: 700 }, (_, at) => at);

@@ -263,7 +263,7 @@ function restart(node: TestNode): void {
 }
 
 sized(
-  'within the drift allowed no lease read is stale, with skewed clocks, cuts and transfers',
+  'within the drift allowed no lease read is stale, with skewed clocks, cuts and transfers @slow',
   (t) => {
     let reads = 0;
     for (const seed of seedsOf('lease reads', { quick: 2, full: 12, first: 0 })) {

@@ -107,7 +107,7 @@ test('late votes may elect a leader of a past term, who lacks what was committed
   t.deepEqual(net.node('n1').texts, ['kept']);
 });
 
-test('the same seed gives the same trace, byte for byte', (t) => {
+test('the same seed gives the same trace, byte for byte @slow', (t) => {
   const options: TurmoilOptions = {
     seed: 88,
     size: 5,
@@ -124,7 +124,7 @@ test('the same seed gives the same trace, byte for byte', (t) => {
   t.not(runTurmoil(options).trace, runTurmoil({ ...options, seed: 89 }).trace);
 });
 
-test('the histories are worth something: commits, reads, many terms', (t) => {
+test('the histories are worth something: commits, reads, many terms @slow', (t) => {
   let terms = 0;
   let acknowledged = 0;
   let readsServed = 0;

@@ -39,7 +39,7 @@ test.serial('every kind of delay holds a write up for its least time', async (t)
   }
 });
 
-test.serial('content picks messages by their fields, or by a function', async (t) => {
+test.serial('content picks messages by their fields, or by a function @slow', async (t) => {
   await using cluster = await createCluster();
   const leader = await cluster.waitForLeader();
   const [one, other] = cluster.nodes.filter((id) => id !== leader) as [string, string];

@@ -26,7 +26,7 @@ async function reportOf(t: ExecutionContext, words: string): Promise<string> {
   return page;
 }
 
-test.serial('sim playback --json counts the input logs, and has no departure', async (t) => {
+test.serial('sim playback --json counts the input logs, and has no departure @slow', async (t) => {
   const recordTo = join(directoryOf(t), 'inputs');
   const cluster = await createCluster({ recordTo });
   await cluster.set('a', 1).finally(() => cluster.close());

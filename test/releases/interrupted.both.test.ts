@@ -144,7 +144,7 @@ soak('an upgrade that is cut off at any change is finished by the next start', (
 });
 
 sized(
-  'after any cut, two nodes finish the upgrade, and the third never serves another state',
+  'after any cut, two nodes finish the upgrade, and the third never serves another state @slow',
   (t) => {
     const disk = diskWith(killed);
     let count = 0;
@@ -161,7 +161,7 @@ sized(
   },
 );
 
-test('a disk that is full from any write on loses nothing, and the upgrade ends with room', (t) => {
+test('a disk that is full from any write on loses nothing, and the upgrade ends with room @slow', (t) => {
   const original = diskWith(killed);
   const namesOn = (disk: FileSystem): string[][] => paths.map((path) => disk.list(path).sort());
   let failures = 0;

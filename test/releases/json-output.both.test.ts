@@ -82,7 +82,7 @@ for (const block of readFileSync(list, 'utf8').trim().split(/\n\n/)) {
   const words = command.split(' ').slice(1);
   const register = /replay|reelection/.test(command) ? test.serial : soak;
   const run = command.includes('etcd') ? needing(hasEtcd, register) : register;
-  run(`${command} prints the fields of every release`, async (t) => {
+  run(`${command} prints the fields of every release @slow`, async (t) => {
     const { exitCode, stdout, stderr } = await balsaHere(words);
 
     t.deepEqual({ exitCode, stderr }, { exitCode: 0, stderr: '' });

@@ -8,7 +8,7 @@ const codesOf = async (calls) =>
 const hundred = (call) => codesOf(Array.from({ length: 100 }, (_, at) => call(at)));
 
 test.serial(
-  'a burst on one key counts as one call, if it begins with a write that 0.3.0 read for',
+  'a burst on one key counts as one call, if it begins with a write that 0.3.0 read for @slow',
   async (t) => {
     await using cluster = await createCluster({ size: 1, threads: 0, outstandingMax: 16 });
     const lock = await cluster.lock('lock', { ttlMs });

@@ -29,23 +29,26 @@ const directories: Readonly<Record<string, ClusterOptions>> = {
 const onThreads = { directory: '015d181-killed', export: '015d181-machine' };
 
 for (const [name, options] of Object.entries(directories)) {
-  test.serial(`the directory ${name} opens whole, twice, and is alike on all nodes`, async (t) => {
-    const { dataDir, expected } = unpack(t, name);
+  test.serial(
+    `the directory ${name} opens whole, twice, and is alike on all nodes @slow`,
+    async (t) => {
+      const { dataDir, expected } = unpack(t, name);
 
-    for (const threads of [name === onThreads.directory ? 3 : 0, 0]) {
-      await using cluster = await createCluster({ dataDir, threads, ...options });
-      t.deepEqual(await contentsOf(cluster), expected);
-      await cluster.waitForConverged();
-      t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
-    }
+      for (const threads of [name === onThreads.directory ? 3 : 0, 0]) {
+        await using cluster = await createCluster({ dataDir, threads, ...options });
+        t.deepEqual(await contentsOf(cluster), expected);
+        await cluster.waitForConverged();
+        t.true(cluster.status().nodes.every(({ state }) => state === 'running'));
+      }
 
-    // Earlier releases refuse any identity and any segment that says this.
-    for (const [file, bytes] of bytesIn(dataDir)) {
-      if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 7, file);
-      else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 7, file);
-      else t.regex(file, /\.snapshot$|\bballast$/);
-    }
-  });
+      // Earlier releases refuse any identity and any segment that says this.
+      for (const [file, bytes] of bytesIn(dataDir)) {
+        if (file.endsWith('.json')) t.is(JSON.parse(bytes.toString()).format, 7, file);
+        else if (file.endsWith('.wal')) t.is(bytes.readUInt32LE(8), 7, file);
+        else t.regex(file, /\.snapshot$|\bballast$/);
+      }
+    },
+  );
 }
 
 for (const name of ['015d181-machine', '8a61e6b-json', '30e91bd-refused', '93bf763-replayed']) {

@@ -168,7 +168,7 @@ test('a hold that arrives after the end of its client keeps nothing', (t) => {
   t.is(replica.watches.size, 0);
 });
 
-test('many deadlines are listed in pieces', (t) => {
+test('many deadlines are listed in pieces @slow', (t) => {
   const fleet = new Fleet();
   const { id, machine } = fleet.elect();
   for (let first = 0; first < 4_500; first += 500) {

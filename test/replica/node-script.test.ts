@@ -45,7 +45,7 @@ test('BALSA_NO_BYTECODE leaves good bytecode unused', async (t) => {
 });
 
 for (const flag of ['--import=node:os', '--no-opt']) {
-  test(`a node starts in a program that is a text and has ${flag}`, async (t) => {
+  test(`a node starts in a program that is a text and has ${flag} @slow`, async (t) => {
     const program = `const { createCluster } = await import(${quoted('src/index.js')});
       const cluster = await createCluster({ size: 1 });
       console.log(String(await cluster.increment('k')));

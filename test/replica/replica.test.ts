@@ -295,7 +295,7 @@ for (const { patienceTicks, cause } of [
   });
 }
 
-test('pitfall 32: every node, and every incarnation of a node, draws timeouts of its own', (t) => {
+test('pitfall 32: every node, and every incarnation of a node, draws timeouts of its own @slow', (t) => {
   const roundsToCampaign = (fleet: Fleet, { id, replica }: FleetNode): number => {
     let rounds = 0;
     fleet.isolate(id);
@@ -413,7 +413,7 @@ test('a full ring holds answers back, in order, until the client reads', (t) => 
   t.is(leader.replica.gauges.pending, 0);
 });
 
-test('the log is trimmed to what is saved here and held everywhere', (t) => {
+test('the log is trimmed to what is saved here and held everywhere @slow', (t) => {
   const fleet = new Fleet({ checkpointBytes: 2 ** 16 });
   const leader = fleet.elect();
   const value = 'x'.repeat(1000);
@@ -428,7 +428,7 @@ test('the log is trimmed to what is saved here and held everywhere', (t) => {
   }
 });
 
-test('a member that is away keeps the log of the others, and catches up from it', (t) => {
+test('a member that is away keeps the log of the others, and catches up from it @slow', (t) => {
   const fleet = new Fleet({ checkpointBytes: 2 ** 16 });
   const leader = fleet.elect();
   const away = follower(fleet);
@@ -443,7 +443,7 @@ test('a member that is away keeps the log of the others, and catches up from it'
   t.true(leader.replica.gauges.firstLogIndex > 150);
 });
 
-test('a node that restarts has its state from snapshot and log, each command applied once', (t) => {
+test('a node that restarts has its state from snapshot and log, each command applied once @slow', (t) => {
   const fleet = new Fleet({ checkpointBytes: 2 ** 16 });
   fleet.elect();
   const clientId = register(fleet, 'n1');

@@ -18,7 +18,7 @@ test('the revision of a moment has what the turns before it have applied', (t) =
   t.deepEqual(found, [0, 5, 5, 9, 9, 12]);
 });
 
-test('a timeline that has gone round knows its last moments, and guesses no others', (t) => {
+test('a timeline that has gone round knows its last moments, and guesses no others @slow', (t) => {
   const timeline = new RevisionTimeline(allocateTimeline());
   for (let turn = 1; turn <= 20_000; turn += 1) {
     timeline.note(turn, turn);

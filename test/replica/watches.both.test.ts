@@ -12,7 +12,7 @@ import { frameOf, Watcher } from './watcher.js';
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const everything = { since: 1, start: '', end: undefined };
 
-test('the index finds exactly the watches whose range has a key', (t) => {
+test('the index finds exactly the watches whose range has a key @slow', (t) => {
   const key = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\xff'), maxLength: 3 });
   const span = fc.oneof(
     key.map((start) => ({ start, end: `${start}\0` as string | undefined })),

@@ -451,7 +451,7 @@ function testLimits(name: string, create: CreatePlace): void {
 }
 
 function testAgainstModel(name: string, create: CreatePlace): void {
-  sized(`${name}: any steps and restarts leave what a plain array would hold`, (t) => {
+  sized(`${name}: any steps and restarts leave what a plain array would hold @slow`, (t) => {
     const property = fc.property(steps, fc.nat(7), (list, restartEvery) => {
       const place = create(tight);
       const model = new StorageModel();

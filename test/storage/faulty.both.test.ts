@@ -115,7 +115,7 @@ const enough = numRuns / 20;
 
 for (const [name, faults] of kinds) {
   const register = name === 'EIO' || name === 'flipped bits' ? sized : soak;
-  register(`${name}: what was acknowledged is found again, or its loss is reported`, (t) => {
+  register(`${name}: what was acknowledged is found again, or its loss is reported @slow`, (t) => {
     const counts = { failed: 0, corrupt: 0, sound: 0 };
     const property = fc.property(steps, fc.nat(), (list, seed) => {
       const disk = new SimulatedDisk();

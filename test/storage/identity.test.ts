@@ -74,7 +74,7 @@ test('an identity of a format that is not known is not claimed', (t) => {
   t.is(claims(directory, none), 'RAFT_STORAGE_NEWER');
 });
 
-test('an identity with a bit flipped anywhere says what it said, or is named as damaged', (t) => {
+test('an identity with a bit flipped anywhere says what it said, or is named as damaged @slow', (t) => {
   const disk = new SimulatedDisk();
   const nodes = ['n1', 'n2', 'n3'];
   disk.makeDirectory('/n1');

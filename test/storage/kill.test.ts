@@ -110,7 +110,7 @@ function killAtEveryStore(list: readonly Step[]): number {
   return deaths;
 }
 
-test('a kill at any store leaves the log before, without its conflicts, or after', (t) => {
+test('a kill at any store leaves the log before, without its conflicts, or after @slow', (t) => {
   let deaths = 0;
   const property = fc.property(steps, (list) => {
     deaths += killAtEveryStore(list);
@@ -153,7 +153,7 @@ test('a kill never leaves a snapshot ahead of the log, nor a trimmed hole (pitfa
 });
 
 // Real threads: the pictures above trust that a killed thread stops between two stores; this looks.
-test('a worker that is killed while it appends leaves a whole log and its newest vote', async (t) => {
+test('a worker that is killed while it appends leaves a whole log and its newest vote @slow', async (t) => {
   const buffers = createMemory({ logBytesMax: 65_536, entryBytesMax: 1_024, entriesMax: 64 });
   const progress = new SharedArrayBuffer(4);
   for (let round = 0; round < 8; round++) {

@@ -208,7 +208,7 @@ test.serial('a stat without a device loses no file, and joins no two disks', (t)
 });
 
 test.serial(
-  'nodes whose names differ only in case are refused where they would meet',
+  'nodes whose names differ only in case are refused where they would meet @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     const options = { dataDir, nodes: ['a', 'A', 'b'], threads: 0 };

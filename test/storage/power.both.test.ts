@@ -110,7 +110,7 @@ function assertFound({ disk, allowed }: Cut, survival: Survival, seed: number): 
 }
 
 for (const survival of ['none', 'all', 'some'] as const) {
-  test(`power lost at any write, ${survival} of the unsynced sectors kept: what was synced is there`, (t) => {
+  test(`power lost at any write, ${survival} of the unsynced sectors kept: what was synced is there @slow`, (t) => {
     let cutsSeen = 0;
     const property = fc.property(
       steps,
@@ -331,7 +331,7 @@ for (const [syncPolicy, lostMsMax] of [
   });
 }
 
-test('power lost at any write while a storage shrinks for its close: nothing is lost', (t) => {
+test('power lost at any write while a storage shrinks for its close: nothing is lost @slow', (t) => {
   const { segmentBytes: _, ...growing } = options;
   const disk = new SimulatedDisk();
   const storage = openFileStorage({ ...growing, fileSystem: disk });

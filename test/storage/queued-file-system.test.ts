@@ -26,7 +26,7 @@ function openQueued(t: ExecutionContext): {
   return { directory, queue, storage };
 }
 
-test('what was acknowledged is there after a kill at any moment, through segments and snapshots', async (t) => {
+test('what was acknowledged is there after a kill at any moment, through segments and snapshots @slow', async (t) => {
   const prng = new Prng('kills');
   for (let round = 0; round < 20; round += 1) {
     const { directory, queue, storage } = openQueued(t);

@@ -60,7 +60,7 @@ function verified(disk: SimulatedDisk): string {
   }
 }
 
-test('a snapshot that ends at any byte is not believed: the one before it is (pitfall 2)', (t) => {
+test('a snapshot that ends at any byte is not believed: the one before it is (pitfall 2) @slow', (t) => {
   const disk = write();
   t.deepEqual([beginning(disk), verified(disk)], ['30 with 30', 'sound']);
 

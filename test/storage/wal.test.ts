@@ -78,7 +78,7 @@ function areLikeTorn(bytes: Buffer, sequence: number, flips: readonly Flip[]): b
   return !records.some((place) => isSound(place) && place.durableOffset > first);
 }
 
-test('any flipped bits of a durable log are found, and named with file and offset', (t) => {
+test('any flipped bits of a durable log are found, and named with file and offset @slow', (t) => {
   const { disk, state, paths } = closedLog();
   const newest = Buffer.alloc(options.segmentBytes);
   disk.open(paths.at(-1) ?? '', 'existing').read(newest, 0);

@@ -60,7 +60,7 @@ soak('a partial snapshot is made whole to the byte, whatever was applied after i
   t.notThrows(() => fc.assert(property, { seed: 1 }));
 });
 
-test('a partial snapshot does not grow with the keys', (t) => {
+test('a partial snapshot does not grow with the keys @slow', (t) => {
   const [few, many] = [100, 10_000].map((count) => {
     const { write, save } = store({ historyBytes: 0 });
     for (const name of named('k', count)) write([set(name, 1)]);
@@ -115,7 +115,7 @@ function afterEachStore({ records: { memory } }: StateMachine, look: () => void)
   return { [Symbol.dispose]: () => void Object.assign(Atomics, plain) };
 }
 
-test('a kill at any store leaves all keys of a partial snapshot, also while keys move', (t) => {
+test('a kill at any store leaves all keys of a partial snapshot, also while keys move @slow', (t) => {
   const { machine, write, save } = store({ historyBytes: 0 });
   write([...named('k', 120), ...named('gone', 30)].map((name) => set(name, name)));
   const older = save();
@@ -148,7 +148,7 @@ test('memory that has lost a key gives no snapshot', (t) => {
   t.throws(whole, { code: 'RAFT_STORAGE_CORRUPT', message: /has 1 keys; expected 2/ });
 });
 
-test('many keys are sorted as the store orders them, and each comes once', (t) => {
+test('many keys are sorted as the store orders them, and each comes once @slow', (t) => {
   const text = fc.string({ unit: fc.constantFrom('\0', 'a', 'é'), maxLength: 7 });
   const names = fc.array(fc.tuple(fc.constantFrom('', 'same/beginning/'), text), { size: 'large' });
   const property = fc.property(names, (list) => {

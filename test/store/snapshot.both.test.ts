@@ -143,7 +143,7 @@ test('the order in which keys came does not count, what stands at which key does
   t.not(digestOf(set('a', 1), set('b', 1)), digestOf());
 });
 
-test('a snapshot has the state, and no more changes than the history keeps', (t) => {
+test('a snapshot has the state, and no more changes than the history keeps @slow', (t) => {
   const machine = new StateMachine({}, { history: { historyBytes: 2 ** 20 } });
   for (let index = 1; index <= 300; index += 1) {
     const commands = Array.from({ length: 100 }, () => set('key', 'v'.repeat(100)));
@@ -178,7 +178,7 @@ test('keys that come and go between the pieces of a snapshot are not in it twice
   t.true(Buffer.concat(pieces).equals(expected));
 });
 
-test('a restored store has the history, and knows where that ends', (t) => {
+test('a restored store has the history, and knows where that ends @slow', (t) => {
   const machine = new StateMachine({}, { history: { historyBytes: 2 ** 20 } });
   const commands = Array.from({ length: 3000 }, (_, at) =>
     set(`key${at % 7}`, `${at}`.repeat(250)),
@@ -222,7 +222,7 @@ soak('100,000 clients with one write each cost less than 200 bytes a client', (t
   t.is(machine.sessionCount, 10_000);
 });
 
-test('a snapshot that is cut, too long or of another kind changes nothing', (t) => {
+test('a snapshot that is cut, too long or of another kind changes nothing @slow', (t) => {
   const snapshot = snapshotOf(populated());
   const machine = populated();
   const before = machine.digest();

@@ -332,7 +332,7 @@ test('logs and serial numbers that begin near 2^31 and 2^32 are like any other (
   }
 });
 
-test('100,000 commands in one batch are applied once and answered in short form', (t) => {
+test('100,000 commands in one batch are applied once and answered in short form @slow', (t) => {
   const machine = withClient();
   const count = 100_000;
   const writer = new BatchWriter();

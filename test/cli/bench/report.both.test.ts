@@ -39,7 +39,7 @@ for word in "$@"; do
   case "$word" in --print-to-pdf=*) echo '%PDF-1.4' > "\${word#--print-to-pdf=}" ;; esac
 done`;
 
-test('a browser prints the PDF, and leaves nothing else', async (t) => {
+test('a browser prints the PDF, and leaves nothing else @slow', async (t) => {
   const { said, error, files } = await printWith(t, printing);
 
   t.is(error, undefined);

@@ -125,7 +125,7 @@ soak('the tool wants its configuration file, whatever else it is told (§1)', as
 });
 
 test.serial(
-  'the script runs first, then standard input, whose end prints an empty line (§0, §3)',
+  'the script runs first, then standard input, whose end prints an empty line (§0, §3) @slow',
   async (t) => {
     await using folder = await temporaryFolder();
     await folder.write('chistributed.conf', 'node-executable: none\nnodes: b a\n');

@@ -47,32 +47,35 @@ class Person {
 const prompt = '> ';
 const [tab, up, controlC, controlD] = ['\t', '\u001b[A', '\u0003', '\u0004'];
 
-test.serial('a person is asked, helped to complete, and reminded of what was typed', async (t) => {
-  const person = new Person('-c nodes="node-1 other"');
+test.serial(
+  'a person is asked, helped to complete, and reminded of what was typed @slow',
+  async (t) => {
+    const person = new Person('-c nodes="node-1 other"');
 
-  await person.sees(prompt);
-  person.type(`star${tab}`);
-  await person.sees('start ');
-  person.type(`-n no${tab}`);
-  await person.sees('node-1 ');
-  person.type('\r');
-  await person.sees(prompt);
-  person.type(`sho${tab}`);
-  await person.sees('show_');
-  person.type(tab);
-  await person.sees('show_partitions');
-  person.type('queue\r');
-  await person.sees('No messages in message queue.');
-  await person.sees(prompt);
-  person.type(up);
-  await person.sees('show_queue');
-  person.type('\r');
-  await person.sees('No messages in message queue.');
-  await person.sees(prompt);
-  person.type('quit\r');
+    await person.sees(prompt);
+    person.type(`star${tab}`);
+    await person.sees('start ');
+    person.type(`-n no${tab}`);
+    await person.sees('node-1 ');
+    person.type('\r');
+    await person.sees(prompt);
+    person.type(`sho${tab}`);
+    await person.sees('show_');
+    person.type(tab);
+    await person.sees('show_partitions');
+    person.type('queue\r');
+    await person.sees('No messages in message queue.');
+    await person.sees(prompt);
+    person.type(up);
+    await person.sees('show_queue');
+    person.type('\r');
+    await person.sees('No messages in message queue.');
+    await person.sees(prompt);
+    person.type('quit\r');
 
-  t.is(await person.ended, 0);
-});
+    t.is(await person.ended, 0);
+  },
+);
 
 soak('an answer appears above what is being typed, in its colour (§5)', async (t) => {
   const person = new Person('-c nodes=a');

@@ -16,7 +16,7 @@ async function closedCluster(t: ExecutionContext, writes = 20): Promise<string> 
 }
 
 test.serial(
-  'balsa log verify reads all nodes of a cluster; damage is named, with exit code 1',
+  'balsa log verify reads all nodes of a cluster; damage is named, with exit code 1 @slow',
   async (t) => {
     const dataDir = await closedCluster(t);
 
@@ -56,7 +56,7 @@ test.serial('balsa log inspect prints every record, for people and as JSON lines
   t.is(lines.at(-1).nodeId, 'n1');
 });
 
-test.serial('a node whose directory was lost is rebuilt, and serves', async (t) => {
+test.serial('a node whose directory was lost is rebuilt, and serves @slow', async (t) => {
   const dataDir = await closedCluster(t);
   const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((node) => join(dataDir, node)) as [
     string,

@@ -30,7 +30,7 @@ async function closedCluster(
 }
 
 test.serial(
-  'balsa snapshot export and import move a closed cluster into one of another size',
+  'balsa snapshot export and import move a closed cluster into one of another size @slow',
   async (t) => {
     const { directory, dataDir, file } = await closedCluster(t);
 

@@ -91,7 +91,7 @@ test.serial('a dry run counts, and writes nothing', async (t) => {
   t.deepEqual(await textsIn(target), { c: '1' });
 });
 
-test.serial('an interrupted copy goes on', async (t) => {
+test.serial('an interrupted copy goes on @slow', async (t) => {
   const source = await storeWith(Array.from({ length: 1_000 }, (_, at) => [`k${at}`, `${at}`]));
   const target = await storeWith([]);
   const reason = new Error('enough');

@@ -45,7 +45,7 @@ function takeoversAfter(dataDir: string, { pid }: ChildProcess) {
 }
 
 test.serial(
-  'balsa status tells a crash of the host, and for how long the store was away',
+  'balsa status tells a crash of the host, and for how long the store was away @slow',
   async (t) => {
     const { dataDir } = placeOf(t);
     const host = await begin(t, dataDir);

@@ -13,15 +13,18 @@ import { closedPlace, placeAt } from './stores.js';
 const pileMachine = new URL('../../cluster/fixtures/pile-machine.js', import.meta.url);
 const commands = [['get', 'a'], ['set', 'a', '1'], ['delete', 'a'], ['keys'], ['watch']] as const;
 
-test.serial('set and get work on a closed directory, whatever its nodes are called', async (t) => {
-  const place = await closedPlace(t, async () => {}, { nodes: ['x', 'y'], size: 2, threads: 0 });
+test.serial(
+  'set and get work on a closed directory, whatever its nodes are called @slow',
+  async (t) => {
+    const place = await closedPlace(t, async () => {}, { nodes: ['x', 'y'], size: 2, threads: 0 });
 
-  const set = await place.run('set', 'a', '{"b":[1]}');
-  const got = await place.run('get', 'a');
+    const set = await place.run('set', 'a', '{"b":[1]}');
+    const got = await place.run('get', 'a');
 
-  t.deepEqual(set, { exitCode: 0, stdout: '2\n', stderr: '' });
-  t.deepEqual(got, { exitCode: 0, stdout: '{"b":[1]}\n', stderr: '' });
-});
+    t.deepEqual(set, { exitCode: 0, stdout: '2\n', stderr: '' });
+    t.deepEqual(got, { exitCode: 0, stdout: '{"b":[1]}\n', stderr: '' });
+  },
+);
 
 test.serial('a directory without a store is refused, and nothing is made', async (t) => {
   const empty = directoryOf(t);

@@ -146,7 +146,7 @@ const escapes = {
 
 for (const [where, words] of Object.entries(escapes)) {
   const register = where === 'in the background' ? test.serial : soak;
-  register(`the lock is held while a child works ${where}`, async (t) => {
+  register(`the lock is held while a child works ${where} @slow`, async (t) => {
     const place = newPlace(t, { threads: 0 });
     await using cluster = await place.open();
     const file = join(dirname(place.dataDir), 'work');

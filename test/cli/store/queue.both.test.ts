@@ -107,7 +107,7 @@ test.serial('the queues, jobs and schedules of a running program are tables', as
 });
 
 test.serial(
-  'a queue is paused and resumed, and its workers and jobs are seen and cancelled',
+  'a queue is paused and resumed, and its workers and jobs are seen and cancelled @slow',
   async (t) => {
     const place = newPlace(t, { threads: 0 });
     await using cluster = await place.open();
@@ -413,7 +413,7 @@ soak('jobs and watch print values with shared parts one at a time, in a small he
   }
 });
 
-test('the command in the error of a store that failed jobs fill frees it', async (t) => {
+test('the command in the error of a store that failed jobs fill frees it @slow', async (t) => {
   const dataDir = directoryOf(t);
   const options = { dataDir, size: 1, threads: 0, requestTimeoutMs: 60_000, storeBytesMax: 65_536 };
   {

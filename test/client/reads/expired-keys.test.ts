@@ -53,7 +53,7 @@ const others: Record<string, Finds> = {
   persist: (store) => store.persist('k'),
 };
 
-test('every call finds a key until its time is over, and none afterwards', async (t) => {
+test('every call finds a key until its time is over, and none afterwards @slow', async (t) => {
   using cluster = await written();
 
   for (const [name, finds] of Object.entries({ ...reads, ...others })) {
@@ -103,7 +103,7 @@ test('a later page of a range shows no key whose time was over at the call', asy
   t.is((await cluster.run(listOf(keys))).at(-1), 'b999');
 });
 
-test('a read that waits for the event loop shows no key whose time is over', async (t) => {
+test('a read that waits for the event loop shows no key whose time is over @slow', async (t) => {
   using cluster = await written();
   const { reader } = cluster;
   const keys = [...Array(7_000).fill('a'), 'k'];

@@ -62,7 +62,7 @@ test('getMany reads all parts at one revision, while the keys are written', asyn
   t.deepEqual(cluster.rows, [0, 0, 0]);
 });
 
-test('many locks are listed in pages, each once and in order', async (t) => {
+test('many locks are listed in pages, each once and in order @slow', async (t) => {
   using cluster = new Simulated();
   const { reader } = cluster;
   const names = Array.from({ length: 4_500 }, (_, at) => `lock/${at}`).sort();

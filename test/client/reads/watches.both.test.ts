@@ -64,7 +64,7 @@ for (const next of ['the same node', 'another node']) {
   });
 }
 
-test('only the watch that lags beyond the limit ends', async (t) => {
+test('only the watch that lags beyond the limit ends @slow', async (t) => {
   using cluster = new Simulated(short);
   const [unread, rare] = [cluster.reader.watch('busy'), cluster.reader.watch('rare')];
   const values = valuesOf(cluster.reader.watch('busy'), 64);
@@ -148,7 +148,7 @@ test('a watch that began before a leader was known goes on with the leader', asy
   t.deepEqual(await valuesOf(watch, 1), [1]);
 });
 
-test('a watch at a node goes on when that node gets a snapshot of the leader', async (t) => {
+test('a watch at a node goes on when that node gets a snapshot of the leader @slow', async (t) => {
   const log = { entryBytesMax: 136 * kibi, logBytesMax: 2 * mebi, checkpointBytes: 256 * kibi };
   // A quarter of a snapshot is for the history, and the watch needs all that is written here.
   using cluster = new Simulated({}, { ...log, keptAnswerBytes: 16 * mebi });
@@ -167,7 +167,7 @@ test('a watch at a node goes on when that node gets a snapshot of the leader', a
   t.true(booted?.machine.records !== before);
 });
 
-test('however a watch ends, it leaves nothing in the client or in any node', async (t) => {
+test('however a watch ends, it leaves nothing in the client or in any node @slow', async (t) => {
   using cluster = new Simulated(short);
   const { revision } = await cluster.run(cluster.writer.set('k', 1));
   await cluster.run(cluster.writer.compact(revision));

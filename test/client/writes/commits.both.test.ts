@@ -170,7 +170,7 @@ const comparable = (results) =>
 for (const codec of Object.keys(valuesOf)) {
   const register = codec === 'balsa' ? test : soak;
   register(
-    `${codec}: plans give what the log gives, and each reads the records of the other`,
+    `${codec}: plans give what the log gives, and each reads the records of the other @slow`,
     async (t) => {
       let isOld = true;
       await using decided = await ready({ client: { codec } });

@@ -133,40 +133,43 @@ test('settle() tells the calls that were done from the deferred rest of their ba
   t.like(await live.start((store) => store.increment('n'), 500), { result: 5 });
 });
 
-sized('batches that are deferred in part are done once and in order, under faults', async (t) => {
-  for (const seed of seedsOf('crowded answers', { quick: 2, full: 200 })) {
-    const { world, live, pass } = await crowded(t, seed);
-    const prng = new Prng(seed);
-    let sum = 0;
-    const wanted = Array.from({ length: 60 }, () => (prng.chance(0.5) ? long : ++sum));
-    const faults = { lossRate: 0.1, duplicateRate: 0.2, reorderRate: 0.3, reorderWithinMs: 20 };
-    const links = [
-      { from: 'live', to: 'nodes' },
-      { from: 'nodes', to: 'live' },
-    ].map((between) => world.link({ between, ...faults }));
+sized(
+  'batches that are deferred in part are done once and in order, under faults @slow',
+  async (t) => {
+    for (const seed of seedsOf('crowded answers', { quick: 2, full: 200 })) {
+      const { world, live, pass } = await crowded(t, seed);
+      const prng = new Prng(seed);
+      let sum = 0;
+      const wanted = Array.from({ length: 60 }, () => (prng.chance(0.5) ? long : ++sum));
+      const faults = { lossRate: 0.1, duplicateRate: 0.2, reorderRate: 0.3, reorderWithinMs: 20 };
+      const links = [
+        { from: 'live', to: 'nodes' },
+        { from: 'nodes', to: 'live' },
+      ].map((between) => world.link({ between, ...faults }));
 
-    const all = await live.start(
-      (store) =>
-        many(wanted.length, async (at) => {
-          // Another time limit begins another batch, and `once` makes a call of several commands.
-          const options = {
-            timeoutMs: 50_000 + (at >> 4),
-            ...(prng.chance(0.3) && { once: `${at}` }),
-          };
-          if (wanted[at] !== long) return store.increment('sum', 1, options);
-          return (await store.cas('long', 0, 1, options)).entry.value;
-        }),
-      prng.int(1, 100),
-    );
-    world.restart([world.status().leaderId]);
-    await pass(1_000);
-    for (const link of links) link.release();
-    for (let left = 40; left > 0 && all.result === 'waits'; left -= 1) await pass(250);
+      const all = await live.start(
+        (store) =>
+          many(wanted.length, async (at) => {
+            // Another time limit begins another batch, and `once` makes a call of several commands.
+            const options = {
+              timeoutMs: 50_000 + (at >> 4),
+              ...(prng.chance(0.3) && { once: `${at}` }),
+            };
+            if (wanted[at] !== long) return store.increment('sum', 1, options);
+            return (await store.cas('long', 0, 1, options)).entry.value;
+          }),
+        prng.int(1, 100),
+      );
+      world.restart([world.status().leaderId]);
+      await pass(1_000);
+      for (const link of links) link.release();
+      for (let left = 40; left > 0 && all.result === 'waits'; left -= 1) await pass(250);
 
-    t.deepEqual(all.result, wanted, `seed ${seed}`);
-    t.is(world.violation?.text, undefined, `seed ${seed}`);
-  }
-});
+      t.deepEqual(all.result, wanted, `seed ${seed}`);
+      t.is(world.violation?.text, undefined, `seed ${seed}`);
+    }
+  },
+);
 
 test('a client names its owner once, in the same session, when a host of 0.5.0 is replaced', async (t) => {
   let format = 6;

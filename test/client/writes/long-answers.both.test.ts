@@ -105,11 +105,14 @@ const faults = [
   { duplicateRate: 0.3, lossRate: 0.05 },
 ];
 
-sized('each write of a burst gets its result, in order, and so does a bystander', async (t) => {
-  for (const seed of seedsOf('long answers', { quick: 1, full: 40 })) {
-    await check(t, seed, { clients: 1, calls: times(80, 600) });
-  }
-});
+sized(
+  'each write of a burst gets its result, in order, and so does a bystander @slow',
+  async (t) => {
+    for (const seed of seedsOf('long answers', { quick: 1, full: 40 })) {
+      await check(t, seed, { clients: 1, calls: times(80, 600) });
+    }
+  },
+);
 
 soak('so it is if many clients together pass what the nodes keep', async (t) => {
   for (const seed of seedsOf('long answers of many', { quick: 1, full: 20 })) {
@@ -117,7 +120,7 @@ soak('so it is if many clients together pass what the nodes keep', async (t) => 
   }
 });
 
-test('settle() learns the outcome of a write, also before and after deferrals', async (t) => {
+test('settle() learns the outcome of a write, also before and after deferrals @slow', async (t) => {
   const options = usualOptions;
   const world = new SimulatedCluster({ seed: 1, nodes, clients: 0, clientsMax: 1, options });
   const own = { isMain: false, isNamed: true, limits: { retry: true } };

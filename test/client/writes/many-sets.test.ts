@@ -6,7 +6,7 @@ function entriesOf(count: number, valueBytes: number): [string, string][] {
   return Array.from({ length: count }, (_, at) => [`key/${at}`, `${at}`.padEnd(valueBytes, 'é')]);
 }
 
-test('setMany of any size arrives whole, in one revision', async (t) => {
+test('setMany of any size arrives whole, in one revision @slow', async (t) => {
   using cluster = new Simulated();
   const { writer } = cluster;
   const lists = [entriesOf(3_000, 100), entriesOf(2, 150 * kibi), entriesOf(1, 9)];

@@ -47,7 +47,7 @@ const faults = [
   { duplicateRate: 0.3, lossRate: 0.05 },
 ];
 
-sized('with retry, each write is done once and in its order, whatever is lost', async (t) => {
+sized('with retry, each write is done once and in its order, whatever is lost @slow', async (t) => {
   const wanted = Array.from({ length: 120 }, (_, at) => at + 1);
 
   for (const seed of seedsOf('order of writes', { quick: 2, full: 300 })) {

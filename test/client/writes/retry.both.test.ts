@@ -52,7 +52,7 @@ test.serial('a waiter that has lost its place joins the line again', async (t) =
   t.true((await second) > first.token + 1);
 });
 
-sized('a burst above outstandingMax waits, and one above its bytes is refused', async (t) => {
+sized('a burst above outstandingMax waits, and one above its bytes is refused @slow', async (t) => {
   const count = times(3_000, 200_000);
   await using store = await openStore({ retry: true, outstandingMax: times(100, 65_536) });
 
@@ -65,7 +65,7 @@ sized('a burst above outstandingMax waits, and one above its bytes is refused', 
   t.like(reason, { code: 'RAFT_OVERLOADED', retryable: true });
 });
 
-sized('a lock outlasts a burst of writes under it, which keep their order', async (t) => {
+sized('a lock outlasts a burst of writes under it, which keep their order @slow', async (t) => {
   const count = times(1_200, 30_000);
   await using store = await openStore({ retry: true });
 
@@ -123,17 +123,20 @@ soak('writes keep their order and count once while hosts are killed', async (t) 
   );
 });
 
-test.serial('a key of once outlives its process, also in a store of other options', async (t) => {
-  const dataDir = directoryOf(t);
-  const sums = [];
+test.serial(
+  'a key of once outlives its process, also in a store of other options @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    const sums = [];
 
-  for (const options of [{ threads: 0 }, { threads: 0, shared: true, sessionsMax: 1 }]) {
-    await using store = await openStore(dataDir, options);
-    sums.push(await store.increment('n', 1, { once: 'k' }), await store.increment('n'));
-  }
+    for (const options of [{ threads: 0 }, { threads: 0, shared: true, sessionsMax: 1 }]) {
+      await using store = await openStore(dataDir, options);
+      sums.push(await store.increment('n', 1, { once: 'k' }), await store.increment('n'));
+    }
 
-  t.deepEqual(sums, [1, 2, 1, 3]);
-});
+    t.deepEqual(sums, [1, 2, 1, 3]);
+  },
+);
 
 test.serial('keys behind the records of once are in every range', async (t) => {
   await using store = await openStore({ threads: 0 });

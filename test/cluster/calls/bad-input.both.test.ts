@@ -129,7 +129,7 @@ test.serial(
 );
 
 test.serial(
-  'after close every call rejects, a second close does nothing, pending calls are settled',
+  'after close every call rejects, a second close does nothing, pending calls are settled @slow',
   async (t) => {
     const cluster = await createCluster(quick);
     await cluster.waitForLeader();
@@ -154,24 +154,27 @@ test.serial(
   },
 );
 
-test.serial('without a quorum a request fails within its time limit, and says so', async (t) => {
-  await using cluster = await createCluster(quick);
-  await cluster.set('k', 1);
-  await cluster.crash(['n1', 'n2'], { restart: false });
+test.serial(
+  'without a quorum a request fails within its time limit, and says so @slow',
+  async (t) => {
+    await using cluster = await createCluster(quick);
+    await cluster.set('k', 1);
+    await cluster.crash(['n1', 'n2'], { restart: false });
 
-  const write = await t.throwsAsync(cluster.set('k', 2, { timeoutMs: 600 }));
-  const read = await t.throwsAsync(cluster.get('k', { timeoutMs: 600 }));
+    const write = await t.throwsAsync(cluster.set('k', 2, { timeoutMs: 600 }));
+    const read = await t.throwsAsync(cluster.get('k', { timeoutMs: 600 }));
 
-  for (const error of [write, read]) {
-    t.true(
-      ['RAFT_TIMEOUT', 'RAFT_NO_QUORUM', 'RAFT_NO_LEADER'].includes((error as RaftError).code),
-    );
-    t.regex(error?.message ?? '', /no leader|no quorum|quorum/);
-  }
-  t.is((read as RaftError).details.outcome, 'rejected');
-  await cluster.restart(['n1', 'n2']);
-  t.true([1, 2].includes((await cluster.get('k')) as number));
-});
+    for (const error of [write, read]) {
+      t.true(
+        ['RAFT_TIMEOUT', 'RAFT_NO_QUORUM', 'RAFT_NO_LEADER'].includes((error as RaftError).code),
+      );
+      t.regex(error?.message ?? '', /no leader|no quorum|quorum/);
+    }
+    t.is((read as RaftError).details.outcome, 'rejected');
+    await cluster.restart(['n1', 'n2']);
+    t.true([1, 2].includes((await cluster.get('k')) as number));
+  },
+);
 
 test.serial(
   'one call more than may be under way is refused at once, the others are done',

@@ -50,7 +50,7 @@ for (const [what, hurt] of [
     async (cluster: Cluster) => cluster.crash(await cluster.waitForLeader()),
   ],
 ] as const) {
-  test.serial(`a thread that dies${what} loses its lock and its keys at once`, async (t) => {
+  test.serial(`a thread that dies${what} loses its lock and its keys at once @slow`, async (t) => {
     await using cluster = await createCluster(quick);
     const worker = await holder(t, cluster, dayMs);
     const next = cluster.lock('report', { ttlMs: dayMs });

@@ -98,14 +98,17 @@ async function trySeed(t: ExecutionContext, history: History, seed: number, stor
 }
 
 for (const [name, script] of Object.entries(scripts)) {
-  sized(`damage opens whole, or has advice that works, in a cluster that ${name}`, async (t) => {
-    const history = await historyOf(script, directoryOf(t));
+  sized(
+    `damage opens whole, or has advice that works, in a cluster that ${name} @slow`,
+    async (t) => {
+      const history = await historyOf(script, directoryOf(t));
 
-    for (const seed of seedsOf('damaged directories', { quick: 1, full: 150, first: 1 })) {
-      const story = [`seed ${seed}`];
-      await trySeed(t, history, seed, story).catch((cause) => {
-        throw new Error(`${story.join('\n')}\n${cause.message}`, { cause });
-      });
-    }
-  });
+      for (const seed of seedsOf('damaged directories', { quick: 1, full: 150, first: 1 })) {
+        const story = [`seed ${seed}`];
+        await trySeed(t, history, seed, story).catch((cause) => {
+          throw new Error(`${story.join('\n')}\n${cause.message}`, { cause });
+        });
+      }
+    },
+  );
 }

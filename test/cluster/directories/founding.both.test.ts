@@ -54,7 +54,7 @@ function refusalsIn(disk: SimulatedDisk): (string | undefined)[] {
   return Object.keys(directories).map((node) => found.of(node)?.refusal?.code);
 }
 
-test('power lost at any write of a founding: the next start finishes it', (t) => {
+test('power lost at any write of a founding: the next start finishes it @slow', (t) => {
   let cuts = 0;
   const disk = new SimulatedDisk();
 
@@ -163,24 +163,27 @@ soak(
   },
 );
 
-sized('a restore that fails has a code and leaves no file open, whatever the disk refuses', (t) => {
-  const outcomes = new Set<string>();
-  for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {
-    const disk = new CountingDisk();
-    const faulty = new FaultyFileSystem(disk, () => {});
-    faulty.faults = { seed, errorChance: 0.01 };
-    let outcome = 'restored';
-    try {
-      restoreAll(faulty, 5);
-    } catch (error) {
-      outcome = String((error as RaftError).code);
+sized(
+  'a restore that fails has a code and leaves no file open, whatever the disk refuses @slow',
+  (t) => {
+    const outcomes = new Set<string>();
+    for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {
+      const disk = new CountingDisk();
+      const faulty = new FaultyFileSystem(disk, () => {});
+      faulty.faults = { seed, errorChance: 0.01 };
+      let outcome = 'restored';
+      try {
+        restoreAll(faulty, 5);
+      } catch (error) {
+        outcome = String((error as RaftError).code);
+      }
+      outcomes.add(outcome);
+      t.is(disk.opened.size, 0, `seed ${seed}: ${outcome}`);
     }
-    outcomes.add(outcome);
-    t.is(disk.opened.size, 0, `seed ${seed}: ${outcome}`);
-  }
 
-  t.deepEqual([...outcomes].sort(), ['RAFT_STORAGE_FAILED', 'restored']);
-});
+    t.deepEqual([...outcomes].sort(), ['RAFT_STORAGE_FAILED', 'restored']);
+  },
+);
 
 /** A cluster that ran: n1 and n3 have all that is committed, n2 is to be rebuilt. */
 function ranCluster(): SimulatedDisk {

@@ -132,7 +132,7 @@ const afterSteps = [
   ['n1 n3 n4'],
 ];
 
-sized('power lost at any write of a replacement: a start has what was recorded', (t) => {
+sized('power lost at any write of a replacement: a start has what was recorded @slow', (t) => {
   const disk = new SimulatedDisk();
   start(disk);
   const outcomes = new Set<string>();
@@ -148,36 +148,39 @@ sized('power lost at any write of a replacement: a start has what was recorded',
   t.deepEqual([...outcomes].sort(), [...new Set(afterSteps.flat())].sort());
 });
 
-sized('a replacement on a failing disk has a code, and keeps the steps that it completed', (t) => {
-  const founded = new SimulatedDisk();
-  start(founded);
-  founded.makeDirectory('/e');
-  const codes = new Set<string>();
+sized(
+  'a replacement on a failing disk has a code, and keeps the steps that it completed @slow',
+  (t) => {
+    const founded = new SimulatedDisk();
+    start(founded);
+    founded.makeDirectory('/e');
+    const codes = new Set<string>();
 
-  for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {
-    const disk = founded.clone();
-    const faulty = new FaultyFileSystem(disk, () => {});
-    faulty.makeDirectory = (path) => disk.makeDirectory(path);
-    faulty.faults = { seed, errorChance: 0.02 };
-    let steps = 0;
-    try {
-      replace(
-        faulty,
-        (done) => {
-          steps = done;
-        },
-        disk,
-      );
-      codes.add('replaced');
-    } catch (error) {
-      codes.add((error as RaftError).code);
+    for (const seed of seedsOf('failing disks', { quick: 40, full: 400, first: 0 })) {
+      const disk = founded.clone();
+      const faulty = new FaultyFileSystem(disk, () => {});
+      faulty.makeDirectory = (path) => disk.makeDirectory(path);
+      faulty.faults = { seed, errorChance: 0.02 };
+      let steps = 0;
+      try {
+        replace(
+          faulty,
+          (done) => {
+            steps = done;
+          },
+          disk,
+        );
+        codes.add('replaced');
+      } catch (error) {
+        codes.add((error as RaftError).code);
+      }
+      const nodes = nodesOf(disk);
+      t.true(afterSteps[steps].includes(nodes), `seed ${seed}: ${nodes} after ${steps} steps`);
     }
-    const nodes = nodesOf(disk);
-    t.true(afterSteps[steps].includes(nodes), `seed ${seed}: ${nodes} after ${steps} steps`);
-  }
 
-  t.deepEqual([...codes].sort(), ['RAFT_STORAGE_FAILED', 'replaced']);
-});
+    t.deepEqual([...codes].sort(), ['RAFT_STORAGE_FAILED', 'replaced']);
+  },
+);
 
 sized('power lost while the last founder leaves its own path: that still leads on', (t) => {
   const [disk, founders] = [new SimulatedDisk(), { a: '/1' }];
@@ -242,20 +245,23 @@ function logsOf(disk: SimulatedDisk): string {
   }
 }
 
-sized('power lost at any write of a recovery: all survivors have the new log, or none', (t) => {
-  const disk = withoutMajority();
-  const recovered = (id: string): string => `n1 of ${id} to 22 in 9, n2 of ${id} to 22 in 9`;
-  const outcomes = new Set<string>();
+sized(
+  'power lost at any write of a recovery: all survivors have the new log, or none @slow',
+  (t) => {
+    const disk = withoutMajority();
+    const recovered = (id: string): string => `n1 of ${id} to 22 in 9, n2 of ${id} to 22 in 9`;
+    const outcomes = new Set<string>();
 
-  for (const { left } of cutsDuring(disk, () => recoverAs(disk, 'new'))) {
-    const outcome = logsOf(left.clone());
-    outcomes.add(outcome);
-    recoverAs(left, 'again');
-    t.is(logsOf(left), recovered(outcome === 'RAFT_STORAGE_LOST' ? 'again' : 'new'));
-  }
+    for (const { left } of cutsDuring(disk, () => recoverAs(disk, 'new'))) {
+      const outcome = logsOf(left.clone());
+      outcomes.add(outcome);
+      recoverAs(left, 'again');
+      t.is(logsOf(left), recovered(outcome === 'RAFT_STORAGE_LOST' ? 'again' : 'new'));
+    }
 
-  t.deepEqual([...outcomes].sort(), ['RAFT_STORAGE_LOST', recovered('new')]);
-});
+    t.deepEqual([...outcomes].sort(), ['RAFT_STORAGE_LOST', recovered('new')]);
+  },
+);
 
 test('a roster with a flipped bit does not count', (t) => {
   const disk = new SimulatedDisk();

@@ -126,23 +126,27 @@ soak('a directory that missed a change gets the roster at the next start', async
   t.is(await contentsOf({ dataDir }), 'n1 n3 n4: 1');
 });
 
-test.serial('a new node takes no directory that has data, and leaves it as it is', async (t) => {
-  const [dataDir, other] = [directoryOf(t), directoryOf(t)];
-  await withCluster({ dataDir: other, size: 1 }, (cluster) => cluster.set('k', 1));
-  writeFileSync(join(other, 'file'), 'text');
-  const before = filesBelow(other);
-  const taken = [join(other, 'n1'), join(other, 'file'), join(dataDir, 'n1'), dataDir];
+test.serial(
+  'a new node takes no directory that has data, and leaves it as it is @slow',
+  async (t) => {
+    const [dataDir, other] = [directoryOf(t), directoryOf(t)];
+    await withCluster({ dataDir: other, size: 1 }, (cluster) => cluster.set('k', 1));
+    writeFileSync(join(other, 'file'), 'text');
+    const before = filesBelow(other);
+    const taken = [join(other, 'n1'), join(other, 'file'), join(dataDir, 'n1'), dataDir];
 
-  await withCluster({ dataDir, size: 1 }, async (cluster) => {
-    for (const path of taken) await t.throwsAsync(cluster.addNode('x', { dataDir: path }), invalid);
-    for (const name of ['../x', 'members.json'])
-      await t.throwsAsync(cluster.addNode(name), invalid);
-  });
+    await withCluster({ dataDir, size: 1 }, async (cluster) => {
+      for (const path of taken)
+        await t.throwsAsync(cluster.addNode('x', { dataDir: path }), invalid);
+      for (const name of ['../x', 'members.json'])
+        await t.throwsAsync(cluster.addNode(name), invalid);
+    });
 
-  t.deepEqual(filesBelow(other), before);
-  t.deepEqual(readdirSync(dataDir), ['n1']);
-  t.false(existsSync(join(dataDir, 'n1', 'members.json')));
-});
+    t.deepEqual(filesBelow(other), before);
+    t.deepEqual(readdirSync(dataDir), ['n1']);
+    t.false(existsSync(join(dataDir, 'n1', 'members.json')));
+  },
+);
 
 soak('a removal deletes only the files of its node, and needs none of them', async (t) => {
   const [dataDir, other] = [directoryOf(t), directoryOf(t)];

@@ -8,7 +8,7 @@ import { soak, test } from '../../soak.js';
 const once = (order: number) => ({ once: { session: `order ${order}`, serial: 1 } });
 
 test.serial(
-  'a log is replayed under its own limits, and new ones count from then on',
+  'a log is replayed under its own limits, and new ones count from then on @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     let orders = 0;

@@ -74,7 +74,7 @@ for (const [what, remove, options] of removals) {
   });
 }
 
-test.serial('a node whose snapshot is removed stops', async (t) => {
+test.serial('a node whose snapshot is removed stops @slow', async (t) => {
   const sizes = { size: 1, entryBytesMax: 4096, checkpointBytes: 4096 };
   const { cluster, dataDir, failed } = await start(t, sizes);
   while (!readdirSync(join(dataDir, 'n1')).some((name) => name.endsWith('.snapshot'))) {

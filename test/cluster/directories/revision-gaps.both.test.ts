@@ -68,32 +68,35 @@ const ways: Record<string, (paths: Paths) => Promise<ClusterOptions>> = {
 };
 
 for (const [at, [way, restore]] of Object.entries(ways).entries()) {
-  (at === 0 ? test.serial : soak)(`after ${way}, numbers rise and the gap fails`, async (t) => {
-    const { first, kept, lost, token, ...paths } = await lose(t);
+  (at === 0 ? test.serial : soak)(
+    `after ${way}, numbers rise and the gap fails @slow`,
+    async (t) => {
+      const { first, kept, lost, token, ...paths } = await lose(t);
 
-    await using cluster = await createCluster({ ...options, ...(await restore(paths)) });
+      await using cluster = await createCluster({ ...options, ...(await restore(paths)) });
 
-    const early = cluster.watch('a', { since: lost });
-    const { revision } = await cluster.atomic().commit();
-    const gap = { code: 'RAFT_COMPACTED', details: { revision } };
-    t.true(revision > token);
-    t.like(await t.throwsAsync(early.next()), gap);
-    for (const within of [lost, revision - 1]) {
-      t.like(await t.throwsAsync(cluster.watch('a', { since: within }).next()), gap);
-      t.like(await t.throwsAsync(cluster.get('a', { revision: within })), gap);
-      t.like(await t.throwsAsync(cluster.count({}, { revision: within })), gap);
-    }
-    t.like(await cluster.entry('a'), { value: 2, revision: kept, createRevision: first });
-    t.is(cluster.peek('a'), 2);
-    t.is(await cluster.get('a', { revision: first }), 1);
-    t.is(await tokenOf(cluster), revision + 1);
-    await cluster.set('a', 4);
-    for (const since of [kept, revision]) {
-      await using watch = cluster.watch('a', { since });
-      t.like((await watch.next()).value, { revision: revision + 2 });
-    }
-    await cluster.waitForConverged();
-  });
+      const early = cluster.watch('a', { since: lost });
+      const { revision } = await cluster.atomic().commit();
+      const gap = { code: 'RAFT_COMPACTED', details: { revision } };
+      t.true(revision > token);
+      t.like(await t.throwsAsync(early.next()), gap);
+      for (const within of [lost, revision - 1]) {
+        t.like(await t.throwsAsync(cluster.watch('a', { since: within }).next()), gap);
+        t.like(await t.throwsAsync(cluster.get('a', { revision: within })), gap);
+        t.like(await t.throwsAsync(cluster.count({}, { revision: within })), gap);
+      }
+      t.like(await cluster.entry('a'), { value: 2, revision: kept, createRevision: first });
+      t.is(cluster.peek('a'), 2);
+      t.is(await cluster.get('a', { revision: first }), 1);
+      t.is(await tokenOf(cluster), revision + 1);
+      await cluster.set('a', 4);
+      for (const since of [kept, revision]) {
+        await using watch = cluster.watch('a', { since });
+        t.like((await watch.next()).value, { revision: revision + 2 });
+      }
+      await cluster.waitForConverged();
+    },
+  );
 }
 
 soak('each restore goes on above the one before, and gaps outlast snapshots', async (t) => {

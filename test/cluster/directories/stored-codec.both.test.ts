@@ -22,23 +22,26 @@ async function writeJson(folder: string): Promise<{ dataDir: string; restoreFrom
   return paths;
 }
 
-test.serial('the recorded codec is the default, and another one changes nothing', async (t) => {
-  const folder = directoryOf(t);
-  const { dataDir, restoreFrom } = await writeJson(folder);
-  const restored = join(folder, 'restored');
-  const before = bytesIn(folder);
+test.serial(
+  'the recorded codec is the default, and another one changes nothing @slow',
+  async (t) => {
+    const folder = directoryOf(t);
+    const { dataDir, restoreFrom } = await writeJson(folder);
+    const restored = join(folder, 'restored');
+    const before = bytesIn(folder);
 
-  for (const codec of ['balsa', 'bytes'] as const) {
-    await t.throwsAsync(createCluster({ dataDir, size: 1, codec }), refusal);
-    await t.throwsAsync(createCluster({ dataDir: restored, restoreFrom, codec }), refusal);
-  }
+    for (const codec of ['balsa', 'bytes'] as const) {
+      await t.throwsAsync(createCluster({ dataDir, size: 1, codec }), refusal);
+      await t.throwsAsync(createCluster({ dataDir: restored, restoreFrom, codec }), refusal);
+    }
 
-  t.true([...bytesIn(folder)].every(([file, bytes]) => before.get(file)?.equals(bytes)));
-  for (const options of [{ dataDir }, { restoreFrom }, { dataDir: restored, restoreFrom }]) {
-    t.deepEqual(await lateIn({ size: 1, ...options }), late);
-  }
-  t.deepEqual(await lateIn({ size: 1, dataDir: restored }), late);
-});
+    t.true([...bytesIn(folder)].every(([file, bytes]) => before.get(file)?.equals(bytes)));
+    for (const options of [{ dataDir }, { restoreFrom }, { dataDir: restored, restoreFrom }]) {
+      t.deepEqual(await lateIn({ size: 1, ...options }), late);
+    }
+    t.deepEqual(await lateIn({ size: 1, dataDir: restored }), late);
+  },
+);
 
 soak('the commands that copy values pass the codec on', async (t) => {
   const folder = directoryOf(t);

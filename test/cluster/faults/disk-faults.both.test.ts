@@ -33,26 +33,29 @@ for (const [name, faults, code] of [
   );
 }
 
-test.serial('a disk may end its node before the call that makes it fail is answered', async (t) => {
-  await using cluster = await createCluster({ dataDir: directoryOf(t), size: 1 });
-  await cluster.set('before', 1);
-  const { prototype } = ManagedChild;
-  const { call } = prototype;
-  const down = cluster.once('node-down');
-  // The answer comes later than the news of what the disk said.
-  prototype.call = async function (...request) {
-    prototype.call = call;
-    await call.apply(this, request);
-    const write = cluster.set('after', 2, { timeoutMs: 86_400_000 });
-    await t.throwsAsync(write, { code: 'RAFT_NO_QUORUM' });
-    await down;
-    return call.apply(this, request);
-  };
+test.serial(
+  'a disk may end its node before the call that makes it fail is answered @slow',
+  async (t) => {
+    await using cluster = await createCluster({ dataDir: directoryOf(t), size: 1 });
+    await cluster.set('before', 1);
+    const { prototype } = ManagedChild;
+    const { call } = prototype;
+    const down = cluster.once('node-down');
+    // The answer comes later than the news of what the disk said.
+    prototype.call = async function (...request) {
+      prototype.call = call;
+      await call.apply(this, request);
+      const write = cluster.set('after', 2, { timeoutMs: 86_400_000 });
+      await t.throwsAsync(write, { code: 'RAFT_NO_QUORUM' });
+      await down;
+      return call.apply(this, request);
+    };
 
-  t.deepEqual(await cluster.disk('n1', { errorChance: 1 }), ['n1']);
+    t.deepEqual(await cluster.disk('n1', { errorChance: 1 }), ['n1']);
 
-  await t.throwsAsync(cluster.disk('n1', {}), { code: 'RAFT_NODE_DOWN' });
-});
+    await t.throwsAsync(cluster.disk('n1', {}), { code: 'RAFT_NODE_DOWN' });
+  },
+);
 
 soak(
   'a disk that stalls for ever is not hidden by heartbeats: another node leads (pitfall 39)',

@@ -79,7 +79,7 @@ class Writer {
 const kills = trials(3, 200);
 
 sized(
-  `each node is killed in turn under load, ${kills} times in all, and nothing is lost`,
+  `each node is killed in turn under load, ${kills} times in all, and nothing is lost @slow`,
   async (t) => {
     const patient = { timeoutMs: 100_000 };
     await using cluster = await createCluster(quick);
@@ -244,7 +244,7 @@ soak('links go back to express once all faults are healed', async (t) => {
   t.is(detours, 0);
 });
 
-test.serial('every shape of partition heals into one digest', async (t) => {
+test.serial('every shape of partition heals into one digest @slow', async (t) => {
   await using cluster = await createCluster({ ...quick, size: 5 });
   await cluster.waitForLeader();
   const shapes = [

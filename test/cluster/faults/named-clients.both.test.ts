@@ -92,7 +92,7 @@ test('a fault refuses a client that is closed, or of another cluster', async (t)
   });
 });
 
-test('a holder that is cut off loses its lock and its keys, and can go on later', async (t) => {
+test('a holder that is cut off loses its lock and its keys, and can go on later @slow', async (t) => {
   await using live = await open(3);
   const { cluster, a } = live;
   const lock = await a.lock('job', { ttlMs: 100 });

@@ -7,31 +7,34 @@ import { steadyCluster } from '../../lab/live/steady-cluster.js';
 /** A busy machine must not depose the leader. Half a second per hop would, without slow clocks. */
 const timing = { electionTimeout: { minMs: 800, maxMs: 1_600 } };
 
-test.serial('in slow motion the leader stays, and a write takes there and back', async (t) => {
-  await using cluster = await createCluster({ size: 3, ...timing, threads: 0 });
-  await cluster.set('k', 0);
-  const { leaderId, currentTerm } = cluster.status();
-  const seen: (SeenMessage & { readonly type: string })[] = [];
-  cluster.onMessage((message) => seen.push({ ...message, type: message.record.type }));
+test.serial(
+  'in slow motion the leader stays, and a write takes there and back @slow',
+  async (t) => {
+    await using cluster = await createCluster({ size: 3, ...timing, threads: 0 });
+    await cluster.set('k', 0);
+    const { leaderId, currentTerm } = cluster.status();
+    const seen: (SeenMessage & { readonly type: string })[] = [];
+    cluster.onMessage((message) => seen.push({ ...message, type: message.record.type }));
 
-  const beforeMs = systemClock.nowMs();
-  using _slow = cluster.slowMotion({ hopMs: 500 });
-  const begun = performance.now();
-  await cluster.set('k', 1, { timeoutMs: 900 });
-  const tookMs = performance.now() - begun;
-  for (const hopMs of [20, 300, 0]) {
-    cluster.slowMotion({ hopMs });
-    await cluster.set('k', hopMs);
-  }
+    const beforeMs = systemClock.nowMs();
+    using _slow = cluster.slowMotion({ hopMs: 500 });
+    const begun = performance.now();
+    await cluster.set('k', 1, { timeoutMs: 900 });
+    const tookMs = performance.now() - begun;
+    for (const hopMs of [20, 300, 0]) {
+      cluster.slowMotion({ hopMs });
+      await cluster.set('k', hopMs);
+    }
 
-  t.true(tookMs >= 999, `${tookMs} ms`);
-  t.like(cluster.status(), { leaderId, currentTerm });
-  const append = seen.find(({ kind }) => kind === 'append-entries');
-  t.is(append?.source, leaderId);
-  t.is(append?.type, 'appendEntries');
-  const sentMs = (append?.arrivesAt ?? 0) - 500;
-  t.true(sentMs > beforeMs - 1 && sentMs < (append?.at ?? 0) + 1);
-});
+    t.true(tookMs >= 999, `${tookMs} ms`);
+    t.like(cluster.status(), { leaderId, currentTerm });
+    const append = seen.find(({ kind }) => kind === 'append-entries');
+    t.is(append?.source, leaderId);
+    t.is(append?.type, 'appendEntries');
+    const sentMs = (append?.arrivesAt ?? 0) - 500;
+    t.true(sentMs > beforeMs - 1 && sentMs < (append?.at ?? 0) + 1);
+  },
+);
 
 test.serial(
   'slow motion outlives the healing of faults, and ends with its last handle',

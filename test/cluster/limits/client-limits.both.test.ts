@@ -32,36 +32,39 @@ const engines: Record<string, (t: ExecutionContext) => Promise<Store>> = {
 for (const [engine, open] of Object.entries(engines)) {
   const fact = engine === 'etcd' ? withEtcd : test.serial;
 
-  fact(`${engine}: a write of many keys stops at the limit, and writes nothing`, async (t) => {
-    await using store = await open(t);
-    let made = 0;
-    function* entries(part: unknown): Generator<[string, unknown]> {
-      for (made = 0; made < 50_000; made += 1) yield [`key ${made}`, part];
-    }
-    const inTransaction = (part: unknown) => () =>
-      store.transaction((tx) => {
-        try {
-          for (const entry of entries(part)) tx.set(...entry);
-        } catch {}
+  fact(
+    `${engine}: a write of many keys stops at the limit, and writes nothing @slow`,
+    async (t) => {
+      await using store = await open(t);
+      let made = 0;
+      function* entries(part: unknown): Generator<[string, unknown]> {
+        for (made = 0; made < 50_000; made += 1) yield [`key ${made}`, part];
+      }
+      const inTransaction = (part: unknown) => () =>
+        store.transaction((tx) => {
+          try {
+            for (const entry of entries(part)) tx.set(...entry);
+          } catch {}
+        });
+
+      for (const [write, code, madeMax] of [
+        [() => store.setMany(entries(value)), 'RAFT_VALUE_TOO_LARGE', 5],
+        [() => store.setMany(entries(1)), 'RAFT_VALUE_TOO_LARGE', 15_000],
+        [inTransaction(value), 'RAFT_VALUE_TOO_LARGE', 5],
+        [inTransaction(1), 'RAFT_INVALID_OPTION', 1_024],
+      ] as const) {
+        t.is(await codeOf(write), code);
+        t.true(made <= madeMax, `${made}`);
+      }
+
+      t.is(await store.count(), 0);
+      // Only the last value of a key counts.
+      await store.setMany(Array(20).fill(['a', value]).values());
+      await store.transaction((tx) => {
+        for (let i = 0; i < 20; i += 1) tx.set('a', value);
       });
-
-    for (const [write, code, madeMax] of [
-      [() => store.setMany(entries(value)), 'RAFT_VALUE_TOO_LARGE', 5],
-      [() => store.setMany(entries(1)), 'RAFT_VALUE_TOO_LARGE', 15_000],
-      [inTransaction(value), 'RAFT_VALUE_TOO_LARGE', 5],
-      [inTransaction(1), 'RAFT_INVALID_OPTION', 1_024],
-    ] as const) {
-      t.is(await codeOf(write), code);
-      t.true(made <= madeMax, `${made}`);
-    }
-
-    t.is(await store.count(), 0);
-    // Only the last value of a key counts.
-    await store.setMany(Array(20).fill(['a', value]).values());
-    await store.transaction((tx) => {
-      for (let i = 0; i < 20; i += 1) tx.set('a', value);
-    });
-  });
+    },
+  );
 
   fact(`${engine}: writes above outstandingBytesMax are refused until others end`, async (t) => {
     await using store = await open(t);

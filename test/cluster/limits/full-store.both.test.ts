@@ -47,7 +47,7 @@ soak('a burst of writes ends exactly at the limit, on all nodes alike', async (t
   t.like(await cluster.waitForConverged(), { keys: 104 });
 });
 
-test.serial('a full store refuses every call that adds data', async (t) => {
+test.serial('a full store refuses every call that adds data @slow', async (t) => {
   await using cluster = await createCluster(small);
   const count = await fill(cluster);
 

@@ -218,35 +218,38 @@ for (const [what, stateMachine, message] of badModules) {
   });
 }
 
-test.serial('what a machine throws fails its own call, and all nodes go on alike', async (t) => {
-  await using cluster = await createCluster(ledger);
-  const tooLong = new Uint8Array(resultBytesMax);
+test.serial(
+  'what a machine throws fails its own call, and all nodes go on alike @slow',
+  async (t) => {
+    await using cluster = await createCluster(ledger);
+    const tooLong = new Uint8Array(resultBytesMax);
 
-  const calls = await Promise.all([
-    failure(cluster.submit(add)),
-    failure(cluster.submit({ kind: 'throw' })),
-    failure(cluster.submit({ kind: 'promise' })),
-    failure(cluster.submit({ kind: 'echo', value: tooLong })),
-    failure(cluster.query('throw')),
-    failure(cluster.query('promise')),
-    failure(cluster.query('state')),
-  ]);
+    const calls = await Promise.all([
+      failure(cluster.submit(add)),
+      failure(cluster.submit({ kind: 'throw' })),
+      failure(cluster.submit({ kind: 'promise' })),
+      failure(cluster.submit({ kind: 'echo', value: tooLong })),
+      failure(cluster.query('throw')),
+      failure(cluster.query('promise')),
+      failure(cluster.query('state')),
+    ]);
 
-  t.deepEqual(calls, [
-    'no failure',
-    'RAFT_MACHINE_FAILED rejected',
-    'RAFT_MACHINE_FAILED unknown',
-    'RAFT_MACHINE_FAILED unknown',
-    'RAFT_MACHINE_FAILED rejected',
-    'RAFT_MACHINE_FAILED rejected',
-    'no failure',
-  ]);
-  await t.throwsAsync(cluster.submit({ kind: 'throw' }), { message: /as it was told/ });
-  await t.throwsAsync(cluster.query('throw'), { message: /no answer to that/ });
-  await t.throwsAsync(cluster.submit({ kind: 'promise' }), { message: /Promise.*cloned/ });
-  t.deepEqual(await cluster.query('state'), { total: 1, entries: 3 });
-  await cluster.waitForConverged();
-});
+    t.deepEqual(calls, [
+      'no failure',
+      'RAFT_MACHINE_FAILED rejected',
+      'RAFT_MACHINE_FAILED unknown',
+      'RAFT_MACHINE_FAILED unknown',
+      'RAFT_MACHINE_FAILED rejected',
+      'RAFT_MACHINE_FAILED rejected',
+      'no failure',
+    ]);
+    await t.throwsAsync(cluster.submit({ kind: 'throw' }), { message: /as it was told/ });
+    await t.throwsAsync(cluster.query('throw'), { message: /no answer to that/ });
+    await t.throwsAsync(cluster.submit({ kind: 'promise' }), { message: /Promise.*cloned/ });
+    t.deepEqual(await cluster.query('state'), { total: 1, entries: 3 });
+    await cluster.waitForConverged();
+  },
+);
 
 for (const entryBytesMax of [4096, 2 ** 20]) {
   soak(`the largest results all arrive, with entries of ${entryBytesMax}`, async (t) => {

@@ -19,21 +19,24 @@ async function killed(dataDir: string, query: string): Promise<void> {
   for (const id of cluster.nodes) await cluster.crash(id, { restart: false });
 }
 
-test.serial('after a close the next version restores the state, also on a new node', async (t) => {
-  const dataDir = directoryOf(t);
-  {
-    await using first = await open(dataDir, 'version=1', { threads: 3 });
-    await first.crash('n3', { restart: false });
-    await first.submit(5);
-  }
+test.serial(
+  'after a close the next version restores the state, also on a new node @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    {
+      await using first = await open(dataDir, 'version=1', { threads: 3 });
+      await first.crash('n3', { restart: false });
+      await first.submit(5);
+    }
 
-  await using second = await open(dataDir, 'version=2');
-  await second.submit(10);
-  await second.addNode();
+    await using second = await open(dataDir, 'version=2');
+    await second.submit(10);
+    await second.addNode();
 
-  t.is(await second.query('restored from', { node: 'n1' }), '1');
-  for (const node of second.nodes) t.is(await second.query('sum', { node }), 25);
-});
+    t.is(await second.query('restored from', { node: 'n1' }), '1');
+    for (const node of second.nodes) t.is(await second.query('sum', { node }), 25);
+  },
+);
 
 soak('after a kill another version is refused, until the old one has closed', async (t) => {
   const dataDir = directoryOf(t);
@@ -53,7 +56,7 @@ soak('after a kill another version is refused, until the old one has closed', as
 });
 
 test.serial(
-  'a version replays those that it lists, and is told whose command it has',
+  'a version replays those that it lists, and is told whose command it has @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     await killed(dataDir, 'version=2');

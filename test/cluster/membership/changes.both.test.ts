@@ -33,21 +33,24 @@ for (const [mode, threads, register] of [
   ['one thread', { threads: 1 }, soak],
   ['no thread', { threads: 0 }, soak],
 ] as const) {
-  register(`with ${mode}, every node is replaced under load and no write is lost`, async (t) => {
-    await using cluster = await createCluster({ ...patient, ...threads });
-    const stop = count(cluster);
+  register(
+    `with ${mode}, every node is replaced under load and no write is lost @slow`,
+    async (t) => {
+      await using cluster = await createCluster({ ...patient, ...threads });
+      const stop = count(cluster);
 
-    t.is(await cluster.addNode(), 'n4');
-    t.deepEqual(await cluster.removeNode('n1'), ['n1']);
-    t.is(await cluster.replaceNode('n2'), 'n5');
-    t.is(await cluster.replaceNode('n3', { name: 'last' }), 'last');
+      t.is(await cluster.addNode(), 'n4');
+      t.deepEqual(await cluster.removeNode('n1'), ['n1']);
+      t.is(await cluster.replaceNode('n2'), 'n5');
+      t.is(await cluster.replaceNode('n3', { name: 'last' }), 'last');
 
-    const done = await stop();
-    t.deepEqual(membersOf(cluster), ['n4', 'n5', 'last']);
-    t.deepEqual(cluster.status().configuration, { voters: ['n4', 'n5', 'last'], learners: [] });
-    for (const node of cluster.nodes) t.is(await cluster.get('count', { node }), done);
-    await cluster.waitForConverged();
-  });
+      const done = await stop();
+      t.deepEqual(membersOf(cluster), ['n4', 'n5', 'last']);
+      t.deepEqual(cluster.status().configuration, { voters: ['n4', 'n5', 'last'], learners: [] });
+      for (const node of cluster.nodes) t.is(await cluster.get('count', { node }), done);
+      await cluster.waitForConverged();
+    },
+  );
 }
 
 test.serial('a learner gets the log, has no vote, and votes after its promotion', async (t) => {

@@ -83,7 +83,7 @@ function cutOffAtStart(cluster: Cluster, name: string): Promise<Fault> {
   });
 }
 
-test.serial('three nodes grow to five and shrink again, and lose no write', async (t) => {
+test.serial('three nodes grow to five and shrink again, and lose no write @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   const reign = reignOf(cluster);
   const founders = followersOf(cluster);

@@ -34,17 +34,20 @@ async function markerAfterReopening(cluster: Cluster, dataDir: string): Promise<
   return await again.get('marker');
 }
 
-test.serial('resize keeps a sound node, and not the leader whose log is damaged', async (t) => {
-  const { cluster, dataDir } = await filledCluster(t);
-  const leader = await cluster.waitForLeader();
-  flipBit(dataDir, leader);
+test.serial(
+  'resize keeps a sound node, and not the leader whose log is damaged @slow',
+  async (t) => {
+    const { cluster, dataDir } = await filledCluster(t);
+    const leader = await cluster.waitForLeader();
+    flipBit(dataDir, leader);
 
-  t.notDeepEqual(await cluster.resize(1), [leader]);
+    t.notDeepEqual(await cluster.resize(1), [leader]);
 
-  t.is(await markerAfterReopening(cluster, dataDir), marker);
-});
+    t.is(await markerAfterReopening(cluster, dataDir), marker);
+  },
+);
 
-test.serial('resize drops the node whose directory is gone', async (t) => {
+test.serial('resize drops the node whose directory is gone @slow', async (t) => {
   const { cluster, dataDir } = await filledCluster(t);
   const leader = await cluster.waitForLeader();
   const lost = cluster.nodes.find((id) => id !== leader) ?? '';
@@ -55,19 +58,22 @@ test.serial('resize drops the node whose directory is gone', async (t) => {
   t.is(await cluster.increment('later'), 2);
 });
 
-test.serial('a sound copy stays while a damaged one does, until that is replaced', async (t) => {
-  const { cluster, dataDir } = await filledCluster(t, 4);
-  flipBit(dataDir, 'n2');
+test.serial(
+  'a sound copy stays while a damaged one does, until that is replaced @slow',
+  async (t) => {
+    const { cluster, dataDir } = await filledCluster(t, 4);
+    flipBit(dataDir, 'n2');
 
-  const error = await t.throwsAsync(cluster.removeNode('n1'), { message: /Replace n2 first/ });
+    const error = await t.throwsAsync(cluster.removeNode('n1'), { message: /Replace n2 first/ });
 
-  t.like(error, { code: 'RAFT_STORAGE_CORRUPT', details: { outcome: 'rejected', nodeId: 'n2' } });
-  t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3', 'n4']);
-  await cluster.replaceNode('n2');
-  t.deepEqual(await cluster.removeNode('n1'), ['n1']);
-});
+    t.like(error, { code: 'RAFT_STORAGE_CORRUPT', details: { outcome: 'rejected', nodeId: 'n2' } });
+    t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3', 'n4']);
+    await cluster.replaceNode('n2');
+    t.deepEqual(await cluster.removeNode('n1'), ['n1']);
+  },
+);
 
-test.serial('if every copy is damaged, a new node gets the state from memory', async (t) => {
+test.serial('if every copy is damaged, a new node gets the state from memory @slow', async (t) => {
   const { cluster, dataDir } = await filledCluster(t, 2);
   for (const id of ['n1', 'n2']) flipBit(dataDir, id);
 
@@ -78,7 +84,7 @@ test.serial('if every copy is damaged, a new node gets the state from memory', a
   t.is(await markerAfterReopening(cluster, dataDir), marker);
 });
 
-test.serial('a node whose disk takes no write does not count as a copy', async (t) => {
+test.serial('a node whose disk takes no write does not count as a copy @slow', async (t) => {
   const { cluster } = await filledCluster(t);
   const leader = await cluster.waitForLeader();
   const failing = cluster.nodes.find((id) => id !== leader) ?? '';

@@ -93,7 +93,7 @@ test.serial('without a majority, nothing is changed', async (t) => {
   }
 });
 
-test.serial('a cluster has at most 9 voters and 16 nodes', async (t) => {
+test.serial('a cluster has at most 9 voters and 16 nodes @slow', async (t) => {
   await using cluster = await createCluster({ ...options, size: 9 });
   const names = Array.from({ length: 16 }, (_, at) => `${'語'.repeat(62)}${at}`);
 

@@ -41,7 +41,7 @@ sized(
   },
 );
 
-test('the fast search agrees with the plain one on longer histories', async (t) => {
+test('the fast search agrees with the plain one on longer histories @slow', async (t) => {
   const property = fc.asyncProperty(fc.integer(), async (seed) => {
     const prng = new Prng(seed);
     const shape = { ...drawShape(prng, 30), operations: 30, lieRate: prng.pick([0, 0.03]) };
@@ -88,7 +88,7 @@ test('a history that is hard to judge: writes of one value with one reader', asy
   t.is(verdict, 'linearizable');
 });
 
-test('what is called a linearization is one', async (t) => {
+test('what is called a linearization is one @slow', async (t) => {
   const property = fc.asyncProperty(fc.integer(), async (seed) => {
     const prng = new Prng(seed);
     const shape = { ...drawShape(prng, 60), operations: 60, processes: prng.int(1, 8) };

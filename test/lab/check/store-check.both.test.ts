@@ -186,7 +186,7 @@ for (const [title, lines] of Object.entries(right)) {
   });
 }
 
-sized('what a store does that is right is linearizable', (t) => {
+sized('what a store does that is right is linearizable @slow', (t) => {
   for (const seed of seedsOf('store histories', { quick: 100, full: 10_000, first: 0 })) {
     const prng = new Prng(seed);
     const shape = {
@@ -205,7 +205,7 @@ sized('what a store does that is right is linearizable', (t) => {
 });
 
 sized(
-  'the check agrees with one that tries every order, on small histories that may be wrong',
+  'the check agrees with one that tries every order, on small histories that may be wrong @slow',
   (t) => {
     const counts = { agreed: 0, illegal: 0, missed: 0 };
     for (const seed of seedsOf('store histories', { quick: 400, full: 20_000, first: 0 })) {

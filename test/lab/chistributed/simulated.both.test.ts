@@ -94,7 +94,7 @@ test('what a partition holds back is shown', async (t) => {
   t.notRegex(text, /not available/);
 });
 
-test('other seeds elect others', async (t) => {
+test('other seeds elect others @slow', async (t) => {
   const leaders = new Set<string>();
   for (let seed = 0; seed < 8; seed += 1) leaders.add((await run(`${startAll}leader`, seed)).text);
 

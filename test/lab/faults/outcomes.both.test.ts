@@ -46,15 +46,18 @@ async function judge(t: ExecutionContext, stores: readonly Store[]): Promise<voi
   );
 }
 
-sized('a cluster tells the truth about calls that throw, time out or are aborted', async (t) => {
-  await using cluster = await createCluster(needsOf('outcomes').cluster);
-  await using one = await openClient(await cluster.port());
-  await using other = await openClient(await cluster.port());
-  // A write has to take longer than the shortest time limits.
-  cluster.link({ delayMs: 1 });
+sized(
+  'a cluster tells the truth about calls that throw, time out or are aborted @slow',
+  async (t) => {
+    await using cluster = await createCluster(needsOf('outcomes').cluster);
+    await using one = await openClient(await cluster.port());
+    await using other = await openClient(await cluster.port());
+    // A write has to take longer than the shortest time limits.
+    cluster.link({ delayMs: 1 });
 
-  await judge(t, [one, other]);
-});
+    await judge(t, [one, other]);
+  },
+);
 
 const etcd = etcdOfFile();
 

@@ -37,7 +37,7 @@ async function record({ workload, seed = 1, defect, signal }: Run): Promise<Hist
 
 for (const workload of workloadNames) {
   const register = workload === 'register' || workload === 'transactions' ? test : soak;
-  register(`${workload}: what a store does that is right is linearizable`, async (t) => {
+  register(`${workload}: what a store does that is right is linearizable @slow`, async (t) => {
     const events = await record({ workload });
     const { verdict, keys } = await checkHistory(operationsOf(events));
 

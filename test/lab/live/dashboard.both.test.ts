@@ -37,7 +37,7 @@ function stateOf(cluster: Cluster, node: string): string | undefined {
   return cluster.status().nodes.find(({ id }) => id === node)?.state;
 }
 
-test.serial('each order is carried out, and its answer is a sentence', async (t) => {
+test.serial('each order is carried out, and its answer is a sentence @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 3, dataDir: directoryOf(t) });
   await using page = await dashboard(cluster);
   const orders: readonly (readonly [Order, string | RegExp])[] = [
@@ -188,7 +188,7 @@ soak('who comes gets the whole recording, then what is new, and a verdict', asyn
   t.deepEqual([...nodes.keys()], ['n1', 'n2', 'n3']);
 });
 
-test.serial('with hasClients, only the first viewer starts the clients', async (t) => {
+test.serial('with hasClients, only the first viewer starts the clients @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   await using page = await dashboard(cluster, { hasClients: true, isAlwaysRecording: true });
   t.is(await cluster.count({}), 0);

@@ -35,7 +35,7 @@ test.serial('a recording shows who leads, who voted, and what each log ends with
   );
 });
 
-test.serial('a fault is told as a sentence, even if it ends at once', async (t) => {
+test.serial('a fault is told as a sentence, even if it ends at once @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 3 });
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onEvents: viewer.watch });
@@ -52,33 +52,36 @@ test.serial('a fault is told as a sentence, even if it ends at once', async (t) 
   ]);
 });
 
-test.serial('a recording shows dead and paused nodes, and the election that follows', async (t) => {
-  await using cluster = await steadyCluster({ size: 3 });
-  const first = await cluster.waitForLeader();
-  const viewer = new Viewer();
-  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
+test.serial(
+  'a recording shows dead and paused nodes, and the election that follows @slow',
+  async (t) => {
+    await using cluster = await steadyCluster({ size: 3 });
+    const first = await cluster.waitForLeader();
+    const viewer = new Viewer();
+    using _recording = recordCluster(cluster, { onEvents: viewer.watch });
 
-  await cluster.crash(first, { restart: false });
-  const dead = await viewer.sees(({ nodes }) => {
-    return [...nodes.values()].some(({ role, id }) => role === 'leader' && id !== first);
-  });
-  await cluster.restart(first);
-  await cluster.pause(first);
-  const paused = await viewer.sees(({ nodes }) => nodes.get(first)?.state === 'paused');
+    await cluster.crash(first, { restart: false });
+    const dead = await viewer.sees(({ nodes }) => {
+      return [...nodes.values()].some(({ role, id }) => role === 'leader' && id !== first);
+    });
+    await cluster.restart(first);
+    await cluster.pause(first);
+    const paused = await viewer.sees(({ nodes }) => nodes.get(first)?.state === 'paused');
 
-  t.like(dead.nodes.get(first), { state: 'down', role: 'follower' });
-  t.deepEqual(
-    [...dead.faults.values()].map(({ text }) => text),
-    [`${first} is down`],
-  );
-  t.deepEqual(
-    [...paused.faults.values()].map(({ text }) => text),
-    [`${first} stands still`],
-  );
-  await viewer.finds('election', ({ id, step }) => id !== first && step === 'won');
-});
+    t.like(dead.nodes.get(first), { state: 'down', role: 'follower' });
+    t.deepEqual(
+      [...dead.faults.values()].map(({ text }) => text),
+      [`${first} is down`],
+    );
+    t.deepEqual(
+      [...paused.faults.values()].map(({ text }) => text),
+      [`${first} stands still`],
+    );
+    await viewer.finds('election', ({ id, step }) => id !== first && step === 'won');
+  },
+);
 
-test.serial('in slow motion a recording shows each message on its way', async (t) => {
+test.serial('in slow motion a recording shows each message on its way @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 2 });
   await cluster.set('x', 0);
   const viewer = new Viewer();
@@ -96,7 +99,7 @@ test.serial('in slow motion a recording shows each message on its way', async (t
   t.true(sentAt >= 0 && sentAt < append.at + 1, `sent at ${sentAt}, seen at ${append.at}`);
 });
 
-test.serial('a fault of all links is recorded with the links of a new node', async (t) => {
+test.serial('a fault of all links is recorded with the links of a new node @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 2 });
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onEvents: viewer.watch });
@@ -111,7 +114,7 @@ test.serial('a fault of all links is recorded with the links of a new node', asy
   );
 });
 
-test.serial('a recording shows how a disk fails', async (t) => {
+test.serial('a recording shows how a disk fails @slow', async (t) => {
   await using cluster = await steadyCluster({ size: 1, dataDir: directoryOf(t) });
   const viewer = new Viewer();
   using _recording = recordCluster(cluster, { onEvents: viewer.watch });

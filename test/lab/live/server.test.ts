@@ -102,7 +102,7 @@ test('a browser runs only the script of the page, and does not pass the address 
   t.is(headers['access-control-allow-origin'], undefined);
 });
 
-test('a reader who is too slow is sent away, and its recording ends', async (t) => {
+test('a reader who is too slow is sent away, and its recording ends @slow', async (t) => {
   let viewer: Viewer | undefined;
   let ends = 0;
   const end = (): void => {

@@ -31,36 +31,39 @@ async function allKeys(page: StoreClient, prefix: string): Promise<string[]> {
   return keys;
 }
 
-test.serial('prefixes, once records and queues add up to the bytes of the store', async (t) => {
-  const { cluster, page } = await open(t);
-  // More than one turn looks at.
-  await cluster.setMany(numbered(4_500, (at) => `user/${at}/name`));
-  await cluster.set('sess:1', 'x'.repeat(9_000), { ttlMs: 3_600_000 });
-  await cluster.set('plain', 1, { once: 'first' });
-  await cluster.set('gone/1', 1);
-  await cluster.delete('gone/1');
-  await openQueue(cluster, 'a:b/c').add('x'.repeat(2_000));
+test.serial(
+  'prefixes, once records and queues add up to the bytes of the store @slow',
+  async (t) => {
+    const { cluster, page } = await open(t);
+    // More than one turn looks at.
+    await cluster.setMany(numbered(4_500, (at) => `user/${at}/name`));
+    await cluster.set('sess:1', 'x'.repeat(9_000), { ttlMs: 3_600_000 });
+    await cluster.set('plain', 1, { once: 'first' });
+    await cluster.set('gone/1', 1);
+    await cluster.delete('gone/1');
+    await openQueue(cluster, 'a:b/c').add('x'.repeat(2_000));
 
-  const { rows } = await page.ask('prefixes', { prefix: '' });
-  const users = await page.ask('prefixes', { prefix: 'user/' });
+    const { rows } = await page.ask('prefixes', { prefix: '' });
+    const users = await page.ask('prefixes', { prefix: 'user/' });
 
-  t.like(rows, [
-    { kind: 'prefix', prefix: 'user/', keys: 4_500 },
-    { kind: 'prefix', prefix: 'sess:', keys: 1 },
-    { kind: 'queue', name: 'a:b/c' },
-    { kind: 'once', keys: 1 },
-    { kind: 'leaves', keys: 1 },
-  ]);
-  t.is(rows.length, 5);
-  const sum = rows.reduce((all, { bytes }) => all + bytes, 0);
-  await until(() => cluster.status().nodes[0].storeBytes === sum);
-  t.like(users.rows.at(-1), { kind: 'rest', keys: 4_480 });
-  t.like((await page.ask('overview', {})).space, [
-    { resource: 'bytes', used: sum, max: 1.75 * 2 ** 30 },
-    { resource: 'keys', max: 2 ** 23 },
-    { resource: 'memory' },
-  ]);
-});
+    t.like(rows, [
+      { kind: 'prefix', prefix: 'user/', keys: 4_500 },
+      { kind: 'prefix', prefix: 'sess:', keys: 1 },
+      { kind: 'queue', name: 'a:b/c' },
+      { kind: 'once', keys: 1 },
+      { kind: 'leaves', keys: 1 },
+    ]);
+    t.is(rows.length, 5);
+    const sum = rows.reduce((all, { bytes }) => all + bytes, 0);
+    await until(() => cluster.status().nodes[0].storeBytes === sum);
+    t.like(users.rows.at(-1), { kind: 'rest', keys: 4_480 });
+    t.like((await page.ask('overview', {})).space, [
+      { resource: 'bytes', used: sum, max: 1.75 * 2 ** 30 },
+      { resource: 'keys', max: 2 ** 23 },
+      { resource: 'memory' },
+    ]);
+  },
+);
 
 test.serial('pages have each key of a prefix once, and none of balsa itself', async (t) => {
   const { cluster, page } = await open(t);

@@ -82,7 +82,7 @@ test('without a Prng every key is written in turn, until all calls are made', as
   t.deepEqual([...ledger.lastSerials], [21, 22, 23, 24, 25, 16, 17, 18, 19, 20]);
 });
 
-test('reads and writes are mixed as asked', async (t) => {
+test('reads and writes are mixed as asked @slow', async (t) => {
   await using cluster = new FakeCluster();
 
   const { operations, ledger } = await finish(
@@ -197,7 +197,7 @@ test('without slack, an open loop counts the delay of its own timer', async (t) 
   t.is((await p90Of({ slackMs: 0 })) - (await p90Of({})), 500);
 });
 
-test('a load draws from all keys, also if there are more than it draws in advance', async (t) => {
+test('a load draws from all keys, also if there are more than it draws in advance @slow', async (t) => {
   const names = new Set<unknown>();
   const store = { get: async (name: unknown) => void names.add(name) } as LoadOptions['store'];
 

@@ -93,7 +93,7 @@ function downAndUp(seed: number): Scenario {
   return { ...base, seed, nodes: 5, options, faults, operations, safetyMs: 6_500 };
 }
 
-sized('five nodes go down to one and up again, with kills at every step', async (t) => {
+sized('five nodes go down to one and up again, with kills at every step @slow', async (t) => {
   for (const seed of seedsOf('swarm with changes', { quick: 1, full: 8 })) {
     t.timeout(hangMs);
     const { violation, verdict, counts } = await runScenario(downAndUp(seed));

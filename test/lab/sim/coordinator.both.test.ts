@@ -7,21 +7,24 @@ import { seedsOf } from '../../seeds.js';
 
 const run = (seed: number) => runScenario(drawScenario(seed, { coordinator: true }));
 
-test.serial('nothing breaks while the coordinator is killed, frozen and let down', async (t) => {
-  const reached = new Set<string>();
+test.serial(
+  'nothing breaks while the coordinator is killed, frozen and let down @slow',
+  async (t) => {
+    const reached = new Set<string>();
 
-  for (const seed of seedsOf('swarm with the coordinator', { quick: 6, full: 1_000 })) {
-    t.timeout(hangMs);
-    const { violation, verdict, counts } = await run(seed);
+    for (const seed of seedsOf('swarm with the coordinator', { quick: 6, full: 1_000 })) {
+      t.timeout(hangMs);
+      const { violation, verdict, counts } = await run(seed);
 
-    t.is(violation, undefined, `seed ${seed}`);
-    t.is(verdict, 'linearizable', `seed ${seed}`);
-    for (const what of Object.keys(counts.reached)) reached.add(what);
-  }
+      t.is(violation, undefined, `seed ${seed}`);
+      t.is(verdict, 'linearizable', `seed ${seed}`);
+      for (const what of Object.keys(counts.reached)) reached.add(what);
+    }
 
-  const wanted = ['order done', 'order rejected', 'change killed', 'start with an open change'];
-  for (const what of [...wanted, 'changed after healing']) t.true(reached.has(what), what);
-});
+    const wanted = ['order done', 'order rejected', 'change killed', 'start with an open change'];
+    for (const what of [...wanted, 'changed after healing']) t.true(reached.has(what), what);
+  },
+);
 
 test.serial('a seed of the coordinator gives the same run again', async (t) => {
   t.is((await run(2)).digest, (await run(2)).digest);

@@ -87,7 +87,7 @@ const entropy: readonly (readonly [object, string])[] = [
 for (const seed of [9, ...seedsOnDisks(1)]) {
   const register = seed === 9 ? test.serial : soak;
   register(
-    `neither clock nor chance of the machine can be reached from seed ${seed}`,
+    `neither clock nor chance of the machine can be reached from seed ${seed} @slow`,
     async (t) => {
       const clean = await traceOf(drawScenario(seed));
       const touched: string[] = [];

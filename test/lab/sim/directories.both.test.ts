@@ -3,7 +3,7 @@ import { runSeeds } from '../../../src/lab/sim/directories/simulation.js';
 import { seedsOf } from '../../seeds.js';
 import { sized, test } from '../../soak.js';
 
-sized('harmed disks never give an empty store, an old one, or advice that fails', (t) => {
+sized('harmed disks never give an empty store, an old one, or advice that fails @slow', (t) => {
   t.timeout(3_600_000);
   const seen = new Set<string>();
 

@@ -120,7 +120,7 @@ test('a log that has lost something in its middle is refused, and that is no vio
   t.true(refused > 20, `${refused}`);
 });
 
-test('what was never synced does not count as the last sync, which a bad disk may lose', (t) => {
+test('what was never synced does not count as the last sync, which a bad disk may lose @slow', (t) => {
   for (let seed = 0; seed < 200; seed += 1) {
     const { disk, reports } = createDisk(seed);
     const storage = disk.open();

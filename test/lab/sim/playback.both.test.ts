@@ -83,7 +83,7 @@ async function checkRecording(t: ExecutionContext, lines: readonly LoggedLine[])
   t.true(arrived.length > 0.8 * appends.length, `${arrived.length} of ${appends.length}`);
 }
 
-test('a run on threads plays back turn by turn, crashes and all, and the command says so', async (t) => {
+test('a run on threads plays back turn by turn, crashes and all, and the command says so @slow', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   await record(directory);
@@ -160,7 +160,7 @@ function without(line: number): (text: string) => string {
       .join('\n');
 }
 
-test('an input log that is damaged, of another run or no input log at all is bad input', async (t) => {
+test('an input log that is damaged, of another run or no input log at all is bad input @slow', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'balsa-inputs-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
   const [one, other, copy] = ['one', 'other', 'copy'].map((name) => join(directory, name));

@@ -17,7 +17,7 @@ soak('a seed goes the same way whether it is recorded or not', async (t) => {
   t.is(recorded.recording.title, 'seed 7');
 });
 
-test('the recording of a seed shows its nodes, logs, messages, faults and calls', async (t) => {
+test('the recording of a seed shows its nodes, logs, messages, faults and calls @slow', async (t) => {
   const { recording, history } = await run();
 
   const projector = new Projector(recording.events);

@@ -3,7 +3,7 @@ import test from 'ava';
 import { runSeeds, runSharingSeed } from '../../../src/lab/sim/sharing/simulation.js';
 import { seedsOf } from '../../seeds.js';
 
-test('a shared store keeps its promises under seeds', async (t) => {
+test('a shared store keeps its promises under seeds @slow', async (t) => {
   t.timeout(3_600_000);
   const reached = new Set<string>();
 

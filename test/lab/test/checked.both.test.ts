@@ -54,7 +54,7 @@ test('a store with options of its own gets the faults of its client', async (t) 
   });
 });
 
-sized('with retry, no fault reaches a program, wherever the option is given', async (t) => {
+sized('with retry, no fault reaches a program, wherever the option is given @slow', async (t) => {
   const open = async () => (await openStore({ retry: true })).increment('n');
 
   await simulateEach(
@@ -66,7 +66,7 @@ sized('with retry, no fault reaches a program, wherever the option is given', as
   t.pass();
 });
 
-test('a call to a live store fails the seed, and does not arrive', async (t) => {
+test('a call to a live store fails the seed, and does not arrive @slow', async (t) => {
   await using live = await createCluster({ size: 1 });
   await using client = await connect(await live.port());
   const bound = client.set.bind(client);

@@ -8,7 +8,7 @@ import { soak, test } from '../../soak.js';
 import { simulateEach } from './many-seeds.js';
 import { byHand, countOnce, persist } from './programs.js';
 
-test('a client that is cut off reads nothing, and loses its lock after its ttlMs', async (t) => {
+test('a client that is cut off reads nothing, and loses its lock after its ttlMs @slow', async (t) => {
   await byHand(async (sim) => {
     const lock = await sim.run('a', (store) => store.lock('cron', { ttlMs: 500 }));
     const beganMs = performance.now();
@@ -140,7 +140,7 @@ test('a cut outlasts a crash, and a run that waits for a pause keeps its context
   });
 });
 
-test('faults hit a store that is used after its run', async (t) => {
+test('faults hit a store that is used after its run @slow', async (t) => {
   const { faults } = await simulate({ seeds: 10, faults: ['lost-reply'] }, async (sim) => {
     await countOnce(await sim.run('a', (store) => store));
   });
@@ -165,7 +165,7 @@ soak('a transaction under faults has its ranges and increments', async (t) => {
   });
 });
 
-test('drawn faults leave a node alone that the test has crashed or paused', async (t) => {
+test('drawn faults leave a node alone that the test has crashed or paused @slow', async (t) => {
   for (const [kind, state] of [
     ['crash', 'down'],
     ['pause', 'paused'],
@@ -183,7 +183,7 @@ test('drawn faults leave a node alone that the test has crashed or paused', asyn
   }
 });
 
-test('clients crash by a seed when that is asked for', async (t) => {
+test('clients crash by a seed when that is asked for @slow', async (t) => {
   let crashes = 0;
   const options = { seeds: 20, faults: ['client-crash'], checkRepeat: false } as const;
   const report = await simulate(options, async (sim) => {
@@ -223,7 +223,7 @@ test('a test without named clients gets faults of nodes', async (t) => {
   t.deepEqual(Object.keys(faults), ['crash']);
 });
 
-test('faults of nodes by hand wait for a leader, and calls wait for the nodes', async (t) => {
+test('faults of nodes by hand wait for a leader, and calls wait for the nodes @slow', async (t) => {
   await byHand(async ({ cluster }) => {
     await cluster.set('n', 0);
     await cluster.crash('all');

@@ -36,7 +36,7 @@ const readRange = (store) =>
     tx.set('keys', keys);
   }, limit);
 
-test.serial('a transaction that times out by conflicts names the busy key', async (t) => {
+test.serial('a transaction that times out by conflicts names the busy key @slow', async (t) => {
   const error = await errorOf(count, readAndWrite);
 
   t.like(error, { code: 'RAFT_TIMEOUT', details: { key: 'hits' } });
@@ -44,7 +44,7 @@ test.serial('a transaction that times out by conflicts names the busy key', asyn
   t.regex(error.message, /others changed the key 'hits'.*tx\.increment.*withLock/);
 });
 
-test.serial('or it says that a range was busy', async (t) => {
+test.serial('or it says that a range was busy @slow', async (t) => {
   const error = await errorOf(count, readRange);
 
   t.like(error, { code: 'RAFT_TIMEOUT', details: { key: undefined } });

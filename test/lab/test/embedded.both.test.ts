@@ -7,7 +7,7 @@ import { simulateEach } from './many-seeds.js';
 const seeds = seedsOf('simulated programs', { quick: 5, full: 500 });
 
 for (const [title, { options, run }] of Object.entries(programs)) {
-  sized(`no default fault accuses ${title}`, async (t) => {
+  sized(`no default fault accuses ${title} @slow`, async (t) => {
     t.is((await simulateEach({ ...options, seeds }, run)).seeds, seeds.length);
   });
 }

@@ -142,7 +142,7 @@ test('a signal ends a call that is held up at once', async (t) => {
   t.true(Number(report.faults['slow-call']) > 0);
 });
 
-test('a write that loses its connection has the codes and the fates of etcd', async (t) => {
+test('a write that loses its connection has the codes and the fates of etcd @slow', async (t) => {
   const seen = new Set<string>();
 
   await simulate({ ...losses, seeds: 20 }, (sim) =>

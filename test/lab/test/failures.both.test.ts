@@ -10,7 +10,7 @@ import { byHand, countBlindly, countOnce, failureOf, twoCount } from './programs
 
 const doubled = twoCount(countBlindly);
 
-test('the error has the seed, the cause and the faults, and its seed repeats it', async (t) => {
+test('the error has the seed, the cause and the faults, and its seed repeats it @slow', async (t) => {
   const error = await failureOf({ faults: ['lost-reply'] }, doubled);
   const again = await failureOf({ faults: ['lost-reply'], seed: error.seed }, doubled);
 
@@ -40,7 +40,7 @@ soak('shrinking leaves the one fault that matters, and the last run is that fail
   t.true(shrunk > 0);
 });
 
-test('a mistake that needs no fault is told without any', async (t) => {
+test('a mistake that needs no fault is told without any @slow', async (t) => {
   const wrong = (sim: Sim) => twoCount(countOnce)(sim).then(() => Promise.reject('always'));
   let drawn = 0;
   for (const seed of [1, 2, 3, 4, 5]) {
@@ -84,7 +84,7 @@ test('whatever is thrown, and wherever, fails the seed', async (t) => {
   }
 });
 
-test('the page has the calls as they were made, and the faults', async (t) => {
+test('the page has the calls as they were made, and the faults @slow', async (t) => {
   const page = join(directoryOf(t), 'new', 'page.html');
   const error = await failureOf({ page, faults: ['lost-reply'] }, async (sim) => {
     const value = { text: '</script>' };

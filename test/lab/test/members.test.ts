@@ -2,7 +2,7 @@
 import test from 'ava';
 import { simulate } from '../../../src/lab/test/index.js';
 
-test.serial('members change under drawn faults while a client counts', async (t) => {
+test.serial('members change under drawn faults while a client counts @slow', async (t) => {
   const seen: unknown[] = [];
 
   await simulate({ seeds: 2, checkRepeat: false }, async (sim) => {

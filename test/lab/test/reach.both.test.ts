@@ -18,7 +18,7 @@ function payingAfter(writes: number, pay: (store: Client) => Promise<unknown> = 
   };
 }
 
-test('a double payment is found after 30 harmless writes', async (t) => {
+test('a double payment is found after 30 harmless writes @slow', async (t) => {
   const error = await failureOf({ seeds: 20, shrink: false }, payingAfter(30));
 
   t.like(error.cause, { actual: 2 });

@@ -28,7 +28,7 @@ function traced(traces: Map<number, string>) {
 }
 
 sized(
-  'a correct program finishes under all faults, of which no crash of a client is one',
+  'a correct program finishes under all faults, of which no crash of a client is one @slow',
   async (t) => {
     const seeds = seedsOf('simulated programs', { quick: times(20, 120), full: 600 });
 
@@ -40,7 +40,7 @@ sized(
   },
 );
 
-test('a seed is the same alone, among others, and beside another simulation', async (t) => {
+test('a seed is the same alone, among others, and beside another simulation @slow', async (t) => {
   const [among, beside, alone] = [new Map(), new Map(), new Map()];
 
   await Promise.all([
@@ -116,7 +116,7 @@ test('a watch begins at the present, whatever its client has seen', async (t) =>
   });
 });
 
-sized('custom machines work through crashes of nodes', async (t) => {
+sized('custom machines work through crashes of nodes @slow', async (t) => {
   const seeds = seedsOf('simulated programs', { quick: 3, full: 100 });
   const options = { seeds, stateMachine, machines: { other: stateMachine } };
   await simulateEach(options, async (sim) => {

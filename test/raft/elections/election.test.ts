@@ -93,7 +93,7 @@ for (const role of ['follower', 'candidate'] as const) {
   });
 }
 
-test('few timeouts of five nodes collide (etcd TestFollowersElectionTimeoutNonconflict)', (t) => {
+test('few timeouts of five nodes collide (etcd TestFollowersElectionTimeoutNonconflict) @slow', (t) => {
   const rounds = 1000;
   let collisions = 0;
   const generators = votersOf(5).map((id) => new Prng('collisions').fork(id));

@@ -59,7 +59,7 @@ function restoreAll(net: TestNetwork): boolean {
   return missing.length === 0;
 }
 
-sized('members come and go under all faults, and the size can be restored', (t) => {
+sized('members come and go under all faults, and the size can be restored @slow', (t) => {
   const seen = { changes: 0, installs: 0, reads: 0, writes: 0 };
 
   for (const seed of seedsOf('changing turmoil', { quick: 20, full: 150 })) {

@@ -93,7 +93,7 @@ test('right after a restart with commit 10 of 11 nothing is skipped (etcd …Aft
   );
 });
 
-test('pitfall 11: figure 8 with lossy links commits no entry that is replaced later', (t) => {
+test('pitfall 11: figure 8 with lossy links commits no entry that is replaced later @slow', (t) => {
   let proposalsCommitted = 0;
   for (let seed = 0; seed < 20; seed += 1) {
     const net = new TestNetwork({ ...basic, size: 5, seed });

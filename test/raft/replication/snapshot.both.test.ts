@@ -340,7 +340,7 @@ test('of two snapshots that come before one is handed out the later is installed
   t.like(node.sent().at(-1), { to: 'n3', kind: 'append-entries-response', matchIndex: 3 });
 });
 
-sized('any history in which logs are compacted before everybody has them', (t) => {
+sized('any history in which logs are compacted before everybody has them @slow', (t) => {
   let installs = 0;
   const rate = (max: number): fc.Arbitrary<number> =>
     fc.integer({ min: 0, max: 100 }).map((percent) => (percent * max) / 100);

@@ -123,7 +123,7 @@ function fleetWithLaggard(options = {}) {
   return { fleet, leader, away, parts, write, hasSnapshot };
 }
 
-test('a busy leader sends a snapshot over many ticks, and an idle one at once', (t) => {
+test('a busy leader sends a snapshot over many ticks, and an idle one at once @slow', (t) => {
   const [busy = 0, idle] = [true, false].map((isBusy) => {
     const { fleet, parts, write, hasSnapshot } = fleetWithLaggard();
     const tick = (): void => {
@@ -147,7 +147,7 @@ test('a busy leader sends a snapshot over many ticks, and an idle one at once', 
   t.is(idle, 0);
 });
 
-test('a paced transfer ends, although the writes cease in the middle of it', (t) => {
+test('a paced transfer ends, although the writes cease in the middle of it @slow', (t) => {
   const { fleet, parts, write } = fleetWithLaggard();
   fleet.heal();
   fleet.until(() => {
@@ -180,7 +180,7 @@ test('a part that found no room on its link is sent in the next tick', (t) => {
   t.true(parts.length > before);
 });
 
-test('a transfer begins as soon as a partial snapshot has been made whole', (t) => {
+test('a transfer begins as soon as a partial snapshot has been made whole @slow', (t) => {
   const { fleet, leader, parts, write } = fleetWithLaggard({ partialBytesMin: 2 ** 16 });
   // A busy leader needs many ticks for it.
   const tick = (): void => {

@@ -56,7 +56,7 @@ test('nodes with partial snapshots that all end at once come back with every key
   t.is(digestsOf(fleet).length, 1);
 });
 
-test('a leader with a partial snapshot makes a whole one for a follower, without a write', (t) => {
+test('a leader with a partial snapshot makes a whole one for a follower, without a write @slow', (t) => {
   const { fleet, leader, write } = written();
   const away = fleet.nodes.find((node) => node !== leader) as FleetNode;
   fleet.isolate(away.id);

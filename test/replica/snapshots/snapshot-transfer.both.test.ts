@@ -33,7 +33,7 @@ function followersOf(fleet: Fleet): string[] {
   return fleet.nodes.filter((node) => node !== fleet.leader).map(({ id }) => id);
 }
 
-test('pitfall 26: a snapshot arrives, however many the leader takes meanwhile', (t) => {
+test('pitfall 26: a snapshot arrives, however many the leader takes meanwhile @slow', (t) => {
   const { fleet, write } = busyFleet(3);
   const away = followersOf(fleet)[0] as string;
   fleet.isolate(away);

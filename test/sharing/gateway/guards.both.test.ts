@@ -67,7 +67,7 @@ function readOf(key: string, { isPinned }: { isPinned: boolean }): Buffer {
 const toNode = { actor: 1, incarnation: 1, correlationId: 1 };
 
 sized(
-  'garbage gets a refusal or no answer, and hurts neither the nodes nor the data',
+  'garbage gets a refusal or no answer, and hurts neither the nodes nor the data @slow',
   async (t) => {
     const machine = machineOf(t, { size: 1, syncPolicy: 'none' });
     const host = await machine.open();

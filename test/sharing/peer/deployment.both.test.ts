@@ -23,22 +23,25 @@ function releaseOf(dataDir: string, fields: object) {
 
 for (const threads of [0, 1]) {
   const register = threads === 0 ? test.serial : soak;
-  register(`a machine that could not take over is refused, with ${threads} threads`, async (t) => {
-    const { dataDir, open, fork } = machineOf(t, { size: 1, threads });
-    const first = releaseOf(dataDir, { name: 'sum', version: 1 });
-    const host = await (threads === 0 ? open(first) : fork(first));
-    const join = (fields: object) => open(releaseOf(dataDir, fields));
-    const wrong = 'RAFT_WRONG_MACHINE';
+  register(
+    `a machine that could not take over is refused, with ${threads} threads @slow`,
+    async (t) => {
+      const { dataDir, open, fork } = machineOf(t, { size: 1, threads });
+      const first = releaseOf(dataDir, { name: 'sum', version: 1 });
+      const host = await (threads === 0 ? open(first) : fork(first));
+      const join = (fields: object) => open(releaseOf(dataDir, fields));
+      const wrong = 'RAFT_WRONG_MACHINE';
 
-    await t.throwsAsync(join({ name: 'other', version: 1 }), { code: wrong, message: /'other'/ });
-    await t.throwsAsync(join({ name: 'sum', version: 2 }), { code: wrong, message: /replays/ });
-    await t.throwsAsync(join({ name: 'sum', apply: 0 }), { code: 'RAFT_MACHINE_FAILED' });
+      await t.throwsAsync(join({ name: 'other', version: 1 }), { code: wrong, message: /'other'/ });
+      await t.throwsAsync(join({ name: 'sum', version: 2 }), { code: wrong, message: /replays/ });
+      await t.throwsAsync(join({ name: 'sum', apply: 0 }), { code: 'RAFT_MACHINE_FAILED' });
 
-    const next = await join({ name: 'sum', version: 2, replays: [1] });
-    await next.machine('sum').submit(1);
-    await ('kill' in host ? host.kill() : host.close());
-    t.is((await next.machine('sum').submit(1)).result, 1);
-  });
+      const next = await join({ name: 'sum', version: 2, replays: [1] });
+      await next.machine('sum').submit(1);
+      await ('kill' in host ? host.kill() : host.close());
+      t.is((await next.machine('sum').submit(1)).result, 1);
+    },
+  );
 }
 
 soak('a process that sees the directory of no node is warned when it joins', async (t) => {
@@ -58,7 +61,7 @@ soak('a process that sees the directory of no node is warned when it joins', asy
 
 if (process.geteuid?.() === 0) {
   test.serial(
-    'what root writes in the directory of a service belongs to that service',
+    'what root writes in the directory of a service belongs to that service @slow',
     async (t) => {
       const { dataDir, open } = machineOf(t, { size: 1, threads: 0 });
       const restored = `${dataDir}-restored`;
@@ -104,7 +107,7 @@ soak(
   },
 );
 
-test.serial('a copy for a reader locks nothing, and is refused after a change', async (t) => {
+test.serial('a copy for a reader locks nothing, and is refused after a change @slow', async (t) => {
   const { dataDir, open } = machineOf(t, { size: 1, threads: 0 });
   const n1 = join(dataDir, 'n1');
   await (await open()).close();

@@ -56,17 +56,20 @@ for (const [how, end] of Object.entries(ends)) {
   });
 }
 
-test.serial('neither a restart nor a restore keeps the answers of the earlier run', async (t) => {
-  const [shared, plain] = [machineOf(t, { size: 1, threads: 0 }), machineOf(t)];
-  const options = { size: 1, threads: 0, dataDir: plain.dataDir };
-  const store = await shared.open();
-  await leaveAnswer(store);
-  t.is(await keptAnswers(shared), 1);
+test.serial(
+  'neither a restart nor a restore keeps the answers of the earlier run @slow',
+  async (t) => {
+    const [shared, plain] = [machineOf(t, { size: 1, threads: 0 }), machineOf(t)];
+    const options = { size: 1, threads: 0, dataDir: plain.dataDir };
+    const store = await shared.open();
+    await leaveAnswer(store);
+    t.is(await keptAnswers(shared), 1);
 
-  for (const start of [{ restoreFrom: `${shared.dataDir}.balsa` }, {}]) {
-    await using cluster = await createCluster({ ...options, ...start });
-    await leaveAnswer(cluster);
+    for (const start of [{ restoreFrom: `${shared.dataDir}.balsa` }, {}]) {
+      await using cluster = await createCluster({ ...options, ...start });
+      await leaveAnswer(cluster);
 
-    t.is(await keptAnswers(plain), 1);
-  }
-});
+      t.is(await keptAnswers(plain), 1);
+    }
+  },
+);

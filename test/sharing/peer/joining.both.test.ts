@@ -39,7 +39,7 @@ test.serial('a second call joins, and is refused if an option differs', async (t
   t.deepEqual(readdirSync(machine.dataDir), ['n1']);
 });
 
-test.serial('shared and private do not mix, and both errors name the option', async (t) => {
+test.serial('shared and private do not mix, and both errors name the option @slow', async (t) => {
   const machine = machineOf(t, { size: 1 });
   const refusal = { code: 'RAFT_STORAGE_LOCKED', message: /shared: true/ };
 

@@ -27,7 +27,7 @@ test('an operator opens a closed directory, gives it up to a program, and keeps 
   t.deepEqual(readdirSync(dataDir), ['n1']);
 });
 
-test.serial('an operator reaches nodes on several disks through any of them', async (t) => {
+test.serial('an operator reaches nodes on several disks through any of them @slow', async (t) => {
   const root = directoryOf(t);
   const dataDir = { n1: join(root, 'one'), n2: join(root, 'other') };
   const store = await openStore({ dataDir, size: 2, shared: true, requestTimeoutMs: 60_000 });

@@ -68,7 +68,7 @@ test('the frames of a socket are read as they were written, wherever the stream 
   fc.assert(property, runs);
 });
 
-test('a damaged stream gives frames within the limit or one error, in bounded memory', (t) => {
+test('a damaged stream gives frames within the limit or one error, in bounded memory @slow', (t) => {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 200 });
   const ends = { read: 0, refused: 0 };
   const property = fc.property(fc.array(anyFrame), damage, anyCuts, (frames, bytes, cuts) => {

@@ -20,7 +20,7 @@ function copyForWindows(to: string): void {
   }
 }
 
-test('both ends of a named pipe must have read the directory', async (t) => {
+test('both ends of a named pipe must have read the directory @slow', async (t) => {
   const cwd = directoryOf(t);
   copyForWindows(cwd);
   const program = fileURLToPath(new URL('fixtures/on-pipes.js', import.meta.url));

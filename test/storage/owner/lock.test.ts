@@ -41,7 +41,7 @@ async function hold(
 }
 
 test.serial(
-  'a directory is held until its process is killed, also while that stands still',
+  'a directory is held until its process is killed, also while that stands still @slow',
   async (t) => {
     const directory = directoryOf(t);
     for (let round = 0; round < 3; round += 1) {
@@ -103,7 +103,7 @@ inContainers(
 );
 
 test.serial(
-  'on a network file system the name of a file says who holds the directory',
+  'on a network file system the name of a file says who holds the directory @slow',
   async (t) => {
     const { statfsSync } = fs;
     const nfs = { ...statfsSync('.'), type: 0x6969 } as fs.StatsFs;

@@ -30,7 +30,7 @@ const claimsIn = (directory: string) =>
 for (const shared of [false, true]) {
   const register = shared ? soak : test.serial;
   register(
-    `the command in the error frees a store of a lost machine (shared: ${shared})`,
+    `the command in the error frees a store of a lost machine (shared: ${shared}) @slow`,
     async (t) => {
       const dataDir = join(directoryOf(t), 'data');
       const options = { dataDir, shared, threads: 0 };
@@ -82,21 +82,24 @@ test.serial(
 
 for (const threads of [0, 3]) {
   const register = threads === 0 ? test.serial : soak;
-  register(`a cluster without its claims changes no file (threads: ${threads})`, async (t) => {
-    const dataDir = directoryOf(t);
-    await using cluster = await createCluster({ dataDir, threads });
-    await cluster.set('k', 'before');
+  register(
+    `a cluster without its claims changes no file (threads: ${threads}) @slow`,
+    async (t) => {
+      const dataDir = directoryOf(t);
+      await using cluster = await createCluster({ dataDir, threads });
+      await cluster.set('k', 'before');
 
-    for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+      for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
 
-    await t.throwsAsync(cluster.set('k', 'too late'), { message: /owner~.* was removed/ });
-    await cluster.close();
-    for (const path of pathsIn(dataDir, ({ name }) => name.endsWith('.wal'))) {
-      t.false(fs.readFileSync(path).includes('too late'), path);
-    }
-    await using next = await createCluster({ dataDir, threads: 0 });
-    t.is(await next.get('k'), 'before');
-  });
+      await t.throwsAsync(cluster.set('k', 'too late'), { message: /owner~.* was removed/ });
+      await cluster.close();
+      for (const path of pathsIn(dataDir, ({ name }) => name.endsWith('.wal'))) {
+        t.false(fs.readFileSync(path).includes('too late'), path);
+      }
+      await using next = await createCluster({ dataDir, threads: 0 });
+      t.is(await next.get('k'), 'before');
+    },
+  );
 }
 
 test.serial('a process without its claims records no members, and deletes no node', async (t) => {
@@ -114,7 +117,7 @@ test.serial('a process without its claims records no members, and deletes no nod
   t.false(fs.existsSync(join(dataDir, 'n1', 'members.json')));
 });
 
-test.serial('balsa member recover names the command that frees a directory', async (t) => {
+test.serial('balsa member recover names the command that frees a directory @slow', async (t) => {
   const dataDir = directoryOf(t);
   await (await createCluster({ dataDir, threads: 0 })).close();
   fs.writeFileSync(join(dataDir, 'n1', elsewhere), '');
@@ -163,7 +166,7 @@ test('without its claim a node makes, renames, removes and writes nothing', (t) 
   t.deepEqual([fs.readdirSync(directory), file.size()], [['file'], 0]);
 });
 
-test.serial('all sockets of a shared store come back, each time', async (t) => {
+test.serial('all sockets of a shared store come back, each time @slow', async (t) => {
   const dataDir = directoryOf(t);
   const options = { dataDir, shared: true, size: 1, threads: 0 };
   await using host = await openStore(options);

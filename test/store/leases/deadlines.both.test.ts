@@ -16,45 +16,51 @@ function started(): StateMachine {
   return machine;
 }
 
-sized('a key ends exactly at its deadline, whatever leaders, runs and snapshots come', (t) => {
-  const key = fc.constantFrom('a', 'b', 'c', 'd');
-  const kind = fc.constantFrom('set', 'set', 'plain', 'add', 'delete', 'term', 'run', 'snapshot');
-  const steps = fc.array(fc.tuple(kind, key, fc.integer({ min: 1, max: 50 }), fc.nat(15)), {
-    size: 'large',
-  });
-  const property = fc.property(steps, (all) => {
-    let machine = started();
-    const ends = new Map<string, number>();
-    let [nowMs, term] = [0, 1];
-    for (const [at, [kind, key, ttlMs, passedMs]] of all.entries()) {
-      nowMs += passedMs;
-      for (const [known, endMs] of ends) if (endMs <= nowMs) ends.delete(known);
-      if (kind === 'term' || kind === 'run') term += 1;
-      const commands: Partial<Record<typeof kind, Command>> = {
-        set: setFor(key, ttlMs),
-        plain: set(key, 1),
-        add: { kind: 'increment', key, value: 1, args: [ttlMs] },
-        delete: del(key),
-        run: clock(`run ${at}`, nowMs),
-      };
-      if (kind === 'set' || (kind === 'add' && !ends.has(key))) ends.set(key, nowMs + ttlMs);
-      if (kind === 'plain') ends.set(key, Number.POSITIVE_INFINITY);
-      if (kind === 'delete') ends.delete(key);
-      const batch = { commands: [commands[kind] ?? []].flat(), timeMs: kind === 'run' ? 0 : nowMs };
-      applyEach(machine, { index: at + 2, term }, batch);
-      if (kind === 'snapshot') {
-        const [snapshot, digest] = [snapshotOf(machine), machine.digest()];
-        machine = new StateMachine();
-        restore(machine, snapshot);
-        t.is(machine.digest(), digest);
+sized(
+  'a key ends exactly at its deadline, whatever leaders, runs and snapshots come @slow',
+  (t) => {
+    const key = fc.constantFrom('a', 'b', 'c', 'd');
+    const kind = fc.constantFrom('set', 'set', 'plain', 'add', 'delete', 'term', 'run', 'snapshot');
+    const steps = fc.array(fc.tuple(kind, key, fc.integer({ min: 1, max: 50 }), fc.nat(15)), {
+      size: 'large',
+    });
+    const property = fc.property(steps, (all) => {
+      let machine = started();
+      const ends = new Map<string, number>();
+      let [nowMs, term] = [0, 1];
+      for (const [at, [kind, key, ttlMs, passedMs]] of all.entries()) {
+        nowMs += passedMs;
+        for (const [known, endMs] of ends) if (endMs <= nowMs) ends.delete(known);
+        if (kind === 'term' || kind === 'run') term += 1;
+        const commands: Partial<Record<typeof kind, Command>> = {
+          set: setFor(key, ttlMs),
+          plain: set(key, 1),
+          add: { kind: 'increment', key, value: 1, args: [ttlMs] },
+          delete: del(key),
+          run: clock(`run ${at}`, nowMs),
+        };
+        if (kind === 'set' || (kind === 'add' && !ends.has(key))) ends.set(key, nowMs + ttlMs);
+        if (kind === 'plain') ends.set(key, Number.POSITIVE_INFINITY);
+        if (kind === 'delete') ends.delete(key);
+        const batch = {
+          commands: [commands[kind] ?? []].flat(),
+          timeMs: kind === 'run' ? 0 : nowMs,
+        };
+        applyEach(machine, { index: at + 2, term }, batch);
+        if (kind === 'snapshot') {
+          const [snapshot, digest] = [snapshotOf(machine), machine.digest()];
+          machine = new StateMachine();
+          restore(machine, snapshot);
+          t.is(machine.digest(), digest);
+        }
+        t.deepEqual([...machine.entries().keys()], [...ends.keys()].sort());
+        t.is(machine.nextEndMs, Math.min(...ends.values()));
       }
-      t.deepEqual([...machine.entries().keys()], [...ends.keys()].sort());
-      t.is(machine.nextEndMs, Math.min(...ends.values()));
-    }
-  });
+    });
 
-  fc.assert(property, { numRuns: trials(2, 100) });
-});
+    fc.assert(property, { numRuns: trials(2, 100) });
+  },
+);
 
 test('a change of leader and a new run take no step for a key with a deadline', (t) => {
   const machine = started();

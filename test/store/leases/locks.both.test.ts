@@ -22,7 +22,7 @@ interface Place {
   readonly token: number;
 }
 
-sized('the lines are those of a plain list, and each new holder is told once', (t) => {
+sized('the lines are those of a plain list, and each new holder is told once @slow', (t) => {
   const kind = fc.constantFrom('lock', 'lock', 'lock', 'release', 'break', 'leave', 'snapshot');
   const step = fc.tuple(kind, fc.constantFrom('a', 'b'), fc.constantFrom('x', 'y'), fc.nat(4));
   const property = fc.property(fc.array(step, { size: 'large' }), (steps) => {

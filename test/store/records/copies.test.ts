@@ -32,7 +32,7 @@ test('the bytes after a value in the log are not in the snapshot', (t) => {
 });
 
 for (const partBytes of [1_000, 4_097, 10_007, 2 ** 22]) {
-  test(`every key is found after a restore in parts of ${partBytes} bytes`, (t) => {
+  test(`every key is found after a restore in parts of ${partBytes} bytes @slow`, (t) => {
     const machine = new StateMachine({}, { history: { historyBytes: 0 } });
     const keys = Array.from({ length: 9_000 }, (_, at) => `key${(at * 7919) % 9_000}`);
     const valueFor = (key: string): string => key.repeat(key.endsWith('000') ? 2_000 : 1);

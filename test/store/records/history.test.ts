@@ -13,7 +13,7 @@ function write(texts: TextRecords, byteLength: number): void {
   }
 }
 
-test('a pinned revision can be read until it is let go, whatever is written meanwhile', (t) => {
+test('a pinned revision can be read until it is let go, whatever is written meanwhile @slow', (t) => {
   const texts = new TextRecords();
   const { history } = texts.records;
   texts.set('k', 'old');

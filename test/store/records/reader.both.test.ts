@@ -392,7 +392,7 @@ test('the newest revision stays the newest when the only node that has applied i
 });
 
 // This needs a thread: only there can a read meet a write half done.
-test('readers see no torn value and nothing old, whatever is written meanwhile', async (t) => {
+test('readers see no torn value and nothing old, whatever is written meanwhile @slow', async (t) => {
   const nodes = threeNodes();
   const [{ machine }] = nodes;
   const progress = new SharedArrayBuffer(8);

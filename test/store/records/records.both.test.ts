@@ -35,41 +35,44 @@ const values = fc
   )
   .chain((length) => fc.nat({ max: 25 }).map((at) => String.fromCharCode(97 + at).repeat(length)));
 
-sized('records hold what a Map held after each revision, whatever is done in which order', (t) => {
-  const step = fc.record({
-    kind: fc.constantFrom('set', 'set', 'set', 'set', 'delete', 'delete', 'forget', 'compact'),
-    key: keys,
-    value: values,
-    before: fc.nat({ max: 7 }),
-  });
-  const property = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
-    const records = new TextRecords();
-    const model = new Map<string, string>();
-    const past: [revision: number, entries: [string, string][]][] = [];
-    for (const { kind, key, value, before } of steps) {
-      if (kind === 'set') {
-        records.set(key, value, before);
-        model.set(key, value);
-      } else if (kind === 'delete') {
-        assert.equal(records.delete(key), model.delete(key));
-      } else if (kind === 'compact' && key.length < 4) {
-        records.compact();
-      } else {
-        records.records.forget(0);
+sized(
+  'records hold what a Map held after each revision, whatever is done in which order @slow',
+  (t) => {
+    const step = fc.record({
+      kind: fc.constantFrom('set', 'set', 'set', 'set', 'delete', 'delete', 'forget', 'compact'),
+      key: keys,
+      value: values,
+      before: fc.nat({ max: 7 }),
+    });
+    const property = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
+      const records = new TextRecords();
+      const model = new Map<string, string>();
+      const past: [revision: number, entries: [string, string][]][] = [];
+      for (const { kind, key, value, before } of steps) {
+        if (kind === 'set') {
+          records.set(key, value, before);
+          model.set(key, value);
+        } else if (kind === 'delete') {
+          assert.equal(records.delete(key), model.delete(key));
+        } else if (kind === 'compact' && key.length < 4) {
+          records.compact();
+        } else {
+          records.records.forget(0);
+        }
+        assert.equal(records.get(key), model.get(key));
+        assert.equal(records.records.size, model.size);
+        const entries = [...model].sort(([a], [b]) => byBytes(a, b));
+        past.push([records.records.revision, entries]);
       }
-      assert.equal(records.get(key), model.get(key));
-      assert.equal(records.records.size, model.size);
-      const entries = [...model].sort(([a], [b]) => byBytes(a, b));
-      past.push([records.records.revision, entries]);
-    }
-    const { oldest } = records.records.history;
-    for (const [revision, entries] of past) {
-      if (revision >= oldest) assert.deepEqual(records.all(revision), entries);
-    }
-  });
+      const { oldest } = records.records.history;
+      for (const [revision, entries] of past) {
+        if (revision >= oldest) assert.deepEqual(records.all(revision), entries);
+      }
+    });
 
-  t.notThrows(() => fc.assert(property, { numRuns: trials(4, 150), includeErrorInReport: true }));
-});
+    t.notThrows(() => fc.assert(property, { numRuns: trials(4, 150), includeErrorInReport: true }));
+  },
+);
 
 test('keys that differ in one bit, in their length or in their last byte are different keys', (t) => {
   const records = new TextRecords();
@@ -133,7 +136,7 @@ test('new records take the places between those that are left', (t) => {
   t.true(texts.memory.count <= full + 10, `${full} pages became ${texts.memory.count}`);
 });
 
-test('writing the same keys again and again needs memory for 1 MiB of history, and no more', (t) => {
+test('writing the same keys again and again needs memory for 1 MiB of history, and no more @slow', (t) => {
   const records = new TextRecords();
   const write = (count: number): void => {
     for (let i = 0; i < count; i += 1) {

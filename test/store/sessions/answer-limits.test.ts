@@ -98,7 +98,7 @@ test('neither a client nor a log of an earlier release gets a deferral', (t) => 
   }
 });
 
-test('above 64 MiB in all, only long answers wait, and only a silent client loses some', (t) => {
+test('above 64 MiB in all, only long answers wait, and only a silent client loses some @slow', (t) => {
   const nodes = new Nodes(Array(8).fill(''));
   nodes.send(7, 1, adding);
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
@@ -118,7 +118,7 @@ test('above 64 MiB in all, only long answers wait, and only a silent client lose
   t.is(nodes.machine.entries().get('sum'), 3);
 });
 
-test('clients that die in a burst leave room for the answers of others, up to 128 MiB', (t) => {
+test('clients that die in a burst leave room for the answers of others, up to 128 MiB @slow', (t) => {
   const nodes = new Nodes(Array(23).fill(''));
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
 
@@ -130,7 +130,7 @@ test('clients that die in a burst leave room for the answers of others, up to 12
   t.is(nodes.send(23, 1, failing(1)), 'mismatch');
 });
 
-test('a silent client keeps its answers if those of the others make up the 64 MiB', (t) => {
+test('a silent client keeps its answers if those of the others make up the 64 MiB @slow', (t) => {
   const nodes = new Nodes(Array(6).fill(''));
   nodes.send(1, 1, failing(26));
   nodes.nowMs = 3_600_000;
@@ -140,7 +140,7 @@ test('a silent client keeps its answers if those of the others make up the 64 Mi
   t.is(nodes.send(1, 1, failing(26)), 'mismatch');
 });
 
-test('an empty batch confirms answers, and so makes room for other clients', (t) => {
+test('an empty batch confirms answers, and so makes room for other clients @slow', (t) => {
   const nodes = new Nodes(Array(6).fill(''));
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
 
@@ -150,7 +150,7 @@ test('an empty batch confirms answers, and so makes room for other clients', (t)
 });
 
 for (const name of ['', 'import']) {
-  test(`a session that cannot be deferred loses its own oldest answers only (name: '${name}')`, (t) => {
+  test(`a session that cannot be deferred loses its own oldest answers only (name: '${name}') @slow`, (t) => {
     const nodes = new Nodes([name && 'other', name]);
     const old = { isOld: true, lowestSerial: 0 };
     nodes.send(1, 1, adding, old);
@@ -179,7 +179,7 @@ test('a session that loses its answers keeps its deferrals, so no later batch ov
   t.like(session, { floor: 2, isDeferred: true, oldestIndex: Infinity });
 });
 
-test('a crowded session gets as many calls done as fit, and nothing overtakes the rest', (t) => {
+test('a crowded session gets as many calls done as fit, and nothing overtakes the rest @slow', (t) => {
   const nodes = new Nodes(Array(6).fill(''));
   for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
   nodes.own('run 1 1', 6);

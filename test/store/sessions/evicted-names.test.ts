@@ -89,7 +89,7 @@ test('a full table refuses new names, serves known ones, and empties with time',
   t.is(shop.write('new'), 'ok');
 });
 
-test('a snapshot has the evicted names of its moment', (t) => {
+test('a snapshot has the evicted names of its moment @slow', (t) => {
   const shop = new Shop();
   for (let order = 0; order < 3_000; order += 1) shop.write(`order ${order}`);
   const digest = shop.machine.digest();
@@ -114,7 +114,7 @@ test('a log of data format 2 gives the state that it gave then', (t) => {
   t.is(shop.paid, 2);
 });
 
-test('the table is a map from names to their numbers', (t) => {
+test('the table is a map from names to their numbers @slow', (t) => {
   const step = fc.record({ name: fc.nat(5_000), serial: fc.nat(9), isTaken: fc.boolean() });
   const property = fc.property(fc.array(step, { minLength: 3_000, maxLength: 6_000 }), (steps) => {
     const table = new EvictedNames();

@@ -146,7 +146,7 @@ test('under earlier rules, answers of more than 64 MiB cost the least recently u
   t.deepEqual(idsOf(table), [3, 1]);
 });
 
-test('clients without a name push out no session that has one', (t) => {
+test('clients without a name push out no session that has one @slow', (t) => {
   const table = tableOf(0, { sessionsMax: 2 });
   const { clientId } = table.register('worker', 0);
   for (let count = 0; count < 10; count += 1) {

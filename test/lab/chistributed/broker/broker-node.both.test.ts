@@ -77,7 +77,7 @@ test('hello is answered at any time, also while the node runs', async (t) => {
   );
 });
 
-test('every node answers get and set itself, once, with the id and the fields of 7.4', async (t) => {
+test('every node answers get and set itself, once, with the id and the fields of 7.4 @slow', async (t) => {
   using broker = new PaperBroker(three);
   await broker.startAll();
 
@@ -282,7 +282,7 @@ soak('a message that no node would send is passed over', async (t) => {
 
 for (const seed of ['1', '2', '3', '4', '5', '6', '7', '8'].slice(0, times(1, 8))) {
   sized(
-    `under random partitions no read is older than an acknowledged set (seed ${seed})`,
+    `under random partitions no read is older than an acknowledged set (seed ${seed}) @slow`,
     async (t) => {
       using broker = new PaperBroker(five, { seed });
       const random = lehmer(Number(seed));

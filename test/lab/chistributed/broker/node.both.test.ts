@@ -56,7 +56,7 @@ soak('every node gets and sets; a failed one errs and catches up', async (t) => 
 });
 
 test.serial(
-  'messages between nodes have the names of the course and readable fields',
+  'messages between nodes have the names of the course and readable fields @slow',
   async (t) => {
     await using broker = await Broker.open(['a', 'b', 'c']);
     await broker.startAll();

@@ -5,7 +5,7 @@ import { seedsOf } from '../../../seeds.js';
 import { soak } from '../../../soak.js';
 import { isCleared, isFound, mistakes, simulateProgram } from './catalogue.js';
 
-test.serial('a blind retry is found, and its twin passes', async (t) => {
+test.serial('a blind retry is found, and its twin passes @slow', async (t) => {
   await isFound(t, 'blind-retry');
   await isCleared(t, 'blind-retry', seedsOf('simulated programs', { quick: 20, full: 20 }));
 });

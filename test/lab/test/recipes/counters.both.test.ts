@@ -24,7 +24,7 @@ async function serve(store): Promise<() => Promise<string>> {
     new Promise((end) => handle(request, { setHeader() {}, writeHead: () => ({ end }), end }));
 }
 
-sized('the HTTP server counts every visit that it answers, under faults', async (t) => {
+sized('the HTTP server counts every visit that it answers, under faults @slow', async (t) => {
   const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     const start = Date.now();
     const pages = await sim.run('server', async (store) => {
@@ -50,7 +50,7 @@ async function answersOf(sim, callOf): Promise<unknown[]> {
   return (await Promise.all(['a', 'b'].map((name) => sim.run(name, work)))).flat();
 }
 
-sized('the threads of the pool count every visit once, under faults', async (t) => {
+sized('the threads of the pool count every visit once, under faults @slow', async (t) => {
   const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     const counts = await answersOf(sim, async (store) => {
       const countVisit = await runFile('visit.mjs', { connect: () => store });
@@ -63,7 +63,7 @@ sized('the threads of the pool count every visit once, under faults', async (t) 
   t.is(result.seeds, seeds.length);
 });
 
-sized('the limit allows as many calls in a minute as it says, under faults', async (t) => {
+sized('the limit allows as many calls in a minute as it says, under faults @slow', async (t) => {
   const isAllowed = functionOf('isAllowed');
 
   const result = await simulateEach({ seeds, retry: true }, async (sim) => {

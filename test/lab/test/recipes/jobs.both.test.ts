@@ -10,7 +10,7 @@ import { functionOf, runFile } from './recipe-code.js';
 const seeds = seedsOf('simulated programs', { quick: 10, full: 2_000 });
 
 sized(
-  'each job that runs alone gets its turn, and is told if it is not alone, under faults',
+  'each job that runs alone gets its turn, and is told if it is not alone, under faults @slow',
   async (t) => {
     const runAlone = functionOf('runAlone');
 
@@ -31,7 +31,7 @@ sized(
   },
 );
 
-sized('the test of the bank passes under faults', async (t) => {
+sized('the test of the bank passes under faults @slow', async (t) => {
   const result = await simulateEach({ seeds, retry: true }, async (sim) => {
     let body: (context: object) => Promise<void>;
     const test = (title: string, run) => {

@@ -60,7 +60,7 @@ function topics(mistake?: Mistake) {
   };
 }
 
-holds('a subscriber gets the committed messages of its topic, once and in order', topics());
+holds('a subscriber gets the committed messages of its topic, once and in order @slow', topics());
 
 for (const [name, mistake] of [
   ['a topic with one key', ['crypto.randomUUID()', "''"]],

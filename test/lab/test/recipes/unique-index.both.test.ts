@@ -52,7 +52,7 @@ function users({ saveUser, findUser, listUsers }: typeof recipe) {
   };
 }
 
-holds('an address has one user, and each user is on one page', users(recipe));
+holds('an address has one user, and each user is on one page @slow', users(recipe));
 
 async function findWithTwoGets(store, email: string) {
   const key = await store.get(`email/${email}`);
