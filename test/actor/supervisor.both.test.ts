@@ -65,23 +65,26 @@ const failures: readonly [
 ];
 
 for (const [why, more, data, isExpected] of failures) {
-  test.serial(`a worker that cannot start because ${why} rejects the start, once`, async (t) => {
-    await using supervisor = supervise();
-    const events = recorded(supervisor);
-    const { actorsMax } = supervisor.space;
+  test.serial(
+    `a worker that cannot start because ${why} rejects the start, once @slow`,
+    async (t) => {
+      await using supervisor = supervise();
+      const events = recorded(supervisor);
+      const { actorsMax } = supervisor.space;
 
-    const error = await t.throwsAsync<RaftError>(supervisor.start(spec('a', { data, ...more })));
+      const error = await t.throwsAsync<RaftError>(supervisor.start(spec('a', { data, ...more })));
 
-    t.is(error?.code, 'RAFT_WORKER_FAILED');
-    t.is(error?.details.nodeId, 'a');
-    t.true(isExpected(error?.cause as ErrorRecord), String(error?.cause));
-    t.deepEqual(events, ['started a', 'down a'], 'and it is not tried again');
-    t.deepEqual(supervisor.children, []);
-    t.is(supervisor.space.actorsMax, actorsMax);
-    const successor = await supervisor.start(spec('a'));
-    t.is(successor.actor, 1, 'name and id are free again');
-    t.is(successor.incarnation, 2);
-  });
+      t.is(error?.code, 'RAFT_WORKER_FAILED');
+      t.is(error?.details.nodeId, 'a');
+      t.true(isExpected(error?.cause as ErrorRecord), String(error?.cause));
+      t.deepEqual(events, ['started a', 'down a'], 'and it is not tried again');
+      t.deepEqual(supervisor.children, []);
+      t.is(supervisor.space.actorsMax, actorsMax);
+      const successor = await supervisor.start(spec('a'));
+      t.is(successor.actor, 1, 'name and id are free again');
+      t.is(successor.incarnation, 2);
+    },
+  );
 }
 
 test.serial('a crash during the start rejects it', async (t) => {

@@ -85,7 +85,7 @@ onEachStore('with bytesMax, an entry ends with its TTL @slow', async (t, store) 
   t.deepEqual([await driver.getKeys(), await adapter.delete('ends')], [['stays'], false]);
 });
 
-onEachStore('no entry is stale after bytesMax is given or taken away', async (t, store) => {
+onEachStore('no entry is stale after bytesMax is given or taken away @slow', async (t, store) => {
   const deployments = [
     (bound?: number) => keyvOn(store, bound),
     (bound?: number) => {

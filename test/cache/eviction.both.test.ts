@@ -16,7 +16,7 @@ async function flood(cache, prefix: string, count: number, options = {}): Promis
     await setAll(cache, keysOf(`${part}/`, 10), 1_000, options);
 }
 
-test.serial('entries that another handle has read outlast a scan', async (t) => {
+test.serial('entries that another handle has read outlast a scan @slow', async (t) => {
   const store = await storeOf(t);
   const [writer, reader] = [cacheOf(store, bytesMax), cacheOf(store, bytesMax)];
   const [popular, unread] = [keysOf('popular', 20), keysOf('unread', 20)];

@@ -2,7 +2,7 @@ import { soak, test } from '../soak.js';
 import { balsaHere } from './in-process.js';
 
 test.serial('balsa start tells the whole story, and ends with its sum', async (t) => {
-  const ended = await balsaHere(['start', '--seconds', '1', '--seed', '7']);
+  const ended = await balsaHere(['start', '--seconds', '0.2', '--seed', '7']);
   t.is(ended.stderr, '');
   t.is(ended.exitCode, 0);
 

@@ -287,7 +287,7 @@ test('thousands of batches of one call wait in little memory @slow', async (t) =
   t.true(calls.every(({ summary }) => summary === 'done'));
 });
 
-test('a burst of batches is sent as the answers come, and not all at once', async (t) => {
+test('a burst of batches is sent as the answers come, and not all at once @slow', async (t) => {
   await using cluster = new FakeCluster();
   const { client } = cluster;
   void client.set('first', 0);

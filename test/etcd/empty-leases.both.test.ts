@@ -115,7 +115,7 @@ for (const [name, step, leasesMax] of [
   ['writes that are refused', ({ etcd, store }) => etcd.setInVain(store, 'a', monthMs), 6],
   ['keys whose TTLs change', changingTtl, 70],
 ] satisfies [string, (second: Second) => unknown, number][]) {
-  sized(`leases stay few with ${name}, even if etcd lists no keys`, async (t) => {
+  sized(`leases stay few with ${name}, even if etcd lists no keys @slow`, async (t) => {
     const etcd = new NotedEtcd(listsNoKeys);
     const seconds = times(100, 2_000);
 

@@ -43,7 +43,7 @@ test('whatever a client writes is one batch, wherever it stands', (t) => {
   t.true(accepts(batchOf([])));
 });
 
-test('damage is accepted only where the reader of every replica gets through it', (t) => {
+test('damage is accepted only where the reader of every replica gets through it @slow', (t) => {
   const good = batchOf(commands);
   const words = fc.oneof(fc.nat({ max: 64 }), fc.integer({ min: 0, max: 0xffff_ffff }));
   const damage = fc.array(fc.tuple(fc.nat({ max: good.length / 4 - 1 }), words), { maxLength: 3 });

@@ -123,7 +123,7 @@ test('a snapshot is the state at its beginning, whatever is applied between its 
   t.notThrows(() => fc.assert(property, { numRuns: trials(20, 1_000) }));
 });
 
-test('a digest in the middle of a snapshot leaves the snapshot as it is', (t) => {
+test('a digest in the middle of a snapshot leaves the snapshot as it is @slow', (t) => {
   class Talkative extends Rows {
     override apply(command: Value): Value {
       super.apply(command);
@@ -177,7 +177,7 @@ test('several snapshots are taken at the same time, each of its own moment', (t)
   t.deepEqual(copy.entries(), new Map([['a', 'y']]));
 });
 
-test('a snapshot is taken in as it comes, in pieces of any length', (t) => {
+test('a snapshot is taken in as it comes, in pieces of any length @slow', (t) => {
   const machine = new StateMachine(limits);
   apply(machine, 1, { commands: [register, register] });
   for (let key = 0; key < 20; key += 1) {

@@ -44,7 +44,7 @@ for (const sizes of [
   [6, 7],
 ]) {
   sized(
-    `loss, repeats, reordering, cuts, crashes, slow disks: ${sizes} nodes (tigerbeetle vopr)`,
+    `loss, repeats, reordering, cuts, crashes, slow disks: ${sizes} nodes (tigerbeetle vopr) @slow`,
     (t) => {
       fc.assert(
         fc.property(history(sizes), (options) => {

@@ -121,7 +121,7 @@ test('the lease of a thread ends even if the log accepted nothing when the threa
   t.is(fleet.leader, leader);
 });
 
-test('a thread may leave thousands of leases', (t) => {
+test('a thread may leave thousands of leases @slow', (t) => {
   const fleet = new Fleet({ entryBytesMax: 2 ** 18 });
   const leader = fleet.elect();
   const owner = ownerName('fleet', clientActor, 1);

@@ -19,19 +19,26 @@ const kinds = {
 /** In the soak, these take so long that each of their sub-folders is a group. */
 const largeFolders = ['cli', 'cluster', 'lab'];
 
-/** Their quick tests take less time than the start of a process, so they join the loose files. */
-const smallFolders = [
-  'benchmarks',
-  'format',
-  'host',
-  'legacy',
-  'museum',
-  'package',
-  'runner',
-  'system',
-  'tidy',
-  'web',
-];
+/**
+ * Outside the soak, these folders share a process. They run the same code, or their tests take less
+ * time than a start. `modules` also has the loose files.
+ */
+const joinedFolders = {
+  core: ['network', 'protocol', 'raft', 'replica'],
+  features: ['adapters', 'cache', 'generated', 'queue'],
+  modules: [
+    'benchmarks',
+    'format',
+    'host',
+    'legacy',
+    'museum',
+    'package',
+    'runner',
+    'system',
+    'tidy',
+    'web',
+  ],
+};
 
 /** Files that have a process of their own. */
 const alone = [
@@ -84,7 +91,8 @@ export function groupOf(path, mode) {
   const [top, ...rest] = path.split('/');
   if (rest.length === 0) return 'modules';
   if (mode !== undefined) return largeFolders.includes(top) ? dirname(path) : top;
-  return smallFolders.includes(top) ? 'modules' : (/^lab\/(?:sim|test)\b/.exec(path)?.[0] ?? top);
+  const joined = Object.keys(joinedFolders).find((name) => joinedFolders[name].includes(top));
+  return joined ?? /^lab\/(?:sim|test)\b/.exec(path)?.[0] ?? top;
 }
 
 /**

@@ -36,7 +36,7 @@ test('the files of a folder share a process, unless they need their own', (t) =>
   const files = ['raft/paper/a', 'cli/chi/a', 'lab/sim/a', 'legacy/a', 'prng', 'reference'];
   const groups = (mode) => files.map((file) => groupOf(`${file}.test.ts`, mode));
 
-  t.deepEqual(groups(), ['raft', 'cli', 'lab/sim', 'modules', 'modules', 'reference']);
+  t.deepEqual(groups(), ['core', 'cli', 'lab/sim', 'modules', 'modules', 'reference']);
   t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'legacy', 'modules', 'reference']);
 });
 

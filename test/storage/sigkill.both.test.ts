@@ -62,7 +62,7 @@ function assertKept(storage: Storage, word: Word): void {
   if (snapshot?.bytes.some((byte) => byte !== snapshot.index % 256)) throw new Error('snapshot');
 }
 
-test(`a process that is killed ${kills} times in the middle of writes loses nothing`, async (t) => {
+test(`a process that is killed ${kills} times in the middle of writes loses nothing @slow`, async (t) => {
   t.timeout(hangMs + kills * 10_000);
   const directory = directoryOf(t);
   const prng = new Prng(kills);

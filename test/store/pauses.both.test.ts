@@ -133,7 +133,7 @@ soak('a session with many answers is saved in short pieces, and comes back whole
   t.deepEqual(apply(copy, 3, ...writes), answers);
 });
 
-sized('answers and state do not depend on where the work pauses', (t) => {
+sized('answers and state do not depend on where the work pauses @slow', (t) => {
   const steps = fc.integer({ min: 1, max: 6 });
   const property = fc.property(logs, steps, fc.nat(40), (log, steps, runAt) => {
     const [slow, quick] = [new StateMachine(), new StateMachine()];

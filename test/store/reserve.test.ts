@@ -24,7 +24,7 @@ const part = fc.oneof(
   fc.record({ kind: fc.constant('increment'), key, value: fc.constant(1), args: fc.tuple(ttlMs) }),
 );
 
-test('a full store accepts a commit exactly if its reserve is as large as its growth', (t) => {
+test('a full store accepts a commit exactly if its reserve is as large as its growth @slow', (t) => {
   const before = fc.array(setOf(fc.oneof(key, fc.constantFrom('m/1', 'm/2', 'n/1', 'nnn/2'))));
   const writes = fc.uniqueArray(part, { selector: ({ key }) => key });
   const moves = fc.constantFrom([], [move('m/', 'n/', 2)], [move('m/', 'nnn/', 2)]);

@@ -1,4 +1,5 @@
 /** The rules of CONTRIBUTING.md that are not about the text of a source file. */
+import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import test from 'ava';
@@ -35,6 +36,12 @@ test('every module is in the code map of ARCHITECTURE.md', (t) => {
 
   t.true(modules.includes('src/raft/'));
   t.deepEqual(missing, []);
+});
+
+test('package.json and tsconfig.json have the entries of build/entries.js', (t) => {
+  const { status, stderr } = spawnSync(process.execPath, ['build/write-entries.js', '--check']);
+
+  t.deepEqual([status, String(stderr)], [0, '']);
 });
 
 /** The folders of `test/releases/stored/`. A new folder gets a line, and no line ever changes. */

@@ -225,7 +225,7 @@ soak('no command founds an empty cluster beside or within a node', async (t) => 
   t.is(await restored.get('k'), 'v');
 });
 
-test.serial('exportSnapshot replaces neither a file of a node nor a FIFO', async (t) => {
+test.serial('exportSnapshot replaces neither a file of a node nor a FIFO @slow', async (t) => {
   const dataDir = directoryOf(t);
   await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
   const log = readdirSync(join(dataDir, 'n1')).find((name) => name.endsWith('.wal'));

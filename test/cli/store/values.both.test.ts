@@ -72,7 +72,7 @@ test('get marks what JSON cannot hold', (t) => {
   t.throws(() => stored(printed(cycle)), { code: 'RAFT_INVALID_OPTION', message: /"Cycle"/ });
 });
 
-test('get ends for a value whose parts double at each level, and for the deepest one', (t) => {
+test('get ends for a value whose parts double at each level, and for the deepest one @slow', (t) => {
   let doubling: unknown = 'x'.repeat(1_000);
   for (let level = 0; level < 200; level += 1) doubling = [doubling, doubling];
   let deep: unknown = 1;

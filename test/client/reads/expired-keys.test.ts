@@ -69,7 +69,7 @@ test('every call finds a key until its time is over, and none afterwards @slow',
   }
 });
 
-test('no node and no lease read shows a key whose time is over', async (t) => {
+test('no node and no lease read shows a key whose time is over @slow', async (t) => {
   for (const options of [{ node: 'n1' }, { node: 'n2' }, { consistency: 'lease' }] as const) {
     using cluster = await written();
 
@@ -195,7 +195,7 @@ test('a node that is cut off gives up a read that waits for a delete', async (t)
   t.deepEqual(pending, [0, 0, 0]);
 });
 
-test('a store whose log stays full can still be read', async (t) => {
+test('a store whose log stays full can still be read @slow', async (t) => {
   using cluster = new Simulated();
   await cluster.run(cluster.writer.set('k', 1, { ttlMs: 20 }));
   const { storage } = cluster.nodes.find(({ id }) => id === cluster.leaderId) as SimNode;

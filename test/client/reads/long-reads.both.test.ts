@@ -40,7 +40,7 @@ soak('the rest of such gets is answered by the next leader', async (t) => {
   );
 });
 
-test('getMany reads all parts at one revision, while the keys are written', async (t) => {
+test('getMany reads all parts at one revision, while the keys are written @slow', async (t) => {
   using cluster = await filled();
   const write = async (round: number): Promise<void> => {
     await cluster.writer.setMany([

@@ -72,7 +72,7 @@ const calls: Readonly<Record<string, Call>> = {
   historyPage: (_, odd) => historyPage(odd),
 };
 
-test.serial('whatever is handed in, an error of balsa has a code of balsa', async (t) => {
+test.serial('whatever is handed in, an error of balsa has a code of balsa @slow', async (t) => {
   const cluster = await createCluster({ size: 1, requestTimeoutMs: 2_000 });
   const wrong: string[] = [];
   const pending: Promise<unknown>[] = [];

@@ -225,7 +225,7 @@ soak('a cluster is not opened with other nodes than it was founded with', async 
 });
 
 test.serial(
-  'the second cluster on a data directory gets a clear error; the first one is unharmed',
+  'the second cluster on a data directory gets a clear error; the first one is unharmed @slow',
   async (t) => {
     const dataDir = directoryOf(t);
     await using cluster = await createCluster({ size: 1, dataDir, threads: 0 });

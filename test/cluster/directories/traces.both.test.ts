@@ -45,21 +45,24 @@ for (const [what, leave] of Object.entries(traces)) {
   });
 }
 
-test.serial('a start with another size beside a lost node is told the right size', async (t) => {
-  const dataDir = directoryOf(t);
-  await writeAll({ dataDir, threads: 0 }, 1);
-  lose(join(dataDir, 'n1'));
+test.serial(
+  'a start with another size beside a lost node is told the right size @slow',
+  async (t) => {
+    const dataDir = directoryOf(t);
+    await writeAll({ dataDir, threads: 0 }, 1);
+    lose(join(dataDir, 'n1'));
 
-  const opening = createCluster({ dataDir, size: 1, threads: 0 });
+    const opening = createCluster({ dataDir, size: 1, threads: 0 });
 
-  await t.throwsAsync(opening, {
-    code: 'RAFT_INVALID_OPTION',
-    message: /Leave `size` and `nodes`/,
-  });
-  t.is(await contentsOf({ dataDir, threads: 0 }), 'n1 n2 n3, n1 is down: 1');
-});
+    await t.throwsAsync(opening, {
+      code: 'RAFT_INVALID_OPTION',
+      message: /Leave `size` and `nodes`/,
+    });
+    t.is(await contentsOf({ dataDir, threads: 0 }), 'n1 n2 n3, n1 is down: 1');
+  },
+);
 
-test.serial('every command and every start sees the same nodes beside a copy', async (t) => {
+test.serial('every command and every start sees the same nodes beside a copy @slow', async (t) => {
   const dataDir = directoryOf(t);
   await writeAll({ dataDir, threads: 0 }, 1);
   cpSync(join(dataDir, 'n2'), join(dataDir, 'n2.bak'), { recursive: true });

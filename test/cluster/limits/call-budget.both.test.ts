@@ -89,7 +89,7 @@ test.serial('a stated outstandingBytesMax is for each client', async (t) => {
   t.deepEqual((await accepted([cluster, other])).map(isBudget), [true, true]);
 });
 
-test.serial('the budget counts what tiny calls take on the heap', async (t) => {
+test.serial('the budget counts what tiny calls take on the heap @slow', async (t) => {
   limit(t);
   await using cluster = await createCluster({ ...quick, retry: true });
 

@@ -66,30 +66,33 @@ for (const [engine, open] of Object.entries(engines)) {
     },
   );
 
-  fact(`${engine}: writes above outstandingBytesMax are refused until others end`, async (t) => {
-    await using store = await open(t);
-    const writes: Record<string, (key: string) => Promise<unknown>> = {
-      set: (key) => store.set(key, value),
-      transaction: (key) => store.transaction((tx) => tx.set(key, value)),
-      cas: (key) => store.cas(key, undefined, value),
-      many: (key) => store.setMany([[key, value]]),
-      atomic: (key) => store.atomic().set(key, value).commit(),
-    };
+  fact(
+    `${engine}: writes above outstandingBytesMax are refused until others end @slow`,
+    async (t) => {
+      await using store = await open(t);
+      const writes: Record<string, (key: string) => Promise<unknown>> = {
+        set: (key) => store.set(key, value),
+        transaction: (key) => store.transaction((tx) => tx.set(key, value)),
+        cas: (key) => store.cas(key, undefined, value),
+        many: (key) => store.setMany([[key, value]]),
+        atomic: (key) => store.atomic().set(key, value).commit(),
+      };
 
-    for (const [prefix, write] of Object.entries(writes)) {
-      const lock = await store.lock('lock');
-      const burst = Array.from({ length: 30 }, (_, i) => codeOf(() => write(prefix + i)));
-      await Promise.all([store.delete('other'), store.getMany(['other']), lock.release()]);
-      const codes = await Promise.all(burst);
+      for (const [prefix, write] of Object.entries(writes)) {
+        const lock = await store.lock('lock');
+        const burst = Array.from({ length: 30 }, (_, i) => codeOf(() => write(prefix + i)));
+        await Promise.all([store.delete('other'), store.getMany(['other']), lock.release()]);
+        const codes = await Promise.all(burst);
 
-      const done = await store.count({ prefix });
-      t.true(done === 8 || done === 9, `${prefix}: ${done}`);
-      t.deepEqual(codes, [
-        ...Array(done).fill('done'),
-        ...Array(30 - done).fill('RAFT_OVERLOADED'),
-      ]);
-    }
-  });
+        const done = await store.count({ prefix });
+        t.true(done === 8 || done === 9, `${prefix}: ${done}`);
+        t.deepEqual(codes, [
+          ...Array(done).fill('done'),
+          ...Array(30 - done).fill('RAFT_OVERLOADED'),
+        ]);
+      }
+    },
+  );
 
   fact(`${engine}: a watch above watchesMax is refused until another one ends`, async (t) => {
     await using store = await open(t);

@@ -68,7 +68,7 @@ test.serial(
   },
 );
 
-test.serial('a first version replays the commands before it, with a warning', async (t) => {
+test.serial('a first version replays the commands before it, with a warning @slow', async (t) => {
   const dataDir = directoryOf(t);
   await killed(dataDir, '');
   const warned = once(process, 'warning');

@@ -128,7 +128,7 @@ test.serial('resize grows in one change, and removes a node that is down first',
   t.is(await cluster.increment('k'), 2);
 });
 
-test.serial('the members survive two snapshots and a crash of all nodes', async (t) => {
+test.serial('the members survive two snapshots and a crash of all nodes @slow', async (t) => {
   const short = { entryBytesMax: 4_096, logBytesMax: 2 ** 17, checkpointBytes: 4_096 };
   await using cluster = await createCluster({ ...patient, ...short, threads: 0 });
   await cluster.replaceNode('n1');

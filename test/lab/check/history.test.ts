@@ -202,7 +202,7 @@ test('events come back from their lines as they were', (t) => {
   }
 });
 
-test('large whole numbers are read exactly, and only where they are numbers', (t) => {
+test('large whole numbers are read exactly, and only where they are numbers @slow', (t) => {
   const text = '{"a":[9007199254740993,"9007199254740993"],"b\\u003a":-9007199254740993,"c":1e20}';
 
   t.deepEqual(parseJson(text), {

@@ -85,7 +85,7 @@ const workloadsOf: { readonly [name in Defect]: readonly WorkloadName[] } = {
 for (const defect of defects) {
   for (const workload of workloadsOf[defect]) {
     const register = workload === 'register' ? test : soak;
-    register(`${workload}: the defect '${defect}' is found`, async (t) => {
+    register(`${workload}: the defect '${defect}' is found @slow`, async (t) => {
       const { verdict } = await checkHistory(operationsOf(await record({ workload, defect })));
 
       t.is(verdict, 'illegal');

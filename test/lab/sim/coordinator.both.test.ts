@@ -26,6 +26,6 @@ test.serial(
   },
 );
 
-test.serial('a seed of the coordinator gives the same run again', async (t) => {
+test.serial('a seed of the coordinator gives the same run again @slow', async (t) => {
   t.is((await run(2)).digest, (await run(2)).digest);
 });

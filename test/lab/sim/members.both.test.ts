@@ -88,7 +88,7 @@ for (const { size, gone, voters } of [
 ]) {
   for (const restartsLeader of [false, true]) {
     const how = restartsLeader ? 'a later leader' : 'the same leader';
-    test.serial(`the way to ${voters} waits for its new voters, with ${how}`, async (t) => {
+    test.serial(`the way to ${voters} waits for its new voters, with ${how} @slow`, async (t) => {
       const { world, at, agree, answer, begin, change, cut, pass } = await start(t, size);
       await answer(world.set('k', 0, {}));
       const added = [world.addNode().id, world.addNode().id];

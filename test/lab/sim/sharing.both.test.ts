@@ -19,7 +19,7 @@ test('a shared store keeps its promises under seeds @slow', async (t) => {
   t.true(reached.has('takeover') && reached.has('lock taken'));
 });
 
-test('a seed of a shared store runs the same way each time', async (t) => {
+test('a seed of a shared store runs the same way each time @slow', async (t) => {
   const task = { firstSeed: 2, count: 1 };
 
   t.deepEqual(await runSeeds(task), await runSeeds(task));

@@ -51,7 +51,7 @@ test.serial('or it says that a range was busy @slow', async (t) => {
   t.regex(error.message, /others changed a range.*withLock/);
 });
 
-test.serial('each advice of that error lets the transaction commit', async (t) => {
+test.serial('each advice of that error lets the transaction commit @slow', async (t) => {
   const locked = (call) => (store) => store.withLock('hits', call);
   const slowly = (write) => (store, before) =>
     store.transaction(async (tx) => {

@@ -38,7 +38,7 @@ const occasions: [string, SimulateOptions, Open, string[]][] = [
 ];
 
 for (const [title, options, open, expected] of occasions) {
-  test(`with ${title}, seeds draw ${expected.length} of the faults of etcd`, async (t) => {
+  test(`with ${title}, seeds draw ${expected.length} of the faults of etcd @slow`, async (t) => {
     const faultsExcept = [...others, ...(options.faultsExcept ?? [])];
     const { faults } = await simulate({ ...options, faultsExcept, seeds: 10, size: 1 }, (sim) =>
       sim.run('a', async (given) => {
@@ -81,7 +81,7 @@ test('a read overtakes a write that nobody has awaited', async (t) => {
   t.is(error.cause.code, 'ERR_ASSERTION');
 });
 
-sized('writes to one key keep their order, and the values of their calls', async (t) => {
+sized('writes to one key keep their order, and the values of their calls @slow', async (t) => {
   const report = await simulateEach({ ...slow, seeds }, (sim) =>
     sim.run('a', async (store) => {
       const value = { n: 1 };
@@ -108,7 +108,7 @@ sized('writes to one key keep their order, and the values of their calls', async
   t.true(Number(report.faults['slow-call']) > 0);
 });
 
-sized('a move that is held up keeps its place among the writes of its keys', async (t) => {
+sized('a move that is held up keeps its place among the writes of its keys @slow', async (t) => {
   const report = await simulateEach({ ...slow, seeds }, (sim) =>
     sim.run('a', async (store) => {
       const [, { moved }] = await Promise.all([

@@ -160,7 +160,7 @@ test('a paced transfer ends, although the writes cease in the middle of it @slow
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
 
-test('a part that found no room on its link is sent in the next tick', (t) => {
+test('a part that found no room on its link is sent in the next tick @slow', (t) => {
   const { fleet, leader, away, parts } = fleetWithLaggard();
   const link = leader.links.get(away.actor);
   const begin = link.begin.bind(link);

@@ -72,7 +72,7 @@ test('a leader with a partial snapshot makes a whole one for a follower, without
   t.true(fleet.nodes.every(hasPartial), 'afterwards they are partial again');
 });
 
-test('a short log does not delay the checkpoint that lets the history forget', (t) => {
+test('a short log does not delay the checkpoint that lets the history forget @slow', (t) => {
   const { leader, write } = written({ logBytesMax: 2 ** 24, checkpointBytes: 2 ** 23 });
 
   write(2_200);

@@ -57,7 +57,7 @@ function framesIn(stream: Buffer, cuts: number[], reader: FrameReader): unknown[
   return frames;
 }
 
-test('the frames of a socket are read as they were written, wherever the stream is cut', (t) => {
+test('the frames of a socket are read as they were written, wherever the stream is cut @slow', (t) => {
   const property = fc.property(fc.array(anyFrame), anyCuts, (frames, cuts) => {
     const reader = new FrameReader(20_000);
     const written = frames.map((frame) => ({ ...frame }));

@@ -137,7 +137,7 @@ test.serial(
 );
 
 test.serial(
-  'what a process left that was killed while it took a directory is removed',
+  'what a process left that was killed while it took a directory is removed @slow',
   async (t) => {
     const directory = directoryOf(t);
     const rest = '~0123456789abcdef~4194305~1~1~0badcafe~name';

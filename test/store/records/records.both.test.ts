@@ -153,7 +153,7 @@ test('writing the same keys again and again needs memory for 1 MiB of history, a
   t.true(count * 2 ** 16 < 2 ** 23, `${count} pages`);
 });
 
-test('the memory of records that are gone is used by records of any other length', (t) => {
+test('the memory of records that are gone is used by records of any other length @slow', (t) => {
   const records = new TextRecords();
   // Each length that was ever used may keep a page: those of keys, values and tables.
   const spare = 16;

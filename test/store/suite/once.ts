@@ -39,7 +39,7 @@ const withoutRevisions = (result) =>
   JSON.parse(JSON.stringify(result, (name, value) => (/evision|index/.test(name) ? 0 : value)));
 
 export function testOnce(fact: Fact): void {
-  fact('a repeat of each write gets the first result, and does nothing', async (t, stage) => {
+  fact('a repeat of each write gets the first result, and does nothing @slow', async (t, stage) => {
     const { store } = stage;
     const other = await stage.open();
     const begin = async () => {

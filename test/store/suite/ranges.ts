@@ -172,7 +172,7 @@ export function testRanges(fact: Fact, longFact: Fact): void {
 
   for (const reverse of [false, true]) {
     const how = reverse ? 'backwards' : 'forwards';
-    fact(`a long range read ${how} is one revision while others write`, async (t, stage) => {
+    fact(`a long range read ${how} is one revision while others write @slow`, async (t, stage) => {
       const { store } = stage;
       const names = Array.from({ length: 2_500 }, (_, at) => `k${at + 1_000}`);
       for (let at = 0; at < names.length; at += 100) {

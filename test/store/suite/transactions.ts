@@ -301,21 +301,24 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
     },
   );
 
-  fact('a transaction reads and writes as many keys as one atomic write', async (t, stage) => {
-    const { store, supports } = stage;
-    const names = Array.from({ length: supports.operationsMax + 1 }, (_, at) => `k${at}`);
-    const add = async (tx: Transaction, list: readonly string[]): Promise<void> => {
-      const values = await tx.getMany<number>(list);
-      for (const [at, name] of list.entries()) tx.set(name, (values[at] ?? 0) + 1);
-    };
+  fact(
+    'a transaction reads and writes as many keys as one atomic write @slow',
+    async (t, stage) => {
+      const { store, supports } = stage;
+      const names = Array.from({ length: supports.operationsMax + 1 }, (_, at) => `k${at}`);
+      const add = async (tx: Transaction, list: readonly string[]): Promise<void> => {
+        const values = await tx.getMany<number>(list);
+        for (const [at, name] of list.entries()) tx.set(name, (values[at] ?? 0) + 1);
+      };
 
-    const patient = { timeoutMs: 60_000 };
-    const tooMany = store.transaction((tx) => add(tx, names), patient);
-    t.is(await codeOf(() => tooMany), 'RAFT_INVALID_OPTION');
-    t.is(await store.count(), 0);
-    await store.transaction((tx) => add(tx, names.slice(1)), patient);
-    t.is(await store.count(), supports.operationsMax);
-    // Nothing is checked if nothing is written.
-    t.is((await store.transaction((tx) => tx.getMany(names), patient)).length, names.length);
-  });
+      const patient = { timeoutMs: 60_000 };
+      const tooMany = store.transaction((tx) => add(tx, names), patient);
+      t.is(await codeOf(() => tooMany), 'RAFT_INVALID_OPTION');
+      t.is(await store.count(), 0);
+      await store.transaction((tx) => add(tx, names.slice(1)), patient);
+      t.is(await store.count(), supports.operationsMax);
+      // Nothing is checked if nothing is written.
+      t.is((await store.transaction((tx) => tx.getMany(names), patient)).length, names.length);
+    },
+  );
 }

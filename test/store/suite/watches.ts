@@ -125,44 +125,50 @@ export function testWatches(fact: Fact, longFact: Fact): void {
     await Promise.all([watch.return?.(), part.return?.()]);
   });
 
-  fact('a watch goes on after any revision, without a gap or a repeat', async (t, { store }) => {
-    const { revision } = await store.set('start', 1);
-    await writeMuch(store, 'client ', 60);
-    await store.set('end', 1);
-    const whole = await until(store.watch({}, { since: revision }), 'end');
+  fact(
+    'a watch goes on after any revision, without a gap or a repeat @slow',
+    async (t, { store }) => {
+      const { revision } = await store.set('start', 1);
+      await writeMuch(store, 'client ', 60);
+      await store.set('end', 1);
+      const whole = await until(store.watch({}, { since: revision }), 'end');
 
-    t.is(whole[0]?.revision, revision + 1);
-    for (const [at, { revision: since }] of whole.slice(0, -1).entries()) {
-      const watch = store.watch({}, { since });
-      t.deepEqual(await until(watch, 'end'), whole.slice(at + 1));
-      await watch.return?.();
-    }
-  });
-
-  fact('a read and a watch since its revision have everything', async (t, { store, open }) => {
-    const writing = writeMuch(await open(), 'client ', 200);
-    for (let count = 0; count < 10; count++) {
-      const { revision } = await store.set('mark', count);
-      const state = new Map(
-        (await all(store.entries({}, { revision }))).map((e) => [e.key, e.value]),
-      );
-      const { revision: last } = await store.set('mark', 'end');
-      const watch = store.watch({}, { since: revision });
-      for (const { changes } of await until(watch, 'mark')) {
-        for (const { type, key, value } of changes) {
-          if (type === 'set') state.set(key, value);
-          else state.delete(key);
-        }
+      t.is(whole[0]?.revision, revision + 1);
+      for (const [at, { revision: since }] of whole.slice(0, -1).entries()) {
+        const watch = store.watch({}, { since });
+        t.deepEqual(await until(watch, 'end'), whole.slice(at + 1));
+        await watch.return?.();
       }
-      await watch.return?.();
-      const now = await all(store.entries({}, { revision: last }));
-      t.deepEqual(
-        new Map([...state].sort(([a], [b]) => (a < b ? -1 : 1))),
-        new Map(now.map((e) => [e.key, e.value])),
-      );
-    }
-    await writing;
-  });
+    },
+  );
+
+  fact(
+    'a read and a watch since its revision have everything @slow',
+    async (t, { store, open }) => {
+      const writing = writeMuch(await open(), 'client ', 200);
+      for (let count = 0; count < 10; count++) {
+        const { revision } = await store.set('mark', count);
+        const state = new Map(
+          (await all(store.entries({}, { revision }))).map((e) => [e.key, e.value]),
+        );
+        const { revision: last } = await store.set('mark', 'end');
+        const watch = store.watch({}, { since: revision });
+        for (const { changes } of await until(watch, 'mark')) {
+          for (const { type, key, value } of changes) {
+            if (type === 'set') state.set(key, value);
+            else state.delete(key);
+          }
+        }
+        await watch.return?.();
+        const now = await all(store.entries({}, { revision: last }));
+        t.deepEqual(
+          new Map([...state].sort(([a], [b]) => (a < b ? -1 : 1))),
+          new Map(now.map((e) => [e.key, e.value])),
+        );
+      }
+      await writing;
+    },
+  );
 
   longFact('a slow reader misses nothing, and delays no other', async (t, { store }) => {
     const slow = store.watch('n');
