@@ -32,12 +32,13 @@ const files = testFiles();
 const isWatching = words.some((word) => /^(?:--watch(?:=true)?|-[a-z]*w[a-z]*)$/.test(word));
 const loader = './test/runner/compiled.cjs';
 const build = { withPackage: !hasFiles };
-if (!isWatching && !rebuild(build)) process.exit(1);
+if (isWatching) watchSources(testFiles);
+else if (!rebuild(build)) process.exit(1);
 
 /** Long groups run first, so that no core waits for one of them at the end. */
 const longestFirst = isSoak
   ? readParts().map((jobs) => jobs.flatMap((job) => /^soak:(.*)/.exec(job)?.[1] ?? []))
-  : [['cluster', 'lab/test', 'cli', 'lab', 'store', 'client', 'lab/sim', 'modules', 'sharing']];
+  : [['cli', 'cluster', 'features', 'store', 'core', 'lab/test', 'lab', 'modules', 'actor']];
 const ranks = new Map(longestFirst.flatMap((groups) => groups.map((group, at) => [group, at])));
 function rankOf(file) {
   return ranks.get(/\/groups\/\w+\/(.*)\.cjs$/.exec(file.replaceAll('\\', '/'))?.[1]) ?? ranks.size;
@@ -45,7 +46,6 @@ function rankOf(file) {
 
 export default {
   files,
-  ...(isWatching && { watchMode: { ignoreChanges: watchSources(testFiles) } }),
   match: hasFiles || isSoak || only ? [] : ['!*@slow*'],
   extensions: ['ts', 'cjs'],
   require: [isWatching ? [loader, build] : loader, './dist/test/runner/property-seed.js'],

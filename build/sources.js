@@ -15,7 +15,7 @@ export function inProject(path) {
   return join(import.meta.dirname, '..', path);
 }
 
-export const sourceFolders = ['benchmarks', 'build', 'examples', 'src', 'test', 'web', 'workers'];
+const sourceFolders = ['benchmarks', 'build', 'examples', 'src', 'test', 'web', 'workers'];
 /** The package is whole if this file exists. */
 export const lastFileOfPackage = inProject('lib/THIRD-PARTY-NOTICES.txt');
 

@@ -1,8 +1,8 @@
 /** Sees to it that a test runs today's source. */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import fs from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import { inProject, readSources, sourceFolders } from '../../build/sources.js';
+import { inProject, readSources } from '../../build/sources.js';
 
 const pollMs = 500;
 
@@ -18,33 +18,22 @@ export function rebuild({ withPackage }) {
 }
 
 /**
- * For `ava --watch`. ava would run only the tests that import a changed file, but it sees no import
- * of a thread, and few of TypeScript. So it ignores the sources, and watches one file that is
- * written after each change. Returns what it is to ignore.
- *
- * This polls, because the recursive watcher of Node.js 20 loses a file that an editor replaces.
+ * Gives `ava --watch` another `fs.watch`, which polls the sources. ava has no option for that, and
+ * the recursive watcher of Node.js 20 crashes when a folder such as lib/ is removed.
  * @param {() => void} onChange
- * @returns {string[]}
  */
 export function watchSources(onChange) {
-  const signal = () => {
-    mkdirSync(inProject('dist'), { recursive: true });
-    writeFileSync(inProject('dist/saved.txt'), String(Date.now()));
-  };
   let sources = readSources();
-  const poll = () => {
-    const earlier = sources;
-    sources = readSources(earlier);
-    if (isDeepStrictEqual(sources, earlier)) return;
-    onChange();
-    signal();
+  fs.watch = (_folder, _options, listener) => {
+    if (listener === undefined) return;
+    setInterval(() => {
+      const earlier = sources;
+      sources = readSources(earlier);
+      if (isDeepStrictEqual(sources, earlier)) return;
+      onChange();
+      // For a name that it does not know, ava repeats all chosen tests. For a known one it would
+      // follow the imports, but it sees none of a thread, and few of TypeScript.
+      listener('change', 'a source');
+    }, pollMs);
   };
-  signal();
-  setInterval(poll, pollMs).unref();
-  return [
-    ...[...sourceFolders, 'lib'].map((folder) => `${folder}/**`),
-    'dist/!(saved.txt)',
-    'dist/*/**/*',
-    '**/*.log',
-  ];
 }
