@@ -10,6 +10,8 @@
  * The files of a folder share a process (test/runner/groups.js). `BALSA_ONLY=raft,lab/sim` runs
  * only the files whose path below test/ begins like that, with their slow tests.
  */
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { checkMode, writeGroups } from './test/runner/groups.js';
 import { readParts } from './test/runner/parts.js';
 import { rebuild, watchSources } from './test/runner/rebuild.js';
@@ -23,7 +25,13 @@ const isSoak = mode !== undefined;
 
 const words = process.argv.slice(2);
 /** A command that names files, as `npx ava test/raft/reads.test.ts` does, runs all their tests. */
-const hasFiles = words.some((word) => /\btest[/\\]|\.test\.ts/.test(word));
+const hasFiles = words.some((word) => {
+  const isInTests = resolve(word).startsWith(join(import.meta.dirname, 'test')) && existsSync(word);
+  return isInTests || /\btest[/\\]|\.test\.ts/.test(word);
+});
+if (words.some((word) => /\.ts:\d/.test(word))) {
+  throw new RangeError('ava finds no line in TypeScript. Name the test: FILE -m "*its title*"');
+}
 const only = process.env.BALSA_ONLY;
 const testFiles = () => (hasFiles ? ['test/**/*.test.ts'] : writeGroups({ mode, only }));
 const files = testFiles();

@@ -29,6 +29,11 @@ function removePackage() {
   }
 }
 
+process.on('uncaughtException', (error) => {
+  // esbuild has printed its own.
+  if (error.errors === undefined) console.error(error);
+  process.exit(1);
+});
 process.chdir(import.meta.dirname);
 await lockUntilExit('node_modules/.cache/build-lock');
 if (flags.all) rmSync('dist', { recursive: true, force: true });
@@ -47,6 +52,7 @@ if (changed.length > 0) {
     // These import from dist/.
     const { buildGateway, buildNode } = await import('./build/threads.js');
     const { buildPages } = await import('./build/pages.js');
+    rmSync('dist/web', { recursive: true, force: true });
     await Promise.all([buildNode('dist'), buildGateway('dist'), buildPages()]);
   }
   noteBuilt(sources);

@@ -41,6 +41,8 @@ function emit(config, paths) {
 export function compile(paths) {
   const modules = paths.filter((path) => /^(?!web\/).*(?<!\.d)\.ts$/.test(path));
   for (const path of modules) {
+    // The package has a copy of each example beside its source.
+    if (path.startsWith('examples/')) rmSync(path.replace(/ts$/, 'js'), { force: true });
     for (const suffix of ['d.ts', 'js', 'js.map']) {
       rmSync(`dist/${path.slice(0, -2)}${suffix}`, { force: true });
     }

@@ -30,5 +30,8 @@ export const entries = [
   ['test', 'lab/test/index', 'cluster'],
   ['unstorage', 'adapters/unstorage/index', 'feature'],
 ].map(([name, module, kind]) => {
+  if (!['cluster', 'alone', 'feature'].includes(kind)) {
+    throw new RangeError(`${name} has the kind '${kind}'; expected cluster, alone or feature`);
+  }
   return { name, module, kind, specifier: name === 'index' ? 'balsa' : `balsa/${name}` };
 });

@@ -6,13 +6,15 @@ import { join } from 'node:path';
 /**
  * @typedef {object} Source
  * @property {string} checksum Of its text.
- * @property {number} savedMs
+ * @property {number} [savedMs] Its `ctime`, which no program can set.
  * @typedef {ReadonlyMap<string, Source>} Sources By path.
  */
 
+const root = join(import.meta.dirname, '../');
+
 /** @param {string} path */
 export function inProject(path) {
-  return join(import.meta.dirname, '..', path);
+  return root + path;
 }
 
 const sourceFolders = ['benchmarks', 'build', 'examples', 'src', 'test', 'web', 'workers'];
@@ -29,6 +31,9 @@ const settings = [
 ];
 const looseFiles = ['build.js', 'LICENSE', ...settings];
 const note = inProject('dist/sources.json');
+const unbuilt = { checksum: '' };
+/** On the coarsest file systems, two saves within this time get the same `ctime`. */
+const tickMs = 2_000;
 
 /**
  * Leaves out what is built or installed, and the backups and locks of editors.
@@ -44,16 +49,21 @@ function filesIn(folder) {
   });
 }
 
+/** @param {string} path */
+function savedMsOf(path) {
+  const stats = statSync(inProject(path), { throwIfNoEntry: false });
+  return stats?.isFile() ? stats.ctimeMs : undefined;
+}
+
 /**
  * @param {Sources} earlier Files that were not saved since then are not read again.
  * @returns {Sources}
  */
-export function readSources(earlier = new Map()) {
+export function readSources(earlier = readNote()) {
   const sources = new Map();
   for (const path of [...looseFiles, ...sourceFolders.flatMap(filesIn)]) {
-    const stats = statSync(inProject(path), { throwIfNoEntry: false });
-    if (!stats?.isFile()) continue;
-    const savedMs = stats.ctimeMs;
+    const savedMs = savedMsOf(path);
+    if (savedMs === undefined) continue;
     const known = earlier.get(path);
     sources.set(
       path,
@@ -65,19 +75,19 @@ export function readSources(earlier = new Map()) {
   return sources;
 }
 
-/** @returns {Record<string, string>} The checksums by path. An empty one fits no text. */
+/** @returns {Sources} Those of the last build. */
 function readNote() {
   try {
-    return JSON.parse(readFileSync(note, 'utf8'));
+    return new Map(JSON.parse(readFileSync(note, 'utf8')));
   } catch {
-    return {};
+    return new Map();
   }
 }
 
-/** @param {[path: string, checksum: string][]} rows */
+/** @param {[path: string, source: Source][]} rows */
 function writeNote(rows) {
   mkdirSync(inProject('dist'), { recursive: true });
-  writeFileSync(note, JSON.stringify(Object.fromEntries(rows)));
+  writeFileSync(note, JSON.stringify([...new Map(rows)]));
 }
 
 /**
@@ -87,8 +97,8 @@ function writeNote(rows) {
  */
 export function changedSources(sources) {
   const built = readNote();
-  const all = [...new Set([...sources.keys(), ...Object.keys(built)])];
-  const changed = all.filter((path) => sources.get(path)?.checksum !== built[path]);
+  const all = [...new Set([...sources.keys(), ...built.keys()])];
+  const changed = all.filter((path) => sources.get(path)?.checksum !== built.get(path)?.checksum);
   return changed.some((path) => settings.includes(path)) ? all : changed;
 }
 
@@ -97,7 +107,7 @@ export function changedSources(sources) {
  * @param {readonly string[]} paths
  */
 export function noteUnbuilt(paths) {
-  writeNote([...Object.entries(readNote()), ...paths.map((path) => [path, ''])]);
+  writeNote([...readNote(), ...paths.map((path) => [path, unbuilt])]);
 }
 
 /**
@@ -105,8 +115,10 @@ export function noteUnbuilt(paths) {
  * @param {Sources} sources As they were before the build.
  */
 export function noteBuilt(sources) {
-  const now = readSources(sources);
-  writeNote(
-    Array.from(sources, ([path, was]) => [path, now.get(path) === was ? was.checksum : '']),
-  );
+  const rows = Array.from(sources, ([path, source]) => {
+    if (savedMsOf(path) !== source.savedMs) return [path, unbuilt];
+    const isRecent = source.savedMs > performance.timeOrigin - tickMs;
+    return [path, isRecent ? { checksum: source.checksum } : source];
+  });
+  writeNote(rows);
 }

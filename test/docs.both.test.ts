@@ -22,6 +22,7 @@ import { soak, test } from './soak.js';
 const runner = `
 import { formatWithOptions } from 'node:util';
 import { createCluster } from 'balsa';
+import { slow } from './slow.js';
 
 Object.assign(globalThis, { createCluster, cluster: await createCluster() });
 const printed = [];
@@ -84,11 +85,11 @@ test('examples are found in the README and in the folders of the docs', (t) => {
 });
 
 /** Each page costs a process and a cluster, so the soak runs the others. */
-const firstPages = ['README.md', 'docs/guide/keys.md'];
+const firstPages = { 'README.md': slow(test.serial), 'docs/guide/keys.md': test.serial };
 
 for (const page of withExamples) {
-  const register = firstPages.includes(page.path) ? test.serial : soak;
-  register(`the examples of ${page.path} do what they say @slow`, runAll, page);
+  const register = firstPages[page.path] ?? soak;
+  register(`the examples of ${page.path} do what they say`, runAll, page);
 }
 
 test.serial(

@@ -4,6 +4,7 @@
  * A process needs a second to load and compile balsa, which is more than most files need for their
  * tests. So ava gets one generated file for each folder, and that file loads the others.
  */
+import { hash } from 'node:crypto';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -143,7 +144,8 @@ export function groupsOf(paths, command) {
  */
 export function writeGroups(command) {
   const groups = groupsOf(testPaths(), command);
-  const folder = `dist/groups/${command.mode === undefined ? 'quick' : 'soak'}`;
+  // Another command may run at the same time, with other files in the same groups.
+  const folder = `dist/groups/${hash('sha1', JSON.stringify(command)).slice(0, 12)}`;
   return Array.from(groups, ([name, files]) => {
     const path = `${folder}/${name}.cjs`;
     const runner = JSON.stringify(`${root}dist/test/runner/shared-process.js`);

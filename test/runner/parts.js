@@ -2,13 +2,22 @@
 import { readFileSync } from 'node:fs';
 
 /**
+ * PowerShell 5 saves UTF-16.
+ * @param {URL} file
+ */
+function textOf(file) {
+  const bytes = readFileSync(file);
+  return bytes.toString(bytes[0] === 0xff ? 'utf16le' : 'utf8');
+}
+
+/**
  * The jobs of each part. Its groups of the soak start in their order, so the longest come first.
  * @returns {string[][]}
  */
 export function readParts() {
   try {
     const file = new URL('../../.ci/parts.json', import.meta.url);
-    const parts = JSON.parse(readFileSync(file, 'utf8').trim());
+    const parts = JSON.parse(textOf(file).trim());
     if (Array.isArray(parts) && parts.every(Array.isArray)) return parts;
     throw new TypeError('expected a list of parts, each a list of jobs');
   } catch (cause) {
@@ -32,7 +41,7 @@ export function turnOf(text, count) {
 
 /** @returns {{ part: number, round: number }} */
 export function readTurn() {
-  const text = readFileSync(new URL('../../.ci/turn', import.meta.url), 'utf8');
+  const text = textOf(new URL('../../.ci/turn', import.meta.url));
   return turnOf(text, readParts().length);
 }
 

@@ -28,7 +28,7 @@ function touchedJobs(commit) {
   const touched = touchedTests(changedSince(commit, fileURLToPath(root)), texts);
   const isTouched = (start) => touched.some((test) => test.startsWith(start));
   const jobs = [...rotating.keys()].filter((job) => rotating.get(job).some(isTouched));
-  return touched.length === 0 ? [] : ['slow', ...jobs];
+  return touched.length === 0 ? [] : ['quick', 'slow', ...jobs];
 }
 
 /** @type {Record<string, (args: string[]) => unknown>} */

@@ -24,13 +24,22 @@ export function rebuild({ withPackage }) {
  */
 export function watchSources(onChange) {
   let sources = readSources();
+  const hasChanged = () => {
+    try {
+      const now = readSources(sources);
+      if (isDeepStrictEqual(now, sources)) return false;
+      onChange();
+      sources = now;
+      return true;
+    } catch {
+      // Files come and go during a checkout. The next poll tries again.
+      return false;
+    }
+  };
   fs.watch = (_folder, _options, listener) => {
     if (listener === undefined) return;
     setInterval(() => {
-      const earlier = sources;
-      sources = readSources(earlier);
-      if (isDeepStrictEqual(sources, earlier)) return;
-      onChange();
+      if (!hasChanged()) return;
       // For a name that it does not know, ava repeats all chosen tests. For a known one it would
       // follow the imports, but it sees none of a thread, and few of TypeScript.
       listener('change', 'a source');

@@ -3,6 +3,7 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { join, relative } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import test from 'ava';
 import fc from 'fast-check';
 import { directoryOf } from '../directory.js';
@@ -105,6 +106,10 @@ test.serial('ava --watch runs a test after each save, and outlives a syntax erro
   };
 
   t.regex(await nextRun(), /\d+ tests passed/);
+  fs.renameSync(join(cwd, 'web'), join(cwd, 'gone'));
+  // Several polls miss the folder. No event tells of them.
+  await setTimeout(1_500);
+  fs.renameSync(join(cwd, 'gone'), join(cwd, 'web'));
   save(quorum, broken(sound));
   t.regex(await nextRun(), /\d+ tests failed/);
   save(quorum, `${sound}}`);

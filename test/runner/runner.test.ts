@@ -12,7 +12,7 @@ import { chooseSeeds } from '../seeds.js';
 import { fileOf } from './cost-meter.js';
 
 const require = createRequire(import.meta.url);
-const { checkMode, filesOf, groupOf } = require(join(root, 'test/runner/groups.js'));
+const { checkMode, filesOf, groupOf, writeGroups } = require(join(root, 'test/runner/groups.js'));
 
 const paths = ['a/plain.test.ts', 'a/x.both.test.ts', 'b/y.soak.test.ts', 'b/model.ts'];
 
@@ -38,6 +38,13 @@ test('the files of a folder share a process, unless they need their own', (t) =>
 
   t.deepEqual(groups(), ['core', 'cli', 'lab/sim', 'modules', 'modules', 'reference']);
   t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'legacy', 'modules', 'reference']);
+});
+
+test('a command keeps its files if another one chooses others of the same group', (t) => {
+  const [first] = writeGroups({ only: 'raft/quorum' });
+  writeGroups({ only: 'raft/reads' });
+
+  t.regex(readFileSync(join(root, first), 'utf8'), /quorum/);
 });
 
 test('a file that says it needs a process of its own gets one', (t) => {

@@ -45,6 +45,7 @@ export const testedBy = [
   ['src/time/', ['host/', 'lab/test/', 'clock']],
   ['benchmarks/', ['cli/bench/']],
   ['build', ['package', 'platforms/', 'runner/']],
+  ['build/compile', ['']],
   ['examples/', ['docs.', 'package', 'cli/chi/', 'lab/chistributed/', 'lab/test/', 'sharing/']],
   ['web/', ['web/', 'lab/live/']],
   ['docs/museum.json', ['museum/']],

@@ -79,7 +79,7 @@ const changes: readonly Order[] = [
   ...['set k 2', ' delete k', '\nincrement\tn'].map((line) => ({ order: 'call' as const, line })),
 ];
 
-test.serial('an attached page shows the cluster, and refuses every change @slow', async (t) => {
+test.serial('an attached page shows the cluster, and refuses every change', async (t) => {
   const { cluster, dataDir } = await runningCluster(t);
   const { revision } = await cluster.set('k', { n: 1 });
   cluster.link({ delayMs: 1 });

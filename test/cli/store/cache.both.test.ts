@@ -35,7 +35,7 @@ async function tour(t: ExecutionContext, target: string[], stats: object): Promi
 }
 
 test.serial('balsa cache lists and clears the caches of a running program', async (t) => {
-  const place = newPlace(t, { threads: 0 });
+  const place = newPlace(t, { threads: 1 });
   await using cluster = await place.open();
 
   await tour(t, ['--data-dir', place.dataDir], await fill(cluster));

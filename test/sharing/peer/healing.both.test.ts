@@ -13,7 +13,7 @@ import { soak, test } from '../../soak.js';
 import { until } from '../../until.js';
 import { machineOf } from './puppet.js';
 
-test.serial('a process that is not the host has status, metrics and events @slow', async (t) => {
+test.serial('a process that is not the host has status, metrics and events', async (t) => {
   const machine = machineOf(t, { size: 1, threads: 0, name: 'shop' });
   const [host, guest] = [await machine.open(), await machine.open()];
   const kinds: string[] = [];

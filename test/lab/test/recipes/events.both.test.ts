@@ -109,7 +109,7 @@ function browsing(mistake?: Mistake) {
   };
 }
 
-holds('a browser gets each change once, or a reset @slow', browsing());
+holds('a browser gets each change once, or a reset', browsing());
 
 isFound(
   'a stream that ignores the id',
