@@ -16,13 +16,13 @@ import { transform } from 'esbuild';
 import { hangMs } from './hang.js';
 import { examplesOf, type Page, pages } from './markdown.js';
 import { emptyProject, link, root } from './package/project.js';
+import { slow } from './slow.js';
 import { soak, test } from './soak.js';
 
 /** Imports the modules that its arguments name, and prints what each has printed, as JSON. */
 const runner = `
 import { formatWithOptions } from 'node:util';
 import { createCluster } from 'balsa';
-import { slow } from './slow.js';
 
 Object.assign(globalThis, { createCluster, cluster: await createCluster() });
 const printed = [];
