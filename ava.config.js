@@ -36,12 +36,11 @@ const only = process.env.BALSA_ONLY;
 const testFiles = () => (hasFiles ? ['test/**/*.test.ts'] : writeGroups({ mode, only }));
 const files = testFiles();
 
-// ava reads this file once. So in watch mode, the process of each test builds.
+// A named file builds what it needs. In watch mode each group builds, as ava reads this file once.
 const isWatching = words.some((word) => /^(?:--watch(?:=true)?|-[a-z]*w[a-z]*)$/.test(word));
 const loader = './test/runner/compiled.cjs';
-const build = { withPackage: !hasFiles };
 if (isWatching) watchSources(testFiles);
-else if (!rebuild(build)) process.exit(1);
+else if (!hasFiles && !rebuild()) process.exit(1);
 
 /** Long groups run first, so that no core waits for one of them at the end. */
 const longestFirst = isSoak
@@ -56,7 +55,7 @@ export default {
   files,
   match: hasFiles || isSoak || only ? [] : ['!*@slow*'],
   extensions: ['ts', 'cjs'],
-  require: [isWatching ? [loader, build] : loader, './dist/test/runner/property-seed.js'],
+  require: [isWatching ? [loader, { buildsAll: !hasFiles }] : loader],
   workerThreads: false,
   // Quick tests often wait for a timer, so more of them fit side by side.
   concurrency: isSoak ? 3 : 4,

@@ -11,7 +11,7 @@ export default {
     'examples/**/*.ts',
     'test/**/*.test.ts',
     'test/**/fixtures/*.ts',
-    'test/runner/{groups.js,property-seed.ts,shared-process.ts}',
+    'test/runner/{groups.js,shared-process.ts}',
     'test/generated/releases/{child,run}.ts',
     'test/{museum/cache-seeds,museum/etcd-seeds,museum/queue-seeds,museum/score,platforms/run,releases/add-names,releases/largest/raise,releases/old-tests/run,tidy/count,web/take-pictures}.ts',
   ],

@@ -15,7 +15,6 @@ import { entries } from './entries.js';
 import { noticeFile } from './notices.js';
 import { buildPages } from './pages.js';
 import { splitForCommonJs, withWholeLibrary } from './shared-code.js';
-import { lastFileOfPackage } from './sources.js';
 import { buildGateway, buildNode, threadText, withoutMap } from './threads.js';
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
@@ -143,5 +142,6 @@ export async function buildPackage() {
   cpSync('build/grpc', 'lib/src/grpc', { recursive: true });
   writeDeclarations(Object.fromEntries(entries.map(({ name, module }) => [name, `${module}.js`])));
   copyExamples();
-  writeFileSync(lastFileOfPackage, noticeFile([...bundled].sort()));
+  // It comes last: build.js takes the package to be whole if it exists.
+  writeFileSync('lib/THIRD-PARTY-NOTICES.txt', noticeFile([...bundled].sort()));
 }

@@ -18,8 +18,6 @@ export function inProject(path) {
 }
 
 const sourceFolders = ['benchmarks', 'build', 'examples', 'src', 'test', 'web', 'workers'];
-/** The package is whole if this file exists. */
-export const lastFileOfPackage = inProject('lib/THIRD-PARTY-NOTICES.txt');
 
 /** A change of these may change every compiled file. */
 const settings = [

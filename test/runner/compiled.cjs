@@ -1,32 +1,30 @@
 /**
- * Lets ava run `dist/test/x.test.js` for `test/x.test.ts`.
+ * Builds what `test/x.test.ts` needs, and lets ava run `dist/test/x.test.js` for it.
  *
  * `@ava/typescript` does it too, but every test file then loads a library that starts processes:
  * 0.2 s for each.
  */
-const { existsSync } = require('node:fs');
 const { relative, resolve } = require('node:path');
 const { pathToFileURL } = require('node:url');
-const { lastFileOfPackage } = require('../../build/sources.js');
-const { needsPackage } = require('./needs-package.js');
 const { rebuild } = require('./rebuild.js');
 
-/** @param {{ withPackage: boolean }} wanted */
-function build(wanted) {
-  if (!rebuild(wanted)) throw new Error('the build has failed; its errors are above');
+/** @param {string[]} flags */
+function build(...flags) {
+  if (!rebuild(...flags)) throw new Error('the build has failed; its errors are above');
 }
 
 /**
  * ava calls this in each process.
- * @param {{ withPackage: boolean }} [wanted] What to build first.
+ * @param {{ buildsAll?: boolean }} options
  */
-module.exports = (wanted) => {
-  if (wanted) build(wanted);
+module.exports = ({ buildsAll } = {}) => {
+  if (buildsAll) build();
 };
 
 // ava waits for what a test file exports.
 require.extensions['.ts'] = (module, file) => {
   const compiled = resolve('dist', relative('.', file)).replace(/ts$/, 'js');
-  if (!existsSync(lastFileOfPackage) && needsPackage(compiled)) build({ withPackage: true });
-  module.exports = import(pathToFileURL(compiled).href);
+  const load = (path) => import(pathToFileURL(path).href);
+  build('--for', compiled);
+  module.exports = load('dist/test/runner/property-seed.js').then(() => load(compiled));
 };

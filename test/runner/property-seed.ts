@@ -1,4 +1,4 @@
-/** ava loads this before any test, so no property runs without a seed. */
+/** The runner loads this before any test, so no property runs without a seed. */
 import fc from 'fast-check';
 import { propertySeed } from '../seeds.js';
 

@@ -8,11 +8,11 @@ const pollMs = 500;
 
 /**
  * Returns false after the build has printed its errors.
- * @param {{ withPackage: boolean }} wanted
+ * @param {string[]} flags Of build.js.
  * @returns {boolean}
  */
-export function rebuild({ withPackage }) {
-  const words = [inProject('build.js'), ...(withPackage ? [] : ['--dist'])];
+export function rebuild(...flags) {
+  const words = [inProject('build.js'), ...flags];
   const env = { ...process.env, NODE_EXTRA_CA_CERTS: '' };
   return spawnSync(process.execPath, words, { env, stdio: ['ignore', 2, 2] }).status === 0;
 }

@@ -79,7 +79,7 @@ test.serial('after any edits, dist/ has the current files, or the build fails', 
       if (texts[at] === undefined) fs.rmSync(join(cwd, `${name}.ts`), { force: true });
       else save(`${name}.ts`, texts[at]);
     }
-    const { isOk, output } = await node('build.js', '--dist');
+    const { isOk, output } = await node('build.js');
 
     t.is(isOk, !texts.includes(bad), output);
     if (isOk)

@@ -3,6 +3,7 @@ import { createRequire } from 'node:module';
 import { setImmediate } from 'node:timers';
 import test from 'ava';
 import { CostMeter } from './cost-meter.js';
+import './property-seed.js';
 
 const require = createRequire(import.meta.url);
 
