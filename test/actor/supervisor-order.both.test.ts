@@ -25,7 +25,7 @@ test.serial(
       spec('c'),
       spec('d', { restart: 'temporary' }),
     ]);
-    // One that was down before stays down.
+    // The supervisor does not restart a child that had already ended.
     const { actor } = await supervisor.start(spec('e', { restart: 'transient' }));
     const down = eventOf(supervisor, 'down', 'e');
     supervisor.tell(obligingRef(actor), { kind: 'exit' });
