@@ -72,7 +72,7 @@ interface Paper {
 }
 
 /** The SVG element around what is drawn, with the title and the note. */
-export function framed(plot: Plot, paper: Paper, content: Markup): Markup {
+export function framed(plot: Pick<Plot, 'name' | 'title'>, paper: Paper, content: Markup): Markup {
   const { width, height, description, note } = paper;
   const id = `${plot.name}-${width}`;
   return markup`<svg class="plot" xmlns="http://www.w3.org/2000/svg" width="${width}" \
@@ -104,7 +104,7 @@ interface Frame {
 
 export const margin = 14;
 /** A generous guess: there is no font here to measure with. */
-const letterWidth = 7.4;
+export const letterWidth = 7.4;
 
 function frameOf({ rows, scale: kind, show }: Plot, width: number): Frame {
   const marks = rows.flatMap((row) => Object.values(row.marks));
@@ -143,7 +143,7 @@ interface TextPosition {
   readonly x: number;
   readonly y: number;
   readonly anchor?: 'start' | 'middle' | 'end';
-  readonly kind?: 'label' | 'value' | 'faint' | 'title';
+  readonly kind?: 'label' | 'value' | 'faint' | 'title' | 'halo';
 }
 
 export function text(
@@ -167,14 +167,18 @@ function legend(names: readonly string[]): Markup {
 function grid({ scale, left, right, top, bottom }: Frame, show: Plot['show']): Markup {
   const lines = scale.ticks.map((tick) => {
     const x = round(left + scale.at(tick) * (right - left));
-    // `1.00 ms` says no more than `1 ms` on an axis.
-    const label = show(tick).replace(/\.0+(?!\d)/, '');
+    const label = tickText(show, tick);
     return [
       markup`<line class="grid" x1="${x}" y1="${top}" x2="${x}" y2="${bottom}"/>`,
       text(label, { x, y: bottom + 17, anchor: 'middle', kind: 'faint' }),
     ];
   });
   return markup`${lines}`;
+}
+
+/** `1.00 ms` says no more than `1 ms` on an axis. */
+export function tickText(show: Plot['show'], tick: number): string {
+  return show(tick).replace(/\.0+(?!\d)/, '');
 }
 
 function rowMarkup(
@@ -220,10 +224,10 @@ function spread(
   return markup`<line class="${kind}" x1="${at(min)}" y1="${y}" x2="${at(max)}" y2="${y}"/>`;
 }
 
-/** A circle, a diamond, a square, a triangle. */
+/** A circle, a diamond, a square, and triangles that point up, down and right. */
 export function shape(series: number, x: number, y: number): Markup {
   const paths = ['M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0', 'M-6 0L0-6L6 0L0 6', 'M-4.5-4.5h9v9h-9'];
-  const path = paths[series] ?? 'M-6 5L0-6L6 5';
+  const path = [...paths, 'M-6 5L0-6L6 5', 'M-6-5L0 6L6-5'][series] ?? 'M-5-6L6 0L-5 6';
   const place = `translate(${round(x)} ${round(y)})`;
   return markup`<path class="s${series}" transform="${place}" d="${path}z"/>\n`;
 }

@@ -16,6 +16,14 @@ export function scaleOf(kind: ScaleKind, values: readonly number[]): Scale {
   return kind === 'linear' ? linear(Math.max(...values)) : logarithmic(values);
 }
 
+/** An axis from the first of these ticks to the last. What lies outside stands at its ends. */
+export function scaleBetween(kind: ScaleKind, ticks: readonly number[]): Scale {
+  const place = kind === 'linear' ? Number : Math.log10;
+  const [first, last] = [place(ticks[0] ?? 1), place(ticks.at(-1) ?? 1)];
+  const at = (value: number): number => (place(value) - first) / (last - first);
+  return { at: (value) => (first === last ? 0.5 : Math.min(1, Math.max(0, at(value)))), ticks };
+}
+
 function linear(max: number): Scale {
   const rough = (max > 0 ? max : 1) / ticksWanted;
   const power = 10 ** Math.floor(Math.log10(rough));
