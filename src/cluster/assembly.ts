@@ -79,7 +79,7 @@ export class Assembly implements AsyncDisposable {
   /** Elections won and threads started again since the cluster began. */
   readonly counts: { elections: number; restarts: number } = { elections: 0, restarts: 0 };
   readonly #closing = new AbortController();
-  readonly #elections = new Elections(this);
+  readonly elections: Elections = new Elections(this);
   /** Nodes whose storage has failed, until they are started again. */
   readonly failures: Map<NodeId, StorageFailure> = new Map();
   /** How disks were told to fail. It ends when the node starts again. */
@@ -149,7 +149,7 @@ export class Assembly implements AsyncDisposable {
       // A removed node may have spoken just before its end.
       if ('nodeId' in notice && !this.members.table.withId(notice.nodeId)) return;
       if (notice.kind.startsWith('operator-')) this.onOperator?.(delivered);
-      else if (notice.kind === 'leadership') this.#elections.hear(notice);
+      else if (notice.kind === 'leadership') this.elections.hear(notice);
       else if (notice.kind === 'membership') this.noteConfiguration(notice);
       else if (notice.kind === 'digest') this.corruption.hear(notice);
       else if (notice.kind === 'unversioned') this.#warnUnversioned(notice.slot);
@@ -242,8 +242,7 @@ export class Assembly implements AsyncDisposable {
       inheritance,
       capacity: this.#capacity,
       corruption: this.corruption,
-      isOpening: () =>
-        dataDir !== undefined && this.options.autostart && !this.#elections.wasCalled,
+      isOpening: () => dataDir !== undefined && this.options.autostart && !this.elections.wasCalled,
     };
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
@@ -269,7 +268,7 @@ export class Assembly implements AsyncDisposable {
     if (dataDir !== undefined || Object.keys(machines).length > 0) await this.#assertServed();
     if (isNew(this.options)) return;
     const terms = nodes.map((node) => node.gauges().currentTerm);
-    this.#elections.call(Math.max(...terms));
+    this.elections.call(Math.max(...terms));
     await waitForReplay(() => nodes.map((node) => node.gauges()), systemClock);
   }
 
@@ -468,7 +467,7 @@ export class Assembly implements AsyncDisposable {
       if (incarnation > 1) this.counts.restarts += 1;
       this.emit({ kind: 'node-started', nodeId, incarnation, at });
     } else if (event.kind === 'down') {
-      this.#elections.nodeEnded(nodeId);
+      this.elections.nodeEnded(nodeId);
       const isLeaving = this.members.leaving.has(nodeId);
       if (!isLeaving) this.emit({ kind: 'node-down', nodeId, reason: event.reason, at });
     } else if (event.kind === 'gave-up') {

@@ -23,6 +23,13 @@ export class Elections {
   readonly #assembly: ElectionParts;
   /** The nodes that have said that they lead, each in its own term. */
   readonly #leading = new Set<NodeId>();
+  /** The nodes that are being killed with `announce: false`. */
+  readonly #unannounced = new Set<NodeId>();
+  /**
+   * The last term whose leader died that way. Its gauges say that it leads until it has started
+   * again, so a failed start would give the death away.
+   */
+  #unannouncedTerm = 0;
 
   constructor(assembly: ElectionParts) {
     this.#assembly = assembly;
@@ -44,12 +51,20 @@ export class Elections {
     if (role === 'candidate') assembly.emit({ kind: 'campaign-started', nodeId, term, at });
   }
 
+  /** No election is called when the present thread of this node ends. */
+  withholdDeath(nodeId: NodeId): void {
+    if (this.#assembly.supervisor.child(nodeId).incarnation > 0) this.#unannounced.add(nodeId);
+  }
+
   /** The thread of a node has ended. */
   nodeEnded(nodeId: NodeId): void {
     const { members, closing } = this.#assembly;
     this.#leading.delete(nodeId);
     const { role, currentTerm } = members.node(nodeId).gauges();
-    if (role === 'leader' && !closing.aborted) this.call(currentTerm);
+    const isUnannounced = this.#unannounced.delete(nodeId);
+    if (role !== 'leader' || closing.aborted || currentTerm <= this.#unannouncedTerm) return;
+    if (isUnannounced) this.#unannouncedTerm = currentTerm;
+    else this.call(currentTerm);
   }
 
   /**

@@ -17,9 +17,17 @@ import { type LeaderWaitParts, nextLeader } from './leader-wait.js';
 export interface CrashOptions {
   /** Whether the nodes restart by themselves. Default true. */
   readonly restart?: boolean;
+  /**
+   * Whether the other nodes are told at once. Default true. If false, they find a dead leader by
+   * their election timeout, as on a network. Clients and the event `node-down` still see the death.
+   */
+  readonly announce?: boolean;
 }
 
-export const crashOptions: OptionTable<Required<CrashOptions>> = { restart: flag(true) };
+export const crashOptions: OptionTable<Required<CrashOptions>> = {
+  restart: flag(true),
+  announce: flag(true),
+};
 
 type Act = (ids: readonly NodeId[]) => Promise<unknown>;
 
@@ -33,10 +41,12 @@ export class NodeFaults {
   }
 
   async crash(who: Selector, options: CrashOptions = {}): Promise<NodeId[]> {
-    const { restart } = checkOptions(crashOptions, options);
-    return await this.#hurt(who, (ids) =>
-      Promise.all(ids.map((id) => this.#assembly.supervisor.crash(id, { restart }))),
-    );
+    const { restart, announce } = checkOptions(crashOptions, options);
+    const { elections, supervisor } = this.#assembly;
+    return await this.#hurt(who, (ids) => {
+      if (!announce) for (const id of ids) elections.withholdDeath(id);
+      return Promise.all(ids.map((id) => supervisor.crash(id, { restart })));
+    });
   }
 
   restart(who: Selector): Promise<NodeId[]> {

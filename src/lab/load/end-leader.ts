@@ -16,6 +16,8 @@ export interface EndedLeader {
 
 export interface EndLeaderOptions {
   readonly signal: AbortSignal;
+  /** See `CrashOptions`. Default true. */
+  readonly announce?: boolean;
   readonly onDown?: (nodeId: NodeId) => void;
   /** The thread of the old leader runs again. */
   readonly onRestarted?: (nodeId: NodeId, afterMs: number) => void;
@@ -25,7 +27,7 @@ export interface EndLeaderOptions {
 export async function endLeader(
   cluster: Cluster,
   load: SteadyLoad,
-  { signal, onDown, onRestarted }: EndLeaderOptions,
+  { signal, announce = true, onDown, onRestarted }: EndLeaderOptions,
 ): Promise<EndedLeader> {
   const { nodeId, term: afterTerm } = await leaderOf(cluster, signal);
   const isThisNode = (event: { readonly nodeId: NodeId }): boolean => event.nodeId === nodeId;
@@ -45,7 +47,7 @@ export async function endLeader(
     comesBack(cluster, nodeId, signal).then((isBack) => {
       if (isBack) onRestarted?.(nodeId, sinceMs());
     }),
-    cluster.crash([nodeId]),
+    cluster.crash([nodeId], { announce }),
   ]);
   return { successor, resumedAfterMs: resumedAtMs - beganMs };
 }

@@ -198,8 +198,9 @@ export class SimNode {
     spare.push(this.memory);
   }
 
-  crash(): void {
-    if (this.#booted !== undefined) this.#die();
+  /** Unless `announce` is true, only the clients are told. */
+  crash({ announce = true }: { readonly announce?: boolean } = {}): void {
+    if (this.#booted !== undefined) this.#die({ announce });
   }
 
   shelve(): void {
@@ -219,7 +220,7 @@ export class SimNode {
     this.#inbox.forget(node);
   }
 
-  #die(): void {
+  #die({ announce } = { announce: true }): void {
     const { role, currentTerm } = this.#booted?.raft ?? {};
     this.#booted = undefined;
     this.#timer?.[Symbol.dispose]();
@@ -228,7 +229,7 @@ export class SimNode {
     this.#space.setIncarnation(this.actor, 0);
     this.#inbox.clear();
     this.disk.crash();
-    this.#world.tellDeath(role === 'leader' ? currentTerm : undefined);
+    this.#world.tellDeath(announce && role === 'leader' ? currentTerm : undefined);
   }
 
   pause(): void {

@@ -3,6 +3,7 @@ import type { Client } from '../../client/client.js';
 import type { OrClient, WithClients } from '../../cluster/faults/client-objects.js';
 import { FaultResolver } from '../../cluster/faults/fault-resolver.js';
 import type { Fault } from '../../cluster/faults/network-faults.js';
+import type { CrashOptions } from '../../cluster/faults/node-faults.js';
 import type { PartitionOptions, ReleaseOptions } from '../../network/installed.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions, Rule } from '../../network/rule.js';
@@ -35,7 +36,7 @@ export interface SimCluster extends Client {
   /** Replaces one node by a new one, and resolves to the new name. */
   replaceNode(who: Selector, options?: { readonly name?: string }): Promise<string>;
   /** Kills nodes. They restart after a moment, unless `restart` is false. */
-  crash(who: Selector, options?: { readonly restart?: boolean }): Promise<string[]>;
+  crash(who: Selector, options?: CrashOptions): Promise<string[]>;
   /** Restarts these nodes, and starts those that are down. */
   restart(who: Selector): Promise<string[]>;
   /** Pauses these nodes until `resume`. */

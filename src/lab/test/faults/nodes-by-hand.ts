@@ -42,8 +42,9 @@ export class NodesByHand {
   }
 
   async crash(who: Selector, options = {}): Promise<string[]> {
-    const { restart } = checkOptions(crashOptions, options);
-    return await this.#hurt('crash', who, restart ? restartMs : Number.POSITIVE_INFINITY);
+    const { restart, announce } = checkOptions(crashOptions, options);
+    const forMs = restart ? restartMs : Number.POSITIVE_INFINITY;
+    return await this.#hurt('crash', who, forMs, { announce });
   }
 
   pause(who: Selector): Promise<string[]> {
@@ -62,7 +63,12 @@ export class NodesByHand {
     return ids;
   }
 
-  async #hurt(kind: 'crash' | 'pause', who: Selector, forMs: number): Promise<string[]> {
+  async #hurt(
+    kind: 'crash' | 'pause',
+    who: Selector,
+    forMs: number,
+    { announce } = { announce: true },
+  ): Promise<string[]> {
     const { world } = this.#bed;
     const isLeaderless = world.status().leaderId === undefined;
     if (isLeaderless && needsLeader(who, world.members.ids)) await this.waitForLeader();
@@ -71,8 +77,9 @@ export class NodesByHand {
       const { id } = node;
       if (kind === 'pause' && this.#bed.held.has(id)) continue;
       for (const heals of Object.values(this.#heals)) heals.get(id)?.();
-      node[kind]();
-      const text = faultSentence({ kind, nodes: id }, { nodes: [id], links: [] });
+      node[kind]({ announce });
+      const sentence = faultSentence({ kind, nodes: id }, { nodes: [id], links: [] });
+      const text = announce ? sentence : `${sentence} unannounced`;
       const undo = (): void => {
         this.#bed.held.delete(id);
         node.resume();
