@@ -19,7 +19,12 @@ const options = { all: { type: 'boolean' }, for: { type: 'string' } };
 const { values: flags } = parseArgs({ options });
 
 // The first file of a stage is written last, and shows that the stage is whole.
-const threads = ['replica-start.cjs', 'replica-bundle.js', 'gateway-bundle.cjs'];
+const threads = [
+  'replica-start.cjs',
+  'replica-bundle.js',
+  'gateway-bundle.cjs',
+  'router-bundle.cjs',
+];
 const bundleFiles = [
   'dist/bundled.txt',
   'dist/web',
@@ -54,9 +59,14 @@ if (changed.length > 0) {
 // The scripts of the later stages import from dist/.
 const needs = flags.for === undefined ? 'package' : needsOf(flags.for);
 if (needs !== 'modules' && !existsSync(bundleFiles[0])) {
-  const { buildGateway, buildNode } = await import('./build/threads.js');
+  const { buildNode, buildThread } = await import('./build/threads.js');
   const { buildPages } = await import('./build/pages.js');
-  await Promise.all([buildNode('dist'), buildGateway('dist'), buildPages()]);
+  await Promise.all([
+    buildNode('dist'),
+    buildThread('dist', 'gateway'),
+    buildThread('dist', 'router'),
+    buildPages(),
+  ]);
   writeFileSync(bundleFiles[0], '');
 }
 if (needs === 'package' && !existsSync(packageFiles[0])) {

@@ -15,7 +15,7 @@ import { entries } from './entries.js';
 import { noticeFile } from './notices.js';
 import { buildPages } from './pages.js';
 import { splitForCommonJs, withWholeLibrary } from './shared-code.js';
-import { buildGateway, buildNode, threadText, withoutMap } from './threads.js';
+import { buildNode, buildThread, threadText, withoutMap } from './threads.js';
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 
@@ -57,9 +57,10 @@ const comlink = {
 /** Builds the threads and the pages, which the library embeds. */
 async function buildEmbedded() {
   const checkFile = 'dist/workers/check-bundle.js';
-  const [node, gateway, check, pages] = await Promise.all([
+  const [node, gateway, router, check, pages] = await Promise.all([
     buildNode('lib'),
-    buildGateway('lib'),
+    buildThread('lib', 'gateway'),
+    buildThread('lib', 'router'),
     bundle({ ...common, entryPoints: ['dist/workers/check-history.js'], outfile: checkFile }),
     buildPages(),
   ]);
@@ -67,6 +68,7 @@ async function buildEmbedded() {
   return embed({
     NODE_THREAD: thread('lib/workers/replica-bundle.js', 'balsa-node-thread', node),
     GATEWAY_THREAD: thread('lib/workers/gateway-bundle.cjs', 'balsa-gateway-thread', gateway),
+    ROUTER_THREAD: thread('lib/workers/router-bundle.cjs', 'balsa-router-thread', router),
     CHECK_THREAD: thread(checkFile, 'balsa-check-thread', check),
     WEB_FILES: pages,
   });

@@ -4,6 +4,7 @@
  *     workers/replica-bundle.js   a node: `balsa/worker`, and the script of the default threads
  *     workers/replica-start.cjs   starts a thread from that script
  *     workers/gateway-bundle.cjs  the gateway for other processes
+ *     workers/router-bundle.cjs   the router, which applies network faults
  */
 import { readFileSync } from 'node:fs';
 import { modulePart } from '../dist/src/replica/node/node-script.js';
@@ -43,13 +44,16 @@ export async function buildNode(folder) {
   return bundle({ ...published, ...nodeFile, outfile: `${folder}/workers/replica-bundle.js` });
 }
 
-/** @param {string} folder */
-export function buildGateway(folder) {
+/**
+ * @param {string} folder
+ * @param {'gateway' | 'router'} name
+ */
+export function buildThread(folder, name) {
   return bundle({
     ...published,
     format: 'cjs',
-    entryPoints: ['dist/workers/gateway.js'],
-    outfile: `${folder}/workers/gateway-bundle.cjs`,
+    entryPoints: [`dist/workers/${name}.js`],
+    outfile: `${folder}/workers/${name}-bundle.cjs`,
   });
 }
 

@@ -18,16 +18,14 @@ export class Prng {
   #c = 0;
   #d = 0;
   // The hashed seed, kept for the children; drawing never changes it.
-  readonly #keyHigh: number;
-  readonly #keyLow: number;
+  readonly #key: Key;
 
   /**
    * `seed` is a safe integer or any string; the number 1 and the string '1' are different seeds.
    */
   constructor(seed: number | string) {
-    const key = hash(seed, 0, 0);
-    this.#keyHigh = key.high;
-    this.#keyLow = key.low;
+    const key = keyOf(seed);
+    this.#key = key;
     this.#setState(
       spread(key.high, key.low, 1),
       spread(key.high, key.low, 2),
@@ -118,9 +116,7 @@ export class Prng {
    * stream each time, however much was drawn in between.
    */
   fork(label: number | string): Prng {
-    const key = hash(label, this.#keyHigh, this.#keyLow);
-    // 53 bits, so that the constructor accepts the seed of the child.
-    return new Prng((key.high >>> 11) * 2 ** 32 + key.low);
+    return new Prng(forkSeed(this.#key, label));
   }
 
   #setState(a: number, b: number, c: number, d: number): void {
@@ -132,9 +128,21 @@ export class Prng {
   }
 }
 
-interface Key {
+/** A hashed seed: all that `fork` needs of a generator, as plain data. */
+export interface Key {
   readonly high: number;
   readonly low: number;
+}
+
+export function keyOf(seed: number | string): Key {
+  return hash(seed, 0, 0);
+}
+
+/** The seed of the stream that `fork(label)` gives. */
+export function forkSeed(parent: Key, label: number | string): number {
+  const key = hash(label, parent.high, parent.low);
+  // 53 bits, so that it is a safe integer.
+  return (key.high >>> 11) * 2 ** 32 + key.low;
 }
 
 /** An odd number near 2^32 divided by the golden ratio: the step of the splitmix family. */

@@ -89,6 +89,21 @@ soak('a store is shared if a tool has copied the package without the gateway', a
   t.regex((await run(cwd, 'node', 'app.js')).stdout, /served/);
 });
 
+soak(
+  'messages are delayed in a thread if a tool has copied the package without the router',
+  async (t) => {
+    const program = `const cluster = await (await import('balsa')).createCluster({ retry: true });
+    process.on('warning', console.log).on('worker', () => console.log('thread'));
+    cluster.link({ delayMs: 1 });
+    await cluster.set('k', 1);
+    await cluster.close();`;
+    const cwd = await unpacked(t, { 'app.js': program });
+    await rm(join(cwd, 'node_modules/balsa/lib/workers/router-bundle.cjs'));
+
+    t.is((await run(cwd, 'node', 'app.js')).stdout, 'thread\n');
+  },
+);
+
 for (const [kind, load, app] of [
   ['module', `import { transferHandlers } from 'comlink/dist/esm/comlink.mjs';`, 'app.js'],
   ['commonjs', `const { transferHandlers } = require('comlink');`, 'app.cjs'],

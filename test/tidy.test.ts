@@ -42,7 +42,7 @@ const withoutComment = [
 
 /** Code that also runs under virtual time: it does all its work in the call. */
 const isPure = (path: string): boolean =>
-  /^src\/(?:raft|network|storage|lab\/sim)\//.test(path) && path !== 'src/network/router.ts';
+  /^src\/(?:raft|network|storage|lab\/sim)\//.test(path) && !path.startsWith('src/network/live/');
 
 /** No message may interleave here (ARCHITECTURE.md). */
 const isSynchronous = (path: string): boolean =>

@@ -22,6 +22,8 @@ export interface ActorRecord {
   readonly space: SpaceBuffers;
   /** All links that start or end here, those of the supervisor first. */
   readonly links: readonly LinkBuffers[];
+  /** @internal Where routed frames go. Its links precede those of peers. Default: the supervisor. */
+  readonly router?: ActorId;
   /** What the child spec gives to this incarnation. */
   readonly data?: unknown;
   /** @internal From `timeToAdopt`, in the thread of the supervisor. */
@@ -55,6 +57,7 @@ export class LiveContext implements ActorContext {
   readonly ask: Messenger['ask'];
   readonly exit: (reason?: Error) => void;
   readonly #loop: Loop;
+  readonly #router: ActorId;
   readonly #writers = new Map<ActorId, LinkWriter>();
   readonly #deaths = new EventHub<DownNotice>(['down']);
   #behavior: Behavior | undefined;
@@ -70,6 +73,7 @@ export class LiveContext implements ActorContext {
     this.incarnation = record.incarnation;
     this.data = record.data;
     this.exit = exit;
+    this.#router = record.router ?? supervisorId;
     this.#loop = loop ?? new Loop(new Space(record.space), record.id);
     this.space = this.#loop.space;
     this.mailbox = new Mailbox(this.space, this.id, this.incarnation);
@@ -88,7 +92,7 @@ export class LiveContext implements ActorContext {
   }
 
   peers(): ActorId[] {
-    return [...this.#writers.keys()].filter((peer) => peer !== supervisorId);
+    return [...this.#writers.keys()].filter((peer) => this.#isPeer(peer));
   }
 
   monitor(peer: ActorRef | ActorId, listener: DownListener): Disposable {
@@ -187,13 +191,17 @@ export class LiveContext implements ActorContext {
     this.wake();
   }
 
+  #isPeer(actor: ActorId): boolean {
+    return actor !== supervisorId && actor !== this.#router;
+  }
+
   /** Opens the end of a link that is here. */
   #open(buffers: LinkBuffers): LinkWriter | undefined {
     if (buffers.destination === this.id) {
       this.mailbox.attach(buffers);
       return undefined;
     }
-    const detour = buffers.destination === supervisorId ? undefined : this.link(supervisorId);
+    const detour = this.#isPeer(buffers.destination) ? this.link(this.#router) : undefined;
     const writer = new LinkWriter(this.space, buffers, detour, this.incarnation);
     this.#writers.get(buffers.destination)?.detach();
     this.#writers.set(buffers.destination, writer);

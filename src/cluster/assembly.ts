@@ -114,10 +114,12 @@ export class Assembly implements AsyncDisposable {
       intensity: options.restart.intensity,
       periodMs: options.restart.periodMs,
       backoff: { initialMs: 10, factor: 2, maxMs: 1000 },
-      actorsMax,
+      // The router takes the last id.
+      actorsMax: actorsMax + 1,
       linkOptions: { bulkBytes: bulkBytesOf(this.#capacity) },
     });
     if (options.threads === 0) this.supervisor.space.clock.followFakeTime();
+    const router = this.supervisor.allocateRouter();
     const allocateActor = (): number => this.supervisor.allocateActor();
     this.members = new ClusterMembers(options, allocateActor, storedRoster(options));
     this.#board = new FailureBoard(this.members.failures, this.members.table);
@@ -125,7 +127,7 @@ export class Assembly implements AsyncDisposable {
     this.networkFaults = new NetworkFaults({
       supervisor: this.supervisor,
       members: this.members,
-      clock: systemClock,
+      router,
       options,
       leaderId,
       onInstalled: (name) => this.emit({ kind: 'fault-installed', name, at: systemClock.nowMs() }),
@@ -247,6 +249,7 @@ export class Assembly implements AsyncDisposable {
     const connecting = nodes.flatMap((node, at) =>
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
     );
+    for (const { id } of nodes) this.networkFaults.addNode(id);
     const specs = nodes.map((node) => this.specOf(node));
     // The threads start first, because they take longest.
     const { autostart } = this.options;
@@ -440,7 +443,7 @@ export class Assembly implements AsyncDisposable {
     await this.onClosing?.();
     await this.corruption.settled;
     if (!this.#isRefused) await saveBeforeClose(this);
-    this.networkFaults[Symbol.dispose]();
+    await this.networkFaults.close();
     await this.supervisor[Symbol.asyncDispose]();
     for (const host of this.#hosts) await host.close();
     this.#exit?.[Symbol.dispose]();

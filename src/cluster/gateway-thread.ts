@@ -1,10 +1,8 @@
 /** Starts the gateway of a cluster that has a `dataDir` (`sharing/gateway/gateway.ts`). */
 
-import { existsSync } from 'node:fs';
 import type { Child } from '../actor/supervisor/child.js';
 import type { Inheritance } from '../actor/supervisor/preloads.js';
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { builtFile } from '../built-file.js';
 import { isRaftError } from '../errors.js';
 import type { MemberRow } from '../memory/member-table.js';
 import type { NodeId } from '../raft/index.js';
@@ -27,7 +25,7 @@ import type { ClusterMembers, MemberNode } from './members.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
 import { thisProcess } from './this-process.js';
-import { threadText } from './thread-text.js';
+import { threadUrl } from './thread-text.js';
 
 export interface GatewayParts {
   readonly supervisor: Supervisor;
@@ -175,7 +173,7 @@ export class GatewayThread {
       await supervisor.start({
         id,
         actor: this.actor,
-        worker: threadOf(),
+        worker: threadUrl('gateway'),
         data,
         inheritance,
         resourceLimits: { maxYoungGenerationSizeMb: 8, ...threadLimits() },
@@ -211,13 +209,4 @@ export function settingsOf(options: ResolvedOptions): Settings {
   const limits = { entryBytesMax, valueBytesMax, outstandingMax, syncPolicy, tickMs };
   const codec = options.statedCodec ?? (options.isRaw ? 'balsa' : options.codec);
   return { nodes, codec, machines: Object.keys(options.machines), ...limits };
-}
-
-/** A bundled program may lack the file. */
-function threadOf(): URL {
-  const file = builtFile('workers/gateway-bundle.cjs');
-  const text = existsSync(file) ? undefined : threadText('gateway');
-  if (text === undefined) return file;
-  const source = `const require = process.getBuiltinModule;${text}`;
-  return new URL(`data:text/javascript,${encodeURIComponent(source)}`);
 }

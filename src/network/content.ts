@@ -12,15 +12,20 @@ export type ContentPredicate =
   | ((content: unknown) => boolean)
   | Readonly<Record<string, string | number | boolean>>;
 
-/** Whether a rule applies to a message. */
-export type ContentTest = (content: unknown) => boolean;
+/** A checked `ContentPredicate`. */
+export type ContentTest =
+  | ((content: unknown) => boolean)
+  | readonly [name: string, value: unknown][];
 
 export const contentOption: Option<ContentTest> = {
   expected: 'an object with fields, or a function',
   accept: (predicate) => {
     if (typeof predicate === 'function') return predicate as ContentTest;
-    if (!isRecord(predicate)) return undefined;
-    const fields = Object.entries(predicate);
-    return (content) => fields.every(([name, value]) => Object.is(Object(content)[name], value));
+    return isRecord(predicate) ? Object.entries(predicate) : undefined;
   },
 };
+
+export function passes(test: ContentTest, content: unknown): boolean {
+  if (typeof test === 'function') return test(content);
+  return test.every(([name, value]) => Object.is(Object(content)[name], value));
+}

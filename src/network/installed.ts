@@ -3,6 +3,7 @@
  */
 
 import { checkOptions, flag, type OptionTable, oneOf, text } from '../options/options.js';
+import type { Coverage } from './coverage.js';
 
 /** What happens to held frames when they are let go. */
 export interface ReleaseOptions {
@@ -80,5 +81,5 @@ export class Handle implements Installed {
 /** A partition while it is installed. */
 export interface ActivePartition {
   readonly mode: PartitionMode;
-  covers(source: string, destination: string): boolean;
+  readonly between: Coverage;
 }

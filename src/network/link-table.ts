@@ -6,11 +6,11 @@
  */
 
 import { checkOption, invalidValue, text } from '../options/options.js';
+import { covers } from './coverage.js';
 import type { ActivePartition, PartitionMode } from './installed.js';
 import type { Link, TrafficCounters } from './link.js';
 import { addCounters, createCounters } from './link.js';
 import type { LinkOrder } from './pending.js';
-import type { Participants } from './rule.js';
 import { type ActiveRule, createLane, isSpent, type RuleLane } from './verdict.js';
 
 /** A rule that acts on a link, and its memory of that link. */
@@ -24,69 +24,75 @@ export interface LinkState extends LinkOrder {
   /** In order of installation. */
   rules: readonly LinkRule[];
   cut: PartitionMode | undefined;
-  readonly lanes: WeakMap<ActiveRule, RuleLane>;
   /** The revision of the table for which `rules` and `cut` were computed. */
   revision: number;
 }
 
-/** The installed rules and partitions. */
-export interface Faults {
-  readonly rules: ReadonlySet<ActiveRule>;
-  readonly partitions: ReadonlySet<ActivePartition>;
+/** All that a table knows, as plain data. */
+export interface TableState {
+  readonly nodes: Set<string>;
+  readonly clients: Set<string>;
+  /** The installed faults, by their ids, in the order of installation. */
+  readonly rules: Map<number, ActiveRule>;
+  readonly partitions: Map<number, ActivePartition>;
+  /** By source and destination. */
+  readonly links: Map<string, Map<string, LinkState>>;
+  /** The counts of links whose ends are gone. */
+  readonly retired: TrafficCounters;
+  revision: number;
 }
 
 /** The ends of a network and the links between them. */
-export class LinkTable implements Participants {
-  readonly nodes: Set<string> = new Set();
-  readonly clients: Set<string> = new Set();
-  /** The counts of links whose ends are gone. */
-  readonly retired: TrafficCounters = createCounters();
-  readonly #faults: Faults;
-  readonly #links = new Map<string, Map<string, LinkState>>();
-  #revision = 0;
-
-  constructor(faults: Faults) {
-    this.#faults = faults;
-  }
+export class LinkTable {
+  state: TableState = {
+    nodes: new Set(),
+    clients: new Set(),
+    rules: new Map(),
+    partitions: new Map(),
+    links: new Map(),
+    retired: createCounters(),
+    revision: 0,
+  };
 
   /** Adds a node or a client. Throws `RAFT_INVALID_OPTION` if the id is taken or empty. */
   addEnd(id: string, group: 'nodes' | 'clients'): void {
     checkOption(text('an id'), `network.${group}`, id);
-    if (this.nodes.has(id) || this.clients.has(id)) {
+    if (this.state.nodes.has(id) || this.state.clients.has(id)) {
       throw invalidValue(`network.${group}`, id, 'an id that is not there yet');
     }
-    this[group].add(id);
+    this.state[group].add(id);
   }
 
   /** Forgets an end and its links, but keeps their counts. False if there is no such end. */
   removeEnd(id: string): boolean {
-    if (!this.nodes.delete(id) && !this.clients.delete(id)) return false;
+    if (!this.state.nodes.delete(id) && !this.state.clients.delete(id)) return false;
     for (const link of this.known()) {
       if (link.source !== id && link.destination !== id) continue;
-      addCounters(this.retired, link.counters);
-      this.#links.get(link.source)?.delete(link.destination);
+      addCounters(this.state.retired, link.counters);
+      this.state.links.get(link.source)?.delete(link.destination);
     }
-    this.#links.delete(id);
+    this.state.links.delete(id);
     return true;
   }
 
   /** One link; `undefined` if one of its ends does not exist. */
   of(source: string, destination: string): LinkState | undefined {
-    const link = this.#links.get(source)?.get(destination) ?? this.#create(source, destination);
-    if (link !== undefined && link.revision !== this.#revision) this.#refresh(link);
+    const link =
+      this.state.links.get(source)?.get(destination) ?? this.#create(source, destination);
+    if (link !== undefined && link.revision !== this.state.revision) this.#refresh(link);
     return link;
   }
 
   /** The links that were asked for so far. */
   *known(): Generator<LinkState> {
-    for (const links of this.#links.values()) yield* links.values();
+    for (const links of this.state.links.values()) yield* links.values();
   }
 
   /** Every link between two nodes, or between a node and a client. */
   *all(): Generator<Link> {
-    const ends = [...this.nodes, ...this.clients];
+    const ends = [...this.state.nodes, ...this.state.clients];
     for (const source of ends) {
-      for (const destination of this.nodes.has(source) ? ends : this.nodes) {
+      for (const destination of this.state.nodes.has(source) ? ends : this.state.nodes) {
         if (source !== destination) yield { source, destination };
       }
     }
@@ -94,7 +100,7 @@ export class LinkTable implements Participants {
 
   /** Call this when rules or partitions were added, removed or used up. */
   invalidate(): void {
-    this.#revision += 1;
+    this.state.revision += 1;
   }
 
   #create(source: string, destination: string): LinkState | undefined {
@@ -108,40 +114,32 @@ export class LinkTable implements Participants {
       held: 0,
       rules: [],
       cut: undefined,
-      lanes: new WeakMap(),
       revision: -1,
     };
-    const links = this.#links.get(source);
-    if (links === undefined) this.#links.set(source, new Map([[destination, link]]));
+    const links = this.state.links.get(source);
+    if (links === undefined) this.state.links.set(source, new Map([[destination, link]]));
     else links.set(destination, link);
     return link;
   }
 
   #refresh(link: LinkState): void {
     const { source, destination } = link;
-    link.revision = this.#revision;
+    link.revision = this.state.revision;
     // What a node sends to itself does not touch the network.
     if (source === destination) return;
-    const rules = [...this.#faults.rules].filter((rule) => {
-      return !isSpent(rule) && rule.covers(source, destination);
-    });
-    link.rules = rules.map((rule) => ({ rule, lane: laneOf(link, rule) }));
+    const { state } = this;
+    const known = new Map(link.rules.map((one) => [one.rule, one]));
+    link.rules = [...state.rules.values()]
+      .filter((rule) => !isSpent(rule) && covers(rule.between, link, state))
+      .map((rule) => known.get(rule) ?? { rule, lane: createLane(rule, source, destination) });
     link.cut = undefined;
-    for (const partition of this.#faults.partitions) {
+    for (const partition of state.partitions.values()) {
       // A frame that one partition would hold and another drops is dropped.
-      if (link.cut !== 'drop' && partition.covers(source, destination)) link.cut = partition.mode;
+      if (link.cut !== 'drop' && covers(partition.between, link, state)) link.cut = partition.mode;
     }
   }
 
   #has(id: string): boolean {
-    return this.nodes.has(id) || this.clients.has(id);
+    return this.state.nodes.has(id) || this.state.clients.has(id);
   }
-}
-
-function laneOf(link: LinkState, rule: ActiveRule): RuleLane {
-  const known = link.lanes.get(rule);
-  if (known !== undefined) return known;
-  const lane = createLane(rule, link.source, link.destination);
-  link.lanes.set(rule, lane);
-  return lane;
 }

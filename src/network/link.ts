@@ -30,7 +30,7 @@ export interface NetworkFrame<T> extends Link {
   /** The size on the wire: what bandwidth and queues are counted in. Whole bytes >= 0. */
   readonly byteLength: number;
   /** Decodes the message, for rules with `content`. Valid only while the frame is submitted. */
-  readonly content?: () => unknown;
+  readonly content?: (() => unknown) | undefined;
   readonly payload: T;
 }
 

@@ -21,17 +21,11 @@
  * their way.
  */
 
-import { checkOption, checkOptions, invalidValue } from '../options/options.js';
-import { Prng } from '../prng.js';
-import {
-  type ActivePartition,
-  Handle,
-  type Installed,
-  isDelivered,
-  type PartitionOptions,
-  partitionOptions,
-  type ReleaseOptions,
-} from './installed.js';
+import { invalidValue } from '../options/options.js';
+import { forkSeed, type Key, keyOf } from '../prng.js';
+import { covers, type Participants } from './coverage.js';
+import { type ActivePartition, isDelivered, type ReleaseOptions } from './installed.js';
+import { type CheckedFault, Installer } from './installer.js';
 import {
   type Arrival,
   addCounters,
@@ -42,19 +36,10 @@ import {
   type NetworkFrame,
   type TrafficCounters,
 } from './link.js';
-import { type LinkState, LinkTable } from './link-table.js';
+import { type LinkState, LinkTable, type TableState } from './link-table.js';
 import { Pending, type PendingFrame, type QueueBounds } from './pending.js';
 import {
-  type CheckedRule,
-  checkLink,
-  checkRule,
-  type LinkOptions,
-  linksIn,
-  type Rule,
-} from './rule.js';
-import {
   type ActingRule,
-  type ActiveRule,
   actingRulesOf,
   activate,
   copiesOf,
@@ -86,22 +71,29 @@ export interface NetworkOptions<T = unknown> extends QueueBounds {
   readonly onDrop?: (frame: NetworkFrame<T>, isCopy: boolean, reason: DropReason) => void;
 }
 
+/** Structured-cloneable, unless a rule or a frame has a function as its `content`. */
+export interface NetworkState<T> {
+  readonly table: TableState;
+  readonly frames: readonly PendingFrame<T>[];
+  /** How many of each there have been. */
+  readonly counts: { faults: number; rules: number; frames: number };
+  readonly nowMs: number;
+}
+
 /** The network of one cluster. `T` is what its frames carry. */
-export class Network<T> {
-  readonly #rules = new Set<ActiveRule>();
-  readonly #partitions = new Set<ActivePartition>();
-  readonly #links = new LinkTable({ rules: this.#rules, partitions: this.#partitions });
+export class Network<T> extends Installer {
+  readonly #links = new LinkTable();
   readonly #pending: Pending<T>;
-  readonly #rulesPrng: Prng;
+  readonly #rulesKey: Key;
   readonly #onChange: () => void;
   readonly #onDrop: (frame: NetworkFrame<T>, isCopy: boolean, reason: DropReason) => void;
-  #rulesInstalled = 0;
-  #sequence = 0;
+  #counts = { faults: 0, rules: 0, frames: 0 };
   #nowMs = Number.NEGATIVE_INFINITY;
 
   /** Throws `RAFT_INVALID_OPTION` for a duplicate id. */
   constructor(options: NetworkOptions<T>) {
-    this.#rulesPrng = new Prng(options.seed).fork('rules');
+    super();
+    this.#rulesKey = keyOf(forkSeed(keyOf(options.seed), 'rules'));
     this.#onChange = options.onChange ?? (() => {});
     this.#onDrop = options.onDrop ?? (() => {});
     this.#pending = new Pending(options);
@@ -123,7 +115,7 @@ export class Network<T> {
     }
     const link = this.#links.of(frame.source, frame.destination);
     if (link === undefined) {
-      const { retired } = this.#links;
+      const { retired } = this.#links.state;
       retired.submitted += 1;
       this.#drop({ link: { counters: retired }, frame, isCopy: false }, 'discard');
       return undefined;
@@ -147,63 +139,74 @@ export class Network<T> {
     }
   }
 
+  /** The latest time that it was told. */
+  get nowMs(): number {
+    return this.#nowMs;
+  }
+
   /** When to call `due` next; `undefined` if no frame is scheduled. It may be in the past. */
   nextDueMs(): number | undefined {
     return this.#pending.nextDueMs;
   }
 
-  /**
-   * Installs a rule behind the existing ones. Throws `RAFT_INVALID_OPTION`, or `RAFT_UNKNOWN_NODE`
-   * for an unknown end, and changes nothing then.
-   */
-  install(rule: Rule): Installed {
-    return this.#install(checkRule(rule, this.#links));
-  }
-
-  /**
-   * Makes links lossy, slow, …: installs one rule for each option that is given. The handle takes
-   * away all of them. Throws as `install` does.
-   *
-   * @example
-   * using storm = network.link({ between: { from: 'n1' }, lossRate: 0.1, delayMs: 20 });
-   */
-  link(options: LinkOptions): Installed {
-    const handles = checkLink(options, this.#links).map((rule) => this.#install(rule));
-    return new Handle('link', {
-      isInstalled: () => handles.some((handle) => handle.isInstalled),
-      release: (deliver) => {
-        for (const handle of handles) handle.release({ deliver });
-      },
-    });
-  }
-
-  /**
-   * Cuts links; `partition.ts` has the shapes. A link is cut while at least one partition cuts it;
-   * if one of those drops, its frames are dropped, else held.
-   *
-   * Releasing a partition that holds frames releases all frames that any partition holds on its
-   * links, even where another one still cuts the link (chistributed 6.2). Throws
-   * `RAFT_UNKNOWN_NODE`, and `RAFT_INVALID_OPTION` for a link from an end to itself.
-   */
-  partition(links: readonly Link[], options: PartitionOptions = {}): Installed {
-    const { mode, name } = checkOptions(partitionOptions, options, 'partition');
-    const covers = checkOption(linksIn(this.#links), 'partition.links', links);
-    const active = { mode, covers };
-    const isCut = ({ link }: PendingFrame<T>): boolean => covers(link.source, link.destination);
-    const handle = new Handle(name, {
-      isInstalled: () => this.#partitions.has(active),
-      release: (deliver) => {
-        this.#partitions.delete(active);
-        const isLetGo = (frame: PendingFrame<T>) => frame.heldBy === 'partition' && isCut(frame);
-        if (mode === 'hold') this.#letGo(isLetGo, deliver);
-        this.#changed();
-      },
-    });
-    this.#partitions.add(active);
-    if (mode === 'drop') this.#dropAll(this.#pending.removeScheduled(isCut), 'partition');
-    else this.#catch(isCut);
+  add(fault: CheckedFault): number {
+    const { rules, partitions } = this.#links.state;
+    this.#counts.faults += 1;
+    const id = this.#counts.faults;
+    if ('effect' in fault) {
+      this.#counts.rules += 1;
+      rules.set(id, activate(fault, this.#counts.rules, this.#rulesKey));
+    } else {
+      const isCut = ({ link }: PendingFrame<T>): boolean => this.#cuts(fault, link);
+      partitions.set(id, fault);
+      if (fault.mode === 'drop') this.#dropAll(this.#pending.removeScheduled(isCut), 'partition');
+      else this.#catch(isCut);
+    }
     this.#changed();
-    return handle;
+    return id;
+  }
+
+  remove(id: number, { deliver }: { readonly deliver: boolean }): void {
+    const { rules, partitions } = this.#links.state;
+    const [rule, partition] = [rules.get(id), partitions.get(id)];
+    rules.delete(id);
+    partitions.delete(id);
+    if (rule !== undefined) {
+      this.#pending.endDelays(rule);
+      this.#letGo(({ heldBy }) => heldBy === rule, deliver);
+    } else if (partition?.mode === 'hold') {
+      this.#letGo(
+        ({ heldBy, link }) => heldBy === 'partition' && this.#cuts(partition, link),
+        deliver,
+      );
+    }
+    this.#changed();
+  }
+
+  protected has(id: number): boolean {
+    return this.#links.state.rules.has(id) || this.#links.state.partitions.has(id);
+  }
+
+  protected get participants(): Participants {
+    return this.#links.state;
+  }
+
+  /** Its state, which is not copied. A network with the same seed and bounds goes on from there. */
+  save(): NetworkState<T> {
+    return {
+      table: this.#links.state,
+      frames: this.#pending.all,
+      counts: this.#counts,
+      nowMs: this.#nowMs,
+    };
+  }
+
+  /** Call it before the first frame is submitted. */
+  load({ table, frames, counts, nowMs }: NetworkState<T>): void {
+    this.#links.state = table;
+    this.#pending.load(frames);
+    this.#counts = counts;
+    this.#nowMs = nowMs;
   }
 
   /**
@@ -212,8 +215,8 @@ export class Network<T> {
    */
   heal(options?: ReleaseOptions): void {
     const deliver = isDelivered(options);
-    this.#rules.clear();
-    this.#partitions.clear();
+    this.#links.state.rules.clear();
+    this.#links.state.partitions.clear();
     this.#pending.endDelays('all');
     this.#letGo(() => true, deliver);
     this.#changed();
@@ -232,7 +235,7 @@ export class Network<T> {
 
   /** Whether a rule or a partition is installed. */
   get hasFaults(): boolean {
-    return this.#rules.size + this.#partitions.size > 0;
+    return this.#links.state.rules.size + this.#links.state.partitions.size > 0;
   }
 
   /**
@@ -270,7 +273,7 @@ export class Network<T> {
   /** The sum over all links, including those of removed ends. */
   totals(): TrafficCounters {
     const sum = createCounters();
-    addCounters(sum, this.#links.retired);
+    addCounters(sum, this.#links.state.retired);
     for (const { counters } of this.#links.known()) addCounters(sum, counters);
     return sum;
   }
@@ -345,7 +348,7 @@ export class Network<T> {
       isCopy,
       ...(corruption === undefined ? {} : { corruption }),
       link,
-      sequence: this.#sequence++,
+      sequence: this.#counts.frames++,
       isReordered,
       delays,
       heldBy,
@@ -363,25 +366,8 @@ export class Network<T> {
     return heldBy === undefined ? pending.dueMs : undefined;
   }
 
-  #install(rule: CheckedRule): Installed {
-    this.#rulesInstalled += 1;
-    const active = activate(rule, this.#rulesInstalled, this.#rulesPrng);
-    const handle = new Handle(rule.name, {
-      isInstalled: () => this.#rules.has(active),
-      release: (deliver) => {
-        this.#deactivate(active, deliver);
-        this.#changed();
-      },
-    });
-    this.#rules.add(active);
-    this.#changed();
-    return handle;
-  }
-
-  #deactivate(rule: ActiveRule, deliver: boolean): void {
-    this.#rules.delete(rule);
-    this.#pending.endDelays(rule);
-    this.#letGo((frame) => frame.heldBy === rule, deliver);
+  #cuts({ between }: ActivePartition, link: Link): boolean {
+    return covers(between, link, this.participants);
   }
 
   #letGo(isLetGo: (frame: PendingFrame<T>) => boolean, deliver: boolean): void {

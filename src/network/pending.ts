@@ -68,6 +68,20 @@ export class Pending<T> {
     return this.#held;
   }
 
+  /** The scheduled frames, and then the held ones. */
+  get all(): PendingFrame<T>[] {
+    return [...this.#scheduled.elements, ...this.#held];
+  }
+
+  /** Fills an empty queue with `all` of another one. Their links have counted them already. */
+  load(frames: readonly PendingFrame<T>[]): void {
+    for (const { link } of frames) Object.assign(link, { scheduled: 0, held: 0 });
+    for (const frame of frames) {
+      if (frame.heldBy === undefined) this.#schedule(frame);
+      else this.#hold(frame);
+    }
+  }
+
   get nextDueMs(): number | undefined {
     return this.#scheduled.first?.dueMs;
   }
@@ -139,7 +153,7 @@ export class Pending<T> {
   /** Takes back the delays that a rule has added, or all of them. */
   endDelays(rule: ActiveRule | 'all'): void {
     let isChanged = false;
-    for (const frame of [...this.#scheduled.elements, ...this.#held]) {
+    for (const frame of this.all) {
       const left = rule === 'all' ? [] : frame.delays.filter((delay) => delay.rule !== rule);
       if (left.length === frame.delays.length) continue;
       frame.delays = left;
@@ -156,7 +170,7 @@ export class Pending<T> {
   }
 
   #restoreOrder(): void {
-    const all = [...this.#scheduled.elements, ...this.#held].sort(bySequence);
+    const all = this.all.sort(bySequence);
     for (const { link } of all) link.tailMs = Number.NEGATIVE_INFINITY;
     for (const frame of all) {
       frame.dueMs = dueMsOf(frame);

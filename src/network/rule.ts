@@ -8,22 +8,18 @@
 import {
   checkOptions,
   decimal,
-  flag,
-  group,
-  invalidOption,
   listOf,
   type Option,
   type OptionTable,
   optional,
   text,
-  unknownNode,
   variants,
   whole,
 } from '../options/options.js';
 import { type ContentPredicate, type ContentTest, contentOption } from './content.js';
+import { betweenIn, type Coverage, type Participants } from './coverage.js';
 import { type CheckedDelay, type Distribution, delayMsMax, delayOption } from './distribution.js';
-import { type Link, linkOption } from './link.js';
-import { LinkSet } from './partition.js';
+import type { Link } from './link.js';
 
 /** Which frames a rule applies to, and the one thing that it does to them. */
 export interface Rule {
@@ -109,36 +105,21 @@ export type CheckedEffect =
 
 type Complete<T> = T extends unknown ? Required<T> : never;
 
-/**
- * The ends that 'nodes', 'clients' and an id stand for. They may change while a rule is installed.
- */
-export interface Participants {
-  readonly nodes: ReadonlySet<string>;
-  readonly clients: ReadonlySet<string>;
-}
-
 /** A rule that was checked, ready to be asked. */
 export interface CheckedRule {
   readonly name: string;
   readonly effect: CheckedEffect;
   readonly skip: number;
   readonly limit: number;
-  readonly covers: Covers;
+  readonly between: Coverage;
   /** Only frames of these kinds; `undefined`: all. */
   readonly kinds: readonly string[] | undefined;
   readonly content: ContentTest | undefined;
   readonly seed: number | string | undefined;
 }
 
-/** Whether a rule, or a partition, acts on the link between two ends. */
-export type Covers = (source: string, destination: string) => boolean;
-
 /** Which frames: what `Rule` and `LinkOptions` have in common, checked. */
-interface Scope {
-  readonly between: Covers;
-  readonly kinds: readonly string[] | undefined;
-  readonly content: ContentTest | undefined;
-}
+type Scope = Pick<CheckedRule, 'between' | 'kinds' | 'content'>;
 
 const rate = decimal({ min: 0, max: 1, default: 1 });
 const withinMs = decimal({ min: 0, max: delayMsMax });
@@ -161,14 +142,11 @@ export const effectOption: Option<CheckedEffect> = variants<CheckedEffect>({
 
 /** Checks a rule. Throws `RAFT_INVALID_OPTION`, or `RAFT_UNKNOWN_NODE` for an unknown end. */
 export function checkRule(rule: Rule, participants: Participants): CheckedRule {
-  const { between, ...rest } = checkOptions(ruleOptions(participants), rule, 'rule');
-  return { ...rest, covers: between };
+  return checkOptions(ruleOptions(participants), rule, 'rule');
 }
 
 /** The options of a `Rule` between these ends. */
-export function ruleOptions(
-  participants: Participants,
-): OptionTable<Omit<CheckedRule, 'covers'> & Scope> {
+export function ruleOptions(participants: Participants): OptionTable<CheckedRule> {
   return {
     effect: effectOption,
     ...scopeIn(participants),
@@ -200,80 +178,6 @@ function scopeIn(participants: Participants): OptionTable<Scope> {
     kinds: optional(listOf(text('a kind'), 'message kinds')),
     content: optional(contentOption),
   };
-}
-
-function betweenIn(participants: Participants): Option<Covers> {
-  const ends = endsIn(participants);
-  const direction = group<{ from: IsEnd; to: IsEnd; bothWays: boolean }>({
-    from: ends,
-    to: ends,
-    bothWays: flag(false),
-  });
-  const links = linksIn(participants);
-  return {
-    expected: "'nodes', 'everyone', a list of links, or links from some ends to others",
-    accept: (between = 'nodes', name) => {
-      if (Array.isArray(between)) return links.accept(between, name);
-      const isGroup = between === 'nodes' || between === 'everyone';
-      const checked = direction.accept(isGroup ? { from: between, to: between } : between, name);
-      if (checked === undefined) return undefined;
-      const { from, to, bothWays } = checked;
-      if (!bothWays) return (source, destination) => from(source) && to(destination);
-      return (source, destination) =>
-        (from(source) && to(destination)) || (from(destination) && to(source));
-    },
-  };
-}
-
-/**
- * Exactly these links. An end that nobody knows is refused with `RAFT_UNKNOWN_NODE`, and so is a
- * link from an end to itself, which no network carries.
- */
-export function linksIn(participants: Participants): Option<Covers> {
-  const list = listOf(linkOption, 'links');
-  return {
-    expected: list.expected,
-    accept: (value, name) => {
-      const links = list.accept(value, name);
-      if (links === undefined) return undefined;
-      const known = new LinkSet();
-      for (const { source, destination } of links) {
-        checkEnd(source, participants);
-        checkEnd(destination, participants);
-        if (source === destination) {
-          throw invalidOption(
-            name,
-            `has a link from ${source} to itself`,
-            'links between two ends',
-          );
-        }
-        known.add([source], [destination]);
-      }
-      return (source, destination) => known.has({ source, destination });
-    },
-  };
-}
-
-type IsEnd = (end: string) => boolean;
-
-function endsIn(participants: Participants): Option<IsEnd> {
-  const list = listOf(text('an id'), 'ids');
-  return {
-    expected: "'nodes', 'clients', 'everyone', an id, or a list of ids",
-    accept: (ends = 'nodes', name) => {
-      if (ends === 'everyone') return () => true;
-      if (ends === 'nodes' || ends === 'clients') return (end) => participants[ends].has(end);
-      const ids = list.accept(typeof ends === 'string' ? [ends] : ends, name);
-      if (ids === undefined) return undefined;
-      for (const end of ids) checkEnd(end, participants);
-      return (end) => ids.includes(end);
-    },
-  };
-}
-
-function checkEnd(end: string, participants: Participants): void {
-  if (participants.nodes.has(end) || participants.clients.has(end)) return;
-  throw unknownNode(end, [...participants.nodes, ...participants.clients]);
 }
 
 /** Several faults of links at once. Each option that is given adds one `Rule`. */
@@ -325,7 +229,7 @@ export function checkLink(options: LinkOptions, participants: Participants): Che
   return Object.values(effects).flatMap((effect) => {
     if (effect === undefined) return [];
     const always = { skip: 0, limit: Number.POSITIVE_INFINITY, seed: undefined };
-    return { name: effect.kind, effect, ...always, covers: between, kinds, content };
+    return { name: effect.kind, effect, ...always, between, kinds, content };
   });
 }
 

@@ -12,24 +12,23 @@
  */
 
 import { assertNever } from '../errors.js';
-import { Prng } from '../prng.js';
+import { forkSeed, type Key, keyOf, Prng } from '../prng.js';
+import { passes } from './content.js';
 import { drawMs } from './distribution.js';
 import type { Corruption } from './link.js';
 import type { CheckedEffect, CheckedRule } from './rule.js';
 
 /** A rule while it is installed. */
 export interface ActiveRule extends CheckedRule {
-  /** 1, 2, …, by installation; never used again. */
-  readonly number: number;
   /** The parent of the random streams of its links. */
-  readonly prng: Prng;
+  readonly key: Key;
   /** How many frames matched, including those that `skip` and `limit` leave alone. */
   matched: number;
 }
 
 /** What one rule remembers of one link. */
 export interface RuleLane {
-  readonly prng: Prng;
+  readonly key: Key;
   /** Frames that the rule took on this link. */
   frames: number;
   /** When the bandwidth is free again. */
@@ -40,7 +39,7 @@ export interface RuleLane {
 interface FrameView {
   readonly kind: string;
   readonly byteLength: number;
-  readonly content?: () => unknown;
+  readonly content?: (() => unknown) | undefined;
 }
 
 /** A rule that acts on the current frame, with its random numbers for this frame. */
@@ -88,8 +87,8 @@ export function hasTurned(rule: ActiveRule): boolean {
 
 /** The lane of a link, for a rule that is new to it. */
 export function createLane(rule: ActiveRule, source: string, destination: string): RuleLane {
-  const prng = rule.prng.fork(source).fork(destination);
-  return { prng, frames: 0, freeAtMs: Number.NEGATIVE_INFINITY };
+  const key = keyOf(forkSeed(keyOf(forkSeed(rule.key, source)), destination));
+  return { key, frames: 0, freeAtMs: Number.NEGATIVE_INFINITY };
 }
 
 /** Those of `rules` that act on this frame, in their order. None of `rules` may be spent. */
@@ -102,17 +101,17 @@ export function actingRulesOf(
   for (const { rule, lane } of rules.filter((one) => matches(one.rule, frame))) {
     rule.matched += 1;
     if (rule.matched <= rule.skip) continue;
-    actingRules.push({ rule, lane, draws: lane.prng.fork(lane.frames) });
+    actingRules.push({ rule, lane, draws: new Prng(forkSeed(lane.key, lane.frames)) });
     lane.frames += 1;
   }
   return actingRules;
 }
 
-function matches({ kinds, content: isMeant }: CheckedRule, frame: FrameView): boolean {
+function matches({ kinds, content: test }: CheckedRule, frame: FrameView): boolean {
   if (kinds?.includes(frame.kind) === false) return false;
-  if (isMeant === undefined) return true;
+  if (test === undefined) return true;
   const content = frame.content?.();
-  return content !== undefined && isMeant(content);
+  return content !== undefined && passes(test, content);
 }
 
 /** Whether a rule loses the frame. */
@@ -185,10 +184,9 @@ export function treatmentOf(
   };
 }
 
-/** A rule, installed. */
-export function activate(rule: CheckedRule, number: number, prng: Prng): ActiveRule {
-  const own = rule.seed === undefined ? prng.fork(number) : new Prng(rule.seed);
-  return { ...rule, number, prng: own, matched: 0 };
+/** A rule, installed. `number` counts the rules of its network from 1. */
+export function activate(rule: CheckedRule, number: number, parent: Key): ActiveRule {
+  return { ...rule, key: keyOf(rule.seed ?? forkSeed(parent, number)), matched: 0 };
 }
 
 function drawCorruption(byteLength: number, rate: number, draws: Prng): Corruption | undefined {

@@ -1,57 +1,162 @@
 import test from 'ava';
-import { allocateLink, LinkMemory } from '../../src/actor/mailbox/link.js';
-import { Router } from '../../src/network/router.js';
-import { ManualClock } from '../client/manual-clock.js';
+import fc from 'fast-check';
+import { envelopeBytes, sentMsOf } from '../../src/actor/mailbox/envelope.js';
+import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
+import { Links } from '../../src/actor/mailbox/links.js';
+import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
+import { allocateSpace, ringReason, Space } from '../../src/actor/space.js';
+import { linksIn } from '../../src/network/coverage.js';
+import { Router } from '../../src/network/live/router.js';
+import { Network } from '../../src/network/network.js';
+import { checkRule } from '../../src/network/rule.js';
+import { monotonicMs } from '../../src/time/thread-time.js';
+import { anySteps, nodes } from './steps.js';
 
-/** Three nodes and as many clients as asked for, on links that nobody uses. */
-function routerOf(clients: number): { router: Router; asked: string[]; memories: LinkMemory[] } {
-  const nodes = ['n1', 'n2', 'n3'];
-  const names = Array.from({ length: clients }, (_, at) => `c${at + 1}`);
-  const actors = new Map([...nodes, ...names].map((name, at) => [name, at + 1]));
-  const asked: string[] = [];
-  const memories: LinkMemory[] = [];
-  const router = new Router({
-    nodes,
-    clients: names,
-    seed: 1,
-    clock: new ManualClock(),
-    ports: {
-      linkTo: () => undefined,
-      linkMemory: (from, to) => {
-        asked.push(`${from}>${to}`);
-        const memory = new LinkMemory(allocateLink(from, to, { controlBytes: 64, bulkBytes: 64 }));
-        memories.push(memory);
-        return memory;
-      },
-    },
-    endOf: (actor) => [...actors.keys()][actor - 1] ?? '',
-    actors: () => actors,
-    kindOf: String,
-  });
-  return { router, asked, memories };
+const routerId = 4;
+const actorOf = (id) => nodes.indexOf(id) + 1;
+const ends = { nodes: new Set(nodes), clients: new Set() };
+
+/** Three nodes and a router on real rings, in one thread, by a clock that the test sets. */
+class Stage {
+  nowMs = 0;
+  space = new Space(allocateSpace(routerId + 1));
+  options = {
+    ...{ space: this.space, actor: routerId, seed: 1, nowMs: () => this.nowMs },
+    ...{ kindOf: String, contentOf: () => undefined, onEvent: () => {} },
+  };
+  router = new Router(this.options);
+  #mailboxes = [];
+  #writers = new Map();
+
+  constructor(bulkBytes = 2 ** 15) {
+    const links = new Links({ controlBytes: 64, bulkBytes });
+    for (const [a, b] of [
+      [1, 4],
+      [2, 4],
+      [3, 4],
+      [1, 2],
+      [1, 3],
+      [2, 3],
+    ])
+      links.connect(a, b);
+    for (const id of nodes) {
+      const actor = actorOf(id);
+      const buffers = links.of(actor).map((link) => link.buffers);
+      this.space.setIncarnation(actor, 1);
+      const mailbox = new Mailbox(this.space, actor);
+      for (const link of buffers) {
+        const detour = this.#writers.get(`${actor}>${routerId}`);
+        if (link.destination === actor) mailbox.attach(link);
+        else
+          this.#writers.set(
+            `${actor}>${link.destination}`,
+            new LinkWriter(this.space, link, detour),
+          );
+      }
+      this.#mailboxes.push(mailbox);
+      this.router.addEnd({ id, group: 'nodes', actor }, buffers);
+    }
+  }
+
+  /** As on the way to another thread. */
+  move() {
+    this.router = new Router(this.options, structuredClone(this.router.handOver()));
+  }
+
+  /** Returns whether the frame has taken the detour. */
+  send({ source, destination }, number, bytes = 8) {
+    const writer = this.#writers.get(`${actorOf(source)}>${actorOf(destination)}`);
+    if (!writer.send('bulk', 1, Buffer.alloc(bytes), number)) throw new Error(writer.refusal);
+    this.router.turn();
+    return writer.isDetoured;
+  }
+
+  /** The numbers of the frames that each node finds. */
+  receive() {
+    this.router.turn();
+    return this.#mailboxes.map((mailbox) => {
+      const numbers = [];
+      while (!mailbox.isEmpty) mailbox.drain((frame) => numbers.push(frame.correlationId));
+      mailbox.release();
+      return numbers;
+    });
+  }
 }
 
-test('a refresh looks at each link once, and clients have none between them', (t) => {
-  const { router, asked, memories } = routerOf(50);
+/** Takes a step that a router and a network take alike. */
+function change(step, targets, ids) {
+  const { kind, effect, between, limit, links, mode, deliver } = step;
+  const add = (fault) => ids.push(targets.map((target) => target.add(fault))[0]);
+  if (kind === 'install') add(checkRule({ effect, between, limit }, ends));
+  if (kind === 'cut') add({ mode, between: linksIn(ends).accept(links, 'links') });
+  for (const target of targets) {
+    if (kind === 'release') target.remove(ids[step.position], { deliver });
+    if (kind === 'heal') target.heal({ deliver });
+  }
+}
 
-  router.refresh();
+test('a router that moves at any time delivers what a network that stays does, and routes no clean link @slow', (t) => {
+  fc.assert(
+    fc.property(anySteps, fc.infiniteStream(fc.boolean()), (steps, moves) => {
+      const [stage, model, ids] = [new Stage(), new Network({ nodes, seed: 1 }), []];
+      for (const [number, step] of [...steps, { kind: 'heal' }].entries()) {
+        const expected = nodes.map(() => []);
+        if (step.kind === 'wait') stage.nowMs += step.ms;
+        if (step.kind === 'submit') {
+          const { link, bytes } = step;
+          const isClean = model.isClean(link.source, link.destination);
+          if (isClean) expected[actorOf(link.destination) - 1].push(number);
+          else
+            model.submit({ ...link, kind: '1', byteLength: bytes, payload: number }, stage.nowMs);
+          t.is(stage.send(link, number, bytes), !isClean);
+        }
+        change(step, [stage.router, model], ids);
+        if (moves.next().value) stage.move();
 
-  // Two ways between three nodes, and between each of them and each client.
-  t.is(asked.length, 3 * 2 + 3 * 50 * 2);
-  t.is(new Set(asked).size, asked.length);
-  t.true(memories.every(({ isRouted }) => !isRouted));
+        for (const { frame, corruption } of model.due(stage.nowMs)) {
+          if (corruption === undefined)
+            expected[actorOf(frame.destination) - 1].push(frame.payload);
+        }
+        t.deepEqual(stage.receive(), expected);
+        t.deepEqual(stage.router.totals(), model.totals());
+        t.is(stage.router.held().length, model.held().length);
+      }
+    }),
+  );
 });
 
-test('a refresh routes the links that a rule acts on, and no others', (t) => {
-  const { router, asked, memories } = routerOf(2);
-  router.network.install({ effect: { kind: 'drop' }, between: { from: ['n1'], to: ['n2'] } });
-  asked.length = 0;
-  memories.length = 0;
+test('frames that find no room wait in order, also across a move, until their reader rings', (t) => {
+  const stage = new Stage(256);
+  const sent = Array.from({ length: 20 }, (_, number) => number);
+  stage.router.add(checkRule({ effect: { kind: 'delay', delay: 0 } }, ends));
+  for (const number of sent) stage.send({ source: 'n1', destination: 'n2' }, number);
+  stage.move();
+  stage.space.takeReasons(routerId);
 
-  router.refresh();
+  const received = stage.receive()[1];
+  t.true(received.length < sent.length);
+  while (stage.space.takeReasons(routerId) & ringReason.reminder)
+    received.push(...stage.receive()[1]);
 
-  t.deepEqual(
-    asked.filter((_, at) => memories[at]?.isRouted),
-    ['1>2'],
+  t.deepEqual(received, sent);
+});
+
+test('a routed frame says when it was sent, and never a time before that', (t) => {
+  const space = new Space(allocateSpace(3));
+  space.setIncarnation(2, 1);
+  const writer = new LinkWriter(
+    space,
+    allocateLink(1, 2),
+    new LinkWriter(space, allocateLink(1, 0)),
   );
+  writer.memory.setRouted(true);
+
+  const beforeMs = monotonicMs();
+  writer.send('control', 1, Buffer.alloc(0));
+  const afterMs = monotonicMs();
+
+  const frame = writer.bytes.subarray(writer.offset - envelopeBytes);
+  for (const ageMs of [0, 0.01, 1, 400, 600, 1023, 1025, 1e6])
+    t.true(sentMsOf(frame, afterMs + ageMs) >= beforeMs);
+  t.true(sentMsOf(frame, beforeMs + 400) < afterMs + 0.04);
 });

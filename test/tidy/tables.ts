@@ -276,6 +276,7 @@ export const importTable: ImportTable = {
   cli: ['*'],
   // The rest of the project stands outside; only `cli`, the threads and the tests look into it.
   workers: [
+    'network',
     'cli/host-process',
     'sharing/gateway',
     'replica',

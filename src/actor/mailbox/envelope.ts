@@ -1,14 +1,14 @@
 /**
  * What stands before the body of every frame, 32 bytes, little endian, 8-aligned:
  *
- *      0        4        6        8             12            16   17   18   20            24
- *      | length | source | dest.  | source inc. | dest. inc.  |kind|flag|  - | correlation |
- * checksum | route
+ *     0        4      6       8          12          16     17      18     20     24    28
+ *     | length | src. | dest. | src. inc. | dest. inc. | kind | flags | sent | corr. | crc | route |
  *
  * Source and destination are written on every frame, although a link implies them, so that a
  * routed frame can be forwarded by the supervisor as it is.
  */
 import { crc32 } from 'node:zlib';
+import { monotonicMs } from '../../time/thread-time.js';
 import type { ActorId } from '../space.js';
 
 export const envelopeBytes = 32;
@@ -20,6 +20,9 @@ export const frameAlignment = 8;
 const flagSettles = 1;
 /** The frame carries a checksum: set on every routed frame, where it can be corrupted. */
 const flagChecksum = 2;
+
+/** A routed frame says when it was sent, in 16 bits that count this unit. They last a second. */
+const sentUnitMs = 1 / 64;
 
 /** What frames lie in. Both views cover the same memory, whose far end comes when it is needed. */
 export interface FrameMemory {
@@ -69,10 +72,17 @@ export function sealRouted(
   generation: number,
 ): void {
   const word = at >> 2;
+  const sent = Math.ceil(monotonicMs() / sentUnitMs) << 16;
   memory.words[word + 4] =
-    ((memory.words[word + 4] ?? 0) & 0xff) | ((flagSettles | flagChecksum) << 8);
+    sent | ((memory.words[word + 4] ?? 0) & 0xff) | ((flagSettles | flagChecksum) << 8);
   memory.words[word + 6] = checksum(memory.bytes, at, byteLength);
   memory.words[word + 7] = generation;
+}
+
+/** When a routed frame was sent. After half a second the answer is too late, but never too early. */
+export function sentMsOf(frame: Buffer, nowMs: number): number {
+  const ageUnits = ((Math.floor(nowMs / sentUnitMs) - frame.readUInt16LE(18)) << 16) >> 16;
+  return nowMs - Math.max(0, ageUnits) * sentUnitMs;
 }
 
 /** A copy made on the way does not count as the frame's arrival. */

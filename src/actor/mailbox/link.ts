@@ -9,7 +9,7 @@
 import { addFenced, exchangeFenced } from '../../memory/fences.js';
 import { bytesOf, growMemory, reserveMemory } from '../../memory/lazy-memory.js';
 import { setBytes } from '../../memory/shared-copy.js';
-import { type ActorId, type Space, supervisorId } from '../space.js';
+import type { ActorId, Space } from '../space.js';
 import {
   envelopeBytes,
   type FrameMemory,
@@ -246,7 +246,7 @@ export class LinkWriter {
   #isDetached = false;
 
   /**
-   * `detour` is this thread's link to the supervisor; a link without one is always express.
+   * `detour` is this thread's link to whoever routes; a link without one is always express.
    * An actor that may be declared dead at any time states its own incarnation.
    */
   constructor(
@@ -317,7 +317,7 @@ export class LinkWriter {
     }
     this.#ring.publish(at, byteLength);
     this.memory.countSent();
-    if (this.#isRouted) this.#space.ring(supervisorId);
+    if (this.#isRouted && this.#detour) this.#space.ring(this.#detour.destination);
     else if (!this.isQuiet) this.#space.ring(this.destination);
   }
 

@@ -6,7 +6,7 @@
  * keep views of them until then and not longer.
  */
 
-import { type ActorId, type Space, supervisorId } from '../space.js';
+import type { ActorId, Space } from '../space.js';
 import { envelopeBytes, isIntact } from './envelope.js';
 import { type Lane, type LinkBuffers, LinkReader } from './link.js';
 import type { RingReader } from './ring.js';
@@ -207,10 +207,9 @@ export class Mailbox {
     if (!this.#taken.includes(link)) this.#taken.push(link);
   }
 
-  /** A frame of another actor that the supervisor brings. */
+  /** A frame of another actor that the supervisor or its router brings. */
   #isDetoured(link: LinkReader, reader: RingReader, at: number): boolean {
-    if (link.source !== supervisorId) return false;
-    return ((reader.memory.words[(at >> 2) + 1] ?? 0) & 0xffff) !== supervisorId;
+    return ((reader.memory.words[(at >> 2) + 1] ?? 0) & 0xffff) !== link.source;
   }
 
   /**
@@ -239,7 +238,7 @@ export class Mailbox {
     frame.destination = ends >>> 16;
     if (frame.destination === this.owner) {
       // A detour ends here, whatever becomes of the frame.
-      if (link.source === supervisorId && frame.source !== supervisorId) {
+      if (frame.source !== link.source) {
         this.#linkOf(frame.source)?.memory.settle(bytes, at);
         if (!isIntact(bytes, words, at, byteLength)) {
           this.#counters.corrupt += 1;

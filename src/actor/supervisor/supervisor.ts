@@ -17,7 +17,7 @@ import { type GuestPort, guestLeft, receiveGuests } from '../guest.js';
 import { type ActorRecord, LiveContext } from '../live-context.js';
 import { Loop } from '../loop.js';
 import { envelopeBytes } from '../mailbox/envelope.js';
-import type { LinkMemory, LinkWriter, RingOptions } from '../mailbox/link.js';
+import type { LinkBuffers, LinkMemory, LinkWriter, RingOptions } from '../mailbox/link.js';
 import { Links } from '../mailbox/links.js';
 import type { Frame, Mailbox } from '../mailbox/mailbox.js';
 import type { Messenger } from '../messages/messenger.js';
@@ -27,6 +27,9 @@ import { type ChildSpec, childSpec, type ValidChildSpec } from './child-spec.js'
 import { Children } from './children.js';
 import type { SupervisorCounters, SupervisorEvent } from './supervisor-event.js';
 import { ringOptions, type SupervisorOptions, supervisorOptions } from './supervisor-options.js';
+
+/** The guests of a supervisor with a router send it nothing. This saves their address space. */
+const unusedRings: RingOptions = { controlBytes: 1024, bulkBytes: 1024 };
 
 /** A child by its name, or any actor by its id. */
 export type ActorName = string | ActorId;
@@ -84,6 +87,7 @@ export class Supervisor implements AsyncDisposable {
   readonly #incarnations: number[] = [];
   readonly #freeActors: ActorId[] = [];
   #actorsUsed = 1;
+  #router: ActorId = supervisorId;
   #unrouted = 0;
   #disposal: Promise<void> | undefined;
 
@@ -137,13 +141,32 @@ export class Supervisor implements AsyncDisposable {
    * `RAFT_OVERLOADED` when `actorsMax` are in use.
    */
   allocateActor(): ActorId {
+    return this.#allocate();
+  }
+
+  /**
+   * @internal Gives routed frames a mailbox of their own, which another thread can read. Returns its
+   * id, the last one. Call it before any other id is allocated.
+   */
+  allocateRouter(): ActorId {
+    this.#router = this.space.actorsMax - 1;
+    return this.#router;
+  }
+
+  /** @internal All links that start or end at an actor, the oldest first. */
+  linksOf(actor: ActorId): LinkBuffers[] {
+    return this.#links.of(actor).map(({ buffers }) => buffers);
+  }
+
+  #allocate(ownRings: RingOptions = {}): ActorId {
     this.#assertOpen();
     const actor = this.#freeActors.pop() ?? this.#actorsUsed;
-    if (actor >= this.space.actorsMax) {
+    if (actor >= this.space.actorsMax || actor === this.#router) {
       throw rejected('RAFT_OVERLOADED', `all ${actor} actor ids are in use`);
     }
     this.#actorsUsed = Math.max(this.#actorsUsed, actor + 1);
-    this.#self.attach(this.#links.connect(supervisorId, actor));
+    this.#self.attach(this.#links.connect(supervisorId, actor, ownRings));
+    this.#links.connect(this.#router, actor);
     return actor;
   }
 
@@ -382,15 +405,15 @@ export class Supervisor implements AsyncDisposable {
   #recordOf(id: ActorId): ActorRecord {
     const incarnation = (this.#incarnations[id] ?? 0) + 1;
     this.#incarnations[id] = incarnation;
-    const links = this.#links.of(id).map(({ buffers }) => buffers);
-    return { id, incarnation, space: this.space.buffers, links, time: timeToAdopt() };
+    const [links, router] = [this.linksOf(id), this.#router];
+    return { id, incarnation, space: this.space.buffers, links, router, time: timeToAdopt() };
   }
 
   /** A guest has come: it is told who it is, or why it cannot be let in. */
   #admit(control: MessagePort, peers: readonly ActorId[], name?: string): void {
     try {
       if (name !== undefined) this.checkGuestName?.(name);
-      const actor = this.allocateActor();
+      const actor = this.#allocate(this.#router === supervisorId ? {} : unusedRings);
       // Before its peers hear of it: they look at its incarnation at once.
       this.space.setIncarnation(actor, (this.#incarnations[actor] ?? 0) + 1);
       for (const peer of this.peersOfGuests?.() ?? peers) {

@@ -3,9 +3,10 @@
  * and refuses a fault that could do nothing. Live and simulated clusters share it.
  */
 
+import type { Participants } from '../../network/coverage.js';
 import type { Link } from '../../network/link.js';
 import { cutLinks, type PartitionShape } from '../../network/partition.js';
-import type { Direction, Ends, LinkOptions, Participants, Rule } from '../../network/rule.js';
+import type { Direction, Ends, LinkOptions, Rule } from '../../network/rule.js';
 import { isRole, resolve, type Selector, type SelectorContext } from '../../network/selector.js';
 import { isRecord } from '../../options/fields.js';
 import { checkOption } from '../../options/options.js';

@@ -3,10 +3,11 @@
  * without having tested anything, and a fault whose name is `undefined` would hit everything.
  */
 
+import { covers, type Participants } from '../../network/coverage.js';
 import type { Link } from '../../network/link.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions, Rule } from '../../network/rule.js';
-import { type CheckedRule, checkLink, checkRule, type Participants } from '../../network/rule.js';
+import { type CheckedRule, checkLink, checkRule } from '../../network/rule.js';
 import {
   checkOption,
   invalidOption,
@@ -84,7 +85,7 @@ export function checkLinkScope(options: LinkOptions, ends: Participants): void {
 function checkScope(
   name: string,
   { between, content }: Pick<Rule, 'between' | 'content'>,
-  { kinds, covers }: CheckedRule,
+  { kinds, between: coverage }: CheckedRule,
   { nodes, clients }: Participants,
 ): void {
   refuseNobody(`${name}.kinds`, kinds);
@@ -98,8 +99,10 @@ function checkScope(
   const isOfRaft = typeof content === 'object' || kinds?.every((kind) => raftKinds.includes(kind));
   const isOfClients = kinds?.every((kind) => clientKinds.includes(kind));
   const others = [...(isOfClients ? [] : nodes), ...(isOfRaft ? [] : clients)];
+  const has = (source: string, destination: string): boolean =>
+    covers(coverage, { source, destination }, { nodes, clients });
   const isHit = (node: string): boolean =>
-    others.some((other) => other !== node && (covers(node, other) || covers(other, node)));
+    others.some((other) => other !== node && (has(node, other) || has(other, node)));
   if ([...nodes].some(isHit)) return;
   const expected = isOfRaft
     ? 'a link between two nodes, because only nodes exchange these messages'

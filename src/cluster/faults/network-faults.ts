@@ -3,9 +3,10 @@
  */
 
 import { throwUncaught } from '../../actor/actor.js';
-import { envelopeBytes, writeEnvelope } from '../../actor/mailbox/envelope.js';
+import { envelopeBytes, readEnvelope, writeEnvelope } from '../../actor/mailbox/envelope.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { supervisorId } from '../../actor/space.js';
+import { type ActorId, supervisorId } from '../../actor/space.js';
+import { Preloads } from '../../actor/supervisor/preloads.js';
 import type { Supervisor } from '../../actor/supervisor/supervisor.js';
 import { RaftError } from '../../errors.js';
 import {
@@ -15,8 +16,10 @@ import {
   type ReleaseOptions,
 } from '../../network/installed.js';
 import type { TrafficCounters } from '../../network/link.js';
+import { LiveNetwork } from '../../network/live/live-network.js';
+import { bufferOf, type RoutedFrame, type SeenFrame } from '../../network/live/router.js';
+import type { ThreadSpec } from '../../network/live/router-thread.js';
 import type { PartitionShape } from '../../network/partition.js';
-import { Router } from '../../network/router.js';
 import type { LinkOptions, Rule } from '../../network/rule.js';
 import type { Selector } from '../../network/selector.js';
 import { isRecord } from '../../options/fields.js';
@@ -29,9 +32,10 @@ import { frameOfRecord } from '../../replica/records/record-frame.js';
 import { decodeMessage, frameName } from '../../replica/wire.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { FaultEffect, HeldMessage, SeenMessage } from '../../status/network-status.js';
-import type { Clock } from '../../time/clock.js';
 import type { ClusterMembers } from '../members.js';
 import type { ResolvedOptions } from '../options.js';
+import { assertSpaceForThread, threadLimits } from '../reservation.js';
+import { threadUrl } from '../thread-text.js';
 import type { WithClients } from './client-objects.js';
 import { FaultResolver } from './fault-resolver.js';
 import { SilentClients } from './silent-clients.js';
@@ -73,7 +77,8 @@ export const messageOptions: OptionTable<InjectedMessage> = {
 export interface NetworkFaultsOptions {
   readonly supervisor: Supervisor;
   readonly members: ClusterMembers;
-  readonly clock: Clock;
+  /** From `Supervisor.allocateRouter`. */
+  readonly router: ActorId;
   readonly options: ResolvedOptions;
   /** The current leader, for selectors that are resolved when the fault happens. */
   readonly leaderId: () => NodeId | undefined;
@@ -81,9 +86,9 @@ export interface NetworkFaultsOptions {
   readonly onHealed: (name: string) => void;
 }
 
-export class NetworkFaults implements Disposable {
+export class NetworkFaults {
   readonly #options: NetworkFaultsOptions;
-  readonly #router: Router;
+  readonly #network: LiveNetwork;
   readonly #resolver: FaultResolver;
   readonly #faults = new Set<Fault>();
   /** For each partition: what cuts the links of the nodes that were added after it. */
@@ -95,8 +100,8 @@ export class NetworkFaults implements Disposable {
   #slowMotionHandle: Disposable | undefined;
 
   constructor(options: NetworkFaultsOptions) {
-    const { supervisor, members, clock } = options;
-    const { seed } = options.options;
+    const { supervisor, members } = options;
+    const { seed, threads } = options.options;
     this.#options = options;
     this.#resolver = new FaultResolver({
       nodes: () => members.table.ids,
@@ -107,30 +112,17 @@ export class NetworkFaults implements Disposable {
       prng: new Prng(seed).fork('selectors'),
     });
     this.#silent = new SilentClients(supervisor.space, members);
-    this.#router = new Router({
-      onChange: () => this.#silent.review(this.#router.network),
-      nodes: members.table.ids,
+    this.#network = new LiveNetwork({
+      supervisor,
+      actor: options.router,
       seed,
-      clock,
-      ports: {
-        linkTo: (actor) => supervisor.linkTo(actor),
-        linkMemory: (from, to) => supervisor.linkMemory(from, to),
-      },
-      endOf: (actor) => members.endOf(actor),
-      actors: () => members.ends(),
       kindOf: frameName,
-      contentOf: (frame) =>
-        decodeMessage(frame, members.endOf(frame.source), members.endOf(frame.destination)),
+      contentOf: decodeMessage,
+      threadSpec: () => (threads === 0 ? undefined : routerThread()),
+      onChange: () => this.#silent.review(this.#network),
+      onSeen: (seen) => this.#show(seen),
     });
-    this.#slowMotion = new SlowMotion(
-      this.#router.network,
-      supervisor.space.clock,
-      options.options,
-    );
-    supervisor.onRouted = (frame) => {
-      const arrivesAt = this.#router.route(frame);
-      if (this.#viewers.size > 0) this.#show(frame, arrivesAt);
-    };
+    this.#slowMotion = new SlowMotion(this.#network, supervisor.space.clock, options.options);
   }
 
   /** The faults that are in force, oldest first. */
@@ -141,7 +133,7 @@ export class NetworkFaults implements Disposable {
   /** Whether a client is cut off also depends on the state of the nodes that it reaches. */
   notice(event: ClusterEvent): void {
     if (event.kind === 'leader-elected') this.#silent.leaderId = event.nodeId;
-    if ('nodeId' in event || 'configuration' in event) this.#silent.review(this.#router.network);
+    if ('nodeId' in event || 'configuration' in event) this.#silent.review(this.#network);
   }
 
   /** The name that the leases of a client have; `undefined` if no open client has this id. */
@@ -153,19 +145,23 @@ export class NetworkFaults implements Disposable {
   };
 
   addClient(actor: number, name?: string): void {
-    this.#router.network.addEnd(this.#options.members.addClient(actor, name), 'clients');
+    this.#network.addEnd({
+      id: this.#options.members.addClient(actor, name),
+      group: 'clients',
+      actor,
+    });
   }
 
   removeClient(actor: number): void {
     const name = this.#options.members.removeClient(actor);
-    if (name !== undefined) this.#router.network.removeEnd(name);
+    if (name !== undefined) this.#network.removeEnd(name);
   }
 
   /** Call it when the links of a new node exist. Each partition treats it as it treats `twin`. */
-  addNode(id: NodeId, twin: NodeId): void {
-    const { network } = this.#router;
-    network.addEnd(id, 'nodes');
+  addNode(id: NodeId, twin?: NodeId): void {
+    const network = this.#network;
     const { members } = this.#options;
+    network.addEnd({ id, group: 'nodes', actor: members.node(id).actor });
     const exists = (end: string): boolean => end !== id && members.ends().has(end);
     for (const fault of this.#faults) {
       const { effect, name } = fault;
@@ -181,7 +177,7 @@ export class NetworkFaults implements Disposable {
   }
 
   removeNode(id: NodeId): void {
-    this.#router.network.removeEnd(id);
+    this.#network.removeEnd(id);
   }
 
   /** The nodes that a selector means at this moment. `leaderId`: the caller has just seen it. */
@@ -198,13 +194,13 @@ export class NetworkFaults implements Disposable {
     const { mode } = checkOptions(partitionOptions, options, 'partition');
     const { shape, links } = this.#resolver.partition(given);
     const name = options.name ?? standardName ?? `partition ${shape.kind}`;
-    const installed = this.#router.network.partition(links, { mode, name });
+    const installed = this.#network.partition(links, { mode, name });
     return this.#install(name, installed, { kind: 'partition', links, mode });
   }
 
   link(given: WithClients<LinkOptions>): Fault {
     const options = this.#resolver.link(given);
-    return this.#install('link', this.#router.network.link(guarded(options)), {
+    return this.#install('link', this.#network.link(guarded(options)), {
       kind: 'link',
       options,
     });
@@ -212,13 +208,13 @@ export class NetworkFaults implements Disposable {
 
   rule(given: WithClients<Rule>): Fault {
     const rule = this.#resolver.rule(given);
-    const installed = this.#router.network.install(guarded(rule));
+    const installed = this.#network.install(guarded(rule));
     return this.#install(installed.name, installed, { kind: 'rule', rule });
   }
 
   heal(options?: ReleaseOptions): void {
     const healed = [...this.#faults];
-    this.#router.network.heal(options);
+    this.#network.heal(options);
     this.#slowMotion.renew();
     this.#faults.clear();
     this.#keepWatch();
@@ -248,26 +244,34 @@ export class NetworkFaults implements Disposable {
   onMessage(viewer: (message: SeenMessage) => void): Disposable {
     // The same function may be given twice.
     const own = (message: SeenMessage): void => viewer(message);
-    this.#viewers.add(own);
-    return { [Symbol.dispose]: () => void this.#viewers.delete(own) };
+    this.#changeViewers(() => this.#viewers.add(own));
+    return { [Symbol.dispose]: () => this.#changeViewers(() => this.#viewers.delete(own)) };
   }
 
-  /** The messages that are held back between nodes, oldest first. */
+  /** The messages between nodes that are held back, oldest first. */
   held(): HeldMessage[] {
-    const { members } = this.#options;
-    const frames = this.#router
-      .held()
-      .filter(({ source, destination }) => members.isNode(source) && members.isNode(destination));
-    return frames.map((frame) => this.#messageOf(frame));
+    return this.#network.router.call('held').map((frame) => this.#messageOf(frameOf(frame)));
   }
 
-  #show(frame: Frame, arrivesAt: number | undefined): void {
-    const { members, clock } = this.#options;
-    if (!members.isNode(frame.source) || !members.isNode(frame.destination)) return;
+  #changeViewers(change: () => void): void {
+    // Earlier messages belong to the earlier viewers.
+    this.#network.readEvents();
+    change();
+    this.#network.router.call('setWatched', this.#viewers.size > 0);
+  }
+
+  #show({ frame: routed, at, arrivesAt }: SeenFrame): void {
+    const { members } = this.#options;
+    if (!members.isNode(routed.source) || !members.isNode(routed.destination)) return;
+    const frame = frameOf(routed);
     const byteLength = frame.end - frame.start;
-    const details = { kind: frameName(frame.kind), byteLength, at: clock.nowMs(), arrivesAt };
-    const message = this.#messageOf(frame, details);
-    for (const viewer of this.#viewers) viewer(message);
+    const message = this.#messageOf(frame, {
+      kind: frameName(frame.kind),
+      byteLength,
+      at,
+      arrivesAt,
+    });
+    for (const viewer of this.#viewers) callGuarded(viewer, message);
   }
 
   #messageOf<Details>(frame: Frame, details?: Details): HeldMessage & Details {
@@ -295,8 +299,7 @@ export class NetworkFaults implements Disposable {
     const [from, to] = [members.node(source).actor, members.node(destination).actor];
     const bare = frameOfRecord(record);
     const destinationIncarnation = supervisor.space.incarnation(to);
-    const link = supervisor.linkTo(to);
-    if (bare === undefined || link === undefined || destinationIncarnation === 0) return false;
+    if (bare === undefined || destinationIncarnation === 0) return false;
     const memory = new ArrayBuffer(envelopeBytes + bare.body.length);
     const bytes = Buffer.from(memory);
     writeEnvelope(new Int32Array(memory, 0, envelopeBytes >> 2), 0, {
@@ -309,7 +312,8 @@ export class NetworkFaults implements Disposable {
       correlationId: 0,
     });
     bytes.set(bare.body, envelopeBytes);
-    if (link.forward(bare.lane, bytes)) return true;
+    const frame = { bytes, lane: bare.lane, source: from, destination: to };
+    if (this.#network.router.call('inject', frame)) return true;
     throw new RaftError('RAFT_OVERLOADED', `the mailbox of ${destination} is full`, {
       details: { outcome: 'rejected', nodeId: destination },
     });
@@ -317,13 +321,12 @@ export class NetworkFaults implements Disposable {
 
   /** What happened to routed frames, over all links. */
   get totals(): TrafficCounters {
-    return this.#router.network.totals();
+    return this.#network.router.call('totals');
   }
 
-  [Symbol.dispose](): void {
+  close(): Promise<void> {
     this.#slowMotionHandle = undefined;
-    this.#options.supervisor.onRouted = undefined;
-    this.#router[Symbol.dispose]();
+    return this.#network.close();
   }
 
   #install(name: string, installed: Installed, effect: FaultEffect): Fault {
@@ -358,20 +361,43 @@ export class NetworkFaults implements Disposable {
   }
 }
 
-/** An error of a `content` function is reported as uncaught. It must not stop the router. */
+function routerThread(): ThreadSpec {
+  assertSpaceForThread();
+  const preloads = Preloads.ofThisThread();
+  const resourceLimits = { maxYoungGenerationSizeMb: 8, ...threadLimits() };
+  const options = { ...preloads.only(preloads.essential), resourceLimits };
+  return { worker: threadUrl('router'), options };
+}
+
+function frameOf(routed: RoutedFrame): Frame {
+  const bytes = bufferOf(routed);
+  return {
+    ...readEnvelope(bytes),
+    lane: routed.lane,
+    bytes,
+    start: envelopeBytes,
+    end: bytes.length,
+  };
+}
+
 function guarded<T extends Pick<Rule, 'content'>>(rule: T): T {
   // The network refuses whatever is not a rule.
   const isMeant = isObject(rule) ? rule.content : undefined;
   if (typeof isMeant !== 'function') return rule;
-  const content = (message: unknown): boolean => {
-    try {
-      return isMeant(message);
-    } catch (error) {
-      throwUncaught(error);
-      return false;
-    }
-  };
-  return { ...rule, content };
+  return { ...rule, content: (message: unknown) => callGuarded(isMeant, message) ?? false };
+}
+
+/** An error of the program's function is reported as uncaught. It must not stop the router. */
+function callGuarded<Message, Result>(
+  call: (message: Message) => Result,
+  message: Message,
+): Result | undefined {
+  try {
+    return call(message);
+  } catch (error) {
+    throwUncaught(error);
+    return undefined;
+  }
 }
 
 function isObject(value: unknown): value is object {

@@ -1,6 +1,7 @@
 /** Keeps the clients silent that the faults of the network cut off (`actor/silences.ts`). */
 import type { Space } from '../../actor/space.js';
-import type { Network } from '../../network/network.js';
+import type { LiveNetwork } from '../../network/live/live-network.js';
+import { LinkSet } from '../../network/partition.js';
 import { cutOffClients } from '../../network/reach.js';
 import type { NodeId } from '../../raft/index.js';
 import type { ClusterMembers } from '../members.js';
@@ -18,19 +19,22 @@ export class SilentClients {
   }
 
   /** Call it when a fault, a client or a node has come or gone. */
-  review(network: Pick<Network<unknown>, 'hasFaults' | 'isBlocked'>): void {
+  review(network: LiveNetwork): void {
     if (!network.hasFaults && !this.#isAnySilent) return;
     const space = this.#space;
     const { clients, table } = this.#members;
     const running = table.all.filter(({ actor }) => {
       return space.incarnation(actor) > 0 && !space.isPaused(actor);
     });
+    const blocked = new LinkSet();
+    for (const link of network.router.call('blocked'))
+      blocked.add([link.source], [link.destination]);
     const cutOff = cutOffClients(clients.keys(), {
       nodes: table.ids,
       configuration: table.configuration,
       running: running.map(({ id }) => id),
       leaderId: this.leaderId,
-      isBlocked: (source, destination) => network.isBlocked(source, destination),
+      isBlocked: (source, destination) => blocked.has({ source, destination }),
     });
     this.#isAnySilent = cutOff.size > 0;
     const changed = [...clients].filter(([id, actor]) => {

@@ -5,7 +5,7 @@
  */
 import type { SharedClock } from '../../actor/shared-clock.js';
 import type { Installed } from '../../network/installed.js';
-import type { Network } from '../../network/network.js';
+import type { Installer } from '../../network/installer.js';
 import { decimal, type OptionTable } from '../../options/options.js';
 import type { ResolvedOptions } from '../options.js';
 
@@ -20,7 +20,7 @@ export const slowMotionOptions: OptionTable<SlowMotionOptions> = {
 };
 
 export class SlowMotion {
-  readonly #network: Pick<Network<unknown>, 'install'>;
+  readonly #network: Pick<Installer, 'install'>;
   readonly #clock: SharedClock;
   /**
    * What a hop may take by the clock of the cluster. A leader resigns if it hears no majority for
@@ -31,7 +31,7 @@ export class SlowMotion {
   #hopMs = 0;
 
   constructor(
-    network: Pick<Network<unknown>, 'install'>,
+    network: Pick<Installer, 'install'>,
     clock: SharedClock,
     { electionTimeout, heartbeatMs }: ResolvedOptions,
   ) {

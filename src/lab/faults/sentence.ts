@@ -3,6 +3,7 @@
  * People read it on the pages, in `balsa top`, and in the list of faults beside a history.
  */
 import { assertNever } from '../../errors.js';
+import { covers } from '../../network/coverage.js';
 import type { Link } from '../../network/link.js';
 import { checkLink, type LinkOptions } from '../../network/rule.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
@@ -79,10 +80,11 @@ export function linksOf(
   nodes: readonly string[],
   clients: readonly string[] = [],
 ): Link[] {
-  const [rule] = checkLink(options, { nodes: new Set(nodes), clients: new Set(clients) });
+  const ends = { nodes: new Set(nodes), clients: new Set(clients) };
+  const [rule] = checkLink(options, ends);
   const all = nodes.flatMap((source) => nodes.map((destination) => ({ source, destination })));
   return all.filter(({ source, destination }) => {
-    return source !== destination && rule?.covers(source, destination);
+    return source !== destination && rule && covers(rule.between, { source, destination }, ends);
   });
 }
 

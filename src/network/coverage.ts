@@ -1,0 +1,107 @@
+/** The links that a rule or a partition acts on: how they are checked, and how they are asked. */
+
+import {
+  flag,
+  group,
+  invalidOption,
+  listOf,
+  type Option,
+  text,
+  unknownNode,
+} from '../options/options.js';
+import { type Link, linkOption } from './link.js';
+
+/**
+ * The ends that 'nodes', 'clients' and an id stand for. They may change while a rule is installed.
+ */
+export interface Participants {
+  readonly nodes: ReadonlySet<string>;
+  readonly clients: ReadonlySet<string>;
+}
+
+/** A checked `Between`. */
+export type Coverage = CheckedDirection | { readonly destinations: DestinationsBySource };
+
+interface CheckedDirection {
+  readonly from: CheckedEnds;
+  readonly to: CheckedEnds;
+  readonly bothWays: boolean;
+}
+
+type CheckedEnds = 'nodes' | 'clients' | 'everyone' | readonly string[];
+type DestinationsBySource = ReadonlyMap<string, ReadonlySet<string>>;
+
+export function covers(coverage: Coverage, link: Link, participants: Participants): boolean {
+  const { source, destination } = link;
+  if ('destinations' in coverage)
+    return coverage.destinations.get(source)?.has(destination) === true;
+  const has = (ends: CheckedEnds, end: string): boolean =>
+    typeof ends === 'string'
+      ? ends === 'everyone' || participants[ends].has(end)
+      : ends.includes(end);
+  const { from, to, bothWays } = coverage;
+  if (has(from, source) && has(to, destination)) return true;
+  return bothWays && has(from, destination) && has(to, source);
+}
+
+export function betweenIn(participants: Participants): Option<Coverage> {
+  const ends = endsIn(participants);
+  const direction = group<CheckedDirection>({ from: ends, to: ends, bothWays: flag(false) });
+  const links = linksIn(participants);
+  return {
+    expected: "'nodes', 'everyone', a list of links, or links from some ends to others",
+    accept: (between = 'nodes', name) => {
+      if (Array.isArray(between)) return links.accept(between, name);
+      const isGroup = between === 'nodes' || between === 'everyone';
+      return direction.accept(isGroup ? { from: between, to: between } : between, name);
+    },
+  };
+}
+
+/**
+ * Exactly these links. An end that nobody knows is refused with `RAFT_UNKNOWN_NODE`, and so is a
+ * link from an end to itself, which no network carries.
+ */
+export function linksIn(participants: Participants): Option<Coverage> {
+  const list = listOf(linkOption, 'links');
+  return {
+    expected: list.expected,
+    accept: (value, name) => {
+      const links = list.accept(value, name);
+      if (links === undefined) return undefined;
+      const destinations = new Map<string, Set<string>>();
+      for (const { source, destination } of links) {
+        checkEnd(source, participants);
+        checkEnd(destination, participants);
+        if (source === destination) {
+          throw invalidOption(
+            name,
+            `has a link from ${source} to itself`,
+            'links between two ends',
+          );
+        }
+        destinations.set(source, (destinations.get(source) ?? new Set<string>()).add(destination));
+      }
+      return { destinations };
+    },
+  };
+}
+
+function endsIn(participants: Participants): Option<CheckedEnds> {
+  const list = listOf(text('an id'), 'ids');
+  return {
+    expected: "'nodes', 'clients', 'everyone', an id, or a list of ids",
+    accept: (ends = 'nodes', name) => {
+      if (ends === 'everyone' || ends === 'nodes' || ends === 'clients') return ends;
+      const ids = list.accept(typeof ends === 'string' ? [ends] : ends, name);
+      if (ids === undefined) return undefined;
+      for (const end of ids) checkEnd(end, participants);
+      return ids;
+    },
+  };
+}
+
+function checkEnd(end: string, participants: Participants): void {
+  if (participants.nodes.has(end) || participants.clients.has(end)) return;
+  throw unknownNode(end, [...participants.nodes, ...participants.clients]);
+}

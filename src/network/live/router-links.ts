@@ -1,0 +1,80 @@
+/** The shared memory that a router works on: its own links, and those between the ends. */
+import { type LinkBuffers, LinkMemory, LinkWriter } from '../../actor/mailbox/link.js';
+import { Mailbox } from '../../actor/mailbox/mailbox.js';
+import type { ActorId, Space } from '../../actor/space.js';
+import type { Link } from '../link.js';
+
+/** A node or a client. */
+export interface End {
+  readonly id: string;
+  readonly group: 'nodes' | 'clients';
+  readonly actor: ActorId;
+}
+
+/** Structured-cloneable. Rings keep their positions in shared memory, so any thread can go on. */
+export interface SavedLinks {
+  readonly ends: readonly End[];
+  readonly buffers: readonly LinkBuffers[];
+}
+
+export class RouterLinks {
+  readonly mailbox: Mailbox;
+  readonly #space: Space;
+  readonly #ends = new Map<ActorId, End>();
+  readonly #writers = new Map<ActorId, LinkWriter>();
+  /** By the ids of source and destination. */
+  readonly #memories = new Map<string, Map<string, LinkMemory>>();
+  readonly #buffers = new Set<LinkBuffers>();
+
+  constructor(space: Space, router: ActorId, saved?: SavedLinks) {
+    this.#space = space;
+    this.mailbox = new Mailbox(space, router);
+    if (saved !== undefined) this.add(saved);
+  }
+
+  save(): SavedLinks {
+    return { ends: [...this.#ends.values()], buffers: [...this.#buffers] };
+  }
+
+  /** Ignores a link to an actor that is no end yet. That end brings it again. */
+  add({ ends, buffers }: SavedLinks): void {
+    for (const end of ends) {
+      this.#ends.set(end.actor, end);
+      this.#memories.set(end.id, new Map());
+    }
+    for (const link of buffers) {
+      const [from, to] = [this.endOf(link.source), this.endOf(link.destination)];
+      if (from && to) this.#memories.get(from.id)?.set(to.id, new LinkMemory(link));
+      else if (link.destination === this.mailbox.owner) this.mailbox.attach(link);
+      else if (link.source !== this.mailbox.owner) continue;
+      else this.#writers.set(link.destination, new LinkWriter(this.#space, link));
+      this.#buffers.add(link);
+    }
+  }
+
+  remove(id: string): void {
+    const actor = [...this.#ends.values()].find((end) => end.id === id)?.actor;
+    if (actor === undefined) return;
+    this.mailbox.detach(actor);
+    this.#ends.delete(actor);
+    this.#writers.delete(actor);
+    this.#memories.delete(id);
+    for (const memories of this.#memories.values()) memories.delete(id);
+    for (const link of this.#buffers) {
+      if (link.source === actor || link.destination === actor) this.#buffers.delete(link);
+    }
+  }
+
+  endOf(actor: ActorId): End | undefined {
+    return this.#ends.get(actor);
+  }
+
+  /** The link from the router to an end. */
+  to(actor: ActorId): LinkWriter | undefined {
+    return this.#writers.get(actor);
+  }
+
+  memoryOf({ source, destination }: Link): LinkMemory | undefined {
+    return this.#memories.get(source)?.get(destination);
+  }
+}

@@ -1,0 +1,134 @@
+// Real threads: these tests are about what goes on while the program's thread is blocked.
+import test from 'ava';
+import { connect } from '../../../src/index.js';
+import { steadyCluster } from '../../lab/live/steady-cluster.js';
+
+const steady = (options) => steadyCluster({ threads: 1, heartbeatMs: 10, ...options });
+
+/** Stays away from the event loop until the followers have answered 20 more heartbeats. */
+function talksWhileBlocked(cluster) {
+  const { leaderId } = cluster.status();
+  const answers = () =>
+    cluster
+      .traffic()
+      .reduce((sum, link) => sum + (link.source === leaderId ? 0 : link.messages), 0);
+  const [goal, endMs] = [answers() + 20, performance.now() + 20_000];
+  const word = new Int32Array(new SharedArrayBuffer(4));
+  while (answers() < goal && performance.now() < endMs) Atomics.wait(word, 0, 0, 5);
+  return answers() >= goal;
+}
+
+function threadsStarted(t) {
+  const threads = [];
+  const note = (thread) => threads.push(thread);
+  process.on('worker', note);
+  t.teardown(() => process.off('worker', note));
+  return threads;
+}
+
+test.serial(
+  'delayed messages arrive while the program is blocked, and a viewer sees them later @slow',
+  async (t) => {
+    await using cluster = await steady();
+    const delays = [];
+    const viewer = cluster.onMessage(({ at, arrivesAt }) =>
+      delays.push((arrivesAt - at).toFixed(3)),
+    );
+
+    cluster.link({ delayMs: 0.25 });
+
+    t.true(talksWhileBlocked(cluster));
+    viewer[Symbol.dispose]();
+    t.true(delays.length >= 10);
+    t.deepEqual(new Set(delays), new Set(['0.250']));
+  },
+);
+
+test.serial(
+  'only a rule starts a thread, only one, and it ends with the cluster @slow',
+  async (t) => {
+    await using cluster = await steady();
+    const threads = threadsStarted(t);
+    cluster.isolate('random follower');
+    await cluster.set('k', 1);
+    t.is(threads.length, 0);
+
+    cluster.link({ delayMs: 1 });
+    cluster.heal();
+    const fault = cluster.link({ delayMs: 2 });
+    await cluster.set('k', 2);
+    await cluster.close();
+
+    t.deepEqual(
+      threads.map(({ threadId }) => threadId),
+      [-1],
+    );
+    t.true(fault.isInstalled);
+    fault.release();
+    t.false(fault.isInstalled);
+  },
+);
+
+for (const threads of [0, 1]) {
+  test.serial(
+    `with threads: ${threads}, no write is quicker than a round trip @slow`,
+    async (t) => {
+      await using cluster = await steady({ threads });
+      const started = threadsStarted(t);
+      for (const delayMs of [0.25, 1.5, 3]) {
+        using _ = cluster.link({ delayMs });
+        for (let round = 0; round < 20; round++) {
+          const beganMs = performance.now();
+          await cluster.set('k', round);
+          t.true(performance.now() - beganMs >= 2 * delayMs);
+        }
+      }
+      t.is(started.length, threads);
+    },
+  );
+}
+
+test.serial(
+  'held messages outlast a content function, which may release its own rule @slow',
+  async (t) => {
+    await using cluster = await steady();
+    cluster.link({ delayMs: 1 });
+    const hold = cluster.rule({ kinds: ['append-entries'], effect: { kind: 'hold' } });
+    const isHeld = new Promise((resolve) => {
+      cluster.onMessage(({ arrivesAt }) => arrivesAt === undefined && resolve());
+    });
+    const write = cluster.set('k', 1);
+    await isHeld;
+    const [first] = cluster.held();
+
+    await new Promise((resolve) => {
+      const rule = cluster.rule({
+        effect: { kind: 'drop' },
+        content: () => resolve(rule.release()),
+      });
+    });
+    await new Promise(setImmediate);
+
+    t.true(talksWhileBlocked(cluster));
+    t.deepEqual(cluster.held()[0].record, first.record);
+    hold.release();
+    await write;
+  },
+);
+
+test.serial(
+  'a client that comes later meets the rules, and is cut off when one has passed its skip @slow',
+  async (t) => {
+    await using cluster = await steady();
+    cluster.link({ between: 'everyone', delayMs: 1 });
+    await using client = await connect(await cluster.port());
+    const lock = await client.lock('k', { ttlMs: 100 });
+    const isLost = new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
+
+    using _ = cluster.rule({ between: { from: client }, effect: { kind: 'drop' }, skip: 1 });
+    for (const value of [1, 2]) await client.set('k', value, { timeoutMs: 100 }).catch(() => {});
+
+    await isLost;
+    t.throws(() => client.peek('k'));
+  },
+);
