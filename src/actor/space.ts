@@ -132,6 +132,11 @@ export class Space {
     if (isWaiting) this.#rouse();
   }
 
+  /** @internal The supervisor of a cluster waits while its network has a fault. */
+  isWaiting(id: ActorId): boolean {
+    return Atomics.load(this.#waits, id) === waiting;
+  }
+
   /**
    * Asks whether an actor may sleep until somebody waits. It first announces that it is quiescent,
    * and then looks who waits. An actor that begins to wait first announces that, and then looks who

@@ -36,4 +36,6 @@ export interface Exchange {
   unhold(source: ActorId): void;
   /** Wakes whoever got a quiet frame. Without it, no frame is quiet. */
   wake?(to: ActorId): void;
+  /** Whether a network fault is installed. No frame is quiet then. */
+  hasFaults?(): boolean;
 }

@@ -1,7 +1,8 @@
 /**
  * Which followers a leader wakes. To wake a thread costs more than a small message, and a majority
  * is enough. So between two ticks a small message wakes only the followers that answer first. The
- * others find it at the next tick.
+ * others find it at the next tick. On a network with faults all are woken: the first answer may then be
+ * an old one from far away.
  */
 
 import type { ActorId } from '../actor/space.js';
@@ -14,7 +15,7 @@ import type { Exchange } from './channel.js';
 const smallBytes = 2 ** 16;
 
 interface WakeParts {
-  readonly exchange: Pick<Exchange, 'wake'>;
+  readonly exchange: Pick<Exchange, 'wake' | 'hasFaults'>;
   readonly raft: Pick<Raft, 'configuration'>;
   readonly members: MemberTable;
   readonly self: Member;
@@ -48,6 +49,7 @@ export class Wakes {
   mayWait(message: OutboundMessage, actor: ActorId): boolean {
     if (this.#wake === undefined || !this.#areEnough) return false;
     if (this.#quick.includes(actor) || !isSmall(message)) return false;
+    if (this.#parts.exchange.hasFaults?.()) return false;
     this.#unwoken.add(actor);
     return true;
   }

@@ -7,12 +7,16 @@ const heartbeat = { kind: 'heartbeat' } as OutboundMessage;
 const append = (byteLength: number) =>
   ({ kind: 'append-entries', entries: [{ byteLength }] }) as unknown as OutboundMessage;
 
-function wakesOf(nodes: number): { readonly wakes: Wakes; readonly woken: number[] } {
+function wakesOf(
+  nodes: number,
+  hasFaults = () => false,
+): { readonly wakes: Wakes; readonly woken: number[] } {
   const woken: number[] = [];
   const exchange = {
     channel: () => undefined,
     hold: () => {},
     unhold: () => {},
+    hasFaults,
     wake: (actor: number) => void woken.push(actor),
   };
   const self = { id: 'n1', actor: 1 };
@@ -55,4 +59,14 @@ test('votes, snapshots and long entries wake everybody', (t) => {
 
   t.false(wakes.mayWait(append(100_000), 3));
   t.false(wakes.mayWait({ kind: 'request-vote' } as OutboundMessage, 3));
+});
+
+test('on a network with faults everybody is woken, so a distant follower hides no near one', (t) => {
+  let hasFaults = true;
+  const { wakes } = wakesOf(3, () => hasFaults);
+  wakes.answered(2);
+
+  t.false(wakes.mayWait(append(100), 3));
+  hasFaults = false;
+  t.true(wakes.mayWait(append(100), 3));
 });

@@ -415,6 +415,7 @@ class Node implements Behavior {
       hold: (source) => mailbox.hold(source),
       unhold: (source) => mailbox.unhold(source),
       wake: (to) => this.#context.space.ring(to),
+      hasFaults: () => this.#context.space.isWaiting(supervisorId),
     };
     const hosts = Array.from(machines, ([slot, machine]) => {
       const isStandIn = isAbsentMachine(data.machines[slot] ?? '');
