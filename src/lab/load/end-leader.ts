@@ -47,7 +47,8 @@ export async function endLeader(
     comesBack(cluster, nodeId, signal).then((isBack) => {
       if (isBack) onRestarted?.(nodeId, sinceMs());
     }),
-    cluster.crash([nodeId], { announce }),
+    // `--against` may give a cluster of an older release, which refuses the option.
+    cluster.crash([nodeId], announce ? {} : { announce }),
   ]);
   return { successor, resumedAfterMs: resumedAtMs - beganMs };
 }
