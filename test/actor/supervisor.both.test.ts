@@ -156,6 +156,23 @@ test.serial('one actor id is for one child', async (t) => {
   await t.throwsAsync(supervisor.start(spec('b', { actor })), { code: 'RAFT_INVALID_OPTION' });
 });
 
+test.serial('only the supervisor hears of an unannounced crash @slow', async (t) => {
+  await using supervisor = supervise();
+  const watcher = obligingRef((await supervisor.start(spec('a'))).actor);
+  const { actor: peer } = await supervisor.start(spec('b'));
+  await supervisor.connect('a', 'b');
+  await supervisor.ask(watcher, { kind: 'watch', peer });
+
+  for (const announce of [false, true]) {
+    const events = [deathOf(supervisor, 'b'), eventOf(supervisor, 'ready', 'b')];
+    await Promise.all([...events, supervisor.crash('b', { announce })]);
+  }
+  // This call follows the notices on their port.
+  await supervisor.disconnect('a', 'b');
+
+  t.deepEqual(await supervisor.ask(watcher, { kind: 'downs' }), [2]);
+});
+
 test.serial('a listener is a function', async (t) => {
   await using supervisor = supervise();
   const { actor } = await supervisor.start(spec('a'));

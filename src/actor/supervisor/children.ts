@@ -28,13 +28,15 @@ export interface ChildrenOptions extends RestartLimits {
   /** Makes the record of the actor's next incarnation. */
   recordOf(actor: ActorId): ActorRecord;
   /** A thread is gone, or will not be restarted any more. */
-  onDown(notice: DownNotice): void;
+  onDown(notice: DownNotice, how?: { readonly announce: boolean }): void;
   onEvent(event: ChildEvent): void;
 }
 
 export class Children {
   readonly #options: ChildrenOptions;
   readonly #children = new Map<string, ManagedChild>();
+  /** The children that are being killed with `announce: false`. */
+  readonly #unannounced = new Set<ManagedChild>();
   readonly #everybody = new Group();
   #isClosing = false;
 
@@ -84,7 +86,11 @@ export class Children {
   }
 
   /** See `Supervisor.crash`. */
-  async crash(child: ManagedChild, { restart }: { readonly restart: boolean }): Promise<void> {
+  async crash(
+    child: ManagedChild,
+    { restart, announce }: { readonly restart: boolean; readonly announce: boolean },
+  ): Promise<void> {
+    if (!announce && child.thread) this.#unannounced.add(child);
     if (!restart) this.#abandon(child);
     await child.thread?.kill('crashed');
   }
@@ -146,7 +152,7 @@ export class Children {
     const { group } = child;
     child.thread = undefined;
     child.death = notice;
-    this.#options.onDown(notice);
+    this.#options.onDown(notice, { announce: !this.#unannounced.delete(child) });
     this.#report(child, news);
     if (this.#isClosing || !child.isWanted || !child.isAdopted) return;
     if (!group.isRestarting && !isRestarted(child.spec.restart, notice.reason)) return;

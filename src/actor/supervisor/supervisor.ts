@@ -115,7 +115,7 @@ export class Supervisor implements AsyncDisposable {
       space: this.space,
       keepAlive: this.keepAlive,
       recordOf: (actor) => this.#recordOf(actor),
-      onDown: (notice) => this.#ended(notice),
+      onDown: (notice, how) => this.#ended(notice, how),
       onEvent: (event) => this.#events.emit(event),
     });
     this.#madeMs = systemClock.nowMs();
@@ -208,10 +208,14 @@ export class Supervisor implements AsyncDisposable {
 
   /**
    * Kills a child's thread at whatever instruction it is; resolves when the thread is gone. It is
-   * restarted as its spec says, unless `restart` is false.
+   * restarted as its spec says, unless `restart` is false. If `announce` is false, the other actors
+   * get no `DownNotice`, and their open questions time out. Sends to it still fail while it is down.
    */
-  async crash(id: string, { restart = true }: { restart?: boolean } = {}): Promise<void> {
-    await this.#children.crash(this.#children.get(id), { restart });
+  async crash(
+    id: string,
+    { restart = true, announce = true }: { restart?: boolean; announce?: boolean } = {},
+  ): Promise<void> {
+    await this.#children.crash(this.#children.get(id), { restart, announce });
   }
 
   /**
@@ -448,11 +452,12 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /** Nothing of the actor's thread runs any more. */
-  #ended(notice: DownNotice): void {
+  #ended(notice: DownNotice, { announce } = { announce: true }): void {
     const { actor } = notice;
     // Frames on a detour from or to this actor do not count any more.
     for (const link of this.#links.of(actor)) link.resetRoute();
     this.#self.peerDown(notice);
+    if (!announce) return;
     for (const peer of this.#links.peersOf(actor)) void this.#call(peer, 'peerDown', notice);
   }
 
