@@ -43,6 +43,10 @@ const faults: Readonly<Record<string, Begin>> = {
     const cut = cluster.isolate(leader);
     return () => cut.release();
   },
+  'the leader crashes unannounced': async ({ cluster, load, signal }) => {
+    await endLeader(cluster, load, { signal, announce: false });
+    return () => {};
+  },
 };
 
 export const downtime: Benchmark = benchmark({
@@ -51,7 +55,8 @@ export const downtime: Benchmark = benchmark({
   method:
     'Puts a steady load on a cluster on disk, and begins one fault after the other. Measures ' +
     'the longest time without an acknowledged write, until a write that was sent during the ' +
-    'fault is acknowledged. Then the fault ends, and the next one meets a whole cluster.',
+    'fault is acknowledged. Then the fault ends, and the next one meets a whole cluster. The ' +
+    'other nodes are told at once of a crash or a failed disk, except in the unannounced crash.',
   options: {
     nodes: settings.survivors,
     trials: setting('how often each', whole({ min: 1, max: 1_000, default: 20 })),

@@ -4,7 +4,7 @@ import { ms } from '../src/format/figures.js';
 import { spreadOf } from '../src/format/spread.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
 import { judge } from '../src/lab/load/verdict.js';
-import { whole } from '../src/options/options.js';
+import { flag, whole } from '../src/options/options.js';
 import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
@@ -17,28 +17,40 @@ export const failover: Benchmark = benchmark({
   method:
     'Kills the thread of the leader under a steady load, again and again. Measures the time ' +
     'until a write that was sent after the kill is acknowledged. `timeouts` is the median ' +
-    'divided by the longest election timeout.',
+    'divided by the longest election timeout. The supervisor tells the other nodes of the death ' +
+    'at once. With `--no-announce` they wait for their election timeout, as on a network.',
   options: {
     nodes: settings.survivors,
     kills: setting('how often the leader is killed', whole({ min: 1, max: 1_000, default: 20 })),
     rate: { ...settings.rate, default: 5_000 },
+    announce: setting('do not tell the other nodes of the death', flag(true)),
     ...settings.durability,
   },
-  examples: { '3 nodes': '', '5 nodes': '--nodes 5', '3 nodes on disk': '--data-dir' },
+  examples: {
+    '3 nodes': '',
+    '3 nodes, as on a network': '--no-announce',
+    '5 nodes': '--nodes 5',
+    '3 nodes on disk': '--data-dir',
+  },
   tiny: '--kills 1',
   readsBack: true,
-  run: async ({ nodes: size, kills, rate, ...data }, context) => {
+  run: async ({ nodes: size, kills, rate, announce, ...data }, context) => {
     using subject = new Subject(data, context);
     await using cluster = await subject.open({ size });
     const { disk, signal } = subject;
     using load = new SteadyLoad({ store: cluster, rate, keys: steadyKeys, signal });
-    const resumedAfterMs = await timeFailovers({ cluster, load, signal }, kills, (done) => {
-      context.tell(done / kills, `kill ${done + 1}`);
-    });
+    const resumedAfterMs = await timeFailovers(
+      { cluster, load, signal },
+      { kills, announce },
+      (done) => {
+        context.tell(done / kills, `kill ${done + 1}`);
+      },
+    );
     const { ledger, errors } = await load.end();
     const spread = spreadOf(resumedAfterMs);
     const { maxMs: electionTimeoutMs } = cluster.options.electionTimeout;
     return {
+      isAnnounced: announce,
       resumedAfterMs,
       spread,
       electionTimeoutMs,
@@ -55,5 +67,6 @@ export const failover: Benchmark = benchmark({
     { head: 'p99', show: ms, of: ({ spread }) => spread.p99 },
     { head: 'max', show: ms, of: ({ spread }) => spread.max },
     { head: 'elections', of: ({ elections }) => elections },
+    { head: 'death', of: ({ isAnnounced }) => (isAnnounced ? 'announced' : 'unannounced') },
   ],
 });

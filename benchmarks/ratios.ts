@@ -53,7 +53,8 @@ export const ratios: Benchmark = benchmark({
     '`tail` makes sets at a fixed rate, and times each from when it was due. The first second ' +
       'does not count. The reference is the same loop without a store.',
     '`speed`, `failover` and `opening` take turns with the build that `--against` names, and ' +
-      'show medians. Without it they have no ratio, and a report leaves them out. An opening ' +
+      'show medians. Without it they have no ratio, and a report leaves them out. A failover ' +
+      'follows a crash that is announced to the other nodes. An opening ' +
       'lasts until a closed directory answers a `get`. To make another build, run this in a ' +
       'clone: `git worktree add ../other COMMIT && (cd ../other && npm ci)`.',
   ].join('\n\n'),

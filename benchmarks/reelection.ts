@@ -37,7 +37,8 @@ export const reelection: Benchmark = benchmark({
     'Lets some nodes fail, always with the leader among them, and counts the terms until ' +
     'another node leads. A term without a leader means that the votes were split. The next ' +
     'trial begins when all nodes are back and have the same log. `course` is the number of ' +
-    'terms that a course project found with its own nodes.',
+    'terms that a course project found with its own nodes. The others find a cut by their ' +
+    'election timeout, and are told of a crash at once.',
   options: {
     nodes: { ...settings.survivors, default: 8 },
     failed: {

@@ -13,7 +13,7 @@ export interface Trial {
 /** For each kill, the ms until a write that was sent after it is acknowledged. */
 export async function timeFailovers(
   trial: Trial,
-  kills: number,
+  { kills, announce = true }: { readonly kills: number; readonly announce?: boolean },
   onKill?: (done: number) => void,
 ): Promise<number[]> {
   const { cluster, load, signal } = trial;
@@ -21,7 +21,7 @@ export async function timeFailovers(
   const resumedAfterMs: number[] = [];
   while (resumedAfterMs.length < kills) {
     onKill?.(resumedAfterMs.length);
-    resumedAfterMs.push((await endLeader(cluster, load, { signal })).resumedAfterMs);
+    resumedAfterMs.push((await endLeader(cluster, load, { signal, announce })).resumedAfterMs);
     await untilWhole(trial);
   }
   return resumedAfterMs;

@@ -38,7 +38,7 @@ export async function firstSlices(balsa: PublicEntry, input: SlicesInput): Promi
 /** Sets a second during the failovers. */
 const rate = 5_000;
 
-/** The median ms from the crash of a leader until a later write is acknowledged. */
+/** The median ms from the announced crash of a leader until a later write is acknowledged. */
 export async function failovers(
   balsa: PublicEntry,
   input: KeysInput & { readonly kills: number },
@@ -46,7 +46,7 @@ export async function failovers(
   await using cluster = await openCluster(balsa, input);
   const { signal } = new AbortController();
   using load = new SteadyLoad({ store: cluster, rate, keys: input.keys, signal });
-  const times = await timeFailovers({ cluster, load, signal }, input.kills);
+  const times = await timeFailovers({ cluster, load, signal }, input);
   assertNoErrors(await load.end());
   return spreadOf(times).median;
 }

@@ -9,6 +9,7 @@ import { catchUp } from '../catch-up.js';
 import { type Compared, compare, type Times } from '../compare.js';
 import { downtime } from '../downtime.js';
 import { etcd } from '../etcd.js';
+import { failover } from '../failover.js';
 import { growth } from '../growth.js';
 import { benchmark, type Column, type Result } from '../harness/benchmark.js';
 import { inUnit, ratioRowsOf } from '../harness/ratio-row.js';
@@ -272,7 +273,9 @@ const onEtcd = excerptOf(outgrow, {
 const faults = excerptOf(downtime, {
   method:
     'Three nodes on disk get 5,000 writes a second, and each fault happens 20 times. The time is ' +
-    'the longest one without an acknowledged write. Each fault meets a healthy cluster.',
+    'the longest one without an acknowledged write. Each fault meets a healthy cluster. The other ' +
+    'nodes are told at once when the leader crashes or its disk fails. After a pause or a cut ' +
+    'they wait for their election timeout of 150 to 300 ms, as on a network.',
   columns: ['fault', ['writes stand still for', 'median'], 'min', 'max'],
   drawn: ['downtime'],
   isSteady: true,
@@ -328,6 +331,7 @@ export const defaultSections: ReadonlyMap<string, Section> = new Map([
   ['etcd', besideEtcd],
   ['outgrow', onEtcd],
   ['downtime', faults],
+  ['failover', failover],
   ['takeover', ofFixedSize(takeover)],
   ['catch-up', catchingUp],
   ['replace', replacing],

@@ -98,6 +98,14 @@ function pageOpening(): string {
     '  medians. The machine is noisy: compare figures only within a table.',
     '- `balsa bench` reads its writes back, and a lost one fails the run. So do its subcommands',
     `  ${names.join(', ')}.`,
+    '',
+    'One process has [two short cuts](lab/faults.md#two-short-cuts) that a network lacks. The figures',
+    'use both, unless they say otherwise:',
+    '',
+    '- A crash is announced to the other nodes at once, so it skips the election timeout. To go',
+    '  without that, use `crash(who, { announce: false })` or `balsa bench failover --no-announce`.',
+    '- `get` reads shared memory, whatever the delay of the links. `get(key, { node })` sends a',
+    '  message instead, and the leader confirms the read with a majority.',
   ].join('\n');
 }
 

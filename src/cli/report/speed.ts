@@ -46,14 +46,21 @@ export async function downtime(laboratory: Laboratory): Promise<Chapter> {
   const about =
     'Clients write at a steady rate to three nodes on disk. Then a fault begins. The downtime ' +
     'is the longest time in which no write is acknowledged. The cluster heals before the ' +
-    'next fault.';
+    'next fault. When the leader crashes or its disk fails, the supervisor tells the other nodes ' +
+    'at once. On a network nobody does, and they wait for their election timeout: that is the ' +
+    'unannounced crash.';
   const asked = { about, examples, runs: 1 };
   const { plots, body } = await measure(downtimeBenchmark, asked, laboratory);
-  const crash = plots[0]?.rows.find(({ label }) => label === 'the leader crashes');
+  const medianOf = (fault: string): string => {
+    const row = plots[0]?.rows.find(({ label }) => label === fault);
+    return medianText(plots[0], Object.values(row?.marks ?? {})[0]);
+  };
   return {
     title: 'Downtime',
-    figure: medianText(plots[0], Object.values(crash?.marks ?? {})[0]),
-    sentence: 'without a write when the leader crashes.',
+    figure: medianOf('the leader crashes'),
+    sentence:
+      'without a write when the leader crashes and the others are told. ' +
+      `Unannounced, as on a network: ${medianOf('the leader crashes unannounced')}.`,
     isWell: true,
     body,
   };

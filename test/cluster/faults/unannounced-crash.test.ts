@@ -85,6 +85,17 @@ test('calls around an unannounced crash succeed, each once @slow', async (t) => 
   t.is(await cluster.get('n'), 200);
 });
 
+test('a read with `node` waits for the links, and a plain one does not', async (t) => {
+  await using cluster = await createCluster({ size: 3, threads: 0, electionTimeout });
+  await cluster.set('k', 1);
+  const node = await cluster.waitForLeader();
+  await cluster.get('k');
+  cluster.link({ delayMs: 60_000 });
+
+  t.is(await cluster.get('k'), 1);
+  await t.throwsAsync(cluster.get('k', { node, timeoutMs: 20 }), { code: 'RAFT_TIMEOUT' });
+});
+
 test.serial('in simulate, an unannounced crash costs an election timeout @slow', async (t) => {
   const shortestMs = async (announce: boolean): Promise<number> => {
     const times: number[] = [];

@@ -137,6 +137,7 @@ class Story {
       onDown: (nodeId) => {
         this.#say.event('leader-killed', { nodeId, acknowledged: load.acknowledged });
         this.#say.row('killed', `the thread of ${nodeId}`, soFar(load));
+        this.#say.row('told', 'the others, at once', 'no election timeout');
       },
       onRestarted: (nodeId, afterMs) => {
         this.#say.event('node-restarted', { nodeId, afterMs });
