@@ -1,5 +1,6 @@
 /** What a chapter of the report is, and what all chapters are made of. */
 import { type Markup, markup } from '../../format/markup.js';
+import { drawLinePlot, type LinePlot } from '../../format/plot/line-plot.js';
 import { drawPlot, type Plot, plotWidth } from '../../format/plot/plot.js';
 import type { Table } from '../../format/table.js';
 
@@ -11,6 +12,8 @@ export interface Effort {
   readonly hasLiveScripts: boolean;
   /** Failures of each kind, for elections and for downtime. */
   readonly trials: number;
+  /** Elections in virtual time, for each range of timeouts. */
+  readonly virtualTrials: number;
   /** Runs of each measurement of speed. */
   readonly runs: number;
   /** Measured time of each of these runs. */
@@ -22,6 +25,8 @@ export interface Effort {
 /** What an experiment has around it. */
 export interface Laboratory {
   readonly effort: Effort;
+  /** The `--length` that stands for this effort. */
+  readonly length: string;
   readonly seed: number;
   readonly signal: AbortSignal;
   /** Says to a person what goes on now, and which share of the experiment is done, 0 to 1. */
@@ -55,9 +60,11 @@ export function figureOf(content: Markup, origin: string, commands: readonly str
 }
 
 /** A plot for a wide page, and the same for a narrow one; the style of the page hides one. */
-export function plotMarkup(plot: Plot): Markup {
-  return markup`<div class="wide">${drawPlot(plot, plotWidth.wide)}</div>
-<div class="narrow">${drawPlot(plot, plotWidth.narrow)}</div>`;
+export function plotMarkup(plot: Plot | LinePlot): Markup {
+  const draw = (width: number): Markup =>
+    'rows' in plot ? drawPlot(plot, width) : drawLinePlot(plot, width);
+  return markup`<div class="wide">${draw(plotWidth.wide)}</div>
+<div class="narrow">${draw(plotWidth.narrow)}</div>`;
 }
 
 /**
@@ -71,7 +78,7 @@ export function tableMarkup({
   readonly head: Table['head'];
   readonly rows: readonly (readonly (string | Markup)[])[];
 }): Markup {
-  const isFigure = head.map((_, at) => rows.every((row) => /^([\d-]|$)/.test(String(row[at]))));
+  const isFigure = head.map((_, at) => rows.every((row) => /^([\d>-]|$)/.test(String(row[at]))));
   const kind = (at: number): string => (isFigure[at] ? 'figure' : 'text');
   const heads = head.map((cell, at) => markup`<th scope="col" class="${kind(at)}">${cell}</th>`);
   const cellOf = (cell: string | Markup, at: number): Markup =>

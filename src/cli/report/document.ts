@@ -64,7 +64,8 @@ ${body}</section>
 ${prose(`This command writes such a report: \`${command}\`. This one is from ${origin}.`)}\
 ${prose(
   'Below each figure is the command that measures it. Threads and disks decide when things ' +
-    'happen, so no two runs are the same. Compare medians, and look at the range beside them.',
+    'happen, so no two runs are the same, except in virtual time. ' +
+    'Compare medians, and look at the range beside them.',
 )}${words}</section>
 ${appendices.map(
   ({ id, title, body }) => markup`<section class="appendix" id="${id}">

@@ -12,10 +12,11 @@ import { createProgress } from '../terminal/progress.js';
 import type { Terminal } from '../terminal/terminal.js';
 import { attempt, worstOf } from '../verdict.js';
 import { version } from '../version.js';
-import type { Chapter, Effort, Experiment } from './chapter.js';
+import type { Chapter, Effort, Experiment, Laboratory } from './chapter.js';
 import { correctness } from './correctness.js';
 import { documentOf } from './document.js';
 import { museum } from './museum.js';
+import { paper } from './paper/paper.js';
 import { writePdf } from './pdf.js';
 import { scripts } from './scripts.js';
 import { downtime, reelection, speed } from './speed.js';
@@ -27,6 +28,7 @@ const experiments: Readonly<Record<string, { readonly run: Experiment; readonly 
     scripts: { run: scripts, share: 3 },
     reelection: { run: reelection, share: 1 },
     downtime: { run: downtime, share: 2 },
+    paper: { run: paper, share: 1 },
     speed: { run: speed, share: 5 },
     museum: { run: museum, share: 1 },
   };
@@ -34,10 +36,32 @@ const experiments: Readonly<Record<string, { readonly run: Experiment; readonly 
 const lengths = ['quick', 'standard', 'thorough'] as const;
 
 const efforts: Readonly<Record<(typeof lengths)[number], Effort>> = {
-  quick: { faultSeconds: 1, hasLiveScripts: false, trials: 5, runs: 3, seconds: 0.5, seeds: 10 },
-  standard: { faultSeconds: 4, hasLiveScripts: true, trials: 20, runs: 3, seconds: 2, seeds: 100 },
+  quick: {
+    faultSeconds: 1,
+    hasLiveScripts: false,
+    trials: 5,
+    runs: 3,
+    seconds: 0.5,
+    seeds: 10,
+    virtualTrials: 200,
+  },
+  standard: {
+    faultSeconds: 4,
+    hasLiveScripts: true,
+    trials: 20,
+    runs: 3,
+    seconds: 2,
+    seeds: 100,
+    virtualTrials: 1_000,
+  },
   thorough: {
-    ...{ faultSeconds: 60, hasLiveScripts: true, trials: 100, runs: 5, seconds: 10, seeds: 2_000 },
+    faultSeconds: 60,
+    hasLiveScripts: true,
+    trials: 100,
+    runs: 5,
+    seconds: 10,
+    seeds: 2_000,
+    virtualTrials: 1_000,
   },
 };
 
@@ -57,7 +81,8 @@ export const reportCommand: CommandMaker = define({
   summary: 'test and measure everything, and write a report as HTML and PDF',
   description:
     'Tests the store under each kind of fault, runs scripted scenarios, and measures ' +
-    'elections, downtime, throughput and latency. Writes a report with a summary, plots, and ' +
+    'elections, downtime, throughput and latency. The chapter paper repeats Figure 16 of the ' +
+    'Raft paper. Writes a report with a summary, plots, and ' +
     'the command of each figure. The PDF is printed by Chromium or Chrome, if one is installed.',
   words: { '[chapters...]': `some of ${Object.keys(experiments).join(', ')} (default: all)` },
   options,
@@ -67,6 +92,7 @@ Examples:
   balsa report --length quick
   balsa report --length thorough --html paper.html
   balsa report reelection downtime
+  balsa report paper --seed 1
 
 Exit codes:
   0    no promise was broken
@@ -93,7 +119,7 @@ async function run(
   const { seed } = resolveOptions(given === undefined ? {} : { seed: given });
   const chosen = known.filter((name) => names.length === 0 || names.includes(name));
   const origin = await originOfFigures();
-  const chapters = await write(chosen, { effort: efforts[length], seed, origin }, terminal);
+  const chapters = await write(chosen, { effort: efforts[length], length, seed, origin }, terminal);
   const command = ['balsa report', ...names, `--length ${length} --seed ${seed}`].join(' ');
   const front = { version: version(), atMs: calendarMs(), command, origin };
   const page = documentOf(chapters, front);
@@ -122,7 +148,7 @@ async function originOfFigures(): Promise<string> {
 /** Makes the experiments one after the other, because each needs the machine for itself. */
 async function write(
   names: readonly string[],
-  given: { readonly effort: Effort; readonly seed: number; readonly origin: string },
+  given: Omit<Laboratory, 'signal' | 'tell'>,
   { stderr, signal }: Terminal,
 ): Promise<Chapter[]> {
   using progress = createProgress(stderr);

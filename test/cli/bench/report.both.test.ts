@@ -128,7 +128,7 @@ soak('a quick report has every chapter, and no promise is broken', async (t) => 
 
   t.is(ended.exitCode, 0, ended.stderr);
   const page = readFileSync(html, 'utf8');
-  t.is(page.match(/<section class="chapter"/g)?.length, 7);
+  t.is(page.match(/<section class="chapter"/g)?.length, 8);
   t.notRegex(page, /NaN|undefined|Infinity|\[object/);
 });
 

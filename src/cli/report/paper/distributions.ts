@@ -1,0 +1,66 @@
+/** The graphs of Figure 16: cumulative distributions of the downtime, with the paper's figures. */
+import { count, ms } from '../../../format/figures.js';
+import type { LinePlot, LinePoint } from '../../../format/plot/line-plot.js';
+import { scaleOf } from '../../../format/plot/scale.js';
+import { graphs, paperFigures, type Variant } from '../../../lab/sim/elections/figure-16.js';
+import { downtimeMsMax } from '../../../lab/sim/elections/trial.js';
+import { type Series, seriesOf } from './series.js';
+
+const pointsMax = 200;
+const logAxisMsMin = 100;
+/** Where a statistic lies on a curve. A mean has no such place. */
+const shareOf = { median: 0.5, worst: 1, mean: undefined };
+
+export function distributionPlot(
+  all: readonly Series[],
+  graph: keyof typeof graphs,
+  variant: Variant,
+): LinePlot {
+  const ranges = graphs[graph];
+  const quoted = Object.values(paperFigures).filter(({ range }) => ranges.includes(range));
+  const curves = ranges.map((range) => {
+    const points = cumulative(seriesOf(all, variant, range).downtimes);
+    return { name: range, points, hasMarks: false };
+  });
+  const marks = quoted.map(({ range, statistic, ms: x }) => {
+    return { name: '', style: ranges.indexOf(range), points: [{ x, y: shareOf[statistic] }] };
+  });
+  // The same axis for all variants, so that their plots can be compared.
+  const ends = all
+    .filter(({ range }) => ranges.includes(range))
+    .map(({ worst }) => Math.min(worst, downtimeMsMax));
+  const axis =
+    graph === 'randomness'
+      ? { scale: 'log' as const, ticks: [logAxisMsMin, 300, 1_000, 3_000, downtimeMsMax] }
+      : { scale: 'linear' as const, ticks: scaleOf('linear', [0, ...ends]).ticks };
+  return {
+    name: `paper-${graph}-${variant.toLowerCase().replaceAll(' ', '-')}`,
+    title: `${graph === 'randomness' ? 'More randomness' : 'Shorter timeouts'}, ${variant}`,
+    x: { label: 'time without a leader', show: ms, ...axis },
+    y: {
+      label: 'trials that have a leader',
+      scale: 'linear',
+      show: (share) => `${count(100 * share)} %`,
+      ticks: [0, 0.25, 0.5, 0.75, 1],
+    },
+    series: [...curves, ...marks.filter(({ points }) => points[0]?.y !== undefined)],
+    markers: quoted.map(({ range, statistic, ms: x }) => ({
+      x,
+      label: `paper, ${range}: ${statistic}`,
+    })),
+  };
+}
+
+/** If trials were given up, the curve ends below 100 %. */
+export function cumulative(ascending: readonly number[]): LinePoint[] {
+  const ended = ascending.filter(Number.isFinite);
+  const step = Math.ceil(ended.length / pointsMax);
+  const points = ended
+    .map((x, at) => ({ x, y: (at + 1) / ascending.length }))
+    .filter((_, at) => (ended.length - 1 - at) % step === 0);
+  const rest =
+    ended.length < ascending.length
+      ? [{ x: downtimeMsMax, y: ended.length / ascending.length }]
+      : [];
+  return [{ x: ended[0] ?? logAxisMsMin, y: 0 }, ...points, ...rest];
+}

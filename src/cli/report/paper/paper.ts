@@ -1,0 +1,93 @@
+/** The chapter that repeats §9.3 and Figure 16 of the Raft paper on our core. */
+import { count, counted, ms } from '../../../format/figures.js';
+import { type Markup, markup } from '../../../format/markup.js';
+import { mainVariants, paperFigures, type Variant } from '../../../lab/sim/elections/figure-16.js';
+import {
+  type Chapter,
+  figureOf,
+  type Laboratory,
+  plotMarkup,
+  prose,
+  tableMarkup,
+} from '../chapter.js';
+import { distributionPlot } from './distributions.js';
+import { findingsOf, splits } from './findings.js';
+import { downtimeText, runSeries, type Series, seriesOf } from './series.js';
+
+const setup =
+  'Ongaro and Ousterhout crash the leader of five servers 1,000 times for each range of election ' +
+  'timeouts (“In Search of an Understandable Consensus Algorithm”, §9.3 and Figure 16). The ' +
+  'broadcast time, a round trip to all servers, is about 15 ms. The logs differ in length, so ' +
+  'two of the four survivors cannot win. The leader sends a heartbeat to all at once, and ' +
+  'crashes at a random moment of its heartbeat interval, which is half the shortest timeout. ' +
+  'The downtime lasts until the others hear the new leader (Ongaro’s dissertation, chapter 9).';
+
+const legend =
+  'Each curve is one range of timeouts, in ms. The dashed lines mark the three figures of the paper. ' +
+  'A curve that agreed with its median or its worst case would meet the mark of the same colour.';
+
+export async function paper(laboratory: Laboratory): Promise<Chapter> {
+  const { effort, length, seed, origin } = laboratory;
+  const all = await runSeries(laboratory);
+  const command = `balsa report paper --length ${length} --seed ${seed}`;
+  const figure = (content: Markup): Markup =>
+    figureOf(content, `Virtual time. ${origin}`, [command]);
+  const ours =
+    `This chapter repeats that on balsa's Raft core in virtual time, with ${counted(effort.virtualTrials, 'trial')} ` +
+    'for each range. As in the paper, 150–150 ms gets a tenth of them. Nobody announces the ' +
+    'crash. Each message takes 7.5 ms, a tick is 1 µs, and a trial is given up after 10 s. ' +
+    'Nothing is fitted to the results of the paper, and a seed repeats every figure.';
+  const plots = (['randomness', 'scale'] as const).flatMap((graph) =>
+    mainVariants.map((variant) => figure(plotMarkup(distributionPlot(all, graph, variant)))),
+  );
+  const variants = [...new Set(all.map(({ variant }) => variant))];
+  const { range, ms: theirs } = paperFigures.median;
+  const medianOf = (variant: Variant): string => downtimeText(seriesOf(all, variant, range).median);
+  return {
+    title: 'Beside the Raft paper',
+    figure: medianOf('without PreVote'),
+    sentence:
+      `is the median time to replace a leader that dies unannounced, at timeouts of ${range} ms, and ` +
+      `${medianOf('with PreVote')} with PreVote. The paper has ${ms(theirs)}.`,
+    isWell: true,
+    body: markup`${[setup, ours].map(prose)}${figure(comparison(all, mainVariants))}\
+${prose(legend)}${plots}<h3>Why the figures differ</h3>
+${prose('Each added row changes one assumption. A round trip always takes 15 ms on average. A split vote is a term with several candidates and no winner.')}\
+${figure(comparison(all, variants))}${findingsOf(all).map(prose)}`,
+    appendix: {
+      title: 'All timeouts of Figure 16',
+      body: markup`${mainVariants.map((variant) => figure(allRanges(all, variant)))}`,
+    },
+  };
+}
+
+/** The paper's three figures, and ours. */
+function comparison(all: readonly Series[], variants: readonly Variant[]): Markup {
+  const quoted = Object.values(paperFigures);
+  const { range: narrow } = paperFigures.median;
+  const heads = quoted.map(({ statistic, range }) => `${statistic}, ${range}`);
+  const rows = variants.map((variant) => [
+    variant,
+    ...quoted.map(({ range, statistic }) => downtimeText(seriesOf(all, variant, range)[statistic])),
+    splits(seriesOf(all, variant, narrow)),
+  ]);
+  return tableMarkup({
+    head: ['', ...heads, `split votes, ${narrow}`],
+    rows: [['the paper', ...quoted.map((one) => ms(one.ms)), ''], ...rows],
+  });
+}
+
+function allRanges(all: readonly Series[], variant: Variant): Markup {
+  const rowOf = (one: Series): string[] => [
+    `${one.range} ms`,
+    count(one.downtimes.length),
+    count(one.downtimes.filter((downtimeMs) => !Number.isFinite(downtimeMs)).length),
+    ...[one.best, one.median, one.worst].map(downtimeText),
+    Number.isFinite(one.mean) ? ms(one.mean) : '',
+    splits(one),
+  ];
+  return tableMarkup({
+    head: [variant, 'trials', 'given up', 'best', 'median', 'worst', 'mean', 'split votes'],
+    rows: all.filter((one) => one.variant === variant).map(rowOf),
+  });
+}

@@ -1,0 +1,82 @@
+/** The series of trials of Figure 16 in the Raft paper, and some with one assumption changed. */
+import { Prng } from '../../../prng.js';
+import { broadcastMs, type ElectionSetup, type ElectionTrial, electionTrials } from './trial.js';
+
+/** An election timeout in ms. */
+export type Range = `${number}–${number}`;
+type Assumptions = Omit<ElectionSetup, 'minMs' | 'maxMs'>;
+
+/** The ranges of the figure's two graphs. */
+export const graphs: Readonly<Record<'randomness' | 'scale', readonly Range[]>> = {
+  randomness: ['150–150', '150–151', '150–155', '150–175', '150–200', '150–300'],
+  scale: ['12–24', '25–50', '50–100', '100–200', '150–300'],
+};
+
+export interface PaperFigure {
+  readonly range: Range;
+  readonly statistic: 'median' | 'worst' | 'mean';
+  readonly ms: number;
+}
+
+/** From the text of §9.3. */
+export const paperFigures: Readonly<Record<PaperFigure['statistic'], PaperFigure>> = {
+  median: { range: '150–155', statistic: 'median', ms: 287 },
+  worst: { range: '150–200', statistic: 'worst', ms: 513 },
+  mean: { range: '12–24', statistic: 'mean', ms: 35 },
+};
+
+/** The simplest network with the paper's broadcast time. */
+const plain: Assumptions = {
+  preVote: false,
+  requestMs: broadcastMs / 2,
+  jitterMs: 0,
+  hasEqualLogs: false,
+};
+
+/** Without and with PreVote. These run with all ranges. */
+export const mainVariants = ['without PreVote', 'with PreVote'] as const;
+
+export type Variant =
+  | (typeof mainVariants)[number]
+  | `${(typeof mainVariants)[number]}, jitter of ±1 ms`
+  | `without PreVote, requests take ${4 | 2 | 1} ms`
+  | 'with PreVote, equal logs';
+
+const variants: ReadonlyMap<Variant, Partial<Assumptions>> = new Map([
+  ['without PreVote', {}],
+  ['without PreVote, requests take 4 ms', { requestMs: 4 }],
+  ['without PreVote, requests take 2 ms', { requestMs: 2 }],
+  ['without PreVote, requests take 1 ms', { requestMs: 1 }],
+  ['without PreVote, jitter of ±1 ms', { jitterMs: 1 }],
+  ['with PreVote', { preVote: true }],
+  ['with PreVote, jitter of ±1 ms', { preVote: true, jitterMs: 1 }],
+  ['with PreVote, equal logs', { preVote: true, hasEqualLogs: true }],
+]);
+
+export interface PlannedSeries {
+  readonly variant: Variant;
+  readonly range: Range;
+  readonly count: number;
+  readonly trials: Iterator<ElectionTrial, never>;
+}
+
+/** Each series has its own random numbers, so it does not depend on the others. */
+export function planSeries({
+  seed,
+  count,
+}: {
+  readonly seed: number;
+  readonly count: number;
+}): PlannedSeries[] {
+  const all = [...new Set(Object.values(graphs).flat())];
+  const quoted = Object.values(paperFigures).map(({ range }) => range);
+  return [...variants].flatMap(([variant, changes]) =>
+    (mainVariants.some((main) => main === variant) ? all : quoted).map((range) => {
+      const [minMs = 0, maxMs = 0] = range.split('–').map(Number);
+      const prng = new Prng(seed).fork(`${variant} ${range}`);
+      const trials = electionTrials({ ...plain, ...changes, minMs, maxMs }, prng);
+      // The paper, too, has a tenth of the trials for a timeout without randomness.
+      return { variant, range, trials, count: minMs === maxMs ? Math.ceil(count / 10) : count };
+    }),
+  );
+}

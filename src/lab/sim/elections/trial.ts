@@ -1,0 +1,184 @@
+/**
+ * One trial of the Raft paper's experiment on elections (§9.3), on bare cores in virtual time.
+ *
+ *     last heartbeat ── crash ── timeout ── votes ── the new leader's first message arrives
+ *                       └────────────────── downtime ─────────────────────────────────────┘
+ *
+ * The paper does not say where the downtime ends. Chapter 9 of the dissertation does.
+ */
+import { Network } from '../../../network/network.js';
+import type { Prng } from '../../../prng.js';
+import { type Message, type NodeId, type OutboundMessage, Raft } from '../../../raft/index.js';
+
+export interface ElectionSetup {
+  /** The range of the election timeout. */
+  readonly minMs: number;
+  readonly maxMs: number;
+  readonly preVote: boolean;
+  /** How long a request takes to arrive. Its answer takes the rest of `broadcastMs`. */
+  readonly requestMs: number;
+  /** Each message takes up to so much more or less, uniformly. */
+  readonly jitterMs: number;
+  /** In the paper they differ. */
+  readonly hasEqualLogs: boolean;
+}
+
+export interface ElectionTrial {
+  /** Infinity if it is more than `downtimeMsMax`. */
+  readonly downtimeMs: number;
+  readonly leaderId: NodeId | undefined;
+  /** Terms with several candidates and no winner. */
+  readonly splitVotes: number;
+  /** Whether a node was already in a later term when the new leader's first message arrived. */
+  readonly isOutdated: boolean;
+}
+
+/** The round trip between two nodes. */
+export const broadcastMs = 15;
+/** Without random timeouts, a trial would never end. */
+export const downtimeMsMax = 10_000;
+
+/** A cluster's ticks of 10 ms could not tell 150 from 155 ms. */
+const ticksPerMs = 1_000;
+const oldLeader = 'n1';
+const oldTerm = 1;
+/** From the shortest log to the longest. Only the last two can get three votes (§5.4.1). */
+const survivors = ['n2', 'n3', 'n4', 'n5'];
+const voters = [oldLeader, ...survivors];
+const requests = ['heartbeat', 'append-entries', 'pre-vote', 'request-vote'];
+const answers = requests.map((kind) => `${kind}-response`);
+
+/** Yields one independent trial after the other, without an end. */
+export function* electionTrials(setup: ElectionSetup, prng: Prng): Generator<ElectionTrial, never> {
+  const { requestMs, jitterMs } = setup;
+  const network = new Network<OutboundMessage>({ nodes: voters, seed: prng.uint32() });
+  const delay = (kinds: readonly string[], ms: number): void => {
+    network.link({
+      kinds,
+      delayMs: { kind: 'uniform', minMs: ms - jitterMs, maxMs: ms + jitterMs },
+    });
+  };
+  delay(requests, requestMs);
+  delay(answers, broadcastMs - requestMs);
+  // A link keeps its order, so a slow answer would hold up the next request.
+  if (requestMs < broadcastMs / 2)
+    network.link({ kinds: answers, reorderRate: 1, reorderWithinMs: 0 });
+  // To set up a network is expensive, so the trials follow each other on one.
+  for (let beganMs = 0; ; beganMs += 2 * downtimeMsMax) {
+    yield new Election(setup, { network, prng, beganMs }).run();
+    network.discard(() => true);
+  }
+}
+
+interface ElectionParts {
+  readonly network: Network<OutboundMessage>;
+  readonly prng: Prng;
+  /** When the last heartbeat is sent. */
+  readonly beganMs: number;
+}
+
+class Election {
+  readonly #network: Network<OutboundMessage>;
+  readonly #beganMs: number;
+  readonly #nodes: readonly Raft[];
+  readonly #crashMs: number;
+  /** The number of candidates, by term. */
+  readonly #candidates: number[] = [];
+  /** The nodes that have heard a new leader. */
+  readonly #informed = new Set<NodeId>();
+  #nowMs: number;
+
+  constructor(setup: ElectionSetup, { network, prng, beganMs }: ElectionParts) {
+    this.#network = network;
+    this.#beganMs = beganMs;
+    this.#nowMs = beganMs;
+    this.#nodes = survivors.map((id) => followerOf(id, setup, prng));
+    this.#crashMs = beganMs + (prng.next() * setup.minMs) / 2;
+  }
+
+  run(): ElectionTrial {
+    const heartbeat = { leaderCommit: 0, replicatedByAll: 0, readId: 0, sentAt: 0 };
+    for (const to of survivors) {
+      this.#send({ kind: 'heartbeat', from: oldLeader, to, term: oldTerm, ...heartbeat });
+    }
+    for (;;) {
+      this.#advance();
+      const downtimeMs = this.#nowMs - this.#crashMs;
+      if (downtimeMs > downtimeMsMax) return this.#result(Number.POSITIVE_INFINITY);
+      for (const { frame } of this.#network.due(this.#nowMs)) {
+        const message = frame.payload;
+        if (message.kind === 'append-entries') this.#informed.add(message.from).add(message.to);
+        if (this.#informed.size === survivors.length) return this.#result(downtimeMs, message);
+        this.#nodes[survivors.indexOf(message.to)]?.step(received(message));
+      }
+      for (const raft of this.#nodes) this.#flush(raft);
+    }
+  }
+
+  /** Jumps to the next timeout or arrival. */
+  #advance(): void {
+    let nextMs = this.#network.nextDueMs() ?? Number.POSITIVE_INFINITY;
+    for (const { ticks, dueTicks } of this.#nodes)
+      nextMs = Math.min(nextMs, this.#beganMs + (ticks + dueTicks) / ticksPerMs);
+    this.#nowMs = nextMs;
+    const nowTicks = Math.round((nextMs - this.#beganMs) * ticksPerMs);
+    for (const raft of this.#nodes) raft.elapse(nowTicks - raft.ticks);
+  }
+
+  /** A write takes no time of its own: it is a part of the broadcast time. */
+  #flush(raft: Raft): void {
+    raft.tick(0);
+    while (raft.hasReady()) {
+      const { hardState, messages, messagesAfterDurable } = raft.ready();
+      if (hardState && raft.role === 'candidate') {
+        this.#candidates[raft.currentTerm] = (this.#candidates[raft.currentTerm] ?? 0) + 1;
+      }
+      for (const message of messages) this.#send(message);
+      for (const message of messagesAfterDurable) this.#send(message);
+      raft.durable(raft.lastLogIndex, raft.lastLogTerm);
+    }
+  }
+
+  #send(payload: OutboundMessage): void {
+    const { from: source, to: destination, kind } = payload;
+    if (destination === oldLeader) return;
+    const frame = { source, destination, kind, byteLength: 0, payload };
+    this.#network.submit(frame, this.#nowMs);
+  }
+
+  /** `first` is the first message of the new leader. */
+  #result(downtimeMs: number, first?: OutboundMessage): ElectionTrial {
+    const term = first?.term ?? Number.POSITIVE_INFINITY;
+    return {
+      downtimeMs,
+      leaderId: first?.from,
+      splitVotes: this.#candidates.slice(0, term).filter((count) => count > 1).length,
+      isOutdated: this.#nodes.some(({ currentTerm }) => currentTerm > term),
+    };
+  }
+}
+
+/** All entries are empty, and no node has a snapshot. */
+function received(message: OutboundMessage): Message {
+  if (message.kind !== 'append-entries') return message as Message;
+  const payload = new Uint8Array(0);
+  return { ...message, entries: message.entries.map((header) => ({ ...header, payload })) };
+}
+
+function followerOf(id: NodeId, setup: ElectionSetup, prng: Prng): Raft {
+  const { minMs, maxMs, preVote, hasEqualLogs } = setup;
+  const entries = Array.from({ length: hasEqualLogs ? 1 : survivors.indexOf(id) + 1 }, (_, at) => {
+    return { index: at + 1, term: oldTerm, kind: 'command', byteLength: 0 } as const;
+  });
+  return new Raft({
+    id,
+    configuration: { voters },
+    hardState: { currentTerm: oldTerm, votedFor: oldLeader },
+    log: { snapshotIndex: 0, snapshotTerm: 0, entries },
+    electionTicksMin: minMs * ticksPerMs,
+    electionTicksMax: maxMs * ticksPerMs,
+    heartbeatTicks: (minMs * ticksPerMs) / 2,
+    drawElectionTicks: (min, max) => prng.int(min, max),
+    preVote,
+  });
+}
