@@ -2,9 +2,10 @@
 
 import { mebibytes } from '../src/format/figures.js';
 import { whole } from '../src/options/options.js';
+import type { Throughput } from './cluster/run.js';
+import { measurePoint } from './cluster/sweep.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
-import { measureThroughput, type Throughput } from './throughput.js';
 
 interface Size extends Throughput {
   readonly nodes: number;
@@ -38,14 +39,12 @@ export const sizes: Benchmark = benchmark({
   tiny: '--sizes 1,2 --seconds 0.1 --keys 100',
   readsBack: true,
   run: async ({ sizes: counts, ...load }, context) => {
-    const plain = { rate: undefined, clients: 1, baseline: false };
-    const inMemory = { dataDir: undefined, syncPolicy: undefined };
     const measured: Size[] = [];
     for (const [at, nodes] of counts.entries()) {
       const tell = (done: number, what: string): void =>
         context.tell((at + done) / counts.length, what);
-      const options = { ...load, ...plain, ...inMemory, nodes };
-      const one = await measureThroughput(options, { ...context, tell });
+      const options = { ...load, baseline: false, nodes };
+      const one = await measurePoint(options, { ...context, tell });
       const speed = Math.max(1, one.opsPerSecond);
       measured.push({
         ...{ nodes, ...one, seed: context.seed },

@@ -1,77 +1,10 @@
-/**
- * Load on a cluster, in turn with the same load on the same store on one thread without consensus,
- * so that both meet the same machine in the same mood.
- *
- *     machine │ warm-up │ warm-up │ cluster  one │ cluster  one │ … │ read back, compare
- */
-import type { Store } from '../src/api/store.js';
+/** Load on a cluster. `cluster/` has its options, one run, and the sweep of several. */
 import { count, mebibytes, micros } from '../src/format/figures.js';
-import { type Clients, clientHere, clientsOn, openLoadPool } from '../src/lab/load/clients.js';
-import { verifyLoad } from '../src/lab/load/ledger.js';
-import { writeKeys } from '../src/lab/load/load.js';
-import { judge, type LoadVerdict } from '../src/lab/load/verdict.js';
-import { Windows, type WindowsSummary } from '../src/lab/load/windows.js';
-import { flag, invalidOption, optional, whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
-import { createBaseline } from './harness/baseline.js';
-import {
-  type Benchmark,
-  benchmark,
-  type Context,
-  latencyColumns,
-  type Result,
-} from './harness/benchmark.js';
-import type { DiskFigures } from './harness/disk.js';
-import * as settings from './harness/settings.js';
-import { Subject } from './harness/subject.js';
-import { measureRing, measureRoundTrip } from './mailbox.js';
+import { pointSettings } from './cluster/point.js';
+import { measurePoint } from './cluster/sweep.js';
+import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 
-export interface ThroughputOptions extends settings.Durability {
-  readonly nodes: number;
-  readonly outstanding: number;
-  readonly valueBytes: number;
-  readonly keys: number;
-  readonly readRatio: number;
-  readonly rate: number | undefined;
-  readonly clients: number;
-  readonly baseline: boolean;
-  readonly seconds: number;
-  readonly warmup: number | undefined;
-}
-
-export interface Throughput extends WindowsSummary {
-  readonly baseline: Baseline | undefined;
-  readonly machine: { readonly roundTripMicros: number; readonly ringMessagesPerSecond: number };
-  readonly disk: DiskFigures | undefined;
-  readonly verified: LoadVerdict;
-  readonly elections: number;
-}
-
-/** The same load without consensus. `ratio` is the speed of the cluster divided by this one. */
-interface Baseline extends Pick<WindowsSummary, 'opsPerSecond' | 'latencyMicros' | 'windows'> {
-  readonly ratio: number;
-}
-
-const options = {
-  nodes: settings.nodes,
-  outstanding: settings.outstanding,
-  valueBytes: settings.valueBytes,
-  keys: settings.keys,
-  readRatio: settings.readRatio,
-  rate: setting(
-    'calls a second, each timed from when it was made, or from 2 ms after it was due if that is ' +
-      'earlier; by default each call follows an answer',
-    optional(whole({ min: 1, max: 100_000_000 })),
-  ),
-  clients: setting(
-    'clients that make the calls; several clients have a thread each',
-    whole({ min: 1, max: 16, default: 1 }),
-  ),
-  baseline: setting('do not measure the store without consensus', flag(true)),
-  ...settings.durability,
-  seconds: settings.seconds,
-  warmup: settings.warmup,
-};
+export type { Throughput } from './cluster/run.js';
 
 export const throughput: Benchmark = benchmark({
   name: 'throughput',
@@ -82,7 +15,7 @@ export const throughput: Benchmark = benchmark({
     'that store. `trips` is the median latency divided by the time that a message needs to ' +
     'another thread and back. `cores` is the CPU time of the whole process divided by the ' +
     'measured time.',
-  options,
+  options: pointSettings,
   examples: {
     '1,024 sets at a time': '',
     '64 sets at a time': '--outstanding 64',
@@ -101,7 +34,7 @@ export const throughput: Benchmark = benchmark({
   },
   tiny: '--seconds 0.1 --keys 100',
   readsBack: true,
-  run: measureThroughput,
+  run: measurePoint,
   columns: [
     { head: 'operations/s', hasRange: true, of: ({ opsPerSecond }) => opsPerSecond },
     { head: 'ratio', digits: 2, of: ({ baseline }) => baseline?.ratio },
@@ -126,91 +59,3 @@ export const throughput: Benchmark = benchmark({
     },
   ],
 });
-
-export async function measureThroughput(
-  { baseline, clients, nodes: size, ...load }: ThroughputOptions,
-  context: Context,
-): Promise<Throughput & Result> {
-  const { outstanding, seconds, keys, valueBytes, readRatio } = load;
-  if (outstanding < clients) {
-    throw invalidOption(
-      '--outstanding',
-      `is '${outstanding}'`,
-      'at least one call for each client',
-    );
-  }
-  using subject = new Subject(load, context);
-  context.tell(0, 'what threads and rings can do');
-  const machineSeconds = Math.min(0.5, seconds / 4);
-  const machine = {
-    roundTripMicros: (await measureRoundTrip(machineSeconds, context.signal)).p50,
-    ringMessagesPerSecond: await measureRing(machineSeconds, context.signal),
-  };
-  await using cluster = await subject.open({ size });
-  await using pool = clients === 1 ? undefined : openLoadPool(clients);
-  await using solo = baseline ? await createBaseline({ seed: context.seed }) : undefined;
-  const { disk, signal } = subject;
-  const inside = { ...context, signal };
-  const from = (store: Store): Clients => clientHere(store, load, inside);
-  const measured = new Windows(pool ? clientsOn(pool, cluster, load, inside) : from(cluster));
-  const without = solo && new Windows(from(solo.client));
-  if (readRatio > 0) {
-    // A missing key would cost less to read.
-    await writeKeys({ store: cluster, keys, valueBytes, calls: keys, signal });
-    if (solo) await writeKeys({ store: solo.client, keys, valueBytes, calls: keys, signal });
-  }
-  await alternate(measured, without, { ...load, ...inside });
-  context.tell(0.9, 'reading everything back');
-  if (solo) await assertKept(solo.client, without?.ledgers ?? [], signal);
-  const verified = await judge(cluster, measured.ledgers, signal);
-  // Elections won, the first one included.
-  const { elections } = await cluster.metrics();
-  const summary = measured.summary();
-  const beside = without && baselineOf(summary, without.summary());
-  return { ...summary, baseline: beside, machine, disk, verified, elections };
-}
-
-/** Runs the windows of both in turn. */
-async function alternate(
-  measured: Windows,
-  without: Windows | undefined,
-  { tell, ...time }: Pick<ThroughputOptions, 'seconds' | 'warmup'> & Context,
-): Promise<void> {
-  const { seconds } = time;
-  const warmupSeconds = settings.warmupOf(time);
-  tell(0.1, 'warming up');
-  await measured.warmUp(warmupSeconds);
-  await without?.warmUp(warmupSeconds * baselineShare);
-  const count = Math.max(1, Math.floor(seconds / windowSecondsMin));
-  const windows = without === undefined ? 1 : Math.min(windowsMax, count);
-  for (let at = 0; at < windows; at += 1) {
-    const done = 0.3 + (0.6 * at) / windows;
-    tell(done, 'measuring the cluster');
-    await measured.measure(seconds / windows);
-    if (without !== undefined) tell(done, 'measuring without consensus');
-    await without?.measure((seconds / windows) * baselineShare);
-  }
-}
-
-/** The windows without consensus are shorter: they only give the measure. */
-const baselineShare = 0.5;
-/** Alternating more often measures the change more than the thing. */
-const windowSecondsMin = 2;
-const windowsMax = 4;
-
-/** A measure that loses writes is none. */
-async function assertKept(
-  store: Store,
-  ledgers: Windows['ledgers'],
-  signal: AbortSignal,
-): Promise<void> {
-  const { samples } = await verifyLoad(store, ledgers, signal);
-  if (samples.length === 0) return;
-  throw new Error(`the store without consensus has wrong values at ${samples.join(', ')}`);
-}
-
-function baselineOf(measured: WindowsSummary, without: WindowsSummary): Baseline {
-  const { opsPerSecond, latencyMicros, windows } = without;
-  const ratio = measured.opsPerSecond / Math.max(1, opsPerSecond);
-  return { opsPerSecond, ratio, latencyMicros, windows };
-}

@@ -1,2 +1,2 @@
 /** A thread of a pool that puts load on a cluster. */
-export { runLoadTask as default } from '../src/lab/load/load.js';
+export { runLoadTask as default } from '../src/lab/load/load-task.js';

@@ -113,7 +113,7 @@ export interface Benchmark
 /** Gives a record the form that the command and the page need. */
 export function benchmark<Values, R extends Result, Row = R>({
   columns,
-  dataBytesMax = 2 ** 28,
+  dataBytesMax,
   drawings = [],
   options,
   rows = (result) => [result as unknown as Row],

@@ -136,7 +136,7 @@ export const dataDir: Setting<string> = {
 /** Throws `RAFT_INVALID_OPTION` for more data than a benchmark should put into memory. */
 export function assertFits(
   data: { readonly keys?: number; readonly valueBytes?: number },
-  dataBytesMax: number,
+  dataBytesMax: number = 2 ** 28,
 ): void {
   const { keys: count = 0, valueBytes: length = 0 } = data;
   if (length === 0 || count * length <= dataBytesMax) return;

@@ -86,7 +86,7 @@ const cluster: PageOutline = {
       'Cluster',
       'Cluster .nodes .options .leaderId .transferLeadership .close',
     ),
-    section('Clients', 'Cluster', '.client .port Client'),
+    section('Clients', 'Cluster', '.client .port PortOptions Client'),
     section('Waiting', 'Cluster', '.waitForLeader .waitForApplied .waitForConverged'),
     section(
       'Status and metrics',

@@ -108,7 +108,7 @@ export function readWord<T>({ accept, expected }: Option<T>, name: string, word:
   throw invalidValue(name, word, expected);
 }
 
-function flagOf(name: string): string {
+export function flagOf(name: string): string {
   return `--${kebab(name)}`;
 }
 

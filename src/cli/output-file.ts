@@ -6,12 +6,13 @@ import {
   closeSync,
   existsSync,
   fstatSync,
+  lstatSync,
   openSync,
   readlinkSync,
   realpathSync,
   statSync,
 } from 'node:fs';
-import { access, constants, mkdir, open, rm, stat, writeFile } from 'node:fs/promises';
+import { access, constants, mkdir, open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { RaftError } from '../errors.js';
 import { whenFree } from '../system/held-files.js';
@@ -22,6 +23,7 @@ import { codeOf } from '../system/system.js';
  * begins in another way is not replaced: it may be an input, such as a history after `--html`.
  */
 const beginnings = {
+  '--csv': 'nodes,',
   '--history': '{"',
   '--html': '<!doctype html>',
   '--junit': '<?xml',
@@ -50,6 +52,25 @@ export async function writeFor(option: string, write: () => Promise<unknown>): P
 export async function writeOutput(option: Output, file: string, text: string): Promise<void> {
   await tryFile(option, file);
   await writeFor(option, () => writeFile(file, text));
+}
+
+/**
+ * As `writeOutput`, but a full disk or a kill leaves the old file, and never half of the new one.
+ * A link, a pipe and a file in a read-only folder are written in place.
+ */
+export async function replaceOutput(option: Output, file: string, text: string): Promise<void> {
+  await tryFile(option, file);
+  const found = lstatSync(file, { throwIfNoEntry: false });
+  const mayRename = await access(dirname(file), constants.W_OK).then(
+    () => found?.isFile() ?? true,
+    () => false,
+  );
+  if (!mayRename) return await writeFor(option, () => writeFile(file, text));
+  const draft = resolve(dirname(file), `.balsa-${process.pid}.tmp`);
+  await writeFor(option, async () => {
+    await writeFile(draft, text, { flag: 'wx', mode: found?.mode ?? 0o666 });
+    await whenFree(() => rename(draft, file));
+  }).finally(() => rm(draft, { force: true }));
 }
 
 /**

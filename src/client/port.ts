@@ -3,7 +3,7 @@
 import { type GuestPort, openGuest } from '../actor/guest.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { MemberTable } from '../memory/member-table.js';
-import type { Option } from '../options/options.js';
+import { flag, type Option, type OptionTable } from '../options/options.js';
 import { calendarMs, limitClock, sleep } from '../time/clock.js';
 import { joinBudget, type SharedBudget } from './batches/call-board.js';
 import { EmbeddedClient } from './embedded-client.js';
@@ -25,7 +25,20 @@ export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run'> {
   readonly options?: ClientOptions;
   /** @internal Under a memory limit: what the calls in flight of all clients may take. */
   readonly budget?: SharedBudget | undefined;
+  /** @internal See `PortOptions`. */
+  readonly memoryReads?: boolean;
 }
+
+/** What holds for all clients of a port. */
+export interface PortOptions {
+  /**
+   * Whether its clients read the leader's shared memory. Otherwise each read asks a node, as on a
+   * network, and `peek` throws. Default true.
+   */
+  readonly memoryReads?: boolean;
+}
+
+export const portOptions: OptionTable<Required<PortOptions>> = { memoryReads: flag(true) };
 
 /** In what one client differs from the others of its port. */
 interface OwnSetup extends Pick<ClientSetup, 'id' | 'keepAlive'> {
@@ -70,7 +83,7 @@ async function openOnce(
       options: { ...options, ...(retry !== undefined && { retry }) },
       budget: budget && joinBudget(budget, context),
       keepAlive,
-      stores: feed ?? fixed,
+      stores: clientPort.memoryReads === false ? undefined : (feed ?? fixed),
       machines,
       run,
       calendar: calendarMs,

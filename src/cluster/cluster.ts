@@ -8,12 +8,12 @@ import type { LeaseId } from '../api/store.js';
 import type { Client } from '../client/client.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
-import type { ClientPort } from '../client/port.js';
+import { type ClientPort, type PortOptions, portOptions } from '../client/port.js';
 import type { PartitionOptions, ReleaseOptions } from '../network/installed.js';
 import type { PartitionShape } from '../network/partition.js';
 import type { LinkOptions, Rule } from '../network/rule.js';
 import type { Selector } from '../network/selector.js';
-import { callback, checkOption } from '../options/options.js';
+import { callback, checkOption, checkOptions } from '../options/options.js';
 import type { NodeId } from '../raft/index.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../runtime/events.js';
 import type { Access } from '../sharing/gateway/record.js';
@@ -120,8 +120,8 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * A port for `connect` in any thread of the process. It is plain data: send it as often as you
    * like, it costs nothing until a thread opens it.
    */
-  async port(): Promise<ClientPort> {
-    return this.#assembly.openPort();
+  async port(options: PortOptions = {}): Promise<ClientPort> {
+    return { ...checkOptions(portOptions, options), ...this.#assembly.openPort() };
   }
 
   // ── observation ──
@@ -151,7 +151,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#assembly.networkFaults.all;
   }
 
-  /** How many messages went from node to node so far. It costs the nodes nothing. */
+  /** How many messages and bytes went from node to node so far. It costs the nodes nothing. */
   traffic(): LinkTraffic[] {
     return this.#observer.traffic();
   }

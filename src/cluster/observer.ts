@@ -65,7 +65,8 @@ export class ClusterObserver {
       members.nodes.flatMap((destination) => {
         const memory = supervisor.linkMemory(source.actor, destination.actor);
         const link = { source: source.id, destination: destination.id };
-        return memory === undefined ? [] : { ...link, messages: memory.counters.sent };
+        if (memory === undefined) return [];
+        return { ...link, messages: memory.counters.sent, bytes: memory.sentBytes };
       }),
     );
   }

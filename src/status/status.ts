@@ -46,6 +46,8 @@ export interface ClusterStatus {
 export interface LinkTraffic extends Link {
   /** How many messages were sent. */
   readonly messages: number;
+  /** Their size, as `bytesPerSecond` of a link counts it. `cluster.traffic()` always gives it. */
+  readonly bytes?: number;
 }
 
 /** What `inspect` resolves to: the state of a node at one moment. */

@@ -10,6 +10,8 @@ const lastLines: Readonly<Record<string, string>> = {
   'bring-your-own-state-machine': 'all nodes have the same queue',
   embed: 'the session is over: undefined',
   'job-queue-machine': '',
+  'order-book': '',
+  orders: '',
   seats: '',
   'sell-seats': 'ann: seat/1',
 };

@@ -293,6 +293,7 @@ export const importTable: ImportTable = {
     'open-store (types)',
     'queue (types)',
     'cache (types)',
+    'lab/faults',
     'lab/load',
     'lab/measure',
     'raft (types)',

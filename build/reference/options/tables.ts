@@ -1,4 +1,5 @@
 /** Which table validates which public type. A new type of options gets a row here. */
+
 import { askOptions } from '../../../src/actor/messages/messenger.js';
 import { childSpec } from '../../../src/actor/supervisor/child-spec.js';
 import { supervisorOptions } from '../../../src/actor/supervisor/supervisor-options.js';
@@ -14,6 +15,7 @@ import { itemTtl, unstorageOptions } from '../../../src/adapters/unstorage/optio
 import { idempotencyKey, methodOptions, writeName } from '../../../src/api/call-options.js';
 import * as cache from '../../../src/cache/options.js';
 import { wantedOption } from '../../../src/client/open-clusters.js';
+import { portOptions } from '../../../src/client/port.js';
 import { exportOptions } from '../../../src/cluster/backups/backup.js';
 import { diskFaultOptions } from '../../../src/cluster/faults/disk-faults.js';
 import { crashOptions } from '../../../src/cluster/faults/node-faults.js';
@@ -82,6 +84,7 @@ export const limitTables: Readonly<Record<string, LimitTable | undefined>> = {
   'Cluster.log': limitsOf({ entriesMax: logLength }),
 
   CrashOptions: limitsOf(crashOptions),
+  PortOptions: limitsOf(portOptions),
   PartitionOptions: limitsOf(partitionOptions),
   ReleaseOptions: limitsOf(releaseOptions),
   LinkOptions: limitsOf(linkOptions(nobody)),

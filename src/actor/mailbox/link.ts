@@ -62,6 +62,8 @@ const word = {
   controlTail: 48,
   bulkHead: 64,
   sent: 65,
+  /** Two words: a float, which does not overflow. */
+  sentBytes: 66,
   bulkTail: 80,
 } as const;
 const headerBytes = 384;
@@ -98,9 +100,11 @@ export class LinkMemory implements FrameMemory {
   readonly control: RingLayout;
   readonly bulk: RingLayout;
   buffers: LinkBuffers;
+  #sentBytes: Float64Array;
 
   constructor(buffers: LinkBuffers) {
     this.buffers = buffers;
+    this.#sentBytes = new Float64Array(buffers.memory, 4 * word.sentBytes, 1);
     this.reach();
     this.control = {
       headWord: word.controlHead,
@@ -123,6 +127,7 @@ export class LinkMemory implements FrameMemory {
     this.buffers = { ...this.buffers, memory };
     this.bytes = Buffer.from(memory);
     this.words = new Int32Array(memory);
+    this.#sentBytes = new Float64Array(memory, 4 * word.sentBytes, 1);
   }
 
   reach(end = 0): void {
@@ -181,6 +186,11 @@ export class LinkMemory implements FrameMemory {
     };
   }
 
+  /** The bodies of all frames that were sent. */
+  get sentBytes(): number {
+    return this.#sentBytes[0] ?? 0;
+  }
+
   get routedInFlight(): number {
     return Atomics.load(this.words, word.route) & routeCountMask;
   }
@@ -191,7 +201,8 @@ export class LinkMemory implements FrameMemory {
   }
 
   /** Only the producer calls this. */
-  countSent(): void {
+  countSent(bodyBytes = 0): void {
+    this.#sentBytes[0] = this.sentBytes + bodyBytes;
     this.words[word.sent] = (this.words[word.sent] ?? 0) + 1;
   }
 
@@ -316,7 +327,7 @@ export class LinkWriter {
       sealRouted(this.#ring.memory, at, byteLength, this.memory.countRouted());
     }
     this.#ring.publish(at, byteLength);
-    this.memory.countSent();
+    this.memory.countSent(bodyBytes);
     if (this.#isRouted && this.#detour) this.#space.ring(this.#detour.destination);
     else if (!this.isQuiet) this.#space.ring(this.destination);
   }

@@ -96,8 +96,9 @@ export class MemoryReads {
 
   /** Why a read has returned `unreadable`. */
   get obstacle(): string {
-    if (this.#reader?.isOpen === false) return 'the keys are in the memory of another process';
-    if (this.#reader?.isCutOff) return 'a fault has cut this client off from the nodes';
+    if (this.#reader === undefined) return 'this client does not read shared memory';
+    if (!this.#reader.isOpen) return 'the keys are in the memory of another process';
+    if (this.#reader.isCutOff) return 'a fault has cut this client off from the nodes';
     return 'no leader can be read now: there is an election, or a node has just started';
   }
 

@@ -2,11 +2,12 @@
  * Where load comes from: the thread that measures, or several threads of a pool, each with a
  * client of its own that talks to the nodes directly.
  */
+import type { WorkerOptions } from 'node:worker_threads';
 import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../../built-file.js';
 import type { Cluster } from '../../cluster/cluster.js';
-import { Prng } from '../../prng.js';
-import { type LoadReport, type LoadSize, type LoadTarget, type LoadTask, runLoad } from './load.js';
+import type { LoadReport, LoadSize, LoadTarget } from './load.js';
+import { type LoadSpec, type LoadTask, runLoadSpec } from './load-task.js';
 
 interface LoadContext {
   readonly seed: number;
@@ -22,7 +23,7 @@ export type Clients = (seconds: number) => Promise<readonly LoadReport[]>;
  */
 export function clientHere(
   store: LoadTarget,
-  size: Partial<LoadSize>,
+  size: LoadSpec,
   { seed, signal }: LoadContext,
   firstLoadId = 1,
 ): Clients {
@@ -30,8 +31,7 @@ export function clientHere(
   return async (seconds) => {
     const loadId = nextLoadId;
     nextLoadId += 1;
-    const prng = new Prng(seed).fork(loadId);
-    const report = await runLoad({ ...size, loadId, seconds, store, prng, signal });
+    const report = await runLoadSpec(store, { load: { ...size, loadId, seconds }, seed }, signal);
     signal.throwIfAborted();
     return [report];
   };
@@ -42,9 +42,16 @@ export type LoadPool = Piscina<LoadTask, LoadReport>;
 
 const loadWorker = builtFile('workers/load.js');
 
-export function openLoadPool(threads: number): LoadPool {
+/** A workload may need the loaders of this thread. They come with `execArgv` and `env`. */
+export function openLoadPool(
+  threads: number,
+  { execArgv = [], env }: WorkerOptions = {},
+): LoadPool {
+  const options = poolOptions(loadWorker);
   return new Piscina({
-    ...poolOptions(loadWorker),
+    ...options,
+    ...(env && { env }),
+    execArgv: [...execArgv, ...options.execArgv],
     minThreads: threads,
     maxThreads: threads,
     // A thread that has compiled the code stays.
@@ -55,8 +62,8 @@ export function openLoadPool(threads: number): LoadPool {
 /** One client on each thread of a pool, which share the calls that are under way, and the rate. */
 export function clientsOn(
   pool: LoadPool,
-  cluster: Cluster,
-  { outstanding, rate, ...size }: Pick<LoadSize, 'outstanding' | 'rate'> & Partial<LoadSize>,
+  cluster: Pick<Cluster, 'port'>,
+  { outstanding, rate, ...size }: Pick<LoadSize, 'outstanding' | 'rate'> & LoadSpec,
   { seed, signal }: LoadContext,
 ): Clients {
   const { maxThreads: of } = pool.options;

@@ -63,7 +63,8 @@ export function summarizeLatencies(all: readonly LatencyCounts[]): LatencyMicros
 /** How often each latency was counted that was. */
 function timesOf(counts: Uint32Array, unitMicros: number): { micros: number; times: number }[] {
   const found: { micros: number; times: number }[] = [];
-  for (const [at, times] of counts.entries()) {
+  for (let at = 0; at < counts.length; at += 1) {
+    const times = counts[at] ?? 0;
     if (times > 0) found.push({ micros: at * unitMicros, times });
   }
   return found;

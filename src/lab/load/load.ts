@@ -14,8 +14,7 @@
  * the value.
  */
 
-import type { SetResult, Store } from '../../api/store.js';
-import { type ClientPort, openClient } from '../../client/port.js';
+import type { ReadOptions, SetResult, Store } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
 import {
   checkOptions,
@@ -25,13 +24,17 @@ import {
   text,
   whole,
 } from '../../options/options.js';
-import { Prng } from '../../prng.js';
+import type { Prng } from '../../prng.js';
 import { type Clock, systemClock, type Timer } from '../../time/clock.js';
 import { countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
 import { acknowledge, emptyLedger, type LoadLedger, stampBytes, writeStamp } from './ledger.js';
+import { countDone, countWait, emptyTimeline, type TimelineCounts } from './timeline.js';
+import { zipfKeys } from './zipf.js';
 
 /** What load is put on: all that it asks of a store. */
 export type LoadTarget = Pick<Store, 'get' | 'set'>;
+
+export type CustomCall = (key: string, value: Uint8Array, isRead: boolean) => Promise<unknown>;
 
 /** How much load. What is left out has the default of `sizes`. Structured-cloneable. */
 export interface LoadSize {
@@ -49,6 +52,8 @@ export interface LoadSize {
   readonly valueBytes: number;
   /** Keys that are written and read: `key0`, `key1` and so on. Default 10,000. */
   readonly keys: number;
+  /** Key k is drawn in proportion to 1 / (k + 1) ^ zipf. Default 0: all equally often. */
+  readonly zipf: number;
   /** Default `key`. */
   readonly keyPrefix: string;
   /** Share of reads among the calls. Default 0. A missing key is cheap: set them first. */
@@ -59,6 +64,12 @@ export interface LoadSize {
 
 export interface LoadOptions extends Partial<LoadSize> {
   readonly store: LoadTarget;
+  /** For each get. Default: none. */
+  readonly readOptions?: ReadOptions | undefined;
+  /** Makes each call instead of a set or a get. The ledger then stays empty. */
+  readonly customCall?: CustomCall | undefined;
+  /** Whether the report has a timeline. That needs `seconds`. Default false. */
+  readonly hasTimeline?: boolean;
   /** Draws the keys, and which calls are reads. Default: every key is written in turn. */
   readonly prng?: Prng;
   /** Called for each call that is counted, with the ms of the clock at which it began and ended. */
@@ -77,8 +88,9 @@ export interface LoadReport {
   readonly operations: number;
   /** The time until the last call was settled, or until the load was ended early. */
   readonly seconds: number;
-  /** Of the calls in `operations`, and of those that were due but still waited for a slot. */
+  /** Of the calls in `operations`, those that failed, and those that were due but found no slot. */
   readonly latencies: LatencyCounts;
+  readonly timeline?: TimelineCounts | undefined;
   /** Calls that failed, by code or by what was said, in all of the run. */
   readonly errors: Readonly<Record<string, number>>;
   /** For `verifyLoad`: all writes of the run, those that ended too late included. */
@@ -104,18 +116,8 @@ export async function writeKeys(
   return report;
 }
 
-/** One client's load, for a thread of a pool. */
-export interface LoadTask {
-  readonly port: ClientPort;
-  readonly load: Partial<LoadSize> & Pick<LoadSize, 'loadId'>;
-  readonly seed: number;
-}
-
-export async function runLoadTask({ port, load, seed }: LoadTask): Promise<LoadReport> {
-  await using store = await openClient(port);
-  return await runLoad({ ...load, store, prng: new Prng(seed).fork(load.loadId) });
-}
-
+/** The errors of a custom call may all have different texts. */
+const errorKindsMax = 20;
 const progressMs = 250;
 /** An open loop makes the calls of this time together. */
 const paceMs = 1;
@@ -135,6 +137,7 @@ const sizes: OptionTable<LoadSize> = {
   slackMs: decimal({ min: 0, default: 2 }),
   valueBytes: whole({ min: stampBytes, max: 2 ** 24, default: 100 }),
   keys: whole({ min: 1, max: 2 ** 24, default: 10_000 }),
+  zipf: decimal({ min: 0, default: 0 }),
   keyPrefix: { ...text('a string'), default: 'key' },
   readRatio: decimal({ min: 0, max: 1, default: 0 }),
   loadId: whole({ min: 0, max: 2 ** 32 - 1, default: 1 }),
@@ -146,7 +149,11 @@ class Load {
   readonly ledger: LoadLedger;
   readonly value: Uint8Array;
   readonly keyNames: readonly string[];
+  readonly readOptions: ReadOptions | undefined;
+  readonly customCall: CustomCall | undefined;
   readonly #options: LoadOptions;
+  readonly #timeline: TimelineCounts | undefined;
+  readonly #drawKey: (() => number) | undefined;
   readonly #size: LoadSize;
   readonly #latencies = emptyLatencies();
   readonly #choices: Uint32Array;
@@ -173,7 +180,10 @@ class Load {
     this.#options = options;
     const given = Object.entries(options).filter(([name]) => name in sizes);
     this.#size = checkOptions(sizes, Object.fromEntries(given));
-    const { keys, keyPrefix, valueBytes, seconds, loadId, outstanding, calls } = this.#size;
+    const { keys, keyPrefix, valueBytes, seconds, loadId, outstanding, calls, zipf } = this.#size;
+    this.readOptions = options.readOptions;
+    this.customCall = options.customCall;
+    this.#drawKey = zipf > 0 && options.prng ? zipfKeys(keys, zipf, options.prng) : undefined;
     this.store = options.store;
     this.clock = options.clock ?? systemClock;
     this.ledger = emptyLedger(loadId, keyPrefix, keys);
@@ -187,6 +197,7 @@ class Load {
     for (let count = 0; count < slots; count += 1) this.#idle.push(new Slot(this));
     this.#startMs = this.clock.nowMs();
     this.#endMs = this.#startMs + seconds * 1_000;
+    this.#timeline = options.hasTimeline ? emptyTimeline(this.#startMs, seconds) : undefined;
   }
 
   async run(): Promise<LoadReport> {
@@ -209,6 +220,7 @@ class Load {
       operations: this.#operations,
       seconds: (endMs - this.#startMs) / 1_000,
       latencies: this.#latencies,
+      timeline: this.#timeline,
       errors: this.#errors,
       ledger: this.ledger,
     };
@@ -218,7 +230,8 @@ class Load {
   done(slot: Slot): void {
     const nowMs = this.clock.nowMs();
     if (this.#cutMs === undefined) {
-      countLatency(this.#latencies, nowMs - slot.startMs);
+      this.#count(slot.startMs, nowMs, 1);
+      if (this.#timeline) countDone(this.#timeline, 'succeeded', nowMs);
       this.#options.onDone?.(slot.startMs, nowMs);
       this.#operations += 1;
     }
@@ -229,14 +242,27 @@ class Load {
   failed(slot: Slot, error: unknown): void {
     const code = isRaftError(error) ? error.code : String(error);
     const outcome = isRaftError(error) ? (error.details.outcome ?? 'unknown') : 'unknown';
-    this.#errors[code] = (this.#errors[code] ?? 0) + 1;
-    if (!slot.isRead) this.ledger[outcome].push(slot.key, slot.serial);
+    const isListed = code in this.#errors || Object.keys(this.#errors).length < errorKindsMax;
+    const kind = isListed ? code : 'others';
+    this.#errors[kind] = (this.#errors[kind] ?? 0) + 1;
+    if (!slot.isRead && !this.customCall) this.ledger[outcome].push(slot.key, slot.serial);
     if (code === 'RAFT_STOPPED') this.#cut();
+    if (this.#cutMs === undefined) {
+      // Otherwise a stall would vanish as soon as it is longer than the timeout.
+      const nowMs = this.clock.nowMs();
+      this.#count(slot.startMs, nowMs, 1);
+      if (this.#timeline) countDone(this.#timeline, 'failed', nowMs);
+    }
     // A call that is refused at once must not keep the event loop from everything else.
     setImmediate(() => {
       this.#outstanding -= 1;
       this.#goOn(slot, this.clock.nowMs());
     });
+  }
+
+  #count(startMs: number, endMs: number, times: number): void {
+    countLatency(this.#latencies, endMs - startMs, times);
+    if (this.#timeline) countWait(this.#timeline, startMs, endMs, times);
   }
 
   #goOn(slot: Slot, nowMs: number): void {
@@ -253,7 +279,7 @@ class Load {
   #next(slot: Slot, startMs: number): void {
     const choice = this.#choices[this.#nextChoice] ?? 0;
     const { keys } = this.#size;
-    const key = ((choice & (choiceIsRead - 1)) + this.#keyShift) % keys;
+    const key = this.#drawKey?.() ?? ((choice & (choiceIsRead - 1)) + this.#keyShift) % keys;
     this.#nextChoice += 1;
     if (this.#nextChoice === this.#choices.length) {
       this.#nextChoice = 0;
@@ -292,8 +318,7 @@ class Load {
     // The calls that found no slot have waited at least until now.
     const step = Math.ceil((due - this.#made) / unmadeGroupsMax);
     for (let call = this.#made; call < due; call += step) {
-      const waitedMs = Math.max(0, nowMs - this.#dueMs(call, rate));
-      countLatency(this.#latencies, waitedMs, Math.min(step, due - call));
+      this.#count(Math.min(nowMs, this.#dueMs(call, rate)), nowMs, Math.min(step, due - call));
     }
     this.#stop();
   }
@@ -350,9 +375,10 @@ class Slot {
   }
 
   call(): void {
-    const { store, keyNames, ledger, value } = this.#load;
+    const { store, keyNames, ledger, value, customCall, readOptions } = this.#load;
     const name = keyNames[this.key] ?? `${ledger.keyPrefix}${this.key}`;
-    if (this.isRead) store.get(name).then(this.#read, this.#failed);
+    if (customCall) customCall(name, value, this.isRead).then(this.#read, this.#failed);
+    else if (this.isRead) store.get(name, readOptions).then(this.#read, this.#failed);
     else store.set(name, value).then(this.#written, this.#failed);
   }
 }

@@ -47,7 +47,7 @@ export class Windows {
     if (seconds > 0) this.#note(await this.#clients(seconds));
   }
 
-  async measure(seconds: number): Promise<void> {
+  async measure(seconds: number): Promise<readonly LoadReport[]> {
     this.#sampleMemory();
     this.#rssBytesAtStart ||= this.#rssBytes;
     const cpuBefore = process.cpuUsage();
@@ -66,6 +66,7 @@ export class Windows {
     this.#latencies.push(...reports.map(({ latencies }) => latencies));
     const speeds = reports.map((report) => report.operations / report.seconds);
     this.#perWindow.push(sum(speeds));
+    return reports;
   }
 
   summary(): WindowsSummary {
@@ -95,6 +96,6 @@ export class Windows {
   }
 }
 
-function sum(values: readonly number[]): number {
+export function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }

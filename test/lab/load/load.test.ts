@@ -1,4 +1,5 @@
 import test from 'ava';
+import { customCallOf } from '../../../src/lab/load/custom-workload.js';
 import {
   countLatency,
   emptyLatencies,
@@ -7,6 +8,12 @@ import {
 } from '../../../src/lab/load/latency.js';
 import { acknowledge, emptyLedger, verifyLoad } from '../../../src/lab/load/ledger.js';
 import { type LoadOptions, type LoadReport, runLoad } from '../../../src/lab/load/load.js';
+import {
+  countDone,
+  countWait,
+  emptyTimeline,
+  summarizeTimeline,
+} from '../../../src/lab/load/timeline.js';
 import { Prng } from '../../../src/prng.js';
 import { FakeCluster } from '../../client/fake-cluster.js';
 import { type Watched, watch } from '../../client/watch.js';
@@ -386,3 +393,69 @@ for (const options of badOptions) {
     t.regex(load.summary, /^RAFT_INVALID_OPTION/);
   });
 }
+
+for (const outstanding of [2, 1_000]) {
+  test(`a stall beyond the timeout counts for each due call, with ${outstanding} slots`, async (t) => {
+    await using cluster = new FakeCluster({ client: { requestTimeoutMs: 20 } });
+
+    const report = await stalled(cluster, { rate: 1_000, outstanding, hasTimeline: true });
+
+    t.is(report.operations, 0);
+    t.is(total(report.latencies), 100);
+    const [first, second] = summarizeTimeline([report.timeline]);
+    t.is(first.due + second.due, 100);
+    t.true(first.latencyMicros.p50 >= 20_000 && second.failed > 0);
+  });
+}
+
+test('a timeline has a wait where the call was due, and its answer where it came', (t) => {
+  const threads = [1_000, 2_000].map((startMs) => {
+    const counts = emptyTimeline(startMs, 0.15);
+    countWait(counts, startMs + 10, startMs + 110, 1);
+    countDone(counts, 'succeeded', startMs + 110);
+    countDone(counts, 'succeeded', startMs + 150);
+    return counts;
+  });
+
+  const steps = summarizeTimeline(threads);
+
+  t.deepEqual(
+    steps.map(({ due, opsPerSecond }) => `${due} ${opsPerSecond}`),
+    ['2 0', '0 0', '0 40'],
+  );
+  t.true(steps[0].latencyMicros.p50 >= 100_000 && steps[0].latencyMicros.max <= 102_000);
+});
+
+test('Zipf keys are drawn in proportion to 1 / rank', async (t) => {
+  const drawn = { key0: 0, key1: 0, key2: 0 };
+  const customCall = async (key: string) => drawn[key]++;
+
+  await runLoad({
+    store: undefined,
+    customCall,
+    prng: new Prng(1),
+    keys: 3,
+    zipf: 1,
+    calls: 5_500,
+  });
+
+  t.deepEqual(
+    Object.values(drawn).map((times) => Math.round(times / 250)),
+    [12, 6, 4],
+  );
+});
+
+test('a workload that never waits lets timers run, and gets each id once @slow', async (t) => {
+  const ids = new Set();
+  const caller = { store: undefined, prng: new Prng(1), loadId: 1 };
+  const customCall = customCallOf(async (_, { id }) => ids.add(id), caller);
+
+  const report = await runLoad({
+    ...caller,
+    customCall,
+    calls: 1e6,
+    signal: AbortSignal.timeout(1),
+  });
+
+  t.true(report.operations < 1e6 && ids.size >= report.operations);
+});

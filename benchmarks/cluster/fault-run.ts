@@ -1,0 +1,83 @@
+/** Carries out the faults of a point during a load, and makes a timeline of both. */
+import type { Cluster } from '../../src/cluster/cluster.js';
+import { type FaultNews, type FaultTarget, Nemesis } from '../../src/lab/faults/nemesis.js';
+import { faultSentence } from '../../src/lab/faults/sentence.js';
+import type { LoadReport } from '../../src/lab/load/load.js';
+import { summarizeTimeline, type TimelineStep } from '../../src/lab/load/timeline.js';
+import { Prng } from '../../src/prng.js';
+import { nextTurn, systemClock } from '../../src/time/clock.js';
+import { faultPlanOf, type NamedFault } from './fault-steps.js';
+import type { Point } from './point.js';
+
+export interface TimelineEvent {
+  /** From the start of the measured time. */
+  readonly atMs: number;
+  /** `missed`: the fault found nobody, such as a leader during an election. */
+  readonly kind: 'fault' | 'heal' | 'missed' | 'election';
+  readonly name: string;
+  /** A sentence with the names of the nodes. */
+  readonly text: string;
+}
+
+export interface Timeline {
+  readonly stepMs: number;
+  readonly steps: readonly TimelineStep[];
+  readonly events: readonly TimelineEvent[];
+}
+
+/** When it resolves, all faults of the plan have ended. Other faults of the cluster stay. */
+export async function underFaults(
+  cluster: Cluster,
+  point: Point,
+  measure: () => Promise<readonly LoadReport[]>,
+): Promise<Timeline> {
+  const events: TimelineEvent[] = [];
+  const end = new AbortController();
+  const note = (event: Omit<TimelineEvent, 'atMs'>): void => {
+    if (!end.signal.aborted) events.push({ atMs: systemClock.nowMs(), ...event });
+  };
+  using _ = cluster.on('leader-elected', ({ nodeId, term }) => {
+    note({ kind: 'election', name: `${nodeId} elected`, text: `${nodeId} leads in term ${term}` });
+  });
+  const nemesis = new Nemesis({
+    target: targetOf(cluster, point, end.signal),
+    clock: systemClock,
+    plan: faultPlanOf(point),
+    prng: new Prng(cluster.options.seed),
+    onFault: (news) => note(eventOf(news)),
+  });
+  const [reports] = await Promise.all([
+    measure().finally(() => end.abort()),
+    // The load draws its keys before its time begins.
+    nextTurn().then(() => nemesis.run(end.signal)),
+  ]);
+  const counts = reports.flatMap(({ timeline }) => timeline ?? []);
+  const { startMs = 0, stepMs = 0 } = counts[0] ?? {};
+  return {
+    stepMs,
+    steps: summarizeTimeline(counts),
+    events: events.map((event) => ({ ...event, atMs: Math.max(0, event.atMs - startMs) })),
+  };
+}
+
+function eventOf({ what, planned, victims, details }: FaultNews): Omit<TimelineEvent, 'atMs'> {
+  const { name, endName = 'heal', fault } = planned as NamedFault;
+  if (what === 'begins') return { kind: 'fault', name, text: faultSentence(fault, victims) };
+  if (what === 'ends') return { kind: 'heal', name: endName, text: `${name} ends` };
+  return { kind: 'missed', name: `${name} missed`, text: details };
+}
+
+function targetOf(cluster: Cluster, point: Point, signal: AbortSignal): FaultTarget {
+  return {
+    status: () => cluster.status(),
+    partition: (shape, options) => cluster.partition(shape, options),
+    link: (options) => cluster.link(options),
+    pause: (ids) => cluster.pause(ids),
+    resume: (ids) => cluster.resume(ids),
+    crash: (ids, options) => cluster.crash(ids, { ...options, announce: point.announceCrashes }),
+    restart: (ids) => cluster.restart(ids),
+    disk: (ids, faults) => cluster.disk(ids, faults),
+    // The next step must not wait for it. The timeline shows whether an election follows.
+    transferLeadership: (to) => void cluster.transferLeadership(to, { signal }).catch(() => {}),
+  };
+}

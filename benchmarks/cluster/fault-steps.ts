@@ -1,0 +1,117 @@
+/** Reads `--fault isolate-leader@3s,heal@6s` into a plan for the nemesis. */
+import { isRaftError } from '../../src/errors.js';
+import type { FaultSpec, PlannedFault } from '../../src/lab/faults/fault.js';
+import { cutLinks, type PartitionShape } from '../../src/network/partition.js';
+import { resolve, roles } from '../../src/network/selector.js';
+import { invalidOption } from '../../src/options/options.js';
+import { Prng } from '../../src/prng.js';
+import { delayMsMax, nodeIdsOf, type Point } from './point.js';
+
+export interface NamedFault extends PlannedFault {
+  /** The step that begins it, without its time. */
+  readonly name: string;
+  /** The step that ends it. Absent: none does. */
+  readonly endName?: string;
+}
+
+const stepsMax = 100;
+/** No run is so long. */
+const neverMs = 2 ** 30;
+const shapes = ['halves', 'majority-minority', 'bridge', 'majorities-ring'] as const;
+const vocabulary =
+  'isolate-WHO, partition-WHO, one-way-WHO, crash-WHO, pause-WHO, transfer-WHO, ' +
+  `${shapes.map((shape) => `partition-${shape}`).join(', ')}, loss-RATE (up to 1), ` +
+  'delay-TIME (up to 1s), heal, restart or resume';
+
+/** The kinds of fault that a step ends. */
+const endings: Readonly<Record<string, readonly FaultSpec['kind'][]>> = {
+  heal: ['partition', 'link', 'crash', 'pause'],
+  restart: ['crash'],
+  resume: ['pause'],
+};
+
+/** Throws `RAFT_INVALID_OPTION` for a step that this point cannot take. */
+export function faultPlanOf(point: Point): NamedFault[] {
+  const words = point.fault?.split(',') ?? [];
+  if (words.length > stepsMax) {
+    throw invalidOption('--fault', `has ${words.length} steps`, `at most ${stepsMax}`);
+  }
+  const steps = words.map((word) => stepOf(word.trim(), point));
+  const plan: NamedFault[] = [];
+  for (const { name, at } of steps.sort((one, other) => one.at - other.at)) {
+    const [, ending, who = 'all'] = /^(heal|restart|resume)(?:-(.+))?$/.exec(name) ?? [];
+    if (ending === undefined) {
+      const fault = faultOf(name);
+      checkVictims(name, fault, point);
+      plan.push({ name, at, until: neverMs, fault });
+      continue;
+    }
+    const ended = plan.filter((one) => {
+      const isMeant = who === 'all' || one.name.endsWith(`-${who}`);
+      return isMeant && one.until === neverMs && endings[ending]?.includes(one.fault.kind);
+    });
+    if (ended.length === 0) throw refusal(name, 'an earlier fault that it ends');
+    for (const one of ended) Object.assign(one, { until: at, endName: name });
+  }
+  return plan;
+}
+
+function stepOf(word: string, { seconds }: Point): { name: string; at: number } {
+  const [, name = '', time = ''] = /^(.+)@(.*)$/.exec(word) ?? [];
+  const at = msOf(time);
+  if (Number.isNaN(at)) throw refusal(word, 'a step with its time, such as heal@6s or heal@500ms');
+  if (at < seconds * 1_000) return { name, at };
+  throw refusal(word, `a time before the end at ${seconds} s, or more --seconds`);
+}
+
+/** `NaN` for what is no time. */
+function msOf(time: string): number {
+  const [, digits, unit] = /^(\d*\.?\d+)(m?s)$/.exec(time) ?? [];
+  return Number(digits) * (unit === 's' ? 1_000 : 1);
+}
+
+function faultOf(name: string): FaultSpec {
+  const [, verb, rest = ''] = /^(one-way|[a-z]+)-(.+)$/.exec(name) ?? [];
+  const nodes = rest.split('+').map((who) => {
+    return who === 'follower' ? 'random follower' : who.replaceAll('-', ' ');
+  });
+  const cut = (shape: PartitionShape): FaultSpec => ({ kind: 'partition', shape, mode: 'drop' });
+  if (verb === 'crash' || verb === 'pause') return { kind: verb, nodes };
+  if (verb === 'transfer') return { kind: verb, to: nodes };
+  if (verb === 'isolate') return cut({ kind: verb, nodes });
+  if (verb === 'one-way') return cut({ kind: verb, from: nodes });
+  if (verb === 'partition') {
+    const kind = shapes.find((shape) => shape === rest);
+    return cut(kind === undefined ? { kind: 'symmetric', groups: [nodes] } : { kind });
+  }
+  const [lossRate, delayMs] = [Number(rest), msOf(rest)];
+  const kind = 'link';
+  if (verb === 'loss' && lossRate > 0 && lossRate <= 1) return { kind, options: { lossRate } };
+  if (verb === 'delay' && delayMs > 0 && delayMs <= delayMsMax)
+    return { kind, options: { delayMs } };
+  throw refusal(name, vocabulary);
+}
+
+function checkVictims(name: string, fault: FaultSpec, point: Point): void {
+  const nodes = nodeIdsOf(point);
+  const context = { nodes, leaderId: point.leader, prng: new Prng(0) };
+  const hits = (): boolean => {
+    if (fault.kind === 'partition') return cutLinks(fault.shape, context).length > 0;
+    if (fault.kind === 'transfer') return resolve(fault.to, context).length === 1;
+    return 'nodes' in fault ? resolve(fault.nodes ?? [], context).length > 0 : nodes.length > 1;
+  };
+  try {
+    if (hits()) return;
+  } catch (error) {
+    if (!isRaftError(error)) throw error;
+    if (error.code === 'RAFT_UNKNOWN_NODE') {
+      const known = [...nodes, 'follower', ...roles.map((role) => role.replaceAll(' ', '-'))];
+      throw refusal(name, `a fault of ${known.join(', ')}`);
+    }
+  }
+  throw refusal(name, `a fault that is possible with --nodes ${nodes.length}`);
+}
+
+function refusal(word: string, expected: string): Error {
+  return invalidOption('--fault', `has '${word}'`, expected);
+}

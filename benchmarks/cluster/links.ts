@@ -1,0 +1,48 @@
+/** The network of a point, as faults of a cluster's links. */
+import type { LinkOptions } from '../../src/network/rule.js';
+import { invalidOption } from '../../src/options/options.js';
+import { delayMsMax, nodeIdsOf, type Point } from './point.js';
+
+type DelayOf = (one: string, other: string) => number;
+
+/** The shortest one-way delay between two nodes, in ms. Throws `RAFT_INVALID_OPTION`. */
+export function delaysOf(point: Point): DelayOf {
+  const ids = nodeIdsOf(point);
+  const pairs = (point.pairDelayMs?.split(',') ?? []).map((word) => {
+    const refusal = (expected: string): Error =>
+      invalidOption('--pair-delay-ms', `has '${word}'`, expected);
+    const [, names, ms] = /^(\w+(?:-\w+)?)=((?!0\d)\d*\.?\d+)$/.exec(word) ?? [];
+    if (names === undefined || Number(ms) > delayMsMax) {
+      throw refusal(`NODE=MS or NODE-NODE=MS, with 0 to ${delayMsMax} ms`);
+    }
+    const ends = names.split('-');
+    if (ends[0] === ends[1] || ends.some((end) => !ids.includes(end))) {
+      throw refusal(`one or two of ${ids.join(', ')}`);
+    }
+    return { ends, ms: Number(ms) };
+  });
+  // A pair overrides a node. Among equals, the later one holds.
+  pairs.sort((one, other) => one.ends.length - other.ends.length);
+  return (one, other) => {
+    const pair = pairs.findLast(({ ends }) => ends.every((end) => end === one || end === other));
+    return pair?.ms ?? point.delayMs ?? 0;
+  };
+}
+
+/** What to give to `cluster.link`. Links without any effect are left out. */
+export function linksOf(point: Point): LinkOptions[] {
+  const { jitterMs = 0, lossRate = 0, bytesPerSecond } = point;
+  const [ids, delayOf] = [nodeIdsOf(point), delaysOf(point)];
+  const pairs = ids.flatMap((from, at) => ids.slice(at + 1).map((to) => ({ from, to })));
+  return pairs.flatMap(({ from, to }) => {
+    const minMs = delayOf(from, to);
+    const effects: LinkOptions = {
+      ...(minMs > 0 && { delayMs: minMs }),
+      ...(jitterMs > 0 && { delayMs: { kind: 'uniform', minMs, maxMs: minMs + jitterMs } }),
+      ...(lossRate > 0 && { lossRate }),
+      ...(bytesPerSecond !== undefined && { bytesPerSecond }),
+    };
+    const between = { from, to, bothWays: true };
+    return Object.keys(effects).length === 0 ? [] : { ...effects, between };
+  });
+}

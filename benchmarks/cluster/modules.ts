@@ -1,0 +1,98 @@
+/** Loads and checks the modules of `--machine` and `--workload`. */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { importWorkload } from '../../src/lab/load/custom-workload.js';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
+import { invalidOption, invalidValue } from '../../src/options/options.js';
+import { loadMachine } from '../../src/replica/node/machine-module.js';
+import type { Point } from './point.js';
+
+const kinds = {
+  machine: { load: loadMachine, expected: 'a module that exports createStateMachine' },
+  workload: { load: importWorkload, expected: 'a module whose default export makes one call' },
+};
+
+/** With these, Node.js may refuse sound TypeScript: an enum, or an import of `./a.js` for `a.ts`. */
+const compilerCodes = /^ERR_(UNKNOWN_FILE_EXTENSION|UNSUPPORTED_|MODULE_NOT_FOUND)/;
+
+interface Compiler {
+  build(options: object): Promise<unknown>;
+}
+
+export class Modules implements Disposable {
+  /** What any thread can import. */
+  readonly urls: { machine?: string; workload?: string } = {};
+  #directory: ScratchDirectory | undefined;
+
+  /** Rejects with `RAFT_INVALID_OPTION`. */
+  async load(point: Point): Promise<void> {
+    for (const kind of ['machine', 'workload'] as const) {
+      const file = point[kind];
+      if (file === undefined) continue;
+      if (!isFile(file)) throw invalidValue(`--${kind}`, file, 'a file that exists');
+      this.urls[kind] = await this.#load(kind, file).catch((cause: unknown) => {
+        const why = String(cause instanceof Error ? cause.message : cause).replace(/\s+/g, ' ');
+        throw invalidOption(`--${kind}`, `is '${file}': ${why}`, kinds[kind].expected, cause);
+      });
+    }
+  }
+
+  async #load(kind: keyof typeof kinds, file: string): Promise<string> {
+    let url = pathToFileURL(file).href;
+    try {
+      await import(url);
+    } catch (error) {
+      const mayCompile = error instanceof SyntaxError || compilerCodes.test(Object(error).code);
+      if (!mayCompile || !/\.[cm]?ts$/.test(file)) throw error;
+      const compiler = findEsbuild(url);
+      if (compiler === undefined) {
+        const advice =
+          'If Node.js cannot run this TypeScript, run "npm install --save-dev esbuild"';
+        throw new Error(`${Object(error).message}. ${advice}`, { cause: error });
+      }
+      this.#directory ??= new ScratchDirectory();
+      url = await compile(compiler, file, join(this.#directory.path, `${kind}.mjs`));
+    }
+    await kinds[kind].load(url);
+    return url;
+  }
+
+  [Symbol.dispose](): void {
+    this.#directory?.[Symbol.dispose]();
+  }
+}
+
+function isFile(path: string): boolean {
+  try {
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+/** That of the user's project, or else one beside balsa. tsx brings one along. */
+function findEsbuild(url: string): Compiler | undefined {
+  const { createRequire } = process.getBuiltinModule('node:module');
+  for (const base of [url, pathToFileURL('./'), import.meta.url]) {
+    try {
+      return createRequire(base)('esbuild');
+    } catch (error) {
+      if (Object(error).code !== 'MODULE_NOT_FOUND') throw error;
+    }
+  }
+  return undefined;
+}
+
+/** Bundles a module with all that it imports, and resolves to the URL of the result. */
+async function compile(compiler: Compiler, file: string, outfile: string): Promise<string> {
+  const source = JSON.stringify(pathToFileURL(file));
+  await compiler.build({
+    ...{ entryPoints: [file], outfile, bundle: true, platform: 'node', format: 'esm' },
+    target: `node${process.versions.node}`,
+    logLevel: 'silent',
+    define: { 'import.meta.url': source },
+    banner: { js: `var require = process.getBuiltinModule('module').createRequire(${source});` },
+  });
+  return pathToFileURL(outfile).href;
+}

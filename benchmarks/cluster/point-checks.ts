@@ -1,0 +1,45 @@
+/** Refuses points that cannot be measured, before the first one runs. */
+import { ms } from '../../src/format/figures.js';
+import { invalidOption } from '../../src/options/options.js';
+import { assertFits } from '../harness/settings.js';
+import { faultPlanOf } from './fault-steps.js';
+import { electionTimeoutOf, nodeIdsOf, type Point } from './point.js';
+import { advisedTimeoutMs, slowTripMs, timeoutAdvice } from './theory.js';
+
+/** Throws `RAFT_INVALID_OPTION`. */
+export function checkPoints(points: readonly Point[]): void {
+  for (const point of points) checkPoint(point);
+  const slow = points.filter((point) => slowTripMs(point) >= electionTimeoutOf(point));
+  const [worst] = slow.sort((one, other) => advisedTimeoutMs(other) - advisedTimeoutMs(one));
+  if (worst === undefined) return;
+  throw invalidOption(
+    'the network',
+    `needs up to ${ms(slowTripMs(worst))} to a majority and back, which is too slow for the ` +
+      `election timeout of ${ms(electionTimeoutOf(worst))}`,
+    `a longer one: ${timeoutAdvice(worst)}`,
+  );
+}
+
+function checkPoint(point: Point): void {
+  const { outstanding, clients, nodes, threads = 0, leader = 'n1', machine, workload } = point;
+  const ids = nodeIdsOf(point);
+  assertFits(point);
+  if (outstanding < clients) {
+    throw invalidOption(
+      '--outstanding',
+      `is '${outstanding}'`,
+      'at least one call for each client',
+    );
+  }
+  if (threads > nodes)
+    throw invalidOption('--threads', `is '${threads}'`, `at most ${nodes}, one for each node`);
+  if (!ids.includes(leader))
+    throw invalidOption('--leader', `is '${leader}'`, `one of ${ids.join(', ')}`);
+  if (machine !== undefined && workload === undefined) {
+    throw invalidOption('--machine', 'would get no command', '--workload beside it');
+  }
+  const hasCrash = faultPlanOf(point).some(({ fault }) => fault.kind === 'crash');
+  if (point.announceCrashes && !hasCrash) {
+    throw invalidOption('--announce-crashes', 'has no effect', 'a crash in --fault');
+  }
+}

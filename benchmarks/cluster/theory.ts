@@ -1,0 +1,66 @@
+/** What the network of a point allows at best, and which election timeout it needs. */
+import { majorityOf } from '../../src/raft/quorum.js';
+import { delaysOf } from './links.js';
+import { electionTimeoutMsMax, electionTimeoutOf, nodeIdsOf, type Point } from './point.js';
+
+/** Lower bounds of latency, in µs. Jitter, loss, queues and the CPU only add to them. */
+export interface Bounds {
+  readonly write: number;
+  readonly read: number;
+  /** The smaller one of the kinds that the load has. */
+  readonly call: number;
+}
+
+/** The best that any of these leaders can do. */
+export function boundsOf(point: Point, leaders: readonly string[]): Bounds {
+  const { readMode, readRatio } = point;
+  const tripMs = Math.min(...leaders.map((leader) => majorityTripMs(point, leader)));
+  const write = 1_000 * (tripMs + sendMs(point, knownBytesOf(point)));
+  const read = readMode === 'read-index' ? 1_000 * tripMs : 0;
+  return { write, read, call: readRatio > 0 ? read : write };
+}
+
+/** The round trip from a leader to the farthest node of its nearest majority. */
+function majorityTripMs(point: Point, leader: string): number {
+  const delayOf = delaysOf(point);
+  const trips = nodeIdsOf(point).map((id) => (id === leader ? 0 : 2 * delayOf(leader, id)));
+  return trips.sort((one, other) => one - other)[majorityOf(point.nodes) - 1] ?? 0;
+}
+
+function knownBytesOf({ workload, valueBytes }: Point): number {
+  return workload === undefined ? valueBytes : 0;
+}
+
+function sendMs({ nodes, bytesPerSecond = Infinity }: Point, bytes: number): number {
+  return nodes === 1 ? 0 : (1_000 * bytes) / bytesPerSecond;
+}
+
+/** How long a leader may wait for a majority for one write. After a fault, any node may lead. */
+export function slowTripMs(point: Point): number {
+  const { nodes, jitterMs = 0, leader = 'n1', fault } = point;
+  const leaders = fault === undefined ? [leader] : nodeIdsOf(point);
+  const tripMs = Math.max(...leaders.map((id) => majorityTripMs(point, id)));
+  return nodes === 1 ? 0 : tripMs + 2 * jitterMs + sendMs(point, knownBytesOf(point));
+}
+
+/** More than a write has beside its value. */
+const overheadBytes = 100;
+const heartbeatMs = 50;
+
+/** An election timeout with which the leader stays. It is at least twice the present one. */
+export function advisedTimeoutMs(point: Point): number {
+  const { outstanding, valueBytes, lossRate = 0 } = point;
+  // A heartbeat waits behind all writes that are under way.
+  const queueMs = sendMs(point, outstanding * (valueBytes + overheadBytes));
+  // So many heartbeats in a row, or their answers, are lost once in a million times.
+  const heartbeats = Math.log(1e-6) / Math.log(1 - (1 - lossRate) ** 2);
+  const neededMs = 5 * slowTripMs(point) + 3 * queueMs + heartbeats * heartbeatMs;
+  const timeoutMs = Math.max(neededMs, 2 * electionTimeoutOf(point), 1_000);
+  return Math.min(electionTimeoutMsMax, Math.ceil(timeoutMs / 100) * 100);
+}
+
+/** A command refuses a flag that it gets twice. */
+export function timeoutAdvice(point: Point): string {
+  const verb = point.electionTimeoutMs === undefined ? 'add' : 'change the flag to';
+  return `${verb} --election-timeout-ms ${advisedTimeoutMs(point)}`;
+}

@@ -1,0 +1,52 @@
+/** Finds a workload whose calls always fail, or never end. */
+import type { Clients } from '../../src/lab/load/clients.js';
+import { customCallOf, importWorkload } from '../../src/lab/load/custom-workload.js';
+import type { LoadTarget } from '../../src/lab/load/load.js';
+import type { LoadSpec } from '../../src/lab/load/load-task.js';
+import { invalidOption } from '../../src/options/options.js';
+import { Prng } from '../../src/prng.js';
+import { systemClock } from '../../src/time/clock.js';
+
+interface Trial extends LoadSpec {
+  readonly store: LoadTarget;
+  readonly seed: number;
+  /** Of one request. */
+  readonly timeoutMs: number;
+}
+
+/** Some calls of a sound workload may fail. */
+const trials = 10;
+/** A call may make several requests, one after the other. */
+const timeoutsPerCall = 6;
+
+/** Calls the workload until a call succeeds. Rejects with `RAFT_INVALID_OPTION` if none does. */
+export async function tryWorkload(url: string, trial: Trial): Promise<void> {
+  const { seed, valueBytes = 0, readRatio, timeoutMs } = trial;
+  const call = customCallOf(await importWorkload(url), {
+    ...trial,
+    prng: new Prng(seed),
+    loadId: 0,
+  });
+  const attempt = (left: number): Promise<unknown> =>
+    call('key0', new Uint8Array(valueBytes), readRatio === 1).catch((cause: unknown) => {
+      if (left > 1) return attempt(left - 1);
+      const hint = Object(cause).code === 'RAFT_WRONG_MACHINE' ? ', with --machine for submit' : '';
+      const found = `has failed in each of its first ${trials} calls: ${String(cause)}`;
+      throw invalidOption('--workload', found, `a call that succeeds${hint}`, cause);
+    });
+  await within(2 * timeoutMs, attempt(trials));
+}
+
+/** These clients, which reject with `RAFT_INVALID_OPTION` instead of waiting for ever. */
+export function bounded(clients: Clients, timeoutMs: number): Clients {
+  return (seconds) => within(1_000 * seconds + timeoutsPerCall * timeoutMs, clients(seconds));
+}
+
+function within<T>(limitMs: number, work: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const found = `has a call that has not ended after ${limitMs / 1_000} s`;
+    const giveUp = (): void => reject(invalidOption('--workload', found, 'a promise that settles'));
+    const timer = systemClock.setTimer(limitMs, giveUp, { keepsAlive: false });
+    work.then(resolve, reject).finally(() => timer[Symbol.dispose]());
+  });
+}

@@ -1,0 +1,110 @@
+/** The flags of `balsa bench`, of which most accept a list, and the points that they describe. */
+import {
+  type Point,
+  type PointOptions,
+  pointOf,
+  pointSettings,
+} from '../../../../../benchmarks/cluster/point.js';
+import { count } from '../../../../format/figures.js';
+import { invalidOption, invalidValue, optional, text, whole } from '../../../../options/options.js';
+import { type Setting, setting } from '../../../../options/setting.js';
+import { readWord } from '../../../define-command.js';
+
+export type PointName = keyof PointOptions;
+
+type PointFlags = { readonly [Name in PointName]: unknown };
+
+export interface SweepFlags extends PointFlags {
+  readonly runs: number | undefined;
+  readonly csv: string | undefined;
+  readonly html: string | undefined;
+}
+
+const pointsMax = 200;
+
+/** These have one value for all points. `pairDelayMs` has lists of its own kind. */
+const unlisted: readonly string[] = [
+  ...['pairDelayMs', 'machine', 'workload', 'fault', 'announceCrashes', 'baseline', 'dataDir'],
+];
+
+const listed = Object.entries(pointSettings).map(([name, one]) => {
+  return [name, unlisted.includes(name) ? one : withLists(one)];
+});
+
+export const sweepSettings: { readonly [Name in keyof SweepFlags]: Setting<SweepFlags[Name]> } = {
+  ...Object.fromEntries(listed),
+  runs: setting(
+    'runs of each point; by default 1, or 3 in a sweep',
+    optional(whole({ min: 1, max: 100 })),
+  ),
+  csv: setting(
+    'write a row for each point, or for each step of a timeline',
+    optional(text('a file')),
+  ),
+  html: setting('write one page with plots', optional(text('a file'))),
+};
+
+export const sweepHelp: Readonly<Record<'description' | 'examples', string>> = {
+  description:
+    'Each number except --runs and --seed can be a list, such as --nodes 3,5,7. So can --leader, ' +
+    '--read-mode and --sync-policy. Such a sweep measures each combination, at most ' +
+    `${pointsMax} points. docs/guide/benchmark.md explains networks, faults and workloads.`,
+  examples: `
+  balsa bench --nodes 5 --delay-ms 5 --jitter-ms 1 --loss-rate 0.01
+  balsa bench --nodes 3,5,7 --delay-ms 0,0.25,5,40 --html sweep.html --csv sweep.csv
+  balsa bench --rate 20000 --fault isolate-leader@3s,heal@6s --html timeline.html
+  balsa bench --machine ./order-book.ts --workload ./orders.ts`,
+};
+
+function withLists(one: Setting<unknown>): Setting<unknown> {
+  const accept = (given: unknown, name: string): unknown => {
+    if (typeof given !== 'string' || !given.includes(',')) return one.accept(given, name);
+    const words = given.split(',').map((word) => word.trim());
+    // `1,024` is not 1 and 24, and `0,05` is not 0 and 5.
+    if (words.some((word) => /^(0\d|$)/.test(word))) {
+      throw invalidValue(name, given, 'commas only between values, as in 1024 or 0.05,0.1');
+    }
+    const values = words.map((word) => readWord(one, name, word));
+    if (new Set(values).size === values.length) return values;
+    throw invalidValue(name, given, 'each value once; --runs repeats a point');
+  };
+  return { ...one, accept };
+}
+
+/** Each combination of the lists, and the flags that have one. Throws `RAFT_INVALID_OPTION`. */
+export function pointsOf(flags: PointFlags): { points: Point[]; varied: PointName[] } {
+  const names = Object.keys(pointSettings) as PointName[];
+  const lists = names.map((name) => {
+    const given = flags[name];
+    return name === 'pairDelayMs' && given !== undefined
+      ? pairLists(String(given))
+      : [given].flat();
+  });
+  const varied = names.filter((_, at) => lists[at]?.length !== 1);
+  const points = combinations<unknown>(lists).map((values) => {
+    const options = Object.fromEntries(names.map((name, at) => [name, values[at]]));
+    return pointOf(options, { isInSweep: varied.length > 0 });
+  });
+  return { points, varied };
+}
+
+/** `n3=5,40,n2=1` gives `n3=5,n2=1` and `n3=40,n2=1`. */
+function pairLists(given: string): string[] {
+  const lists = given
+    .replace(/, +/g, ',')
+    .split(/,(?=[^,]*=)/)
+    .map((part) => {
+      const ends = part.slice(0, part.indexOf('=') + 1);
+      return [...new Set(part.slice(ends.length).split(','))].map((ms) => `${ends}${ms}`);
+    });
+  return combinations(lists).map((pairs) => pairs.join(','));
+}
+
+function combinations<T>(lists: readonly (readonly T[])[]): T[][] {
+  const total = lists.reduce((product, { length }) => product * length, 1);
+  if (total > pointsMax)
+    throw invalidOption('the sweep', `has ${count(total)} points`, `at most ${pointsMax}`);
+  let found: T[][] = [[]];
+  for (const list of lists) found = found.flatMap((begun) => list.map((one) => [...begun, one]));
+  return found;
+}

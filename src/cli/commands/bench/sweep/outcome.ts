@@ -1,0 +1,71 @@
+/** What a sweep has found, and the words that all its outputs share. */
+import { joinRuns } from '../../../../../benchmarks/cluster/joined-runs.js';
+import type { Point } from '../../../../../benchmarks/cluster/point.js';
+import type { Throughput } from '../../../../../benchmarks/cluster/run.js';
+import type { MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
+import { flagOf } from '../../../define-command.js';
+import { syncPolicyOf } from '../bench-output.js';
+import type { PointName } from './flags.js';
+
+export interface Outcome {
+  readonly measured: readonly [MeasuredPoint, ...MeasuredPoint[]];
+  /** The options in which the points differ. None: it is a single run. */
+  readonly varied: readonly PointName[];
+  readonly seed: number;
+  /** The runs that each point was to have. */
+  readonly runs: number;
+  readonly isComplete: boolean;
+}
+
+/** `delay-ms`. */
+export function headOf(name: PointName): string {
+  return flagOf(name).slice(2);
+}
+
+/** `nodes 3, delay-ms 5`. */
+export function labelOf(point: Point, names: readonly PointName[]): string {
+  return names.map((name) => `${headOf(name)} ${point[name]}`).join(', ');
+}
+
+export function configOf(point: Point, { seed }: Outcome): Record<string, unknown> {
+  const announceCrashes = point.fault === undefined ? undefined : point.announceCrashes;
+  return { ...point, ...syncPolicyOf(point), announceCrashes, seed };
+}
+
+/** The options that all points have in common. */
+export function sharedConfigOf(outcome: Outcome): Record<string, unknown> {
+  const config = configOf(outcome.measured[0].point, outcome);
+  for (const name of outcome.varied) config[name] = undefined;
+  return config;
+}
+
+export function totalsOf({ measured }: Outcome): Pick<Throughput, 'verified' | 'errors' | 'disk'> {
+  const { verified, errors, disk } = joinRuns(measured.map(({ figures }) => figures));
+  return { verified, errors, disk };
+}
+
+export function problemsOf({ measured, varied }: Outcome): string[] {
+  return measured.flatMap(({ point, figures }) => {
+    const problem = figures.verified.problem ?? figures.problem;
+    if (problem === undefined) return [];
+    return varied.length === 0 ? problem : `${labelOf(point, varied)}: ${problem}`;
+  });
+}
+
+/** Each note once, with the points that it is about unless these are all. */
+export function remarksOf({ measured, varied, runs, isComplete }: Outcome): string[] {
+  const notes = [...new Set(measured.flatMap(({ figures }) => figures.notes))].map((note) => {
+    const meant = measured.filter(({ figures }) => figures.notes.includes(note));
+    if (meant.length === measured.length) return note;
+    const values = meant.map(({ point }) => varied.map((name) => point[name]).join('/'));
+    return `At ${varied.map(headOf).join('/')} ${values.join(', ')}: ${note}`;
+  });
+  const bound = 'The bound of theory is the least time that a call needs on this network.';
+  const medians = `Figures are medians of ${isComplete ? '' : 'up to '}${runs} runs; ± is half their range.`;
+  return [
+    ...(isComplete ? [] : ['The benchmark has ended early. These are its finished runs.']),
+    ...(runs > 1 ? [medians] : []),
+    ...(measured[0].figures.boundMicros ? [bound] : []),
+    ...notes,
+  ];
+}

@@ -1,0 +1,105 @@
+/** The outcome of a sweep as one HTML file, without scripts and without links to other files. */
+import { count } from '../../../../format/figures.js';
+import { Markup, markup } from '../../../../format/markup.js';
+import { drawLinePlot } from '../../../../format/plot/line-plot.js';
+import { plotWidth } from '../../../../format/plot/plot.js';
+import { plotStyle } from '../../../../format/plot/plot-style.js';
+import type { Table } from '../../../../format/table.js';
+import { webFile } from '../../../../lab/check/page/web-page.js';
+import { tableMarkup, verdictMarkup } from '../../../report/chapter.js';
+import { commandText, configText, machineText, verdictText } from '../bench-output.js';
+import {
+  labelOf,
+  type Outcome,
+  problemsOf,
+  remarksOf,
+  sharedConfigOf,
+  totalsOf,
+} from './outcome.js';
+import { type Chart, sweepCharts, timelineCharts } from './plots.js';
+import { eventsTable, pointsTable } from './tables.js';
+
+/** On a phone the points stay rows, so that they can be compared, and the table scrolls. */
+const style = `h1{margin-bottom:16px}h2{margin-top:36px}pre{margin-bottom:14px}
+p,li{overflow-wrap:anywhere}ul{padding-left:1.2em;font-size:14px}
+#summary dl{grid-template-columns:repeat(auto-fill,minmax(130px,1fr));gap:8px}.tile b{font-size:19px}
+.rows{overflow-x:auto}.rows :is(table,thead,tbody,tr,td){display:revert}.rows td::before{content:none}
+.rows :is(td,th){padding:5px 8px 5px 0;white-space:nowrap}.rows th{white-space:normal}
+.rows .text{text-align:left;padding-left:8px}td[data-head="±"]{color:var(--faint);font-size:11px;vertical-align:middle}`;
+
+export function pageOf(outcome: Outcome, commit: string | undefined): string {
+  const { measured, varied, runs } = outcome;
+  const { verified, errors } = totalsOf(outcome);
+  const [config, problems] = [sharedConfigOf(outcome), problemsOf(outcome)];
+  const verdict =
+    problems.length === 0
+      ? verdictMarkup('good', verdictText(verified, config))
+      : verdictMarkup('bad', problems.join('; '));
+  const failures = Object.entries(errors).map(
+    ([code, times]) => `Failed with ${code}: ${count(times)}.`,
+  );
+  const timelines = measured.map(({ point, figures }, at) => {
+    const { timeline } = figures;
+    if (timeline === undefined) return '';
+    const which = varied.length === 0 ? '' : `: ${labelOf(point, varied)}`;
+    return markup`<h2>Timeline${runs > 1 ? ' of the first run' : ''}${which}</h2>
+${figuresOf(timelineCharts(timeline, figures), `timeline-${at}`)}${rowsOf(eventsTable(timeline))}`;
+  });
+  const table = pointsTable(outcome);
+  const plots = markup`<h2>${varied.length === 0 ? 'Percentiles' : 'Plots'}</h2>
+${figuresOf(sweepCharts(outcome), 'sweep')}`;
+  return String(markup`<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>${commandText()}</title>
+<style>${new Markup(`${webFile('report/page.css')}${plotStyle}${style}`)}</style>
+</head>
+<body>
+<main>
+<h1>Benchmark of a cluster</h1>
+<pre>${commandText()}</pre>
+<p>${verdict}</p>
+${varied.length === 0 && runs === 1 ? tilesOf(table) : rowsOf(table)}
+<ul>${[...remarksOf(outcome), ...failures].map((remark) => markup`<li>${remark}</li>\n`)}</ul>
+${varied.length === 0 ? [timelines, plots] : [plots, timelines]}
+<h2>Setup</h2>
+<p>${configText(config)}</p>
+<p>${machineText()}${commit === undefined ? '' : `, commit ${commit}`}</p>
+</main>
+</body>
+</html>
+`);
+}
+
+/** These figures need the help of the command to be understood. */
+const untiled = ['ratio', 'trips', 'elections'];
+
+function tilesOf({ head, rows }: Table): Markup {
+  const tiles = head.map((name, at) => {
+    if (untiled.includes(name)) return '';
+    return markup`<div class="tile"><dt>${name}</dt><dd><b>${rows[0]?.[at]}</b></dd></div>\n`;
+  });
+  return markup`<section id="summary"><dl>${tiles}</dl></section>`;
+}
+
+function rowsOf({ head, rows }: Table): Markup {
+  // A zero-width space lets a long head wrap.
+  const table = tableMarkup({
+    head: head.map((name) => name.replace(/\/(?=\w\w)/, '\u200b/')),
+    rows,
+  });
+  return markup`<div class="rows" tabindex="0">${table}</div>`;
+}
+
+/** Each for a wide page and for a narrow one. The style hides one of the two. */
+function figuresOf(charts: readonly Chart[], prefix: string): Markup[] {
+  return charts.map((chart, at) => {
+    const drawn = Object.entries(plotWidth).map(([kind, width]) => {
+      const plot = drawLinePlot({ ...chart, name: `${prefix}-${at}` }, width);
+      return markup`<div class="${kind}">${plot}</div>`;
+    });
+    return markup`<figure>${drawn}</figure>\n`;
+  });
+}

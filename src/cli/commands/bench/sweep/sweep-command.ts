@@ -1,0 +1,130 @@
+/** `balsa bench` itself: measures the points of its flags, and gives out what has finished. */
+import { resolve } from 'node:path';
+import { Sweep, type SweepProgress } from '../../../../../benchmarks/cluster/sweep.js';
+import { throughput } from '../../../../../benchmarks/throughput.js';
+import { counted } from '../../../../format/figures.js';
+import { alignedLines } from '../../../../format/table.js';
+import { describeCommit } from '../../../../lab/measure/machine.js';
+import { invalidValue } from '../../../../options/options.js';
+import { exitCode } from '../../../command.js';
+import { replaceOutput, tryFile } from '../../../output-file.js';
+import { printable } from '../../../terminal/printable.js';
+import { createProgress, type ProgressBar } from '../../../terminal/progress.js';
+import type { Output, Terminal } from '../../../terminal/terminal.js';
+import { withAliases } from '../bench-aliases.js';
+import { jsonLine, reportOf, textOf, wrapped } from '../bench-output.js';
+import { pointsOf, type SweepFlags } from './flags.js';
+import {
+  configOf,
+  headOf,
+  labelOf,
+  type Outcome,
+  problemsOf,
+  remarksOf,
+  sharedConfigOf,
+  totalsOf,
+} from './outcome.js';
+import { pageOf } from './page.js';
+import { csvText, eventsTable, pointsTable, timelineTable } from './tables.js';
+
+interface Flags extends SweepFlags {
+  readonly seed: number;
+  readonly json: boolean;
+}
+
+/** `pointers` are the last lines of a plain single run. */
+export async function runSweep(
+  flags: Flags,
+  terminal: Terminal,
+  pointers: readonly string[],
+): Promise<number> {
+  const { stdout, stderr } = terminal;
+  const { points, varied } = pointsOf(flags);
+  const { seed, json, csv, html, runs = varied.length === 0 ? 1 : 3 } = flags;
+  const sweep = new Sweep(points, runs);
+  if (csv !== undefined) await tryFile('--csv', csv);
+  if (html !== undefined) await tryFile('--html', html);
+  if (csv !== undefined && html !== undefined && resolve(csv) === resolve(html)) {
+    throw invalidValue('--csv', csv, 'another file than that of --html');
+  }
+  const failure = await measure(sweep, { points, varied, runs, seed }, terminal).catch(
+    (error: unknown) => ({ error }),
+  );
+  const [first, ...others] = sweep.measured;
+  if (first === undefined) throw failure?.error;
+  const outcome: Outcome = {
+    measured: [first, ...others],
+    varied,
+    seed,
+    runs,
+    isComplete: !failure,
+  };
+  const commit = await describeCommit();
+  stdout.write(json ? jsonLine(jsonOf(outcome, commit)) : sweepText(outcome, stdout, pointers));
+  const problems = problemsOf(outcome);
+  for (const problem of problems) stderr.write(`balsa: ${printable(problem)}\n`);
+  if (csv !== undefined) await replaceOutput('--csv', csv, csvText(outcome));
+  if (html !== undefined) await replaceOutput('--html', html, pageOf(outcome, commit));
+  if (failure) throw failure.error;
+  return problems.length === 0 ? exitCode.ok : exitCode.failed;
+}
+
+/** Shows a bar on a terminal. Elsewhere, each of several runs gets a line. */
+async function measure(
+  sweep: Sweep,
+  { points, varied, runs, seed }: ReturnType<typeof pointsOf> & Pick<Outcome, 'runs' | 'seed'>,
+  { stderr, signal }: Terminal,
+): Promise<undefined> {
+  const total = points.length * runs;
+  let bar: ProgressBar | undefined;
+  let status: string | undefined;
+  const onRun = ({ point, run, secondsLeft }: SweepProgress): void => {
+    const left =
+      secondsLeft < 100 ? `${Math.ceil(secondsLeft)} s` : `${Math.round(secondsLeft / 60)} min`;
+    if (total > 1 && run === 1) {
+      // This also shows that `0,25` was read as two values.
+      const lists = varied.map((name) => {
+        return ` (${headOf(name)} ${[...new Set(points.map((one) => one[name]))].join(' | ')})`;
+      });
+      const what = `${counted(points.length, 'point')}${lists.join('')}, ${counted(runs, 'run')} each`;
+      stderr.write(`${what}: about ${left}. Ctrl-C keeps the finished runs.\n`);
+    }
+    bar ??= createProgress(stderr);
+    if (total === 1) return;
+    status = `run ${run} of ${total}, ${left} left  ${labelOf(point, varied)}`.trimEnd();
+    if (!stderr.isTerminal) stderr.write(`${status}\n`);
+  };
+  const tell = (done: number, what: string): void => bar?.update(done, status ?? what);
+  await sweep.run({ seed, signal, tell }, onRun).finally(() => bar?.[Symbol.dispose]());
+}
+
+function jsonOf(outcome: Outcome, commit: string | undefined): object {
+  const { measured, varied, runs, isComplete } = outcome;
+  const points = measured.map(({ point, figures }) => {
+    return reportOf(withAliases(throughput.name, configOf(point, outcome), { ...figures }), commit);
+  });
+  if (varied.length === 0) return { ...points[0] };
+  const config = sharedConfigOf(outcome);
+  return reportOf({ config, varied, runs, isComplete, ...totalsOf(outcome), points }, commit);
+}
+
+function sweepText(outcome: Outcome, stdout: Output, pointers: readonly string[]): string {
+  const { measured, varied } = outcome;
+  const blocks = measured.flatMap(({ point, figures: { timeline } }) => {
+    if (timeline === undefined) return [];
+    const tables = [timelineTable(timeline), eventsTable(timeline)].map(alignedLines);
+    return varied.length === 0 ? tables : [[labelOf(point, varied)], ...tables];
+  });
+  // A flag stays on one line with its value, so that both can be copied.
+  const notes = remarksOf(outcome).flatMap((note) =>
+    note.split(/ (?=To keep it)/).flatMap(wrapped),
+  );
+  const isPlain = varied.length === 0 && measured[0].point.leader === undefined;
+  const presentation = {
+    question: throughput.question,
+    table: pointsTable(outcome),
+    remarks: [...blocks, notes].flatMap((lines) => (lines.length === 0 ? [] : [...lines, ''])),
+    footer: isPlain ? ['', ...pointers] : [],
+  };
+  return textOf(presentation, { config: sharedConfigOf(outcome), ...totalsOf(outcome) }, stdout);
+}

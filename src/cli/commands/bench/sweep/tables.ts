@@ -1,0 +1,148 @@
+/** The figures of a sweep as tables: for people, and as CSV. */
+import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.js';
+import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
+import { throughput } from '../../../../../benchmarks/throughput.js';
+import { type CsvRecord, csvOf } from '../../../../format/csv.js';
+import { count, fixed, micros, rounded } from '../../../../format/figures.js';
+import { type Table, withoutEmpty } from '../../../../format/table.js';
+import { sum } from '../../../../lab/load/windows.js';
+import { configOf, headOf, type Outcome } from './outcome.js';
+
+type Cell = readonly [head: string, text: string];
+
+/** A batch shares its messages, so a write may cost a small fraction of one. */
+export function significant(value: number): string {
+  return value.toLocaleString('en-US', { maximumSignificantDigits: 3 });
+}
+
+/** One row for each point. */
+export function pointsTable({ measured, varied, runs }: Outcome): Table {
+  const rows = measured.map((one): Cell[] => {
+    if (varied.length === 0 && runs === 1) return singleCells(one);
+    const { figures, point } = one;
+    const { opsPerSecond, latencyMicros } = figures.spread;
+    const spread = (head: string, range: typeof opsPerSecond, show: typeof count): Cell[] => {
+      const share = (range.max - range.min) / 2 / (range.median || 1);
+      return [
+        [head, show(range.median)],
+        ['±', figures.runs > 1 ? `${count(100 * share)} %` : ''],
+      ];
+    };
+    const failed = sum(Object.values(figures.errors));
+    return [
+      ...varied.map((name): Cell => [headOf(name), String(point[name])]),
+      ...spread('operations/s', opsPerSecond, count),
+      ...spread('p50', latencyMicros.p50, micros),
+      ...spread('p99', latencyMicros.p99, micros),
+      ...boundCells(one),
+      ...costCells(one),
+      ['failed', failed === 0 ? '' : count(failed)],
+    ];
+  });
+  const head = rows[0]?.map(([name]) => name) ?? [];
+  return withoutEmpty({ head, rows: rows.map((row) => row.map(([, text]) => text)) });
+}
+
+function singleCells(one: MeasuredPoint): Cell[] {
+  const { head, rows } = throughput.table([{ ...one.figures }]);
+  const cells = head.map((name, at): Cell => [name, rows[0]?.[at] ?? '']);
+  return [...cells.toSpliced(head.indexOf('max') + 1, 0, ...boundCells(one)), ...costCells(one)];
+}
+
+function boundCells({ point, figures: { boundMicros } }: MeasuredPoint): Cell[] {
+  if (boundMicros === undefined) return [];
+  const { call, write } = boundMicros;
+  return [
+    ['bound', call === 0 ? '0' : micros(call)],
+    ['bound of a write', write > call && point.readRatio < 1 ? micros(write) : ''],
+  ];
+}
+
+function costCells({ point, figures: { traffic, leaders } }: MeasuredPoint): Cell[] {
+  const { messagesPerWrite, bytesPerWrite } = traffic;
+  const unit = point.workload === undefined ? 'write' : 'call';
+  const hasMoved = point.leader !== undefined && leaders.join() !== point.leader;
+  return [
+    [`messages/${unit}`, messagesPerWrite === undefined ? '' : fixed(messagesPerWrite, 3)],
+    [`bytes/${unit}`, bytesPerWrite === undefined ? '' : count(bytesPerWrite)],
+    ['leaders', hasMoved ? leaders.join(' ') : ''],
+  ];
+}
+
+const timeText = (atMs: number): string => `${fixed(atMs / 1_000, 2)} s`;
+
+export function eventsTable({ events }: Timeline): Table {
+  const rows = events.map(({ atMs, name, text }) => [timeText(atMs), name, text]);
+  return { head: ['at', 'event', 'what happened'], rows };
+}
+
+const timelineRowsMax = 20;
+
+/** Several steps in each row, so that it fits on a screen. */
+export function timelineTable(timeline: Timeline): Table {
+  const { steps } = timeline;
+  const length = Math.ceil(steps.length / timelineRowsMax);
+  const rows = Array.from({ length: Math.ceil(steps.length / length) }, (_, row) => {
+    const own = steps.slice(row * length, (row + 1) * length);
+    const slowest = Math.max(...own.map(({ latencyMicros }) => latencyMicros?.max ?? 0));
+    const failed = sum(own.map((step) => step.failed));
+    return [
+      timeText(own[0]?.atMs ?? 0),
+      count(sum(own.map((step) => step.opsPerSecond)) / own.length),
+      slowest === 0 ? '' : micros(slowest),
+      failed === 0 ? '' : count(failed),
+      own.flatMap((_, at) => eventsIn(timeline, row * length + at)).join(', '),
+    ];
+  });
+  return withoutEmpty({ head: ['from', 'operations/s', 'slowest call', 'failed', 'events'], rows });
+}
+
+function eventsIn({ events, stepMs, steps }: Timeline, step: number): string[] {
+  const own = events.filter(
+    ({ atMs }) => Math.min(steps.length - 1, Math.floor(atMs / stepMs)) === step,
+  );
+  return own.map(({ name }) => name);
+}
+
+export function csvText(outcome: Outcome): string {
+  const records = outcome.measured.flatMap(({ point, figures }) => {
+    const rows = figures.timeline ? stepRecords(figures.timeline) : [pointRecord(figures)];
+    return rows.map((row) => {
+      const cells = Object.entries(row).map(([name, value]) => [name, rounded(name, value)]);
+      return { ...configOf(point, outcome), ...Object.fromEntries(cells) };
+    });
+  });
+  return csvOf(records);
+}
+
+function pointRecord(figures: Figures): CsvRecord {
+  const { runs, opsPerSecond, spread, traffic, verified, limitedBy, stepDowns } = figures;
+  const { p50, p99 } = spread.latencyMicros;
+  const latencies = Object.entries(figures.latencyMicros).map(([name, time]) => [
+    `${name}Micros`,
+    time,
+  ]);
+  return {
+    ...{ runs, opsPerSecond, ...Object.fromEntries(latencies) },
+    boundMicros: figures.boundMicros?.call,
+    ...{ opsPerSecondMin: spread.opsPerSecond.min, opsPerSecondMax: spread.opsPerSecond.max },
+    ...{
+      p50MicrosMin: p50.min,
+      p50MicrosMax: p50.max,
+      p99MicrosMin: p99.min,
+      p99MicrosMax: p99.max,
+    },
+    ...{ messagesPerWrite: traffic.messagesPerWrite, bytesPerWrite: traffic.bytesPerWrite },
+    ...{ cores: figures.cpuSeconds / figures.seconds, limitedBy, stepDowns },
+    failed: sum(Object.values(figures.errors)),
+    verified: verified.problem === undefined,
+  };
+}
+
+function stepRecords(timeline: Timeline): CsvRecord[] {
+  return timeline.steps.map(({ latencyMicros: times, ...step }, at) => ({
+    ...step,
+    ...{ p50Micros: times?.p50, p99Micros: times?.p99, maxMicros: times?.max },
+    events: eventsIn(timeline, at).join(' + '),
+  }));
+}

@@ -1,0 +1,78 @@
+import test from 'ava';
+import { faultPlanOf } from '../../benchmarks/cluster/fault-steps.js';
+import { delaysOf, linksOf } from '../../benchmarks/cluster/links.js';
+import { limitOf } from '../../benchmarks/cluster/notes.js';
+import { nodeIdsOf, pointOf } from '../../benchmarks/cluster/point.js';
+import { checkPoints } from '../../benchmarks/cluster/point-checks.js';
+import type { Throughput } from '../../benchmarks/cluster/run.js';
+import { advisedTimeoutMs, boundsOf } from '../../benchmarks/cluster/theory.js';
+import { csvOf } from '../../src/format/csv.js';
+import { Prng } from '../../src/prng.js';
+
+test('a network, even without a delay, and a fault take the short cut of reads away', (t) => {
+  const modes = [{}, { delayMs: 0 }, { fault: 'crash-n1@1s' }].map((one) => pointOf(one).readMode);
+
+  t.deepEqual(modes, ['memory', 'read-index', 'read-index']);
+  t.deepEqual(linksOf(pointOf({ delayMs: 0 })), []);
+});
+
+test('the delay of a pair overrides that of a node, which overrides that of all', (t) => {
+  const delayOf = delaysOf(pointOf({ delayMs: 1, pairDelayMs: 'n3-n2=7,n3=40' }));
+
+  t.deepEqual([delayOf('n1', 'n2'), delayOf('n3', 'n1'), delayOf('n2', 'n3')], [1, 40, 7]);
+});
+
+test('the bound is that of the best of all majorities, and the advice is accepted', (t) => {
+  const prng = new Prng(1);
+  for (let trial = 0; trial < 30; trial += 1) {
+    const nodes = prng.int(2, 7);
+    const delays = Array.from({ length: nodes - 1 }, () => prng.int(0, 1_000));
+    const pairDelayMs = delays.map((ms, at) => `n1-n${at + 2}=${ms}`).join();
+    const point = pointOf({ nodes, pairDelayMs, jitterMs: prng.int(0, 1_000) });
+
+    const trips = Array.from({ length: 2 ** delays.length }, (_, bits) =>
+      delays.filter((_, at) => bits & (1 << at)),
+    )
+      .filter(({ length }) => length + 1 > nodes / 2)
+      .map((followers) => 2_000 * Math.max(...followers));
+
+    t.is(boundsOf(point, ['n1']).write, Math.min(...trips));
+    t.true(boundsOf(point, nodeIdsOf(point)).write <= Math.min(...trips));
+    t.notThrows(() => checkPoints([{ ...point, electionTimeoutMs: advisedTimeoutMs(point) }]));
+  }
+});
+
+test('bandwidth bounds a write, and the mode a read', (t) => {
+  const network = { delayMs: 5, bytesPerSecond: 100_000, readRatio: 0.5 };
+  const of = (more: object) => Object.values(boundsOf(pointOf({ ...network, ...more }), ['n1']));
+
+  t.deepEqual(of({}), [11_000, 10_000, 10_000]);
+  t.deepEqual(of({ readMode: 'lease' }), [11_000, 0, 0]);
+  t.deepEqual(of({ nodes: 1 }), [0, 0, 0]);
+});
+
+test('a step ends only the earlier faults that it names', (t) => {
+  const fault = 'heal@4s,crash-n2@1s,crash-n3@1s,pause-leader@1.5s,restart-n2@2s,resume@2500ms';
+
+  t.deepEqual(
+    faultPlanOf(pointOf({ fault })).map(({ until }) => until),
+    [2_000, 4_000, 2_500],
+  );
+});
+
+test('the limit of a run is the resource that it has used up', (t) => {
+  const point = pointOf({ bytesPerSecond: 1e6, outstanding: 100 });
+  const of = (allCores: number, busiestThread: number, bytes: number, opsPerSecond: number) => {
+    const use = { cpu: { allCores, busiestThread }, traffic: { busiestLinkBytesPerSecond: bytes } };
+    return limitOf(point, { ...use, opsPerSecond, boundMicros: { call: 10_000 } } as Throughput);
+  };
+
+  t.deepEqual(
+    [of(0.9, 0, 0, 1), of(0.1, 1, 0, 1), of(0, 0, 1e6, 1), of(0, 0, 0, 9_000), of(0.5, 0.5, 1, 1)],
+    ['cpu', 'cpu', 'bandwidth', 'outstanding', undefined],
+  );
+});
+
+test('a text in CSV stays one cell, and is no formula', (t) => {
+  t.is(csvOf([{ a: '=1', b: 'x,"y"\n', c: undefined, d: -1 }]), `a,b,c,d\n'=1,"x,""y""\n",,-1\n`);
+});

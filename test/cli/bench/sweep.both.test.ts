@@ -1,0 +1,164 @@
+import { on } from 'node:events';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { ExecutionContext } from 'ava';
+import { directoryOf } from '../../directory.js';
+import { soak, test } from '../../soak.js';
+import { balsa, start } from '../balsa.js';
+import { balsaHere } from '../in-process.js';
+
+const small = '--seconds 0.1 --warmup 0 --keys 10 --outstanding 4 --threads 0 --no-baseline --json';
+
+function wordsOf(flags: string): string[] {
+  const others = small.split(/ (?=--)/).filter((one) => !flags.includes(one.split(' ')[0]));
+  return `bench ${others.join(' ')} ${flags}`.split(' ');
+}
+
+const bench = (flags: string, ...more: string[]) => balsaHere([...wordsOf(flags), ...more]);
+
+async function reportOf(flags: string, ...more: string[]) {
+  const { exitCode, stdout, stderr } = await bench(flags, ...more);
+  if (exitCode !== 0) throw new Error(stderr);
+  return JSON.parse(stdout);
+}
+
+function fileWith(t: ExecutionContext, name: string, text: string): string {
+  const file = join(directoryOf(t), name);
+  writeFileSync(file, text);
+  return file;
+}
+
+const refused: Record<string, RegExp> = {
+  '--outstanding 1,024': /commas only between values/,
+  '--delay-ms 0,05': /commas only between values/,
+  '--delay-ms 1,': /commas only between values/,
+  '--keys 1.000,5': /without a dot/,
+  '--loss-rate 0,1': /--loss-rate is '1'/,
+  '--nodes 3,3': /each value once/,
+  '--nodes 1,2,3,4,5,6 --keys 1,2,3,4,5,6 --rate 1,2,3,4,5,6': /216 points; expected at most 200/,
+  '--nodes 5,3 --threads 4': /--threads is '4'/,
+  '--nodes 5,3 --pair-delay-ms n5=1': /one or two of n1, n2, n3/,
+  '--pair-delay-ms 40': /NODE=MS/,
+  '--leader n4': /--leader is 'n4'/,
+  '--fault crash-n1@1s': /before the end at 0.1 s/,
+  '--fault crash-n1@0': /with its time/,
+  '--fault crash-n4@0s': /a fault of n1, n2, n3, follower/,
+  '--fault flood@0s': /isolate-WHO/,
+  '--fault heal@0s': /an earlier fault/,
+  '--fault isolate-leader@0s --nodes 1': /possible with --nodes 1/,
+  '--fault crash-minority@0s --nodes 2': /possible with --nodes 2/,
+  '--announce-crashes': /a crash in --fault/,
+  '--machine a.js': /--workload beside it/,
+  '--workload nowhere.js': /a file that exists/,
+  '--csv /nowhere/a.csv': /--csv cannot be written/,
+  '--html /nowhere/a.html': /--html cannot be written/,
+};
+
+test.serial('a wrong flag of a sweep is one line, before anything runs @slow', async (t) => {
+  for (const [flags, says] of Object.entries(refused)) {
+    const ended = await bench(flags);
+
+    t.like(ended, { exitCode: 2, stdout: '' }, flags);
+    t.regex(ended.stderr, /^balsa: RAFT_INVALID_OPTION: .*\n$/);
+    t.regex(ended.stderr, says);
+  }
+});
+
+test.serial('a sweep runs its points in turn, and none beats its bound @slow', async (t) => {
+  const [csv, html] = [fileWith(t, 'a.csv', ''), fileWith(t, 'a.html', '')];
+
+  const flags = '--delay-ms 0,5 --loss-rate 0.0001 --read-ratio 0.7 --runs 2';
+  const { stdout, stderr } = await bench(flags, '--csv', csv, '--html', html);
+
+  t.deepEqual(stderr.match(/(?<=left {2}delay-ms )\d/g), ['0', '5', '0', '5']);
+  const [, far] = JSON.parse(stdout).points;
+  t.like(far, { config: { delayMs: 5, lossRate: 0.0001 }, runs: 2, boundMicros: { call: 10_000 } });
+  t.like(far.verified, { lost: 0, digestsEqual: true });
+  t.true(far.spread.latencyMicros.p50.min >= 10_000);
+  t.regex(far.notes.join(), /No short cut through shared memory.*No short cut after a crash/);
+  t.regex(readFileSync(csv, 'utf8'), /^nodes,.*\n3,.*,true\n3,.*,true\n$/);
+  t.regex(readFileSync(html, 'utf8'), /<svg.*bound of theory.*<\/html>\n$/s);
+  t.notRegex(readFileSync(html, 'utf8'), /NaN|undefined|<script|href=|src=/);
+});
+
+soak('heal leaves the network, and a crash that never ends is verified', async (t) => {
+  const fault = '--fault isolate-n3@0s,heal@0.1s,crash-leader@0.4s --election-timeout-ms 500';
+
+  const { timeline, verified } = await reportOf(`--delay-ms 5 --rate 100 --seconds 1 ${fault}`);
+
+  const [, , crash, election] = timeline.events;
+  t.like(timeline.events, [{ name: 'isolate-n3' }, { name: 'heal' }, { name: 'crash-leader' }]);
+  t.true(election.atMs - crash.atMs > 250);
+  t.is(
+    timeline.steps.reduce((sum, { due }) => sum + due, 0),
+    100,
+  );
+  for (const { latencyMicros } of timeline.steps.slice(0, 10)) t.false(latencyMicros?.p50 < 10_000);
+  t.like(verified, { lost: 0, digestsEqual: true });
+});
+
+soak('the advice for a slow network works, with a distant leader', async (t) => {
+  const flags = '--pair-delay-ms n3=100 --leader n3';
+  const [, advice] = /add (--.*)\n$/.exec((await bench(flags)).stderr);
+
+  const report = await reportOf(`${flags} ${advice}`);
+
+  t.like(report, { leaders: ['n3'], stepDowns: 0, boundMicros: { write: 200_000 } });
+  t.true(report.latencyMicros.p50 >= 200_000 && report.traffic.bytesPerWrite > 200);
+});
+
+soak('the example machine and its workload run as TypeScript, on threads', async (t) => {
+  const cwd = fileURLToPath(new URL('../../../../examples', import.meta.url));
+  const flags = '--machine ./order-book.ts --workload ./orders.ts --threads 3 --clients 2';
+
+  const { stdout, stderr, exitCode } = await balsa(wordsOf(flags), { cwd });
+
+  t.is(exitCode, 0, stderr);
+  const { opsPerSecond, errors, verified } = JSON.parse(stdout);
+  t.true(opsPerSecond > 0 && verified.digestsEqual);
+  t.deepEqual(errors, {});
+});
+
+soak('a machine that is not deterministic fails the run', async (t) => {
+  const methods =
+    'apply() { n = Math.random() }, query() {}, restore() {}, snapshot: () => Buffer.from(String(n))';
+  const machine = fileWith(t, 'm.mjs', `export const createStateMachine = (n) => ({ ${methods} })`);
+  const workload = fileWith(t, 'w.mjs', 'export default (store) => store.submit(1)');
+
+  const { exitCode, stdout } = await bench('--machine', machine, '--workload', workload);
+
+  t.is(exitCode, 1);
+  t.false(JSON.parse(stdout).verified.digestsEqual);
+});
+
+soak('a workload that cannot make a call is refused', async (t) => {
+  const modules = {
+    'export const call = 1': /default export is no function/,
+    'export default (': /Unexpected end/,
+    'export default () => {}': /returned no promise/,
+    'export default (store) => store.submit(1)': /with --machine/,
+  };
+  for (const [text, says] of Object.entries(modules)) {
+    const ended = await bench('--workload', fileWith(t, 'w.mjs', text));
+
+    t.like(ended, { exitCode: 2, stdout: '' });
+    t.regex(ended.stderr, says);
+  }
+});
+
+soak('Ctrl-C keeps the finished points, also in the files', async (t) => {
+  const cwd = directoryOf(t);
+  const running = start(wordsOf('--seconds 0.1,600 --csv a.csv --html a.html'), { cwd });
+  for await (const [text] of on(running.process.stderr, 'data', { close: ['end'] })) {
+    if (text.includes('run 2 of')) break;
+  }
+
+  running.process.kill('SIGINT');
+  const { exitCode, stdout } = await running.ended;
+
+  t.is(exitCode, 130);
+  t.like(JSON.parse(stdout), { isComplete: false, points: [{ runs: 1 }] });
+  t.deepEqual(readdirSync(cwd), ['a.csv', 'a.html']);
+  t.regex(readFileSync(join(cwd, 'a.html'), 'utf8'), /ended early.*<\/html>\n$/s);
+});

@@ -1,0 +1,15 @@
+import test from 'ava';
+import { connect, createCluster } from '../../../src/index.js';
+
+test('without memoryReads a get needs the network, whose bytes traffic() counts', async (t) => {
+  await using cluster = await createCluster({ threads: 0, retry: true });
+  await using client = await connect(await cluster.port({ memoryReads: false }));
+  await client.set('a', 'x'.repeat(10_000));
+  t.is((await client.get<string>('a')).length, 10_000);
+
+  cluster.link({ delayMs: 60_000 });
+
+  await t.throwsAsync(client.get('a', { timeoutMs: 10 }), { code: 'RAFT_TIMEOUT' });
+  t.throws(() => client.peek('a'), { code: 'RAFT_TRY_GET' });
+  t.true(cluster.traffic().some(({ bytes }) => bytes > 10_000));
+});
