@@ -105,7 +105,10 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
       'time that is measured in a run; by default 10, or 2 in a sweep without faults',
       optional(settings.seconds),
     ),
-    warmup: settings.warmup,
+    warmup: {
+      ...settings.warmup,
+      help: `${settings.warmup.help}, or half of that in a sweep without faults`,
+    },
   };
 
 const networkNames = ['delayMs', 'pairDelayMs', 'jitterMs', 'lossRate', 'bytesPerSecond'] as const;
@@ -122,6 +125,8 @@ export function pointOf(
   const defaults = Object.entries(pointSettings).map(([name, one]) => [name, one.default]);
   const point: PointOptions = { ...Object.fromEntries(defaults), ...given };
   const { delayMs = 0, jitterMs = 0, lossRate = 0, fault } = point;
+  const isBrief = isInSweep && fault === undefined;
+  const { seconds = isBrief ? 2 : 10 } = point;
   const isDistributed = hasNetwork(point) || fault !== undefined;
   return {
     ...point,
@@ -130,7 +135,8 @@ export function pointOf(
     readMode: point.readMode ?? (isDistributed ? 'read-index' : 'memory'),
     // The store without consensus knows only sets and gets.
     baseline: point.baseline && point.workload === undefined,
-    seconds: point.seconds ?? (isInSweep && fault === undefined ? 2 : 10),
+    seconds,
+    warmup: point.warmup ?? (isBrief ? Math.min(2, seconds / 2) : undefined),
   };
 }
 

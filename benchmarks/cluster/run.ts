@@ -1,15 +1,7 @@
-/**
- * One run of a point, on a cluster of its own. The same load on the same store without consensus
- * takes turns with it, so that both meet the same machine in the same mood.
- *
- *     leader │ keys │ links │ warm-ups │ cluster  one │ cluster  one │ … │ heal, read back, compare
- */
-import { Preloads } from '../../src/actor/supervisor/preloads.js';
 import type { Store } from '../../src/api/store.js';
 import { openClient } from '../../src/client/port.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
-import type { ClusterOptions } from '../../src/cluster/options.js';
-import { clientHere, clientsOn, openLoadPool } from '../../src/lab/load/clients.js';
+import { clientHere, clientsOn } from '../../src/lab/load/clients.js';
 import { verifyLoad } from '../../src/lab/load/ledger.js';
 import { type LoadReport, writeKeys } from '../../src/lab/load/load.js';
 import type { LoadSpec } from '../../src/lab/load/load-task.js';
@@ -20,21 +12,21 @@ import { createBaseline } from '../harness/baseline.js';
 import type { Context } from '../harness/benchmark.js';
 import type { DiskFigures } from '../harness/disk.js';
 import { warmupOf } from '../harness/settings.js';
-import { Subject } from '../harness/subject.js';
 import { type Timeline, underFaults } from './fault-run.js';
 import { linksOf } from './links.js';
 import { type CpuUse, Meter, type Traffic } from './meter.js';
 import type { Modules } from './modules.js';
-import { electionTimeoutOf, hasNetwork, type Point } from './point.js';
+import { hasNetwork, type Point } from './point.js';
+import type { Testbed } from './testbed.js';
 import { type Bounds, boundsOf } from './theory.js';
-import { bounded, tryWorkload } from './workload-checks.js';
+import { bounded } from './workload-checks.js';
 
 export interface Throughput extends WindowsSummary {
   readonly baseline: Baseline | undefined;
   readonly machine: { readonly roundTripMicros: number; readonly ringMessagesPerSecond: number };
   readonly disk: DiskFigures | undefined;
   readonly verified: LoadVerdict;
-  /** Elections won, the first one included. */
+  /** Elections won, that of the run's first leader included. */
   readonly elections: number;
   /** Who led under load, the warm-up included. */
   readonly leaders: readonly string[];
@@ -54,7 +46,10 @@ export interface Baseline
   readonly ratio: number;
 }
 
-interface RunContext extends Context, Pick<Modules, 'urls'>, Pick<Throughput, 'machine'> {}
+export interface RunContext extends Context, Pick<Modules, 'urls'>, Pick<Throughput, 'machine'> {
+  /** The loads of the run have this id and the next ones. No earlier run had these. */
+  readonly loadId: number;
+}
 
 /** The windows without consensus are shorter: they only give the measure. */
 export const baselineShare = 0.5;
@@ -64,34 +59,34 @@ const windowsMax = 4;
 /** Any warm-up starts the threads of the clients, which must run before the first fault. */
 const startSeconds = 0.01;
 
-export async function runPoint(point: Point, outer: RunContext): Promise<Throughput> {
-  const { clients, keys, valueBytes, leader } = point;
-  using subject = new Subject(point, outer);
-  const { disk, signal } = subject;
+export async function runPoint(
+  testbed: Testbed,
+  point: Point,
+  outer: RunContext,
+): Promise<Throughput> {
+  const { keys, valueBytes, leader } = point;
+  const { cluster, pool, disk, signal } = testbed;
   const context = { ...outer, signal };
-  const { seed, machine, urls } = context;
-  await using cluster = await subject.open(clusterOptionsOf(point, urls));
+  const { seed, machine, urls, loadId } = context;
   const { requestTimeoutMs: timeoutMs } = cluster.options;
   const memoryReads = point.readMode === 'memory';
   const ports = { port: () => cluster.port({ memoryReads }) };
-  const preloads = Preloads.ofThisThread();
-  const loaders = urls.workload === undefined ? {} : preloads.only(preloads.loaders);
-  await using pool = clients === 1 ? undefined : openLoadPool(clients, loaders);
   await using solo = point.baseline ? await createBaseline({ seed }) : undefined;
   await using asking = memoryReads ? undefined : await openClient(await ports.port());
   const store = asking ?? (urls.workload === undefined ? cluster : cluster.client);
   const load = loadOf(point, urls);
-  const calls = pool ? clientsOn(pool, ports, load, context) : clientHere(store, load, context);
+  const calls = pool
+    ? clientsOn(pool, ports, load, context, loadId + 1)
+    : clientHere(store, load, context, loadId + 1);
   const measured = new Windows(urls.workload === undefined ? calls : bounded(calls, timeoutMs));
   const without = solo && new Windows(clientHere(solo.client, load, context));
-  if (urls.workload !== undefined) {
-    await untilAborted(tryWorkload(urls.workload, { ...load, store, seed, timeoutMs }), signal);
-  } else if (point.readRatio > 0) {
+  if (urls.workload === undefined && point.readRatio > 0) {
     // A missing key would cost less to read.
-    await writeKeys({ store: cluster, keys, valueBytes, calls: keys, signal });
+    await writeKeys({ store: cluster, loadId, keys, valueBytes, calls: keys, signal });
     if (solo) await writeKeys({ store: solo.client, keys, valueBytes, calls: keys, signal });
   }
   if (leader !== undefined) await cluster.transferLeadership(leader, { signal, timeoutMs });
+  const before = await cluster.metrics();
   // Under a fault, the last calls of a load may wait for their timeout. Ctrl-C does not.
   const seen = await untilAborted(
     alternate({ cluster, measured, without }, point, context),
@@ -100,24 +95,11 @@ export async function runPoint(point: Point, outer: RunContext): Promise<Through
   context.tell(0.9, 'reading everything back');
   if (solo) await assertKept(solo.client, without?.ledgers ?? [], signal);
   const verified = await verify(cluster, measured, context);
-  const { elections } = await cluster.metrics();
+  const elections = 1 + (await cluster.metrics()).elections - before.elections;
   const summary = measured.summary();
   const baseline = without && baselineOf(summary, without.summary());
   const boundMicros = hasNetwork(point) ? boundsOf(point, seen.leaders) : undefined;
   return { ...summary, baseline, machine, disk, verified, elections, boundMicros, ...seen };
-}
-
-function clusterOptionsOf(point: Point, { machine }: Modules['urls']): ClusterOptions {
-  const { nodes: size, threads } = point;
-  const minMs = electionTimeoutOf(point);
-  return {
-    size,
-    electionTimeout: { minMs },
-    // A call outlasts two elections.
-    requestTimeoutMs: Math.max(5_000, 5 * minMs),
-    ...(threads !== undefined && { threads }),
-    ...(machine !== undefined && { stateMachine: new URL(machine) }),
-  };
 }
 
 /** All of a point that its clients know. */

@@ -1,17 +1,17 @@
-/**
- * Measures points in turn, round after round, so that a slow phase of the machine meets all of them.
- * Only one cluster is open at a time. A single run is a sweep of one point and one round.
- */
+/** Measures points, each in several runs. A single run is a sweep of one point and one round. */
 import { sum } from '../../src/lab/load/windows.js';
+import { untilAborted } from '../../src/time/call-deadline.js';
 import type { Context, Result } from '../harness/benchmark.js';
-import { warmupOf } from '../harness/settings.js';
 import { measureRing, measureRoundTrip } from '../mailbox.js';
 import { type JoinedRuns, joinRuns } from './joined-runs.js';
 import { Modules } from './modules.js';
 import { type Limit, limitOf, notesOf } from './notes.js';
 import { type Point, type PointOptions, pointOf } from './point.js';
 import { checkPoints } from './point-checks.js';
-import { baselineShare, loadOf, runPoint, type Throughput } from './run.js';
+import { loadOf, type RunContext, runPoint, type Throughput } from './run.js';
+import { type PlannedRun, scheduleOf } from './schedule.js';
+import { openTestbed, prime, type Testbed, testbedKey } from './testbed.js';
+import { tryWorkload } from './workload-checks.js';
 
 export interface Figures extends JoinedRuns {
   readonly limitedBy: Limit | undefined;
@@ -31,12 +31,14 @@ export interface SweepProgress {
   readonly secondsLeft: number;
 }
 
-/** About the time to open, verify and close a cluster. */
-const overheadSeconds = 0.5;
+/** More than the windows of all clients of a run. */
+const loadsPerRun = 100;
 
 export class Sweep {
   readonly #runs: ReadonlyMap<Point, Throughput[]>;
   readonly #rounds: number;
+  /** Those that are open, by their keys. */
+  readonly #testbeds = new Map<string, Testbed>();
 
   /** Throws `RAFT_INVALID_OPTION`. All points have the same modules. */
   constructor(points: readonly Point[], rounds: number) {
@@ -68,24 +70,48 @@ export class Sweep {
       urls: modules.urls,
       machine: await measureMachine(first, context),
     };
-    const turns = Array.from({ length: this.#rounds }, (_, round) =>
-      points.map((point) => {
-        // The store without consensus has no nodes and no network, so each load is measured once.
-        const twin = points.find((other) => isSameLoad(point, other)) ?? point;
-        const baseline = point.baseline && round === 0 && twin === point;
-        const loadSeconds = (point.seconds + warmupOf(point)) * (baseline ? 1 + baselineShare : 1);
-        return { point, twin, round, baseline, seconds: loadSeconds + overheadSeconds };
-      }),
-    ).flat();
-    for (const [at, { point, twin, round, baseline }] of turns.entries()) {
-      context.signal.throwIfAborted();
-      onRun?.({ point, run: at + 1, secondsLeft: sum(turns.slice(at).map((one) => one.seconds)) });
-      const tell: Context['tell'] = (done, what) => context.tell((at + done) / turns.length, what);
-      const seed = (context.seed + round) % 2 ** 32;
-      const run = await runPoint({ ...point, baseline }, { ...shared, seed, tell });
-      const [measure = run] = this.#runs.get(twin) ?? [];
-      this.#runs.get(point)?.push({ ...run, baseline: measure.baseline });
+    const plan = scheduleOf(points, this.#rounds);
+    try {
+      for (const [at, planned] of plan.entries()) {
+        const { point, round } = planned;
+        context.signal.throwIfAborted();
+        onRun?.({ point, run: at + 1, secondsLeft: sum(plan.slice(at).map((one) => one.seconds)) });
+        const tell: Context['tell'] = (done, what) => context.tell((at + done) / plan.length, what);
+        const seed = (context.seed + round) % 2 ** 32;
+        await this.#runOne(planned, { ...shared, seed, tell, loadId: at * loadsPerRun });
+      }
+    } finally {
+      await Promise.all([...this.#testbeds.values()].map((one) => one[Symbol.asyncDispose]()));
     }
+  }
+
+  async #runOne(planned: PlannedRun, context: RunContext): Promise<void> {
+    const { point, twin, baseline, isLast } = planned;
+    const key = testbedKey(point);
+    const testbed = this.#testbeds.get(key) ?? (await this.#open(planned, context));
+    const run = await runPoint(testbed, { ...point, baseline }, context);
+    const [measure = run] = this.#runs.get(twin) ?? [];
+    this.#runs.get(point)?.push({ ...run, baseline: measure.baseline });
+    // What has gone wrong in one run must not fail the next.
+    if (!isLast && run.verified.problem === undefined) return;
+    this.#testbeds.delete(key);
+    await testbed[Symbol.asyncDispose]();
+  }
+
+  async #open({ point, primeSeconds }: PlannedRun, context: RunContext): Promise<Testbed> {
+    const { urls, seed, tell } = context;
+    const key = testbedKey(point);
+    const testbed = await openTestbed(point, context);
+    this.#testbeds.set(key, testbed);
+    const { cluster, signal } = testbed;
+    if (urls.workload !== undefined) {
+      const trial = { store: cluster.client, seed, timeoutMs: cluster.options.requestTimeoutMs };
+      await untilAborted(tryWorkload(urls.workload, { ...loadOf(point), ...trial }), signal);
+    }
+    tell(0.05, 'warming up');
+    const sharers = [...this.#runs.keys()].filter((one) => testbedKey(one) === key);
+    await prime(testbed, sharers, primeSeconds);
+    return testbed;
   }
 }
 
@@ -97,10 +123,6 @@ export async function measurePoint(
   const sweep = new Sweep([pointOf(options)], 1);
   await sweep.run(context);
   return { ...(sweep.measured[0] as MeasuredPoint).figures };
-}
-
-function isSameLoad(one: Point, other: Point): boolean {
-  return JSON.stringify(loadOf(one)) === JSON.stringify(loadOf(other));
 }
 
 async function measureMachine(

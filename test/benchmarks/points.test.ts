@@ -5,6 +5,7 @@ import { limitOf } from '../../benchmarks/cluster/notes.js';
 import { nodeIdsOf, pointOf } from '../../benchmarks/cluster/point.js';
 import { checkPoints } from '../../benchmarks/cluster/point-checks.js';
 import type { Throughput } from '../../benchmarks/cluster/run.js';
+import { scheduleOf } from '../../benchmarks/cluster/schedule.js';
 import { advisedTimeoutMs, boundsOf } from '../../benchmarks/cluster/theory.js';
 import { csvOf } from '../../src/format/csv.js';
 import { Prng } from '../../src/prng.js';
@@ -71,6 +72,17 @@ test('the limit of a run is the resource that it has used up', (t) => {
     [of(0.9, 0, 0, 1), of(0.1, 1, 0, 1), of(0, 0, 1e6, 1), of(0, 0, 0, 9_000), of(0.5, 0.5, 1, 1)],
     ['cpu', 'cpu', 'bandwidth', 'outstanding', undefined],
   );
+});
+
+test('a big sweep opens each cluster once, and only a few at a time', (t) => {
+  const sizes = [3, 5, 7, 8, 9];
+  const points = sizes.flatMap((nodes) => [0, 5].map((delayMs) => pointOf({ nodes, delayMs })));
+
+  const plan = scheduleOf(points, 2);
+
+  const order = plan.map(({ point, isLast }) => `${point.nodes}${isLast ? '.' : ''}`);
+  t.is(order.join(''), '33557733.55.77.889988.99.');
+  t.is(plan.filter(({ baseline }) => baseline).length, 1);
 });
 
 test('a text in CSV stays one cell, and is no formula', (t) => {

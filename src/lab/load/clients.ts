@@ -65,9 +65,10 @@ export function clientsOn(
   cluster: Pick<Cluster, 'port'>,
   { outstanding, rate, ...size }: Pick<LoadSize, 'outstanding' | 'rate'> & LoadSpec,
   { seed, signal }: LoadContext,
+  firstLoadId = 1,
 ): Clients {
   const { maxThreads: of } = pool.options;
-  let loads = 0;
+  let loads = firstLoadId - 1;
   return async (seconds) => {
     const tasks = Array.from({ length: of }, async (_, at) => {
       loads += 1;

@@ -99,7 +99,7 @@ soak('heal leaves the network, and a crash that never ends is verified', async (
 });
 
 soak('the advice for a slow network works, with a distant leader', async (t) => {
-  const flags = '--pair-delay-ms n3=100 --leader n3';
+  const flags = '--pair-delay-ms n3=100 --leader n3 --warmup 0.1';
   const [, advice] = /add (--.*)\n$/.exec((await bench(flags)).stderr);
 
   const report = await reportOf(`${flags} ${advice}`);

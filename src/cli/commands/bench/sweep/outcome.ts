@@ -36,6 +36,9 @@ export function configOf(point: Point, { seed }: Outcome): Record<string, unknow
 export function sharedConfigOf(outcome: Outcome): Record<string, unknown> {
   const config = configOf(outcome.measured[0].point, outcome);
   for (const name of outcome.varied) config[name] = undefined;
+  // Its default follows `seconds`.
+  if (outcome.measured.some(({ point }) => point.warmup !== config['warmup']))
+    config['warmup'] = undefined;
   return config;
 }
 
