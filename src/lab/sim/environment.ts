@@ -11,7 +11,7 @@ export interface SimEnvironment {
     /** The voters that the cluster begins with. */
     readonly nodes: readonly string[];
     /** What makes each custom machine, by its name. Default: none. */
-    readonly machines?: ReadonlyMap<string, () => Machine>;
+    readonly machines?: ReadonlyMap<string, (nodeId: string) => Machine>;
   };
   readonly time: VirtualTime;
   readonly host: ProcessHost;

@@ -140,7 +140,7 @@ export class SimNode {
         incarnation,
         storage,
         memory: this.memory,
-        machines: new Map(machines.map(([name, make]) => [name, new MachineHost(make())])),
+        machines: new Map(machines.map(([name, make]) => [name, new MachineHost(make(this.id))])),
         exchange: {
           channel: (to) => wiring.wire(this.actor, to),
           hold: (source) => this.#inbox.hold(source),

@@ -49,7 +49,7 @@ export interface WorldOptions {
   /** How many there may be with those of `addClient`. Default: no more. */
   readonly clientsMax?: number;
   /** What makes each custom machine, by its name. Default: none. */
-  readonly machines?: ReadonlyMap<string, () => Machine>;
+  readonly machines?: ReadonlyMap<string, (nodeId: string) => Machine>;
   readonly options: ScenarioOptions;
   /** How fast the clock of the node in each slot runs; default: right. */
   readonly clockRates?: readonly number[];

@@ -10,7 +10,7 @@ import { FaultLog } from './faults/fault-log.js';
 import { SeededFaults } from './faults/seeded-faults.js';
 import { recordingOf } from './page.js';
 import { type Sim, simOf } from './sim.js';
-import { failureText } from './simulation-error.js';
+import { failureText, isAvaFailure, messageOf } from './simulation-error.js';
 import { isHopeless, outsideOf, stuckError } from './stuck.js';
 import { type Kept, type SimulationSetup, TestBed } from './test-bed.js';
 
@@ -98,7 +98,8 @@ class SeedRun {
     // Only now does Node.js tell of rejections that nobody has handled. Other tests run, too.
     await nextTurn();
     for (const error of bed.unhandled.values()) bed.fail(error);
-    const failure = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
+    const own = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
+    const { failure, notes } = this.#withMachines(own);
     const call = this.#callOf(failure?.error);
     return {
       failure,
@@ -106,7 +107,7 @@ class SeedRun {
       faults: this.#drawn.begun,
       sentences: this.#drawn.log.sentences,
       outside,
-      warnings: bed.features.warnings,
+      warnings: [...notes, ...bed.features.warnings],
       steps: this.#steps,
       endMs: bed.world.time.nowMs(),
       calls: bed.calls,
@@ -114,6 +115,17 @@ class SeedRun {
       sometimes: bed.sometimes,
       recording: failure && recordingOf(bed, failureText(failure.error, call)),
     };
+  }
+
+  /** A mistake of a machine comes first, because it explains what else has gone wrong. */
+  #withMachines(own: SeedResult['failure']): Pick<SeedResult, 'failure'> & { notes: string[] } {
+    const { machines, world, test } = this.bed;
+    const check = (): RaftError | undefined => machines.check(world, own ? 'failed' : 'passed');
+    const error = machines.makers.size > 0 ? inside(test, check) : undefined;
+    if (error === undefined) return { failure: own, notes: [] };
+    if (isAvaFailure(own?.error)) return { failure: own, notes: [`Also, ${error.message}`] };
+    const notes = own && !world.violation ? [`The test fails, too: ${messageOf(own.error)}`] : [];
+    return { failure: { error }, notes };
   }
 
   #callOf(error: unknown): BegunCall | undefined {
@@ -139,8 +151,9 @@ class SeedRun {
       }
     });
     await this.#runProgram();
-    if (this.#end !== 'passed' || bed.setup.machineMakers.size === 0) return;
-    await bed.compareStates();
+    if (this.#end !== 'passed' || bed.setup.machineChecks.size === 0) return;
+    for (const thread of bed.threads) thread.halt();
+    await bed.machines.compareNodes(world);
     if (world.violation !== undefined) this.#end = undefined;
   }
 

@@ -79,8 +79,14 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
     resume: (who) => nodes.resume(who),
     isolate: (who, options) => network.partition({ kind: 'isolate', nodes: who }, options),
     partition: (shape, options) => network.partition(shape, options),
-    link: (options) => network.link(options),
-    rule: (rule) => network.rule(rule),
+    link: (options) => {
+      bed.machines.keepLogs();
+      return network.link(options);
+    },
+    rule: (rule) => {
+      bed.machines.keepLogs();
+      return network.rule(rule);
+    },
     heal: (options) => network.heal(options),
   };
   const extend = (store: Client): SimCluster =>

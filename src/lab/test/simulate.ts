@@ -1,7 +1,6 @@
 /** Runs a program's own code on a simulated cluster, once for each seed. */
 import { isRaftError } from '../../errors.js';
 import { callback, checkOption, invalidOption } from '../../options/options.js';
-import type { Machine } from '../../protocol/custom-machine.js';
 import { loadMachineMaker } from '../../replica/node/machine-module.js';
 import { assertNodeJs } from '../../runtime/engine.js';
 import { untilAborted } from '../../time/call-deadline.js';
@@ -12,12 +11,14 @@ import { assertTimersAreVirtual } from './ambient/self-check.js';
 import { differenceOf, keptEarly, timerLeft } from './difference.js';
 import { drawnFaults, listedFaults } from './faults/draw.js';
 import type { FaultName } from './faults/names.js';
+import { MachineCheck } from './machines/machine-check.js';
 import { type SimulateOptions, type SimulateSettings, settingsOf } from './options.js';
 import { writePage } from './page.js';
 import { runSeed, type SeedResult, type SimulatedTest } from './seed.js';
 import { shrinkFaults } from './shrink.js';
 import {
   failureText,
+  isAvaFailure,
   printIfHidden,
   type SimulationError,
   simulationError,
@@ -70,9 +71,9 @@ export async function simulateWith(
   const settings = settingsOf(isShort ? {} : (first as SimulateOptions));
   const test = checkOption(callback, 'test', isShort ? first : second) as SimulatedTest;
   const { signal } = settings;
-  const loading = machineMakersOf(settings);
-  const machineMakers = await (signal ? untilAborted(loading, signal) : loading);
-  const setup = { ...settings, machineMakers, ...internals };
+  const loading = machineChecksOf(settings);
+  const machineChecks = await (signal ? untilAborted(loading, signal) : loading);
+  const setup = { ...settings, machineChecks, ...internals };
   const ambient = installAmbient();
   try {
     assertTimersAreVirtual();
@@ -82,17 +83,17 @@ export async function simulateWith(
   }
 }
 
-async function machineMakersOf(settings: SimulateSettings): Promise<Map<string, () => Machine>> {
+async function machineChecksOf(settings: SimulateSettings): Promise<Map<string, MachineCheck>> {
   const { machines, stateMachine } = settings;
   const urls = stateMachine === undefined ? machines : { ...machines, '': stateMachine };
-  const makers = new Map<string, () => Machine>();
+  const checks = new Map<string, MachineCheck>();
   for (const [name, url] of Object.entries(urls)) {
     const make = await loadMachineMaker(url);
     // A module that makes no machine is not the failure of a seed.
     make();
-    makers.set(name, make);
+    checks.set(name, new MachineCheck(name, url, make));
   }
-  return makers;
+  return checks;
 }
 
 async function runSeeds(setup: SimulationSetup, test: SimulatedTest): Promise<SimulationReport> {
@@ -186,7 +187,7 @@ async function explain(
   const cause = failure?.error;
   const error = simulationError({ seed, cause, faults: sentences, page, notes }, call);
   // After an assertion of its own has failed, ava shows no other error. Then nobody would see this.
-  if ((error.cause as Error | undefined)?.name === 'TestFailure') console.error(error.message);
+  if ([first.failure?.error, cause].some(isAvaFailure)) console.error(error.message);
   return error;
 }
 

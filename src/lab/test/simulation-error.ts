@@ -70,9 +70,13 @@ function errorOf(
   return Object.assign(error, { seed, faults, page });
 }
 
+export function isAvaFailure(thrown: unknown): boolean {
+  return Object(thrown).name === 'TestFailure';
+}
+
 /** After a failed `t.is`, ava shows that assertion alone, and not what the test rejects with. */
 export function printIfHidden(error: SimulationError): void {
-  if (Object(error.cause).name === 'TestFailure') console.error(`\n${error.message}\n`);
+  if (isAvaFailure(error.cause)) console.error(`\n${error.message}\n`);
 }
 
 /** The lines of a stack that are not in Node.js, each after a line break. */

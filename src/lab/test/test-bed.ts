@@ -5,7 +5,6 @@ import { isRole } from '../../network/selector.js';
 import { checkOption, describe, invalidValue, type Option } from '../../options/options.js';
 import { Prng } from '../../prng.js';
 import { batchField } from '../../protocol/command.js';
-import type { Machine } from '../../protocol/custom-machine.js';
 import { clientFrame } from '../../protocol/frames.js';
 import type { BootedReplica } from '../../replica/boot.js';
 import { StoreReader } from '../../store/reader.js';
@@ -18,6 +17,8 @@ import type { BegunCall, EndedCall } from './calls/call.js';
 import { Features } from './calls/features.js';
 import { noFaults, type Occasions } from './faults/occasions.js';
 import { ProgramLimits } from './faults/program-limits.js';
+import type { MachineCheck } from './machines/machine-check.js';
+import { SeedMachines } from './machines/seed-machines.js';
 import type { SimulateSettings } from './options.js';
 import { Polls } from './polls.js';
 import { SecondClient } from './second-client.js';
@@ -25,7 +26,8 @@ import { SimThread, type StoreSettings, type ThreadHost } from './thread.js';
 
 /** What all seeds of one `simulate` share. */
 export interface SimulationSetup extends SimulateSettings {
-  readonly machineMakers: ReadonlyMap<string, () => Machine>;
+  /** By the names of the custom machines. */
+  readonly machineChecks: ReadonlyMap<string, MachineCheck>;
   /** The internal bounds of a seed. Default: those of a real cluster. */
   readonly boundsOf?: ((seed: number) => Required<ScenarioOptions>['bounds']) | undefined;
   /** Default: those of `nodeOptions`. */
@@ -36,8 +38,6 @@ export interface SimulationSetup extends SimulateSettings {
 export type Kept = 'calls' | 'recording';
 
 const mebibyte = 2 ** 20;
-/** Followers apply an entry within a few heartbeats. */
-const catchUpMs = 200;
 const settlingMs = 10_000;
 const dayMs = 86_400_000;
 /** Named clients in one seed. One that has crashed and runs again counts twice. */
@@ -98,6 +98,7 @@ export class TestBed implements ThreadHost {
   readonly limits: ProgramLimits;
   readonly polls: Polls;
   readonly features: Features;
+  readonly machines: SeedMachines;
   /** Whether the calls that have ended are kept in `calls`. */
   readonly isTraced: boolean;
   readonly calls: EndedCall[] = [];
@@ -135,7 +136,8 @@ export class TestBed implements ThreadHost {
     this.isOnEtcd = setup.retry || setup.exactlyOnce;
     this.isTraced = keeps !== undefined;
     this.features = new Features(this, seed);
-    const { size, requestTimeoutMs, machineMakers } = setup;
+    const { size, requestTimeoutMs } = setup;
+    this.machines = new SeedMachines(setup.machineChecks);
     const { latencyMs, busyMsMax } = new Prng(seed).fork('pace').pick(paces);
     this.#busyMsMax = busyMsMax;
     this.world = new SimulatedCluster({
@@ -143,7 +145,7 @@ export class TestBed implements ThreadHost {
       nodes: Array.from({ length: size }, (_, position) => `n${position + 1}`),
       clients: 0,
       clientsMax: namesMax + ownNames.length,
-      machines: machineMakers,
+      machines: this.machines.makers,
       options: {
         ...nodeOptions,
         ...setup.sizes,
@@ -161,9 +163,6 @@ export class TestBed implements ThreadHost {
       onFirstTtl: () => this.faults.firstUse(this.test, 'late-expiry'),
     });
     this.#reader = new StoreReader(this.world.slots.createSource());
-    // Only a custom machine can make nodes differ. Its state may be large, so digests get rarer.
-    this.world.invariants.ledger.isCompared = (index) =>
-      machineMakers.size > 0 && (index <= 16 || Number.isInteger(Math.log2(index)));
     this.world.onClientFrame = ({ kind, source, bytes, start }) => {
       // A batch without a session only opens one.
       if (kind !== clientFrame.write || !bytes.readDoubleLE(start + batchField.clientId)) return;
@@ -190,6 +189,7 @@ export class TestBed implements ThreadHost {
   /** Starts the nodes. As on threads, one of them campaigns at once. */
   start(): void {
     const { nodes, prng } = this.world;
+    this.machines.begin(this.world);
     for (const node of nodes) node.start();
     const first = prng.fork('first').pick(nodes);
     for (const node of nodes) {
@@ -249,17 +249,6 @@ export class TestBed implements ThreadHost {
     throw new RaftError('RAFT_STOPPED', `seed ${this.world.setup.seed} of the simulation is over`, {
       details: { outcome: 'rejected' },
     });
-  }
-
-  /** Stops the program, lets the nodes apply what is left, and compares their states. */
-  async compareStates(): Promise<void> {
-    const { world } = this;
-    for (const thread of this.threads) thread.halt();
-    await world.runUntil(world.time.nowMs() + catchUpMs);
-    for (const { id, booted } of world.nodes) {
-      if (booted === undefined || booted.machine.isBusy) continue;
-      world.invariants.ledger.apply(id, booted.replica.lastApplied, booted.machine.digest());
-    }
   }
 
   end(): void {

@@ -107,7 +107,7 @@ export class Invariants {
     if (lastApplied > last.lastApplied) {
       last.lastApplied = lastApplied;
       // A node that has paused within the next entry has a part of it.
-      if (this.ledger.isCompared(lastApplied) && !machine.isBusy) {
+      if (this.ledger.isCompared(lastApplied, node.id) && !machine.isBusy) {
         this.ledger.apply(node.id, lastApplied, machine.digest());
       }
     }

@@ -23,7 +23,7 @@ const termsMax = 2 ** 20;
 
 export class Ledger {
   /** Whether the state at an index is compared: a digest costs more than most turns. */
-  isCompared: (index: number) => boolean = (index) => index % 4 === 0;
+  isCompared: (index: number, nodeId: string) => boolean = (index) => index % 4 === 0;
   readonly #report: Report;
   readonly #written = new Map<number, Written>();
   /** By index. */

@@ -12,7 +12,12 @@ export const assertions = {
   'two-leaders': 'there were two leaders at once',
   'lapsed-registration': 'the service runs, and is not registered',
   'split-write': 'the stock does not match the orders',
+  'forgotten-field': `in the state machine 'tickets', snapshot lacks a part of the state, or restore does not bring it back`,
+  'late-check': `in the state machine 'stock', apply changes the state and then throws`,
 } as const;
+
+/** `simulate` names these itself. Their `wrong` and `right` are values of its option `machines`. */
+export const ofMachines = ['forgotten-field', 'late-check'];
 
 export type Mistake = keyof typeof assertions;
 
@@ -23,7 +28,8 @@ const exampleOf = (name: Mistake) => import(`../../../../examples/mistakes/${nam
 /** Runs the test of a wrong program, with default options apart from these. */
 export async function simulateProgram(name: Mistake, options: object) {
   const example = await exampleOf(name);
-  return await simulate(options, (sim) => example.check(sim, example.wrong));
+  const machines = ofMachines.includes(name) ? example.wrong : {};
+  return await simulate({ ...options, machines }, (sim) => example.check(sim, example.wrong));
 }
 
 export async function isFound(t: ExecutionContext, name: Mistake): Promise<void> {
@@ -31,7 +37,7 @@ export async function isFound(t: ExecutionContext, name: Mistake): Promise<void>
 
   const { cause } = await t.throwsAsync(failure, { code: 'RAFT_SIMULATION_FAILED' });
 
-  t.like(cause, { code: 'ERR_ASSERTION' });
+  t.like(cause, { code: ofMachines.includes(name) ? 'RAFT_BROKEN_INVARIANT' : 'ERR_ASSERTION' });
   t.is(cause.message.split('\n')[0], assertions[name]);
 }
 
@@ -41,8 +47,9 @@ export async function isCleared(
   seeds: readonly number[],
 ): Promise<void> {
   const { check, right } = await exampleOf(name);
+  const machines = ofMachines.includes(name) ? right : {};
 
-  const report = await simulateEach({ seeds }, (sim) => check(sim, right));
+  const report = await simulateEach({ seeds, machines }, (sim) => check(sim, right));
 
   t.is(report.seeds, seeds.length);
   t.true(Object.values(report.faults).some((times) => times > 0));

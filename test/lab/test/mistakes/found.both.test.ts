@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { seedsOf } from '../../../seeds.js';
 import { soak } from '../../../soak.js';
-import { isCleared, isFound, mistakes, simulateProgram } from './catalogue.js';
+import { isCleared, isFound, mistakes, ofMachines, simulateProgram } from './catalogue.js';
 
 test.serial('a blind retry is found, and its twin passes @slow', async (t) => {
   await isFound(t, 'blind-retry');
@@ -23,10 +23,10 @@ test.serial('the README of the mistakes has a row for each', (t) => {
 
 for (const name of mistakes) soak(`200 seeds find the mistake of ${name}`, isFound, name);
 
-/** These are races, which need no fault. */
-const races = ['lost-update', 'watch-gap'];
+/** Races and the mistakes of machines need no fault. */
+const faultless = ['lost-update', 'watch-gap', ...ofMachines];
 
-for (const name of mistakes.filter((name) => !races.includes(name))) {
+for (const name of mistakes.filter((name) => !faultless.includes(name))) {
   soak(`the mistake of ${name} does not show without a fault`, async (t) => {
     t.like(await simulateProgram(name, { seeds: 20, faults: 'none' }), { seeds: 20 });
   });

@@ -1,0 +1,126 @@
+/** Checks one custom machine after the seeds of a `simulate`, and names its first mistake. */
+import { isRaftError, orNothing, RaftError } from '../../../errors.js';
+import { describe } from '../../../options/options.js';
+import type { Prng } from '../../../prng.js';
+import type { Machine } from '../../../protocol/custom-machine.js';
+import { mainProcess } from '../../../time/clock.js';
+import type { MachineHistory } from './history.js';
+import { Instance, type Maker } from './instance.js';
+import { applyText, Replay, type Script } from './replay.js';
+import { scriptOf } from './script.js';
+import { sharedState, stayIdle, type Trial, trials } from './trials.js';
+
+/** What the checks may cost, in the units of `Maker`. It follows what the nodes spend. */
+const allowance = { first: 20_000, seed: 500, command: 3, stateKibibyte: 4 } as const;
+
+/** By URL: the first snapshot of a new instance in this process. It resets a shared state. */
+const firstSnapshots = new Map<string, Buffer>();
+
+export class MachineCheck implements Maker {
+  readonly make: () => Machine;
+  cost = 0;
+  readonly #title: string;
+  readonly #url: string;
+  /** It never gets a command. */
+  #witness: { readonly instance: Instance; readonly snapshot: Buffer } | undefined;
+  /** The checksums of the histories that have passed a complete check. */
+  readonly #passed = new Set<number>();
+  #costMax: number = allowance.first;
+  #stateBytes = 0;
+  #hasFailed = false;
+  #hasWarned = false;
+
+  constructor(name: string, url: string, make: () => Machine) {
+    this.#title = name === '' ? 'the state machine' : `the state machine ${describe(name)}`;
+    this.#url = url;
+    this.make = make;
+  }
+
+  /** Called before the nodes of a seed start. */
+  begin(): void {
+    this.#witness ??= orNothing(() => {
+      const instance = new Instance(this);
+      const snapshot = instance.snapshot();
+      if (!firstSnapshots.has(this.#url)) firstSnapshots.set(this.#url, snapshot);
+      return { instance, snapshot };
+    });
+  }
+
+  /**
+   * A seed that has passed is left out if it brings nothing new, or if the checks have cost too
+   * much. The first seed never is, nor any after a mistake. So a failed seed replays and shrinks.
+   */
+  check(history: MachineHistory, prng: Prng, seed: 'passed' | 'failed'): RaftError | undefined {
+    const { commands, questions, checksum, divergence } = history;
+    this.#costMax += allowance.seed + allowance.command * commands.length;
+    this.#costMax += (allowance.stateKibibyte * this.#stateBytes) / 1024;
+    const isSuspect = seed === 'failed' || this.#hasFailed || divergence !== undefined;
+    const isTooDear = this.#stateBytes > 0 && this.cost > this.#costMax;
+    if (!isSuspect && (isTooDear || this.#passed.has(checksum))) return undefined;
+    this.#stateBytes = this.#measure(history);
+    const script = scriptOf(history, this.#stateBytes, prng);
+    const mistake = this.#firstMistake(history, script);
+    this.#hasFailed ||= mistake !== undefined;
+    const isComplete =
+      script.rounds.length > commands.length && script.questions.length >= questions.size;
+    if (isComplete) this.#passed.add(checksum);
+    return mistake;
+  }
+
+  /** About the largest that the state has been. A command may have emptied it since. */
+  #measure({ commands }: MachineHistory): number {
+    const lengths = [1];
+    orNothing(() => {
+      const instance = new Instance(this);
+      for (const [at, command] of commands.entries()) {
+        if (at === commands.length >> 1) lengths.push(instance.snapshot().length);
+        instance.apply(command);
+      }
+      lengths.push(instance.snapshot().length);
+    });
+    return Math.max(...lengths);
+  }
+
+  #firstMistake({ divergence }: MachineHistory, script: Script): RaftError | undefined {
+    let reordering: string | undefined;
+    const sharing: Trial = { ...sharedState, run: (replay) => this.#findSharing(replay) };
+    for (const trial of [sharing, ...trials]) {
+      const replay = new Replay(this, script);
+      try {
+        trial.run(replay);
+      } catch (error) {
+        if (isRaftError(error, 'RAFT_BROKEN_INVARIANT')) return this.#error(trial, error.message);
+        if (!isRaftError(error, 'RAFT_MACHINE_FAILED')) throw error;
+        const text = `in ${this.#title}, ${error.message}\n  That is for the state ${replay.place}.`;
+        return new RaftError(error.code, text, { cause: error.cause });
+      }
+      reordering ??= replay.reordering;
+    }
+    if (reordering !== undefined) this.#warn(reordering);
+    if (divergence === undefined) return undefined;
+    return this.#error(sharedState, `${applyText(divergence.command)} ${divergence.text}.`);
+  }
+
+  /** The nodes have already applied the commands, so a shared state may not change once more. */
+  #findSharing(replay: Replay): void {
+    const first = firstSnapshots.get(this.#url);
+    if (first !== undefined) orNothing(() => replay.create().restore(first));
+    stayIdle(replay);
+    if (this.#witness === undefined) return;
+    replay.event = `An instance gets no command. Another one is ${replay.place}.`;
+    replay.expectSnapshot(this.#witness.snapshot, this.#witness.instance.snapshot());
+  }
+
+  #error({ mistake, advice }: Omit<Trial, 'run'>, evidence: string): RaftError {
+    const text = `in ${this.#title}, ${mistake}\n${evidence}\n${advice}`;
+    return new RaftError('RAFT_BROKEN_INVARIANT', text.replaceAll('\n', '\n  '));
+  }
+
+  #warn(evidence: string): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const advice = 'Keep the order, or sort: the corruption check compares the bytes of snapshots.';
+    const text = `in ${this.#title}, restore changes an order\n${evidence}\n${advice}`;
+    mainProcess.emitWarning(text, { code: 'BALSA_MACHINE_ORDER' });
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * Replays the commands of a seed on two instances of a machine. The control only applies them. The
+ * subject also meets one thing that a node may meet (`trials.ts`). Both must behave the same.
+ */
+import { RaftError } from '../../../errors.js';
+import { valueText } from '../calls/call.js';
+import {
+  compareReplies,
+  compareSnapshots,
+  decode,
+  excerptsText,
+  type Likeness,
+  type Reply,
+  replyText,
+} from './compare.js';
+import type { Command } from './history.js';
+import { Instance, type Maker } from './instance.js';
+
+export interface Script {
+  /** The commands in order. States are compared after each round. The first round is empty. */
+  readonly rounds: readonly (readonly Command[])[];
+  /** Some commands once more. Their results show what the last round has left behind. */
+  readonly repeats: readonly Command[];
+  readonly questions: readonly Buffer[];
+}
+
+/** Its methods throw `RAFT_BROKEN_INVARIANT` at the first difference. */
+export class Replay {
+  readonly script: Script;
+  readonly control: Instance;
+  subject: Instance;
+  /** What was last done to the subject alone, as a sentence. */
+  event = '';
+  /** Whether the subject may have its entries in another order. */
+  mayReorder = false;
+  /** The first such case, as sentences. */
+  reordering: string | undefined;
+  readonly #maker: Maker;
+  #last: Command | undefined;
+
+  constructor(maker: Maker, script: Script) {
+    this.#maker = maker;
+    this.script = script;
+    this.control = this.create();
+    this.subject = this.create();
+  }
+
+  /** Where the control is. */
+  get place(): string {
+    return this.#last ? `after ${applyText(this.#last)}` : 'before the first command';
+  }
+
+  create(): Instance {
+    return new Instance(this.#maker);
+  }
+
+  /** Applies a command to the control alone. */
+  advance(command: Command): Reply {
+    this.#last = command;
+    return this.control.apply(command);
+  }
+
+  /** Applies commands to both. */
+  apply(commands: readonly Command[]): void {
+    for (const command of commands) this.follow(command, this.advance(command));
+  }
+
+  /** Applies a command to the subject alone. */
+  follow(command: Command, expected: Reply): void {
+    const repeat = this.script.repeats.includes(command) ? 'a further ' : '';
+    this.#expectReply(() => repeat + applyText(command), this.subject.apply(command), expected);
+  }
+
+  expectAnswer(question: Buffer, expected: Reply): void {
+    this.#expectReply(() => queryText(question), this.subject.query(question), expected);
+  }
+
+  expectSnapshot(expected: Buffer, found: Buffer = this.subject.snapshot()): void {
+    const text = (): string => `its snapshot has ${excerptsText(found, expected)}`;
+    this.#expect(compareSnapshots(found, expected), text);
+  }
+
+  compareStates(): void {
+    for (const one of this.script.questions) this.expectAnswer(one, this.control.query(one));
+    this.expectSnapshot(this.control.snapshot());
+  }
+
+  #expectReply(call: () => string, found: Reply, expected: Reply): void {
+    const text = (): string => `${call()} ${replyText(found)}; otherwise it ${replyText(expected)}`;
+    this.#expect(compareReplies(found, expected), text);
+  }
+
+  #expect(likeness: Likeness, text: () => string): void {
+    if (likeness === 'equal') return;
+    const sentences = `${this.event}\nThen ${text()}.`;
+    if (likeness === 'reordered' && this.mayReorder) this.reordering ??= sentences;
+    else throw new RaftError('RAFT_BROKEN_INVARIANT', sentences);
+  }
+}
+
+/** Each command and question is printed in many events. */
+const texts = new WeakMap<Buffer, string>();
+
+export function applyText({ bytes }: Command): string {
+  return `apply(${argumentText(bytes)})`;
+}
+
+export function queryText(question: Buffer): string {
+  return `query(${argumentText(question)})`;
+}
+
+function argumentText(bytes: Buffer): string {
+  const text = texts.get(bytes) ?? valueText(decode(bytes));
+  texts.set(bytes, text);
+  return text;
+}

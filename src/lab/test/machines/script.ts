@@ -1,0 +1,48 @@
+/** Chooses where a replay compares states, and with which questions. A large state gets fewer. */
+import type { Prng } from '../../../prng.js';
+import { valueToBytes } from '../../../protocol/value.js';
+import type { Command, MachineHistory } from './history.js';
+import type { Script } from './replay.js';
+
+const roundsMax = 32;
+const questionsMax = 16;
+const repeatsMax = 16;
+/** The states that one trial compares have about so many bytes together. */
+const comparedBytes = 2 ** 20;
+
+export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng): Script {
+  const { commands } = history;
+  const affordable = Math.max(2, Math.floor(comparedBytes / stateBytes));
+  const ends = new Set(sample(commands, Math.min(roundsMax, affordable), prng, kindOfCommand));
+  const rounds: Command[][] = [[], []];
+  for (const command of commands) {
+    rounds.at(-1)?.push(command);
+    if (ends.has(command) && command !== commands.at(-1)) rounds.push([]);
+  }
+  const { index = 0, nowMs = 0 } = commands.at(-1) ?? {};
+  const repeats = commands
+    .filter(({ reply }) => reply !== 'throws')
+    .slice(-repeatsMax)
+    .map((command, at) => ({ ...command, index: index + 1 + at, nowMs, draws: [] }));
+  const asked = [...history.questions.values()];
+  const questions = sample(asked, Math.min(questionsMax, affordable), prng, kindOf);
+  // Many machines have one answer for any question. Others throw, and do so on both instances.
+  return { rounds, repeats, questions: asked.length > 0 ? questions : [valueToBytes(undefined)] };
+}
+
+/** One of each kind comes first, so that a thousand alike do not hide a rare one. */
+function sample<T>(all: readonly T[], count: number, prng: Prng, kind: (one: T) => string): T[] {
+  if (all.length <= count) return [...all];
+  const shuffled = prng.shuffle(all);
+  const ofKinds = new Map(shuffled.map((one) => [kind(one), one]));
+  return [...new Set([...prng.shuffle([...ofKinds.values()]), ...shuffled])].slice(0, count);
+}
+
+function kindOfCommand({ bytes, reply }: Command): string {
+  return reply === 'throws' ? reply : kindOf(bytes);
+}
+
+/** The first words of an encoded value. */
+function kindOf(bytes: Buffer): string {
+  return String(bytes.toString('latin1', 0, 40).match(/[a-z]{3,}/gi));
+}

@@ -1,0 +1,76 @@
+/**
+ * The custom machines of one seed. It only joins the parts:
+ *
+ *     nodes ──calls──> history.ts ──after the test──> machine-check.ts: script.ts, trials.ts
+ *       └── early-snapshots.ts
+ */
+import type { RaftError } from '../../../errors.js';
+import type { Machine } from '../../../protocol/custom-machine.js';
+import type { SimNode } from '../../sim/node.js';
+import type { World } from '../../sim/world.js';
+import { EarlySnapshots } from './early-snapshots.js';
+import { MachineHistory } from './history.js';
+import type { MachineCheck } from './machine-check.js';
+
+/** Followers apply an entry within a few heartbeats. */
+const catchUpMs = 200;
+
+export class SeedMachines {
+  /** What the nodes make their machines with, by name. */
+  readonly makers: Map<string, (nodeId: string) => Machine> = new Map();
+  readonly #histories = new Map<MachineCheck, MachineHistory>();
+  #snapshots: EarlySnapshots | undefined;
+
+  constructor(checks: ReadonlyMap<string, MachineCheck>) {
+    for (const [name, check] of checks) {
+      const history = new MachineHistory();
+      this.#histories.set(check, history);
+      this.makers.set(name, (nodeId) => history.record(check.make(), nodeId));
+    }
+  }
+
+  /** Called before the nodes start. */
+  begin(world: World): void {
+    const hasMachines = this.makers.size > 0;
+    // Only a custom machine can make nodes differ. Its state may be large, so digests get rarer.
+    world.invariants.ledger.isCompared = (index, id) =>
+      hasMachines &&
+      (index <= 16 || Number.isInteger(Math.log2(index))) &&
+      world.nodes.some((node) => node.id === id && this.#isComparable(node));
+    if (hasMachines) this.#snapshots = new EarlySnapshots(world);
+    for (const check of this.#histories.keys()) check.begin();
+  }
+
+  /** See `EarlySnapshots.keepsLogs`. */
+  keepLogs(): void {
+    if (this.#snapshots) this.#snapshots.keepsLogs = true;
+  }
+
+  /** Lets the nodes apply what is left, and compares their states. The program has stopped. */
+  async compareNodes(world: World): Promise<void> {
+    await this.#snapshots?.leaveFollowerBehind();
+    await world.runUntil(world.time.nowMs() + catchUpMs);
+    for (const { id, booted } of world.nodes.filter((node) => this.#isComparable(node))) {
+      if (booted === undefined || booted.machine.isBusy) continue;
+      world.invariants.ledger.apply(id, booted.replica.lastApplied, booted.machine.digest());
+    }
+  }
+
+  /** The first mistake of any machine. */
+  check(world: World, seed: 'passed' | 'failed'): RaftError | undefined {
+    for (const [check, history] of this.#histories) {
+      const mistake = check.check(history, world.prng.fork('machine check'), seed);
+      if (mistake !== undefined) return mistake;
+    }
+    return undefined;
+  }
+
+  /**
+   * A digest cannot tell another order from another state, so the trials judge what `restore` does.
+   * And a machine need not be able to make two snapshots at once.
+   */
+  #isComparable({ id, booted }: SimNode): boolean {
+    const hasRestored = [...this.#histories.values()].some((one) => one.restoredNodes.has(id));
+    return !hasRestored && booted?.replica.saves.isSaving === false;
+  }
+}

@@ -1,0 +1,135 @@
+/** `simulate` names the mistakes of custom machines, and accuses no correct one. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Sim, simulate } from '../../../../src/lab/test/index.js';
+import { seedsOf } from '../../../seeds.js';
+import { sized, test } from '../../../soak.js';
+import { simulateEach } from '../many-seeds.js';
+import { failureOf } from '../programs.js';
+import { correct, wrong } from './fixtures/tables.js';
+
+let copies = 0;
+
+/** Each call has its own copy of the module. */
+function machinesOf(name: string) {
+  copies += 1;
+  return { table: new URL(`fixtures/tables.js?table=${name}&copy=${copies}`, import.meta.url) };
+}
+
+/** It asserts nothing. */
+async function fill(sim: Sim): Promise<void> {
+  await sim.run('a', async (store) => {
+    const table = store.machine('table');
+    for (const command of [['c', 1], ['b', 2], ['d', -1], ['a', 4], ['c']]) {
+      await table.submit(command).catch(() => {});
+    }
+    await table.query('total').catch(() => {});
+  });
+}
+
+for (const [mistake, tables] of Object.entries(wrong)) {
+  test(`the first seed finds and names it: ${mistake} @slow`, async (t) => {
+    for (const name of Object.keys(tables)) {
+      for (const more of [{}, { faults: 'none' }] as const) {
+        const options = {
+          machines: machinesOf(name),
+          retry: true,
+          seeds: 1,
+          checkRepeat: false,
+          ...more,
+        };
+
+        const { message, faults } = await failureOf(options, fill);
+
+        const expected = new RegExp(`^seed 1 fails: in the state machine 'table', .*${mistake}`);
+        t.regex(message, expected, name);
+        t.regex(message, /apply\(|before the first command/, name);
+        // Nothing empties that set, so only a new process repeats the run.
+        if (name === 'a shared set in results') continue;
+        t.deepEqual(faults, [], name);
+        t.regex((await failureOf({ ...options, seed: 1 }, fill)).message, expected, name);
+      }
+    }
+  });
+}
+
+test('one command on one node shows a field that the snapshot lacks', async (t) => {
+  const stateMachine = machinesOf('a private counter in results').table;
+
+  const options = { stateMachine, size: 1, faults: 'none', shrink: false } as const;
+  const { cause } = await failureOf(options, (sim) => sim.cluster.submit(['a', 1]));
+
+  t.is(cause.code, 'RAFT_BROKEN_INVARIANT');
+  t.deepEqual(cause.message.split('\n  ').slice(1, 3), [
+    "A new instance restores the snapshot from after apply([ 'a', 1 ]).",
+    "Then a further apply([ 'a', 1 ]) returns 1; otherwise it returns 2.",
+  ]);
+});
+
+test('a mistake is found among many commands, and in a late seed @slow', async (t) => {
+  const options = { machines: machinesOf('a late check'), faults: 'none' } as const;
+
+  const { seed, message } = await failureOf(options, async (sim) => {
+    const table = sim.cluster.machine('table');
+    const valueAt = (at) => (at === 70 && sim.seed === 3 ? -1 : at);
+    await Promise.allSettled(
+      Array.from({ length: 200 }, (_, at) => table.submit(['a', valueAt(at)])),
+    );
+  });
+
+  t.is(seed, 3);
+  t.regex(message, /leaves out apply\(\[ 'a', -1 \]\)/);
+});
+
+sized('no seed accuses a correct machine @slow', async (t) => {
+  const seeds = seedsOf('simulated programs', { quick: 2, full: 100 });
+  for (const name of Object.keys(correct)) {
+    await t.notThrowsAsync(simulateEach({ seeds, machines: machinesOf(name) }, fill), name);
+  }
+});
+
+test('another order after restore gets one warning, and fails no seed @slow', async (t) => {
+  const codes: string[] = [];
+  const { emitWarning } = process;
+  process.emitWarning = (_text, { code }) => void codes.push(code);
+  t.teardown(() => Object.assign(process, { emitWarning }));
+
+  await simulate({ seeds: 8, machines: machinesOf('reversed') }, fill);
+
+  t.deepEqual(codes, ['BALSA_MACHINE_ORDER']);
+});
+
+test('nodes restart from snapshots, and send them to a follower that lags @slow', async (t) => {
+  const machines = machinesOf('spy');
+  const { spied } = await import(machines.table.href);
+
+  const { sometimes } = await simulate({ seeds: 8, machines, faults: 'none' }, async (sim) => {
+    spied.length = 0;
+    await fill(sim);
+    assert(!spied.includes('install') && !spied.includes('restart'));
+    sim.cluster.isolate('random follower');
+    await fill(sim);
+    sim.cluster.heal();
+    await sleep(1_000);
+    sim.sometimes('install', spied.includes('install'));
+    await sim.cluster.restart('all');
+    sim.sometimes('restart', spied.includes('restart'));
+    assert.equal(await sim.cluster.machine('table').query('total'), 6);
+  });
+
+  t.true(sometimes.install >= 4 && sometimes.restart >= 4);
+});
+
+test('a large state is not checked in every seed @slow', async (t) => {
+  const machines = machinesOf('spy');
+  const { spied } = await import(machines.table.href);
+  const counts: number[] = [];
+
+  await simulate({ seeds: 4, machines, faults: 'none', checkRepeat: false }, async (sim) => {
+    counts.push(spied.splice(0).length);
+    await sim.cluster.machine('table').submit(['k'.repeat(500_000), 1]);
+    await sim.cluster.machine('table').submit(['a', sim.seed]);
+  });
+
+  t.true(counts[3] < counts[1] / 2, String(counts));
+});
