@@ -66,12 +66,7 @@ export function assertSpaceForNodes(options: Sizes, count: number): void {
   if (!fits()) throw noAddressSpace(bytes);
 }
 
-/** Throws `RAFT_OVERLOADED` unless one more thread fits. */
-export function assertSpaceForThread(): void {
-  if (addressSpaceLeft() < 2 * threadBytes) throw noAddressSpace(threadBytes);
-}
-
-function isLimited(): boolean {
+export function isLimited(): boolean {
   return addressSpaceLeft() < Number.POSITIVE_INFINITY;
 }
 

@@ -46,6 +46,7 @@ import {
   hasTurned,
   isBlocking,
   isLostBy,
+  retire,
   type Treatment,
   treatmentOf,
 } from './verdict.js';
@@ -172,6 +173,7 @@ export class Network<T> extends Installer {
     rules.delete(id);
     partitions.delete(id);
     if (rule !== undefined) {
+      retire(rule);
       this.#pending.endDelays(rule);
       this.#letGo(({ heldBy }) => heldBy === rule, deliver);
     } else if (partition?.mode === 'hold') {
@@ -215,6 +217,7 @@ export class Network<T> extends Installer {
    */
   heal(options?: ReleaseOptions): void {
     const deliver = isDelivered(options);
+    for (const rule of this.#links.state.rules.values()) retire(rule);
     this.#links.state.rules.clear();
     this.#links.state.partitions.clear();
     this.#pending.endDelays('all');

@@ -66,6 +66,14 @@ export interface Treatment {
   readonly isDropped?: true;
 }
 
+/**
+ * Call it for a rule that is taken away. It may still act on the frame that its own function is
+ * looking at, and that frame must not keep the function: it could not move to another thread.
+ */
+export function retire(rule: ActiveRule): void {
+  if (typeof rule.content === 'function') Object.assign(rule, { content: undefined, kinds: [] });
+}
+
 /** Whether the rule has done all that its `limit` allows. */
 export function isSpent(rule: ActiveRule): boolean {
   return rule.matched >= rule.skip + rule.limit;

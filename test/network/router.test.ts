@@ -22,7 +22,7 @@ class Stage {
   space = new Space(allocateSpace(routerId + 1));
   options = {
     ...{ space: this.space, actor: routerId, seed: 1, nowMs: () => this.nowMs },
-    ...{ kindOf: String, contentOf: () => undefined, onEvent: () => {} },
+    ...{ kindOf: String, contentOf: () => undefined, onRuleTurned: () => {} },
   };
   router = new Router(this.options);
   #mailboxes = [];

@@ -34,7 +34,7 @@ import type { ClusterEvent } from '../../status/event.js';
 import type { FaultEffect, HeldMessage, SeenMessage } from '../../status/network-status.js';
 import type { ClusterMembers } from '../members.js';
 import type { ResolvedOptions } from '../options.js';
-import { assertSpaceForThread, threadLimits } from '../reservation.js';
+import { isLimited } from '../reservation.js';
 import { threadUrl } from '../thread-text.js';
 import type { WithClients } from './client-objects.js';
 import { FaultResolver } from './fault-resolver.js';
@@ -244,8 +244,13 @@ export class NetworkFaults {
   onMessage(viewer: (message: SeenMessage) => void): Disposable {
     // The same function may be given twice.
     const own = (message: SeenMessage): void => viewer(message);
-    this.#changeViewers(() => this.#viewers.add(own));
-    return { [Symbol.dispose]: () => this.#changeViewers(() => this.#viewers.delete(own)) };
+    const remove = (): void => {
+      this.#viewers.delete(own);
+      this.#network.setWatched(this.#viewers.size > 0);
+    };
+    this.#viewers.add(own);
+    this.#network.setWatched(true);
+    return { [Symbol.dispose]: remove };
   }
 
   /** The messages between nodes that are held back, oldest first. */
@@ -253,15 +258,9 @@ export class NetworkFaults {
     return this.#network.router.call('held').map((frame) => this.#messageOf(frameOf(frame)));
   }
 
-  #changeViewers(change: () => void): void {
-    // Earlier messages belong to the earlier viewers.
-    this.#network.readEvents();
-    change();
-    this.#network.router.call('setWatched', this.#viewers.size > 0);
-  }
-
   #show({ frame: routed, at, arrivesAt }: SeenFrame): void {
     const { members } = this.#options;
+    if (this.#viewers.size === 0) return;
     if (!members.isNode(routed.source) || !members.isNode(routed.destination)) return;
     const frame = frameOf(routed);
     const byteLength = frame.end - frame.start;
@@ -361,10 +360,11 @@ export class NetworkFaults {
   }
 }
 
-function routerThread(): ThreadSpec {
-  assertSpaceForThread();
+function routerThread(): ThreadSpec | undefined {
+  // Under `ulimit -v` the cluster was fitted to the address space. The rest is for nodes and program.
+  if (isLimited()) return undefined;
   const preloads = Preloads.ofThisThread();
-  const resourceLimits = { maxYoungGenerationSizeMb: 8, ...threadLimits() };
+  const resourceLimits = { maxYoungGenerationSizeMb: 8 };
   const options = { ...preloads.only(preloads.essential), resourceLimits };
   return { worker: threadUrl('router'), options };
 }

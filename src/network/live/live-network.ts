@@ -2,13 +2,14 @@
  * The network of a live cluster, as the program's thread sees it. It decides where the one router
  * runs, and moves it with all its faults and frames:
  *
- *                      a rule is installed, and none has a function
+ *                      there is a rule, and no function to call
  *     program's thread ───────────────────────────────────────────▶ its own thread
  *                      ◀───────────────────────────────────────────
- *                      a rule with a `content` function is installed
+ *                      there is a `content` function, or a viewer
  *
  * In its own thread a busy program cannot hold frames up. Partitions alone need no thread, because
- * they let no frame through. A function cannot leave the thread that has made it.
+ * they let no frame through. A function of the program must see a frame before it arrives, and
+ * cannot leave its thread.
  */
 import type { ActorId } from '../../actor/space.js';
 import type { Supervisor } from '../../actor/supervisor/supervisor.js';
@@ -19,7 +20,6 @@ import { LocalRouter } from './local-router.js';
 import {
   type FrameReader,
   Router,
-  type RouterEvent,
   type RouterHost,
   type RouterOptions,
   type RouterState,
@@ -51,14 +51,19 @@ export class LiveNetwork extends Installer {
   #host: LocalRouter | RouterThread;
   /** `failed`: the system has refused a thread. */
   #thread: RouterThread | 'failed' | undefined;
-  #isReading = false;
+  #isWatched = false;
   #isClosed = false;
 
   constructor(options: LiveNetworkOptions) {
     super();
     const { space } = options.supervisor;
     this.#options = options;
-    this.#routerOptions = { ...options, space, nowMs: systemClock.nowMs, onEvent: this.#handle };
+    this.#routerOptions = {
+      ...options,
+      space,
+      nowMs: systemClock.nowMs,
+      onRuleTurned: options.onChange,
+    };
     this.#host = this.#localRouter();
   }
 
@@ -111,12 +116,10 @@ export class LiveNetwork extends Installer {
     this.#options.onChange();
   }
 
-  /** Handles what the router's thread has reported so far, unless a handler is the caller. */
-  readEvents(): void {
-    if (this.#isReading || typeof this.#thread !== 'object') return;
-    this.#isReading = true;
-    for (const event of this.#thread.events()) this.#handle(event);
-    this.#isReading = false;
+  /** While it is watched, each routed frame passes `onSeen`. */
+  setWatched(isWatched: boolean): void {
+    this.#isWatched = isWatched;
+    this.#place();
   }
 
   /** Routes no more, and lets go of all rings. Faults can still be asked for and released. */
@@ -133,13 +136,15 @@ export class LiveNetwork extends Installer {
   #place(faults: readonly CheckedFault[] = [...this.#faults.values()]): void {
     if (this.#isClosed) return;
     const rules = faults.filter((fault) => 'effect' in fault);
-    const hasFunction = rules.some(({ content }) => typeof content === 'function');
+    const callsProgram =
+      this.#isWatched || rules.some(({ content }) => typeof content === 'function');
     const host = this.#host;
     if (host instanceof RouterThread) {
-      if (hasFunction) this.#host = this.#localRouter(host.handOver());
+      if (callsProgram) this.#host = this.#localRouter(host.handOver());
     } else if (host.isInTurn) nextTick(() => this.#place());
-    else if (rules.length > 0 && !hasFunction) this.#moveToThread();
-    if (this.#host instanceof LocalRouter) this.#host.start();
+    else if (rules.length > 0 && !callsProgram) this.#moveToThread();
+    const isUsed = faults.length > 0 || this.#host !== host;
+    if (isUsed && this.#host instanceof LocalRouter) this.#host.start();
   }
 
   #moveToThread(): void {
@@ -150,14 +155,14 @@ export class LiveNetwork extends Installer {
   }
 
   #startThread(): RouterThread | 'failed' | undefined {
-    const { threadSpec, supervisor } = this.#options;
+    const { threadSpec, supervisor, onChange } = this.#options;
     try {
       const spec = threadSpec();
       if (spec === undefined) return undefined;
       const thread = new RouterThread(spec, this.#routerOptions);
       if (!thread.isReady) warnOfNoThread('it did not start in time');
       supervisor.onTurn = () => {
-        this.readEvents();
+        if (thread.takeRuleTurn()) onChange();
         return false;
       };
       return thread;
@@ -170,11 +175,6 @@ export class LiveNetwork extends Installer {
   #localRouter(state?: RouterState): LocalRouter {
     return new LocalRouter(new Router(this.#routerOptions, state), this.#options.supervisor.loop);
   }
-
-  readonly #handle = (event: RouterEvent): void => {
-    if (event.kind === 'seen') this.#options.onSeen(event);
-    else this.#options.onChange();
-  };
 }
 
 function warnOfNoThread(reason: string): void {

@@ -4,15 +4,8 @@
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from '../../actor/space.js';
-import { addFenced } from '../../memory/fences.js';
 import { adoptTime, monotonicMs } from '../../time/thread-time.js';
-import {
-  type FrameReader,
-  Router,
-  type RouterEvent,
-  type RouterMethod,
-  type RouterState,
-} from './router.js';
+import { type FrameReader, Router, type RouterMethod, type RouterState } from './router.js';
 
 /** The `workerData` of the thread. */
 export interface RouterRecord {
@@ -24,7 +17,6 @@ export interface RouterRecord {
   readonly words: Int32Array;
   /** Brings a `RouterCall`, and takes its result back. */
   readonly calls: MessagePort;
-  readonly events: MessagePort;
 }
 
 export type RouterCall =
@@ -32,21 +24,13 @@ export type RouterCall =
   | readonly ['handOver']
   | readonly [RouterMethod, ...unknown[]];
 
-export const word = { phase: 0, unreadBytes: 1 } as const;
+export const word = { phase: 0, hasRuleTurned: 1 } as const;
 
 /** Only the caller leaves `idle`, and only the thread enters it. Either may set `ended`, for good. */
 export const phase = { starting: 0, idle: 1, called: 2, ended: 3 } as const;
 
-/** So much waits for the viewers of a program that is busy. They do not see further frames. */
-const unreadBytesMax = 2 ** 26;
-
 /** A sleep lasts about this much too long. So it is ordered shorter, and any rest is polled. */
 const oversleepMs = 0.08;
-
-/** What an event takes while it waits. */
-export function bytesOf(event: RouterEvent): number {
-  return 512 + (event.kind === 'seen' ? event.frame.bytes.length : 0);
-}
 
 export class RouterLoop {
   readonly #record: RouterRecord;
@@ -109,7 +93,13 @@ export class RouterLoop {
 
   #takeOver(state: RouterState): void {
     const { actor, seed } = this.#record;
-    const options = { space: this.#space, actor, seed, nowMs: monotonicMs, onEvent: this.#post };
+    const options = {
+      space: this.#space,
+      actor,
+      seed,
+      nowMs: monotonicMs,
+      onRuleTurned: this.#report,
+    };
     this.#space.setHome(actor, actor);
     this.#router = new Router({ ...this.#reader, ...options }, state);
   }
@@ -119,15 +109,8 @@ export class RouterLoop {
     Atomics.notify(this.#record.words, word.phase);
   }
 
-  readonly #post = (event: RouterEvent): void => {
-    const { words, events } = this.#record;
-    if (event.kind === 'seen') {
-      if (Atomics.load(words, word.unreadBytes) > unreadBytesMax) return;
-      // A small Buffer is a view of a pool, all of which would be cloned.
-      const bytes = new Uint8Array(event.frame.bytes);
-      events.postMessage({ ...event, frame: { ...event.frame, bytes } }, [bytes.buffer]);
-    } else events.postMessage(event);
-    addFenced(words, word.unreadBytes, bytesOf(event));
+  readonly #report = (): void => {
+    Atomics.store(this.#record.words, word.hasRuleTurned, 1);
     this.#space.remind(supervisorId);
   };
 }

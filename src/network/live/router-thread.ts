@@ -7,10 +7,10 @@ import { MessageChannel, receiveMessageOnPort, type WorkerOptions } from 'node:w
 import { throwUncaught } from '../../actor/actor.js';
 import { type StartedThread, startThread } from '../../actor/supervisor/thread-entry.js';
 import { RaftError } from '../../errors.js';
-import { addFenced } from '../../memory/fences.js';
+import { exchangeFenced } from '../../memory/fences.js';
 import { timeToAdopt } from '../../time/thread-time.js';
-import type { RouterEvent, RouterHost, RouterOptions, RouterState } from './router.js';
-import { bytesOf, phase, type RouterCall, type RouterRecord, word } from './router-loop.js';
+import type { RouterHost, RouterOptions, RouterState } from './router.js';
+import { phase, type RouterCall, type RouterRecord, word } from './router-loop.js';
 
 export interface ThreadSpec {
   /** A module that runs a `RouterLoop`. */
@@ -27,31 +27,30 @@ export class RouterThread implements RouterHost {
   readonly #options: RouterOptions;
   readonly #words = new Int32Array(new SharedArrayBuffer(8));
   readonly #calls = new MessageChannel();
-  readonly #events = new MessageChannel();
   readonly #started: StartedThread;
 
   /** Waits for the thread. `isReady` says whether it has come in time. */
   constructor(spec: ThreadSpec, options: RouterOptions) {
     this.#options = options;
     const { space, actor, seed } = options;
-    const ports = { calls: this.#calls.port2, events: this.#events.port2 };
+    const calls = this.#calls.port2;
     const workerData: RouterRecord = {
       space: space.buffers,
       actor,
       seed,
       time: timeToAdopt(),
       words: this.#words,
-      ...ports,
+      calls,
     };
     this.#started = startThread(spec.worker, {
       ...spec.options,
       name: 'router',
       workerData,
-      transferList: Object.values(ports),
+      transferList: [calls],
     });
     this.#started.thread.unref();
     this.#started.thread.on('error', (error) => {
-      const before = Atomics.exchange(this.#words, word.phase, phase.ended);
+      const before = exchangeFenced(this.#words, word.phase, phase.ended);
       // A thread that never started has lost nothing.
       if (before !== phase.starting) throwUncaught(error);
     });
@@ -72,15 +71,9 @@ export class RouterThread implements RouterHost {
     return this.#call(['handOver']);
   }
 
-  /** Takes out the events that wait now. The thread reminds the supervisor of later ones. */
-  *events(): Generator<RouterEvent> {
-    for (let left = Atomics.load(this.#words, word.unreadBytes); left > 0; ) {
-      const event: RouterEvent | undefined = receiveMessageOnPort(this.#events.port1)?.message;
-      if (event === undefined) return;
-      left -= bytesOf(event);
-      addFenced(this.#words, word.unreadBytes, -bytesOf(event));
-      yield event;
-    }
+  /** Whether a rule has turned since the last call. The thread reminds the supervisor of that. */
+  takeRuleTurn(): boolean {
+    return exchangeFenced(this.#words, word.hasRuleTurned, 0) === 1;
   }
 
   async close(): Promise<void> {
@@ -89,7 +82,7 @@ export class RouterThread implements RouterHost {
     this.#options.space.endWait(this.#options.actor);
     this.#started.thread.ref();
     await Promise.all([this.#started.thread.terminate(), this.#started.exited]);
-    for (const { port1 } of [this.#calls, this.#events]) port1.close();
+    this.#calls.port1.close();
   }
 
   #call<Result>(call: RouterCall): Result {

@@ -24,17 +24,13 @@ export interface RoutedFrame {
   readonly destination: ActorId;
 }
 
-/** A frame between two nodes has entered the network. */
+/** A frame has entered the network. */
 export interface SeenFrame {
-  readonly kind: 'seen';
   readonly frame: RoutedFrame;
   readonly at: number;
   /** `undefined` if it is lost or held. */
   readonly arrivesAt: number | undefined;
 }
-
-/** `rule-turned`: a rule has passed its `skip`, or reached its `limit`. */
-export type RouterEvent = SeenFrame | { readonly kind: 'rule-turned' };
 
 /** What rules may ask of a frame. */
 export interface FrameReader {
@@ -49,7 +45,10 @@ export interface RouterOptions extends FrameReader {
   readonly actor: ActorId;
   readonly seed: number | string;
   readonly nowMs: () => number;
-  readonly onEvent: (event: RouterEvent) => void;
+  /** A rule has passed its `skip`, or reached its `limit`. */
+  readonly onRuleTurned: () => void;
+  /** Called before the frame goes on. */
+  readonly onSeen?: (seen: SeenFrame) => void;
 }
 
 /** What a router takes along to another thread. */
@@ -57,7 +56,6 @@ export interface RouterState {
   readonly network: NetworkState<RoutedFrame>;
   readonly links: SavedLinks;
   readonly waiting: Map<ActorId, Arrival<RoutedFrame>[]>;
-  readonly isWatched: boolean;
 }
 
 /** The methods that may be called from another thread. */
@@ -82,14 +80,12 @@ export class Router {
   readonly #links: RouterLinks;
   /** Due frames that found no room, in order. Their destination rings when it has room again. */
   readonly #waiting: RouterState['waiting'];
-  #isWatched: boolean;
   #isRouting = false;
 
   constructor(options: RouterOptions, state?: RouterState) {
     this.#options = options;
     this.#links = new RouterLinks(options.space, options.actor, state?.links);
     this.#waiting = state?.waiting ?? new Map();
-    this.#isWatched = state?.isWatched ?? false;
     this.#network = new Network<RoutedFrame>({
       nodes: [],
       seed: options.seed,
@@ -122,7 +118,6 @@ export class Router {
       network: this.#network.save(),
       links: this.#links.save(),
       waiting: this.#waiting,
-      isWatched: this.#isWatched,
     };
   }
 
@@ -148,11 +143,6 @@ export class Router {
     this.#network.removeEnd(id);
   }
 
-  /** Whether it reports the frames between nodes. */
-  setWatched(isWatched: boolean): void {
-    this.#isWatched = isWatched;
-  }
-
   /** Delivers a frame past all faults. False if its destination has no room. */
   inject({ destination, lane, bytes }: RoutedFrame): boolean {
     return this.#links.to(destination)?.forward(lane, bytes) ?? false;
@@ -175,7 +165,7 @@ export class Router {
   }
 
   readonly #route = (frame: Frame): void => {
-    const { kindOf, contentOf, nowMs, onEvent } = this.#options;
+    const { kindOf, contentOf, nowMs, onSeen } = this.#options;
     const bytes = Buffer.from(frame.bytes.subarray(frame.start - envelopeBytes, frame.end));
     // The time that the router took to wake up is a part of the delay.
     const at = Math.max(sentMsOf(bytes, nowMs()), this.#network.nowMs);
@@ -201,8 +191,7 @@ export class Router {
     this.#isRouting = false;
     // A frame that waits must be able to move to another thread.
     submitted.content = undefined;
-    const isSeen = this.#isWatched && this.#isBetweenNodes(payload);
-    if (isSeen) onEvent({ kind: 'seen', frame: payload, at, arrivesAt });
+    onSeen?.({ frame: payload, at, arrivesAt });
     if (this.dueMs <= at) this.#pump();
   };
 
@@ -211,7 +200,7 @@ export class Router {
   }
 
   #onChange(): void {
-    if (this.#isRouting) this.#options.onEvent({ kind: 'rule-turned' });
+    if (this.#isRouting) this.#options.onRuleTurned();
     this.#pump();
     for (const link of this.#network.links()) this.#switch(link);
   }

@@ -26,23 +26,34 @@ function threadsStarted(t) {
   return threads;
 }
 
-test.serial(
-  'delayed messages arrive while the program is blocked, and a viewer sees them later @slow',
-  async (t) => {
-    await using cluster = await steady();
-    const delays = [];
-    const viewer = cluster.onMessage(({ at, arrivesAt }) =>
-      delays.push((arrivesAt - at).toFixed(3)),
-    );
+test.serial('delayed messages arrive while the program is blocked @slow', async (t) => {
+  await using cluster = await steady();
 
-    cluster.link({ delayMs: 0.25 });
+  cluster.link({ delayMs: 0.25 });
 
-    t.true(talksWhileBlocked(cluster));
-    viewer[Symbol.dispose]();
-    t.true(delays.length >= 10);
-    t.deepEqual(new Set(delays), new Set(['0.250']));
-  },
-);
+  t.true(talksWhileBlocked(cluster));
+});
+
+test.serial('a message waits for its viewer, which can still cut it off @slow', async (t) => {
+  await using cluster = await steady();
+  cluster.link({ delayMs: 0.25 });
+  const seen = new Promise((resolve) => {
+    const viewer = cluster.onMessage(({ kind, source, destination, at, arrivesAt }) => {
+      if (kind !== 'append-entries') return;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+      viewer[Symbol.dispose]();
+      const cut = cluster.isolate(source, { mode: 'hold' });
+      const held = cluster.held().filter((one) => one.destination === destination);
+      resolve([(arrivesAt - at).toFixed(3), held.at(-1)?.record.type]);
+      cut.release();
+    });
+  });
+
+  await cluster.set('k', 1);
+
+  t.deepEqual(await seen, ['0.250', 'appendEntries']);
+  t.true(talksWhileBlocked(cluster));
+});
 
 test.serial(
   'only a rule starts a thread, only one, and it ends with the cluster @slow',
@@ -95,17 +106,15 @@ test.serial(
     cluster.link({ delayMs: 1 });
     const hold = cluster.rule({ kinds: ['append-entries'], effect: { kind: 'hold' } });
     const isHeld = new Promise((resolve) => {
-      cluster.onMessage(({ arrivesAt }) => arrivesAt === undefined && resolve());
+      const viewer = cluster.onMessage(({ arrivesAt }) => arrivesAt ?? resolve(viewer));
     });
     const write = cluster.set('k', 1);
-    await isHeld;
+    (await isHeld)[Symbol.dispose]();
     const [first] = cluster.held();
 
     await new Promise((resolve) => {
-      const rule = cluster.rule({
-        effect: { kind: 'drop' },
-        content: () => resolve(rule.release()),
-      });
+      const content = () => resolve(rule.release()) ?? true;
+      const rule = cluster.rule({ effect: { kind: 'delay', delay: 50 }, content });
     });
     await new Promise(setImmediate);
 
