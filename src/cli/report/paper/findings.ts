@@ -8,7 +8,7 @@ const quickRequests = 'without PreVote, requests take 1 ms';
 
 /** Paragraphs. */
 export function findingsOf(all: readonly Series[]): string[] {
-  return [ofMedian, ofWorst, ofMean, ofPreVote].map((finding) =>
+  return [ofMedian, ofWorst, ofMean, ofEnd, ofPreVote].map((finding) =>
     finding(all).filter(Boolean).join(' '),
   );
 }
@@ -20,7 +20,6 @@ function ofMedian(all: readonly Series[]): Sentences {
   const quick = seriesOf(all, quickRequests, median.range);
   return [
     `The median at ${median.range} ms depends on split votes, because each costs another timeout.`,
-    'In balsa it can cost 15 ms more, because a candidate that a majority refuses restarts its timer.',
     'Nodes compete for a term if they time out before the first request for a vote reaches them.',
     'Here that request takes 7.5 ms, and the timeouts differ by at most 5 ms.',
     `A trial has ${splits(plain)} split votes on average, and the median is ${downtimeText(plain.median)}.`,
@@ -53,8 +52,16 @@ function ofMean(all: readonly Series[]): Sentences {
     `With requests of 1 ms these messages take 17 ms, a trial has ${splits(quick)} split votes instead of ${splits(plain)}, and the mean is ${downtimeText(quick.mean)} instead of ${downtimeText(plain.mean)}.`,
     quick.mean > mean.ms &&
       `This run does not explain the remaining ${downtimeText(quick.mean - mean.ms)}.`,
-    plain.outdatedShare > 0 &&
-      `A timeout can be shorter than the round trip here: in ${percent(plain.outdatedShare)} of the trials, a node had begun a later term before it heard the new leader.`,
+  ];
+}
+
+function ofEnd(all: readonly Series[]): Sentences {
+  const plain = [median, worst, mean].map(({ range }) => seriesOf(all, 'without PreVote', range));
+  const shares = plain.map((one) => `${percent(one.outdatedShare)} at ${one.range} ms`);
+  return [
+    'As in the dissertation, a trial ends when the others have received a message of the new leader.',
+    plain.some(({ outdatedShare }) => outdatedShare > 0) &&
+      `A node may have begun a later term by then, and will depose that leader, so a client would wait longer. Without PreVote, the share of such trials is ${shares.join(', ')}.`,
   ];
 }
 
