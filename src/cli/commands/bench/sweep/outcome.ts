@@ -28,14 +28,14 @@ export function labelOf(point: Point, names: readonly PointName[]): string {
 }
 
 export function configOf(point: Point, { seed }: Outcome): Record<string, unknown> {
-  const announceCrashes = point.fault === undefined ? undefined : point.announceCrashes;
-  return { ...point, ...syncPolicyOf(point), announceCrashes, seed };
+  return { ...point, ...syncPolicyOf(point), seed };
 }
 
 /** The options that all points have in common. */
 export function sharedConfigOf(outcome: Outcome): Record<string, unknown> {
   const config = configOf(outcome.measured[0].point, outcome);
   for (const name of outcome.varied) config[name] = undefined;
+  if (config['fault'] === undefined) config['announceCrashes'] = undefined;
   // Its default follows `seconds`.
   if (outcome.measured.some(({ point }) => point.warmup !== config['warmup']))
     config['warmup'] = undefined;
