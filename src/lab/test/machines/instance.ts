@@ -20,6 +20,8 @@ const startMs = Date.UTC(2030, 0);
 export class Instance {
   /** How much later its `apply` runs. It then also gets other numbers from `Math.random`. */
   lateMs = 0;
+  /** Whether its last snapshot was an iterable. */
+  hasPieces = false;
   readonly #maker: Maker;
   readonly #machine: Machine;
 
@@ -47,7 +49,7 @@ export class Instance {
 
   /** Takes the first piece, as a node does. The result takes the others, and returns all. */
   beginSnapshot(): () => Buffer {
-    const pieces = piecesOf(this.#machine);
+    const pieces = this.#pieces();
     const first = this.#must('snapshot', () => pieces.next().value ?? Buffer.alloc(0));
     return () => this.#must('snapshot', () => Buffer.concat([first, ...pieces]));
   }
@@ -56,6 +58,16 @@ export class Instance {
     const { version } = new MachineHost(this.#machine);
     this.#maker.cost += snapshot.length / 1024;
     this.#must('restore', () => this.#machine.restore(Buffer.from(snapshot), version || undefined));
+  }
+
+  /** Copies, because a machine may use the memory of a piece for the next one. */
+  *#pieces(): Generator<Buffer, undefined> {
+    const snapshot = this.#machine.snapshot();
+    this.hasPieces = !(snapshot instanceof Uint8Array);
+    for (const piece of snapshot instanceof Uint8Array ? [snapshot] : snapshot) {
+      if (!(piece instanceof Uint8Array)) throw new TypeError(`it gave a ${typeof piece}`);
+      yield Buffer.from(piece);
+    }
   }
 
   #must<T>(method: keyof Machine, call: () => T): T {
@@ -72,15 +84,6 @@ export class Instance {
     const result = within(surroundingsAt(atMs), call);
     this.#maker.cost += 1 + (Buffer.isBuffer(result) ? result.length / 1024 : 0);
     return result;
-  }
-}
-
-/** Copies, because a machine may use the memory of a piece for the next one. */
-function* piecesOf(machine: Machine): Generator<Buffer, undefined> {
-  const snapshot = machine.snapshot();
-  for (const piece of snapshot instanceof Uint8Array ? [snapshot] : snapshot) {
-    if (!(piece instanceof Uint8Array)) throw new TypeError(`it gave a ${typeof piece}`);
-    yield Buffer.from(piece);
   }
 }
 

@@ -8,6 +8,9 @@ export interface Trial {
   run(replay: Replay): void;
 }
 
+/** Enough for a second piece, if one has 1,024 rows or 64 KiB. */
+const growth = { commands: 2_048, bytes: 2 ** 17, measuredEvery: 32 } as const;
+
 export const sharedState: Omit<Trial, 'run'> = {
   mistake: 'its instances share state, such as a variable of the module',
   advice: 'Make all state inside createStateMachine.',
@@ -121,9 +124,28 @@ function saveSlowly(replay: Replay): void {
     const begun = `An instance gives the first piece ${replay.place}`;
     replay.event = `${begun}.`;
     replay.apply(round);
-    replay.event = `${begun}, and the others ${replay.place}.`;
+    const count = round.length + (round === repeats ? grow(replay, state.length) : 0);
+    const later = count > 1 ? ` ${count} commands later,` : '';
+    replay.event = `${begun}, and the others${later} ${replay.place}.`;
     replay.expectSnapshot(state, finish());
   }
+}
+
+/** The state of a test often fits into one piece. Repeats commands while it grows, and counts them. */
+function grow(replay: Replay, firstBytes: number): number {
+  const { control, script } = replay;
+  let lastBytes = firstBytes;
+  let count = 0;
+  for (let pass = 0; control.hasPieces && count < growth.commands; pass += 1) {
+    if (pass < growth.measuredEvery || pass % growth.measuredEvery === 0) {
+      const { length } = control.snapshot();
+      if (length <= lastBytes || length > growth.bytes) break;
+      lastBytes = length;
+    }
+    count += script.repeats.length;
+    replay.apply(script.repeats.map((command) => ({ ...command, index: command.index + count })));
+  }
+  return count;
 }
 
 function restart(replay: Replay): void {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Sim, simulate } from '../../../../src/lab/test/index.js';
 import { seedsOf } from '../../../seeds.js';
-import { sized, test } from '../../../soak.js';
+import { sized, test, times } from '../../../soak.js';
 import { simulateEach } from '../many-seeds.js';
 import { failureOf } from '../programs.js';
 import { correct, wrong } from './fixtures/tables.js';
@@ -28,9 +28,9 @@ async function fill(sim: Sim): Promise<void> {
 }
 
 for (const [mistake, tables] of Object.entries(wrong)) {
-  test(`the first seed finds and names it: ${mistake} @slow`, async (t) => {
-    for (const name of Object.keys(tables)) {
-      for (const more of [{}, { faults: 'none' }] as const) {
+  sized(`the first seed finds and names it: ${mistake} @slow`, async (t) => {
+    for (const name of Object.keys(tables).slice(0, times(1, 9))) {
+      for (const more of ([{ faults: 'none' }, {}] as const).slice(0, times(1, 2))) {
         const options = {
           machines: machinesOf(name),
           retry: true,
@@ -82,7 +82,7 @@ test('a mistake is found among many commands, and in a late seed @slow', async (
 });
 
 sized('no seed accuses a correct machine @slow', async (t) => {
-  const seeds = seedsOf('simulated programs', { quick: 2, full: 100 });
+  const seeds = seedsOf('simulated programs', { quick: 1, full: 100 });
   for (const name of Object.keys(correct)) {
     await t.notThrowsAsync(simulateEach({ seeds, machines: machinesOf(name) }, fill), name);
   }
