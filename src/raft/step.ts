@@ -118,7 +118,9 @@ function answerStale(state: RaftState, message: Message): void {
       askForPart(state, message, 0);
       return;
     case 'heartbeat':
-      answerHeartbeat(state, message);
+      // The sender may have restarted and lead this term. An echo of its earlier run's numbers
+      // would then confirm its reads and extend its lease.
+      answerHeartbeat(state, { ...message, readId: 0, sentAt: 0 });
       return;
     case 'request-vote':
       refuseVote(state, message);

@@ -3,6 +3,7 @@ import test from 'ava';
 import {
   append,
   appended,
+  heartbeat,
   heartbeatAnswer,
   only,
   readIndex,
@@ -346,4 +347,35 @@ test('a cut-off leader never confirms a read, a new one reads what it committed'
   t.is(net.node('n1').reads.get(stale), undefined);
   t.true(net.node('n1').readsAborted.has(stale));
   t.is(head.reads.get(fresh), head.raft.commitIndex);
+});
+
+test('a late answer to an earlier run with a higher incarnation confirms no read', (t) => {
+  const node = follower();
+  const ask = (incarnation: number) => {
+    node.crash();
+    node.incarnation = incarnation;
+    node.restart();
+    node.step(append({ term: 1 }));
+    return { readId: node.read(), question: only(node.sent(), 'read-index')[0].readId };
+  };
+  const [earlier, later] = [ask(9), ask(3)];
+
+  node.step(readIndexAnswer({ term: 1, readId: earlier.question, readIndex: 1 }));
+  node.step(readIndexAnswer({ term: 1, readId: later.question, readIndex: 5 }));
+
+  t.is(node.reads.get(later.readId), 5);
+});
+
+test('a late heartbeat of an earlier run gives its sender neither a read nor a lease', (t) => {
+  const node = settled({ checkQuorum: true });
+  const { currentTerm: term } = node.raft;
+  const peer = follower();
+  peer.step(append({ term }));
+  peer.step(heartbeat({ term: term - 1, readId: 9 * 2 ** 32, sentAt: 1_000_000 }));
+  const [answer] = only(peer.sent(), 'heartbeat-response');
+
+  node.step({ ...answer, from: 'n2', to: 'n1' });
+
+  const read = node.reads.get(node.read());
+  t.deepEqual([read, node.raft.leaseReadIndex(1000)], [undefined, undefined]);
 });

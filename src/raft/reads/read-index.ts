@@ -92,6 +92,8 @@ export function handleReadIndexResponse(
   { readId, readIndex, leaderCommit, refused }: MessageOf<'read-index-response'>,
 ): void {
   if (state.leadership !== undefined) return;
+  // An earlier run may have had a higher incarnation. Its answer would end every read of this one.
+  if (readId >= state.nextReadId) return;
   endReads(state, readId, refused ? undefined : readIndex);
   // The index of a read is committed, too. The leader may not know yet that this node has it.
   advanceCommitTo(state, Math.max(leaderCommit, readIndex));
