@@ -59,6 +59,7 @@ test('every example that is a file has a test that runs it', (t) => {
     'main.mjs',
     'mistake.mjs', // lab/test/tutorial.soak.test.ts runs these three.
     'orders.test.mjs',
+    'participant.js', // An example of its page starts it.
     'payments.mjs',
     'payments.test.mjs',
     'server.mjs',

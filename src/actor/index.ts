@@ -4,7 +4,7 @@
  * Actors live in worker threads and talk through ring buffers in shared memory. A supervisor starts
  * them, connects them, watches them, and restarts them; it can also pause and crash them. An
  * incarnation is one life of an actor, from a start to its death. A frame is one binary message.
- * The runtime is independent of Raft.
+ * The runtime is independent of Raft. The guide is docs/guide/actors.md.
  */
 import '../runtime/disposal.js';
 

@@ -60,6 +60,7 @@ export class LiveContext implements ActorContext {
   readonly #router: ActorId;
   readonly #writers = new Map<ActorId, LinkWriter>();
   readonly #deaths = new EventHub<DownNotice>(['down']);
+  readonly #monitors = new Map<Disposable, ActorId>();
   #behavior: Behavior | undefined;
   /** The behavior, once it closes. */
   #closed: Behavior | undefined;
@@ -98,9 +99,20 @@ export class LiveContext implements ActorContext {
   monitor(peer: ActorRef | ActorId, listener: DownListener): Disposable {
     checkOption(callback, 'listener', listener);
     const actor = typeof peer === 'number' ? peer : peer.actor;
-    return this.#deaths.on('down', (notice) => {
+    const monitor = this.#deaths.on('down', (notice) => {
       if (notice.actor === actor) listener(notice);
     });
+    this.#monitors.set(monitor, actor);
+    return {
+      [Symbol.dispose]: () => {
+        this.#monitors.delete(monitor);
+        monitor[Symbol.dispose]();
+      },
+    };
+  }
+
+  isMonitoring(actor: ActorId): boolean {
+    return [...this.#monitors.values()].includes(actor);
   }
 
   wake(): void {
@@ -218,6 +230,7 @@ export class LiveContext implements ActorContext {
     } finally {
       this.messenger.close(error);
       this.#deaths.close(error);
+      this.#monitors.clear();
     }
   }
 }

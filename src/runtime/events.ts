@@ -91,7 +91,7 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
     this.#kind = oneOf(kinds);
   }
 
-  /** The number of listeners and waits, for leak checks. */
+  /** The number of listeners and waits. */
   get listenerCount(): number {
     let count = 0;
     for (const hearers of this.#hearers.values()) count += hearers.size;

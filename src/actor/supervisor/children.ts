@@ -16,6 +16,7 @@ import type { ActorRecord } from '../live-context.js';
 import type { ActorId, Space } from '../space.js';
 import { Group, ManagedChild } from './child.js';
 import type { RestartType, ValidChildSpec } from './child-spec.js';
+import { CrashWarnings } from './crash-warnings.js';
 import type { ChildEvent, ChildNews } from './supervisor-event.js';
 import type { RestartLimits, Strategy } from './supervisor-options.js';
 import { Thread } from './thread.js';
@@ -30,6 +31,8 @@ export interface ChildrenOptions extends RestartLimits {
   /** A thread is gone, or will not be restarted any more. */
   onDown(notice: DownNotice, how?: { readonly announce: boolean }): void;
   onEvent(event: ChildEvent): void;
+  /** Whether a listener of the program would hear of this actor's death. */
+  isWatched(actor: ActorId): boolean;
 }
 
 export class Children {
@@ -37,11 +40,15 @@ export class Children {
   readonly #children = new Map<string, ManagedChild>();
   /** The children that are being killed with `announce: false`. */
   readonly #unannounced = new Set<ManagedChild>();
+  /** The children whose start a caller awaits. That caller gets the error if it fails. */
+  readonly #awaited = new Set<ManagedChild>();
+  readonly #warnings: CrashWarnings;
   readonly #everybody = new Group();
   #isClosing = false;
 
   constructor(options: ChildrenOptions) {
     this.#options = options;
+    this.#warnings = new CrashWarnings(options.clock);
   }
 
   /** In the order of their start. */
@@ -77,7 +84,7 @@ export class Children {
     const child = this.add(spec, actor);
     child.isWanted = true;
     try {
-      await this.#begin(child);
+      await this.#beginForCaller(child);
     } catch (error) {
       this.#children.delete(spec.id);
       throw error;
@@ -105,7 +112,7 @@ export class Children {
     if (child.isAdopted) await this.stop(child);
     child.isWanted = true;
     child.group.deathsMs = [];
-    await this.#begin(child);
+    await this.#beginForCaller(child);
   }
 
   /** Stops all, the youngest first; nothing is started any more. */
@@ -124,6 +131,11 @@ export class Children {
 
   #wanted(group: Group): ManagedChild[] {
     return this.all.filter((child) => child.group === group && child.isWanted);
+  }
+
+  #beginForCaller(child: ManagedChild): Promise<void> {
+    this.#awaited.add(child);
+    return this.#begin(child).finally(() => this.#awaited.delete(child));
   }
 
   /** Starts the child's next incarnation, or joins the start that is under way. */
@@ -152,6 +164,7 @@ export class Children {
     const { group } = child;
     child.thread = undefined;
     child.death = notice;
+    if (!this.#awaited.has(child)) this.#warnIfUnwatched(child, notice);
     this.#options.onDown(notice, { announce: !this.#unannounced.delete(child) });
     this.#report(child, news);
     if (this.#isClosing || !child.isWanted || !child.isAdopted) return;
@@ -184,6 +197,7 @@ export class Children {
     const afterMs = restartAfterMs(group.deathsMs.length, this.#options);
     if (afterMs === undefined) {
       for (const child of members) this.#abandon(child);
+      if (dead.death) this.#warnIfUnwatched(dead, { ...dead.death, reason: 'gave-up' });
       this.#report(dead, { kind: 'gave-up' });
       if (dead.death) this.#options.onDown({ ...dead.death, reason: 'gave-up' });
       return true;
@@ -206,6 +220,11 @@ export class Children {
         resolve();
       };
     });
+  }
+
+  /** Call it before the listeners, which may remove themselves when they hear the notice. */
+  #warnIfUnwatched({ id, actor }: ManagedChild, notice: DownNotice): void {
+    if (!this.#options.isWatched(actor)) this.#warnings.report(id, notice);
   }
 
   #report({ id, actor }: ManagedChild, news: ChildNews): void {

@@ -35,7 +35,8 @@ const unusedRings: RingOptions = { controlBytes: 1024, bulkBytes: 1024 };
 export type ActorName = string | ActorId;
 
 /**
- * Starts, connects and watches actors.
+ * Starts, connects and watches actors. If a child dies of an error that neither `subscribe` nor
+ * `monitor` reports to anybody, the process gets the warning `BALSA_ACTOR_CRASHED`.
  *
  * @example
  * await using supervisor = new Supervisor();
@@ -117,6 +118,7 @@ export class Supervisor implements AsyncDisposable {
       recordOf: (actor) => this.#recordOf(actor),
       onDown: (notice, how) => this.#ended(notice, how),
       onEvent: (event) => this.#events.emit(event),
+      isWatched: (actor) => this.#events.listenerCount > 0 || this.#self.isMonitoring(actor),
     });
     this.#madeMs = systemClock.nowMs();
     this.#reception = receiveGuests(this.#madeMs, {

@@ -1,0 +1,107 @@
+// Threads are the subject here: an error that ends one must not go unseen.
+import { setImmediate } from 'node:timers/promises';
+import test, { type ExecutionContext } from 'ava';
+import type { Child } from '../../src/actor/supervisor/child.js';
+import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
+import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
+import { systemClock } from '../../src/time/clock.js';
+import { until } from '../until.js';
+import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.js';
+
+type Warning = Error & { code: string; detail: string };
+
+function supervise(t: ExecutionContext, options: SupervisorOptions = {}) {
+  const seen: Warning[] = [];
+  const others = process.listeners('warning');
+  process.removeAllListeners('warning').on('warning', (warning: Warning) => {
+    if (warning.code === 'BALSA_ACTOR_CRASHED') seen.push(warning);
+  });
+  const supervisor = new Supervisor({ backoff: { initialMs: 0 }, ...options });
+  t.teardown(async () => {
+    await supervisor[Symbol.asyncDispose]();
+    process.removeAllListeners('warning');
+    for (const listener of others) process.on('warning', listener);
+  });
+  /** It polls, because a listener would prevent the warning. */
+  async function fail(child: Child, message = 'out of ink'): Promise<void> {
+    await until(() => child.state === 'ready');
+    const { incarnation } = child;
+    supervisor.tell(child.ref, { kind: 'fail', message });
+    await until(() => child.incarnation !== incarnation);
+  }
+  const warnings = () => setImmediate(seen);
+  const messages = async () => (await warnings()).map(({ message }) => message);
+  return { supervisor, fail, warnings, messages };
+}
+
+test.serial('an actor that crashes while nobody listens warns with its stack', async (t) => {
+  const { supervisor, fail, warnings, messages } = supervise(t);
+
+  await fail(await supervisor.start({ id: 'a', worker, restart: 'temporary' }));
+
+  t.deepEqual(await messages(), ['the actor a has crashed: out of ink']);
+  t.regex((await warnings())[0].detail, /^Error: out of ink\n +at .*obliging\.[jt]s:\d+/);
+});
+
+test.serial('only a present listener for that actor prevents the warning @slow', async (t) => {
+  const { supervisor, fail, messages } = supervise(t);
+  const child = await supervisor.start({ id: 'a', worker });
+  supervisor.monitor(supervisor.prepare({ id: 'b', worker }).id, () => {});
+
+  await Promise.all([eventOf(supervisor, 'down'), fail(child, 'subscribed')]);
+  await Promise.all([deathOf(supervisor, 'a'), fail(child, 'monitored')]);
+  await fail(child, 'unheard');
+
+  t.deepEqual(await messages(), ['the actor a has crashed: unheard']);
+});
+
+test.serial('no warning repeats an order, or an error that a caller gets @slow', async (t) => {
+  const { supervisor, messages } = supervise(t);
+  let failOnLoad = true;
+  const spec = { id: 'a', worker, restart: 'temporary', data: () => ({ failOnLoad }) } as const;
+
+  await t.throwsAsync(supervisor.start(spec), { message: /refused to load/ });
+  failOnLoad = false;
+  const child = await supervisor.start(spec);
+  await t.throwsAsync(supervisor.ask(child.ref, { kind: 'fail', message: 'asked' }));
+  await supervisor.crash('a');
+  await supervisor.restart('a');
+  await supervisor.stop('a');
+  failOnLoad = true;
+  await t.throwsAsync(supervisor.restart('a'), { message: /refused to load/ });
+
+  t.deepEqual(await messages(), []);
+});
+
+test.serial('restarts that fail warn once, and once more when they end @slow', async (t) => {
+  const { supervisor, messages } = supervise(t, { intensity: 2 });
+  let starts = 0;
+  const data = () => ({ failOnLoad: starts++ > 0 });
+  const child = await supervisor.start({ id: 'a', worker, data });
+
+  await supervisor.crash('a');
+  await until(() => starts > 1 && child.state === 'down');
+
+  t.deepEqual(await messages(), [
+    'the actor a has crashed: refused to load',
+    'the actor a has died too often, and stays down: refused to load',
+  ]);
+});
+
+test.serial('each actor warns once a minute, and counts the crashes between @slow', async (t) => {
+  let skippedMs = 0;
+  const clock = { ...systemClock, nowMs: () => systemClock.nowMs() + skippedMs };
+  const { supervisor, fail, messages } = supervise(t, { clock });
+  const [a, b] = await supervisor.startAll(['a', 'b'].map((id) => ({ id, worker })));
+
+  for (const child of [a, a, b, a]) await fail(child);
+  await until(() => a.state === 'ready' && b.state === 'ready');
+  skippedMs = 60_000;
+  await fail(a);
+
+  t.deepEqual(await messages(), [
+    'the actor a has crashed: out of ink',
+    'the actor b has crashed: out of ink',
+    'the actor a has crashed (3 times since the last warning): out of ink',
+  ]);
+});
