@@ -201,3 +201,12 @@ test('an option that no table validates lacks its default and its range', (t) =>
     'has no range in an option table',
   ]);
 });
+
+test('each field of a Raft message has a description', (t) => {
+  const page = readFileSync(join(root, 'docs/reference/raft.md'), 'utf8');
+  const [messages] = /^### `Message`$.*?^### /ms.exec(page);
+
+  const bare = messages.match(/^- .*/gm).filter((line) => !/\. \S/.test(line));
+
+  t.deepEqual(bare, []);
+});

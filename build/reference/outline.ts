@@ -187,7 +187,11 @@ const raft: PageOutline = {
       '',
       'changeConfiguration leaveJoint MemberChange RaftMembership Configuration',
     ),
-    section('Messages', '', 'Envelope Message MessageOf OutboundMessage Entry EntryHeader'),
+    section(
+      'Messages',
+      '',
+      'Envelope Message MessageOf OutboundMessage MessageBody Entry EntryHeader',
+    ),
   ],
 };
 

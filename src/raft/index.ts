@@ -3,7 +3,7 @@
  *
  * It has no clock, no randomness, no promises, no I/O and no dependencies. Whatever happens to a
  * node comes in as a call, whatever it wants done goes out in a `Ready`. The same calls give the
- * same batches, on threads and under virtual time.
+ * same batches, on threads and under virtual time. The guide is docs/guide/raft.md.
  *
  * ## The loop of the caller
  *

@@ -81,8 +81,9 @@ export const messageFields = {
    * probes.
    */
   'append-entries': {
-    /** Index and term of the entry just before the first one; 0 and 0 at the start of the log. */
+    /** The index of the entry just before the first one; 0 at the start of the log. */
     prevLogIndex: 'number',
+    /** The term of that entry; 0 at the start of the log. */
     prevLogTerm: 'number',
     /** The leader's commitIndex; the follower takes no more of it than this leader has verified. */
     leaderCommit: 'number',
@@ -91,6 +92,7 @@ export const messageFields = {
   },
   /** Answer to AppendEntries; a success leaves only after the entries are durable. */
   'append-entries-response': {
+    /** Whether the follower has accepted the entries, or the whole snapshot. */
     success: 'boolean',
     /** On success the last index that is known to equal the leader's log; never the log's end. */
     matchIndex: 'number',
@@ -98,17 +100,20 @@ export const messageFields = {
     prevLogIndex: 'number',
     /**
      * On refusal: the follower's last index that is not above `prevLogIndex` and whose term is not
-     * above `prevLogTerm`, and that term. All entries between there and `prevLogIndex` are sure to
+     * above `prevLogTerm`. All entries between there and `prevLogIndex` are sure to
      * differ, so the leader skips whole terms at a time (§5.3, dissertation 3.5).
      */
     conflictIndex: 'number?',
+    /** On refusal: the term of the follower's entry at `conflictIndex`. */
     conflictTerm: 'number?',
+    /** The index of the last entry in the follower's log. */
     lastLogIndex: 'number',
   },
   /** Leader to follower: "I am here". Carries no entry and proves nothing about the log. */
   heartbeat: {
-    /** min(matchIndex of that follower, commitIndex): never beyond what it acknowledged. */
+    /** The leader's commit index, but no more than this follower has acknowledged. */
     leaderCommit: 'number',
+    /** Every member has stored the log up to here. */
     replicatedByAll: 'number',
     /** The question that the answer confirms (`reads/read-index.ts`); 0 when no read waits. */
     readId: 'number',
@@ -117,21 +122,39 @@ export const messageFields = {
     /** The leader is quiescent: it may stop its heartbeats while nobody waits (`quiescence.ts`). */
     isResting: 'boolean',
   },
-  /** Answer to Heartbeat: echoes both numbers. */
-  'heartbeat-response': { readId: 'number', sentAt: 'number' },
+  /** Answer to Heartbeat: echoes both numbers, or has 0 for both if its term was over. */
+  'heartbeat-response': {
+    /** The `readId` of the heartbeat. */
+    readId: 'number',
+    /** The `sentAt` of the heartbeat. */
+    sentAt: 'number',
+  },
   /** Candidate to all: vote for me (§5.2, §5.4.1). */
   'request-vote': {
+    /** The index of the last entry in the candidate's log. */
     lastLogIndex: 'number',
+    /** The term of that entry. */
     lastLogTerm: 'number',
     /** The last leader asked for this election, or has ended, so voters need not protect it. */
     isTransfer: 'boolean',
   },
   /** Answer to RequestVote. It leaves only after the vote is durable. */
-  'request-vote-response': { granted: 'boolean' },
+  'request-vote-response': {
+    /** Whether the sender has voted for the candidate. */
+    granted: 'boolean',
+  },
   /** Pre-candidate to all: would you vote for me? Changes nothing there (dissertation 9.6). */
-  'pre-vote': { lastLogIndex: 'number', lastLogTerm: 'number' },
+  'pre-vote': {
+    /** The index of the last entry in the pre-candidate's log. */
+    lastLogIndex: 'number',
+    /** The term of that entry. */
+    lastLogTerm: 'number',
+  },
   /** A refusal has the voter's own term, so that the asker catches up. */
-  'pre-vote-response': { granted: 'boolean' },
+  'pre-vote-response': {
+    /** Whether the sender would vote for the pre-candidate. */
+    granted: 'boolean',
+  },
   /** Leader to the node that shall succeed it: campaign now (dissertation 3.10). */
   'timeout-now': {},
   /** Follower to leader: up to which index must I have applied to read? (dissertation 6.4) */
@@ -143,20 +166,22 @@ export const messageFields = {
   },
   /** Answer to ReadIndex: the index that the asker has to wait for. */
   'read-index-response': {
+    /** The `readId` of the request. */
     readId: 'number',
     /** Serve the read once this index is applied; 0 when refused. */
     readIndex: 'number',
-    /** min(matchIndex of the asker, commitIndex): saves it from waiting for the next append. */
+    /** The leader's commit index, but no more than the asker has acknowledged. */
     leaderCommit: 'number',
     /** The one asked is no leader, or has too many reads waiting: try again. */
     refused: 'boolean',
   },
   /** Leader to follower: the next part of a snapshot (§7). */
   'install-snapshot': {
-    /** The last entry that the snapshot covers, and its term. */
+    /** The index of the last entry that the snapshot covers. */
     snapshotIndex: 'number',
+    /** The term of that entry. */
     snapshotTerm: 'number',
-    /** Where the bytes of this part stand in the snapshot. */
+    /** Where this part begins in the snapshot, in bytes. */
     offset: 'number',
   },
   /**
@@ -164,8 +189,11 @@ export const messageFields = {
    * answered like an append, once the snapshot is installed.
    */
   'install-snapshot-response': {
+    /** The `snapshotIndex` of the part. */
     snapshotIndex: 'number',
+    /** The `snapshotTerm` of the part. */
     snapshotTerm: 'number',
+    /** The offset of the part that the follower wants next; 0 to begin again. */
     nextOffset: 'number',
   },
 } as const;
@@ -194,11 +222,16 @@ interface SentLoad {
 }
 
 interface ReceivedLoad {
-  'append-entries': { readonly entries: readonly Entry[] };
-  /** `isLast`: the snapshot ends with these bytes. */
+  'append-entries': {
+    /** Consecutive entries from `prevLogIndex + 1` on. The sender adds each `payload`. */
+    readonly entries: readonly Entry[];
+  };
   'install-snapshot': {
+    /** The bytes of the snapshot from `offset` on. The sender adds them, and chooses how many. */
     readonly bytes: Uint8Array;
+    /** Whether the snapshot ends with these bytes. The sender adds it. */
     readonly isLast: boolean;
+    /** The members at `snapshotIndex`. The core sets it. Store it with the snapshot. */
     readonly membership?: RaftMembership;
   };
 }
@@ -208,17 +241,30 @@ type BodyOf<K extends MessageKind, Load> = { readonly kind: K } & Properties<
 > &
   (K extends keyof Load ? Load[K] : unknown);
 
-/** An `OutboundMessage` without the fields of `Envelope`. */
+/**
+ * A `kind` and the fields that `Message` lists for it, without `from`, `to` and `term`. It also
+ * lacks what the sender adds: each entry's `payload`, and a snapshot part's `bytes` and `isLast`.
+ */
 export type MessageBody = { [K in MessageKind]: BodyOf<K, SentLoad> }[MessageKind];
 
-/** A message as it leaves the core; the caller fills in payloads from storage when it encodes. */
+/**
+ * A message as `ready()` hands it out. It has the kinds and fields of `Message`, but no bytes. So
+ * the sender has to complete two kinds, and sends all others as they are:
+ *
+ * - `'append-entries'`: each of `entries` is an `EntryHeader`. Add the `payload` that your log has
+ *   at its `index`.
+ * - `'install-snapshot'`: add `bytes`, a piece of your snapshot of `snapshotIndex` that begins at
+ *   `offset`, and `isLast`, which is true if the piece reaches the end. Only the last piece may be
+ *   empty. If you no longer have that snapshot, send nothing and call `Raft.snapshotGone`.
+ */
 export type OutboundMessage = Envelope & MessageBody;
 
-/** A message of one kind as it arrives. */
+/** The `Message` of one kind, such as `MessageOf<'heartbeat'>`. */
 export type MessageOf<K extends MessageKind> = Envelope & BodyOf<K, ReceivedLoad>;
 
 /**
- * A message as it arrives. It has the fields of `Envelope`, a `kind`, and the fields of that kind.
+ * A message as `Raft.step` accepts it. It has `from`, `to` and `term` of `Envelope`, one of the
+ * following as its `kind`, and the fields of that kind. Numbers are whole, from 0 to 2^53 - 1.
  */
 export type Message = { [K in MessageKind]: MessageOf<K> }[MessageKind];
 

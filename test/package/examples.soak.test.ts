@@ -29,3 +29,13 @@ test('each example runs where it is installed, with nothing but Node.js', async 
 
   t.deepEqual(found, lastLines);
 });
+
+test('Raft over TCP runs where it is installed, and sends a snapshot', async (t) => {
+  const cwd = await unpacked(t);
+  const demo = 'node_modules/balsa/examples/raft-over-tcp/demo.js';
+
+  const { stdout } = await run(cwd, process.execPath, demo);
+
+  t.regex(stdout, /has installed a snapshot/);
+  t.regex(stdout, /reads the last write: KEY-249\n.*all 250 keys are there\n/s);
+});

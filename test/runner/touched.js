@@ -47,6 +47,7 @@ export const testedBy = [
   ['build', ['package', 'platforms/', 'runner/']],
   ['build/compile', ['']],
   ['examples/', ['docs.', 'package', 'cli/chi/', 'lab/chistributed/', 'lab/test/', 'sharing/']],
+  ['examples/raft-over-tcp/', ['raft/over-tcp/']],
   ['web/', ['web/', 'lab/live/']],
   ['docs/museum.json', ['museum/']],
   ['docs/', ['docs.', 'recipes.', 'lab/test/', 'storage/owner/']],

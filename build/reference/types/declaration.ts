@@ -79,6 +79,8 @@ function shapeOf(name: TypeName, symbol: TypeSymbol, node: Node, reader: Reader)
   if (name.name === 'Message' && type.isUnionType()) {
     return { kind: 'union', variants: messageVariants(node, type, reader.checker) };
   }
+  // Its definition names only private types, so its description stands alone.
+  if (name.name === 'MessageOf') return { kind: 'alias', type: [] };
   if (isTypeAliasDeclaration(node) && !isTypeLiteralNode(node.type)) {
     return aliasOf(node.type, type, reader);
   }

@@ -1,0 +1,53 @@
+/**
+ * Starts three nodes, kills the leader and then all three, and reads back every write.
+ *
+ *     node examples/raft-over-tcp/demo.js
+ */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { call, type Request } from './client.js';
+import { type NodeProcess, threeNodes } from './processes.js';
+
+const directory = mkdtempSync(join(tmpdir(), 'raft-over-tcp-'));
+const nodes = await threeNodes(directory, (line) => console.log(`  ${line}`));
+const keys = Array.from({ length: 250 }, (_, at) => `key-${at}`);
+
+/** Tries these nodes until one succeeds. Each key gets only one value, so a repeat is harmless. */
+async function callAny(candidates: readonly NodeProcess[], request: Request) {
+  for (const endMs = performance.now() + 30_000; performance.now() < endMs; await setTimeout(50)) {
+    for (const node of candidates) {
+      const reply = await call(node.port, request);
+      if (reply.outcome === 'ok') return { node, value: reply.value };
+    }
+  }
+  throw new Error('no node has answered for 30 s');
+}
+
+try {
+  console.log('starting three nodes');
+  await Promise.all(nodes.map((node) => node.start()));
+  const { node: leader } = await callAny(nodes, { op: 'set', key: 'greeting', value: 'hello' });
+
+  console.log(`killing the leader, ${leader.id}, and writing ${keys.length} keys without it`);
+  await leader.kill();
+  for (const key of keys) await callAny(nodes, { op: 'set', key, value: key.toUpperCase() });
+
+  console.log(`starting ${leader.id} again`);
+  await leader.start();
+  const { value } = await callAny([leader], { op: 'get', key: 'key-249' });
+  console.log(`${leader.id} reads the last write: ${value}`);
+
+  console.log('killing all three, and starting them again');
+  await Promise.all(nodes.map((node) => node.kill()));
+  await Promise.all(nodes.map((node) => node.start()));
+  for (const key of keys) {
+    assert.equal((await callAny(nodes, { op: 'get', key })).value, key.toUpperCase());
+  }
+  console.log(`all ${keys.length} keys are there`);
+} finally {
+  await Promise.all(nodes.map((node) => node.kill()));
+  rmSync(directory, { recursive: true });
+}
