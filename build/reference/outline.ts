@@ -99,7 +99,7 @@ const cluster: PageOutline = {
     section(
       'Custom state machines',
       'Cluster',
-      '.machine .submit .query MachineClient MachineFactory Machine MachineContext',
+      '.machine .submit .query MachineClient TypedMachineClient MachineSource MachineFactory Machine MachineContext',
     ),
   ],
 };

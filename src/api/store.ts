@@ -119,11 +119,11 @@ export interface AtomicResult extends WriteResult {
 }
 
 /** A command was committed, and a custom state machine has applied it. */
-export interface SubmitResult {
-  /** The index of the log entry that has the command. */
+export interface SubmitResult<Result = Value> {
+  /** The index of the log entry that has the command. A repeat gets that of the first call. */
   readonly index: number;
   /** The result of the machine, the same on every node. */
-  readonly result: Value;
+  readonly result: Result;
 }
 
 /** Writes that happen together, if all checks hold. Nothing is sent before `commit`. */

@@ -1,6 +1,7 @@
 /** The public types of a client. `embedded-client.ts` has the class. */
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { ReadOptions, SubmitResult, Value, WriteOptions } from '../api/store.js';
+import type { MachineSource, TypedMachineClient } from './typed-machine.js';
 
 /**
  * The store of a cluster in this process, for one thread. `connect` opens a client, and
@@ -26,9 +27,17 @@ export interface Client<V = Value> extends BalsaStore<V> {
   readIndex(options?: ReadOptions): Promise<number>;
   /**
    * A custom state machine, by its name in `createCluster({ machines })`. Throws
-   * `RAFT_WRONG_MACHINE` if the cluster has none of that name.
+   * `RAFT_WRONG_MACHINE` if the cluster has none of that name. The `stateMachine` has the name `''`.
+   *
+   * With a type argument, as in `machine<typeof import('./ledger.js')>('ledger')`, commands,
+   * questions and results have the types of that machine.
    */
-  machine(name: string): MachineClient;
+  machine<Source extends MachineSource = never>(
+    name: string,
+  ): [Source] extends [undefined] ? MachineClient : TypedMachineClient<Source>;
+  // With a second signature, TypeScript accepts an implementation that has no type parameter.
+  // It then puts `any` for `Source`, which extends `undefined`, as `never` does.
+  machine<_Source extends MachineSource = never>(name: string): MachineClient;
   /** Sends a command to the machine of the option `stateMachine`. */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
   /** Queries the machine of the option `stateMachine`. */
@@ -48,12 +57,17 @@ export interface MachineClient {
    *
    * Linearizable and exactly once, as `set` is. Rejects as `set` does, except for errors about
    * keys, and with `RAFT_MACHINE_FAILED`: the machine threw, and the command was not applied
-   * (`rejected`); or it was applied, but its result cannot be encoded (`unknown`).
+   * (`rejected`); or it was applied, but its result is too long or cannot be encoded (`unknown`).
+   * `cause` is what the machine threw, with its stack.
+   *
+   * Each machine has its own keys of `once`. A repeat gets the first result, and only its
+   * `fingerprint` is compared. The option `lock` is refused.
    */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;
   /**
    * Queries the machine; linearizable by default, as `get` is. Rejects as `get` does, and with
-   * `RAFT_MACHINE_FAILED` if the machine threw or if its answer cannot be encoded.
+   * `RAFT_MACHINE_FAILED` if the machine threw or if its answer cannot be encoded. A machine has
+   * no history, so the option `revision` has no effect.
    */
   query(question: Value, options?: ReadOptions): Promise<Value>;
 }

@@ -46,7 +46,7 @@ import { listLocks } from './leases/lock-list.js';
 import { checkLockName } from './leases/lock-name.js';
 import { Tickets } from './leases/tickets.js';
 import { readTimeLeft } from './leases/time-left.js';
-import { commandCallOf, machineClient, noMachine } from './machine-client.js';
+import { machineClient, noMachine } from './machine-client.js';
 import { unreadable } from './reads/memory-reads.js';
 import { type Begun, MessageReads } from './reads/message-reads.js';
 import { refuseRevision } from './results.js';
@@ -320,15 +320,18 @@ export class EmbeddedClient extends StoreMethods implements Client {
   machine(name: string): MachineClient {
     const { machines, writes, reads } = this.#core;
     if (!machines.includes(name)) throw noMachine(name, machines);
-    return machineClient(name, writes, reads, (batcher, options) => {
-      // A command may look at `context.nowMs`.
-      if (batcher === writes && !this.isClosed) this.#calendar?.check();
-      if (options === undefined) return this.#usual(batcher);
-      const { isRead } = batcher.options;
-      const checked = isRead
-        ? checkOption(this.common.options.read, '', options)
-        : commandCallOf(checkOption(this.common.options.write, '', options));
-      return this.#optionsOf(checked, isRead);
+    const { read, write } = this.common.options;
+    return machineClient(name, this.#core, {
+      check: (options) => checkOption(write, '', options),
+      writeOptions: (call) => {
+        // A command may look at `context.nowMs`.
+        if (!this.isClosed) this.#calendar?.check();
+        return call ? this.#optionsOf(call, false) : this.#usual(writes);
+      },
+      readOptions: (options) =>
+        options === undefined
+          ? this.#usual(reads)
+          : this.#optionsOf(checkOption(read, '', options), true),
     });
   }
 

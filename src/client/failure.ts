@@ -182,8 +182,9 @@ function adviceOnRecords(usage: Buffer): string {
   );
 }
 /** A custom machine threw, and so has changed nothing; see `machine.ts`. */
-export function machineThrew(message: string): RaftError {
+export function machineThrew(message: string, cause?: Error): RaftError {
   return new RaftError('RAFT_MACHINE_FAILED', `the state machine threw: ${message}`, {
+    ...(cause && { cause }),
     details: { outcome: 'rejected' },
   });
 }

@@ -103,7 +103,10 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
   readonly info: Required<Client>['info'] = () => this.#client.info();
   /**
    * A custom state machine, by its name in `createCluster({ machines })`. Throws
-   * `RAFT_WRONG_MACHINE` if the cluster has none of that name.
+   * `RAFT_WRONG_MACHINE` if the cluster has none of that name. The `stateMachine` has the name `''`.
+   *
+   * With a type argument, as in `machine<typeof import('./ledger.js')>('ledger')`, commands,
+   * questions and results have the types of that machine.
    */
   readonly machine: Client['machine'] = this.#method('machine');
   /** Sends a command to the machine of the option `stateMachine`. */

@@ -16,10 +16,12 @@
  * others were not done, and the client sends them again.
  *
  * A note in UTF-8 may follow an answer with `outcome.full` (`store/room/room-note.ts`). `bytes` does
- * not count it, so clients of earlier releases pass it over, and no session keeps it.
+ * not count it, so clients of earlier releases pass it over, and no session keeps it. The same holds
+ * for the errors of custom machines, which come last (`causes.ts`).
  */
 import { RaftError } from '../errors.js';
 import { type ByteRange, copyBytes, viewOf } from './bytes.js';
+import { causeIn, causeMark, encodeCause } from './causes.js';
 import { roundUp } from './command.js';
 import { type Outcome, outcome } from './outcome.js';
 
@@ -51,6 +53,8 @@ export function isDeferral(answer: Uint8Array): boolean {
 
 /** Writes one answer after the other, always into the same memory. */
 export class AnswerWriter {
+  /** Of the outcomes since `begin`. Mostly there are none. */
+  causes: Buffer[] | undefined;
   readonly #bytesMax: number;
   #bytes: Buffer = Buffer.alloc(2 ** 12);
   #view: DataView = viewOf(this.#bytes);
@@ -94,6 +98,13 @@ export class AnswerWriter {
     this.#at = answerStart + headerBytes;
     this.#count = 0;
     this.#isPlain = true;
+    this.causes = undefined;
+  }
+
+  /** Notes what a custom machine has thrown, for the next outcome. */
+  addCause(thrown: unknown): void {
+    this.causes ??= [];
+    this.causes.push(encodeCause(this.#count, thrown));
   }
 
   /** Adds the outcome of the next command. It may have a value: `value[start…end)`. */
@@ -255,7 +266,18 @@ export class AnswerReader {
 
   /** The text behind the answer. Mostly it is empty. */
   get note(): string {
-    return this.bytes.toString('utf8', this.#end, this.#noteEnd);
+    return this.bytes.toString('utf8', this.#end, this.#causesStart());
+  }
+
+  /** What a custom machine has thrown for this outcome, if the node knows that. */
+  get cause(): Error | undefined {
+    const causes = this.bytes.subarray(this.#causesStart(), this.#noteEnd);
+    return causeIn(causes, this.count - this.#left - 1);
+  }
+
+  #causesStart(): number {
+    const at = this.bytes.subarray(this.#end, this.#noteEnd).indexOf(causeMark);
+    return at < 0 ? this.#noteEnd : this.#end + at;
   }
 
   /** Before the first `next`. */

@@ -56,7 +56,10 @@ export const op = {
   register: 4,
   /** Arguments: the revision to read. */
   get: 5,
-  /** For a custom machine. The key is its name. */
+  /**
+   * For a custom machine. The key is its name. Arguments, from data format 7 on: `valueBytesMax`,
+   * for its result. From then on it may also form a commit with `op.once`.
+   */
   command: 6,
   /** A question to a custom machine, in the same form. Only in batches of reads. */
   query: 7,
@@ -296,6 +299,11 @@ export class BatchReader {
   /** Commands of the batch after this one. */
   get commandsLeft(): number {
     return this.#commandsLeft;
+  }
+
+  /** The `op` of the next command as it was sent; `unknownOp` after the last one. */
+  get nextOp(): number {
+    return this.#commandsLeft > 0 ? this.view.getUint8(this.#at) : unknownOp;
   }
 
   /** Where the next command begins in its batch. `detach` does not change that. */

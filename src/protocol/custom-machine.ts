@@ -43,7 +43,7 @@ export interface Machine {
    *
    * It is called once for each command, even if the client had to resend it. `index` is that of the
    * log entry; commands of one batch have the same one. Commands and results are values like those
-   * of the store. A result has at most 4,096 encoded bytes, because the nodes keep it for retries.
+   * of the store. A result may have `valueBytesMax` encoded bytes, or 4,096 if that is more.
    *
    * If a command cannot be done, say so in the result. An error that is thrown here rejects
    * `submit` with `RAFT_MACHINE_FAILED`. It must leave the state as it was, on every node alike.
@@ -94,14 +94,17 @@ export interface MachineContext {
 /** The function that the module exports as `createStateMachine`. */
 export type MachineFactory = () => Machine;
 
-/** Encoded bytes of the largest result of a command. */
+/** The first rules under which a command has a record of `once`, and a result as long as a value. */
+export const submitRules = 7;
+
+/** Encoded bytes that any result of a command may have. Before `submitRules`, none has more. */
 export const resultBytesMax = 4096;
 
 /** Bytes that a result needs in an answer, beside its own. */
 const resultOverhead = 24;
 
 /**
- * How many commands may travel together. Their results have to fit into one answer, and that into
+ * How many commands may travel together. Results of `resultBytesMax` then fit into
  * half of a ring of four times `entryBytesMax` bytes (`bulkBytesOf`).
  */
 export function commandsMaxOf(entryBytesMax: number): number {

@@ -3,13 +3,14 @@
  * for the embedded engine, and the client for etcd. Clients of earlier releases read it, too.
  *
  * `op.once` has the key of the record, and as its value the record of a success. If that is to have a
- * `total` or a count of `deleted` keys, it ends with that member, which is 0. The arguments are
+ * `total`, a count of `deleted` keys or the `result` of a command, it ends with that member, which is 0. The arguments are
  * `ttlMs`, the position of the codec in `codecNames`, `valueBytesMax`, and the sum of `onceNotes`.
  */
 import { isRaftError } from '../errors.js';
 import { bufferOf, bytesIn, copyBytes } from './bytes.js';
 import { type Codec, codecs } from './codecs.js';
 import { hashTextOf } from './expected-value.js';
+import type { Outcome } from './outcome.js';
 import { writeUtf8 } from './text.js';
 import { type Value, valueToBytes } from './value.js';
 
@@ -34,6 +35,9 @@ export interface RecordedResult {
   /** Only if the record was written after the revision that has decided the write. */
   readonly revision?: number;
 }
+
+/** What a command of a custom machine has come to: its encoded result, or why that is lost. */
+export type RecordedCommand = readonly [index: number, code: Outcome, bytes: Uint8Array];
 
 /** The numbers are stored: append only. */
 export const codecNames = ['balsa', 'json', 'bytes'] as const;
@@ -131,14 +135,18 @@ export function storedSuccess(
 }
 
 /**
- * Puts a number in the place of the 0 that a stored record ends with. In MessagePack that is the last
+ * Puts a result in the place of the 0 that a stored record ends with. In MessagePack that is the last
  * byte, and no length counts it. Decoding and encoding would take longer than the rest of the write.
  */
-export function endingWith(stored: Uint8Array, codec: Codec, number: number): Uint8Array {
+export function endingWith(
+  stored: Uint8Array,
+  codec: Codec,
+  end: number | RecordedCommand,
+): Uint8Array {
   const isText = codec === codecs.json;
   const sent = isText ? Buffer.from(codec.decode(stored) as string, 'base64') : stored;
   // It begins with a tag.
-  const encoded = valueToBytes(number);
+  const encoded = valueToBytes(end);
   const bytes = Buffer.allocUnsafe(sent.length + encoded.length - 2);
   bytes.set(sent);
   copyBytes({ bytes: encoded, start: 1, end: encoded.length }, bytes, sent.length - 1);

@@ -14,10 +14,12 @@ import { BatchReader, op } from '../protocol/command.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
 import { beginFormat2Term } from './commands/clock-commands.js';
 import { doCommand } from './commands/dispatch.js';
+import { hasLongResult } from './commands/machine-command.js';
 import { doPlainSet } from './commands/plain-set.js';
 import { expire, nextEndMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
 import { AnswerMeter, roomFor } from './sessions/deferral.js';
+import { RecentCauses } from './sessions/recent-causes.js';
 import type { Session } from './sessions/session.js';
 import { presentRules } from './settings.js';
 import type { State } from './state.js';
@@ -35,7 +37,7 @@ interface OpenEntry extends EntryPosition {
   commands: number;
   stage: 'next' | 'open' | 'commands' | 'answer';
   session: Session | undefined;
-  /** Only while the answer has little room. */
+  /** Only while the answer has little room, or may have long results. */
   meter: AnswerMeter | undefined;
   /** The revision before the batch. */
   revision: number;
@@ -47,6 +49,9 @@ interface OpenEntry extends EntryPosition {
 export class EntryApplier {
   /** Of the last entry: the commands that were only a part of a commit. */
   parts = 0;
+  /** What custom machines have thrown in the batch that is being answered. */
+  causes: readonly Buffer[] | undefined;
+  readonly #recentCauses = new RecentCauses();
   readonly #state: State;
   readonly #publisher: Publisher;
   readonly #replayFormat: number | undefined;
@@ -161,6 +166,7 @@ export class EntryApplier {
     entry.session = clientId === 0 ? undefined : sessions.open(clientId, batch, time.sessionMs);
     entry.answer = clientId === 0 ? undefined : this.#earlierAnswer(entry.session, entry.index);
     entry.stage = entry.answer === undefined ? 'commands' : 'answer';
+    this.causes = entry.answer && this.#recentCauses.recall(batch);
     if (entry.answer !== undefined) return this.#publisher.publish();
     entry.revision = contents.records.revision;
     const room = entry.session ? roomFor(entry.session, batch, this.#state) : Infinity;
@@ -177,6 +183,8 @@ export class EntryApplier {
     const applied = meter ? this.#answer.count : count;
     if (meter && applied === 0) this.#answer.push(outcome.deferred);
     const answer = copyOf(this.#answer.finish(entry.index, entry.revision));
+    this.causes = this.#answer.causes;
+    if (session && this.causes) this.#recentCauses.keep(batch, this.causes);
     // A batch without commands has no serial number.
     if (session && count > 0) this.#state.sessions.keep(session, firstSerial, answer);
     if (session && applied > 0 && applied < count) this.#deferRest(session, applied, entry.index);
@@ -202,12 +210,20 @@ export class EntryApplier {
   }
 
   /** Does commands up to the end of the batch, or up to work that may pause. Returns that work. */
-  #doNext({ index, meter }: OpenEntry): Work | undefined {
+  #doNext(entry: OpenEntry): Work | undefined {
+    const { index, session } = entry;
     const batch = this.#reader;
     const answer = this.#answer;
     const state = this.#state;
     while (batch.nextCommand()) {
-      if (meter !== undefined && !meter.admits(batch)) break;
+      if (hasLongResult(batch) && session?.name === '') {
+        entry.meter ??= new AnswerMeter(
+          state,
+          answer,
+          state.bounds.sessionBytes - session.byteLength,
+        );
+      }
+      if (entry.meter !== undefined && !entry.meter.admits(batch)) break;
       if (doPlainSet(state.contents, batch)) {
         answer.push(outcome.ok);
       } else {

@@ -28,6 +28,7 @@ export type Machines = ReadonlyMap<string, MachineHost>;
 const answerBytesMax = 2 ** 24;
 /** Characters of an error of the machine that its caller is told. They fit into a result. */
 const messageMax = 1000;
+const shortResult = Buffer.allocUnsafeSlow(resultBytesMax);
 
 /** Reads the state of a machine, which keeps its own until `finish`. */
 export interface MachineReader {
@@ -41,6 +42,17 @@ interface LoggedCommand {
   readonly index: number;
   readonly nowMs: number;
   readonly version: string;
+  /** Its place in its batch. */
+  readonly position: number;
+  /** That of its client, or 0. */
+  readonly valueBytesMax: number;
+}
+
+/** How a command has ended. `bytes` are its encoded result, or a message, until the next command. */
+export interface CommandResult {
+  readonly code: Outcome;
+  readonly bytes?: Buffer;
+  readonly thrown?: unknown;
 }
 
 export class MachineHost {
@@ -58,7 +70,6 @@ export class MachineHost {
   #openSnapshots = 0;
   #checked: Iterator<Uint8Array> | undefined;
   readonly #machine: Machine;
-  readonly #scratch: Buffer = Buffer.allocUnsafeSlow(resultBytesMax);
 
   /** A stand-in skips the commands of a machine whose code is not at hand. */
   constructor(machine: Machine, { isStandIn = false }: { readonly isStandIn?: boolean } = {}) {
@@ -77,23 +88,22 @@ export class MachineHost {
   }
 
   /** Does the command at the reader. */
-  do(command: BatchReader, logged: LoggedCommand, answer: AnswerWriter): void {
-    const { index } = logged;
+  do(command: BatchReader, logged: LoggedCommand): CommandResult {
+    const { index, position, valueBytesMax } = logged;
     const value = commandAt(command, index);
     this.unmeasuredBytes += 1 + command.valueEnd - command.keyEnd;
     let result: Value;
     try {
-      const seed = `${index} ${command.clientId} ${command.firstSerial} ${answer.count}`;
-      result = this.#machine.apply(value, index, new Context(logged, seed));
-    } catch (error) {
-      this.pushMessage(answer, outcome.failed, error);
-      return;
+      const { clientId, firstSerial } = command;
+      const context = new Context(logged, [index, clientId, firstSerial, position]);
+      result = this.#machine.apply(value, index, context);
+    } catch (thrown) {
+      return { code: outcome.failed, bytes: messageToBytes(thrown), thrown };
     }
     try {
-      const end = this.#encode(result);
-      answer.push(outcome.done, this.#scratch, 0, end);
+      return { code: outcome.done, bytes: resultToBytes(result, valueBytesMax) };
     } catch (error) {
-      this.pushMessage(answer, outcome.resultLost, error);
+      return { code: outcome.resultLost, bytes: messageToBytes(error) };
     }
   }
 
@@ -103,7 +113,8 @@ export class MachineHost {
       const bytes = answerToBytes(this.#machine.query(valueAt(question)));
       answer.push(outcome.done, bytes, 0, bytes.length);
     } catch (error) {
-      this.pushMessage(answer, outcome.failed, error);
+      answer.addCause(error);
+      answer.push(outcome.failed, messageToBytes(error));
     }
   }
 
@@ -190,23 +201,6 @@ export class MachineHost {
     }
   }
 
-  /** Writes a result to the scratch, and returns its length. Throws if it is too long. */
-  #encode(value: Value): number {
-    const end = encodeValue(value, this.#scratch, 0, resultBytesMax);
-    if (end >= 0) return end;
-    // Sessions keep this message, so it has the exact length as far as that is cheap.
-    const limit = `at most ${resultBytesMax} are sent; ask for more by a query`;
-    const bytes = answerToBytes(value, limit);
-    if (bytes.length <= resultBytesMax) return bytes.copy(this.#scratch);
-    throw new Error(`it has ${bytes.length} encoded bytes; ${limit}`);
-  }
-
-  /** Adds an outcome with the message of an error. */
-  pushMessage(answer: AnswerWriter, code: Outcome, error: unknown): void {
-    const end = this.#encode(messageOf(error).slice(0, messageMax));
-    answer.push(code, this.#scratch, 0, end);
-  }
-
   *#pieces(): Generator<Uint8Array, undefined> {
     this.#endChecksum();
     this.unmeasuredBytes = 0;
@@ -240,17 +234,17 @@ export class MachineHost {
 class Context implements MachineContext {
   readonly nowMs: number;
   readonly version: string | undefined;
-  readonly #seed: string;
+  readonly #seed: readonly number[];
   #prng: Prng | undefined;
 
-  constructor({ nowMs, version }: LoggedCommand, seed: string) {
+  constructor({ nowMs, version }: LoggedCommand, seed: readonly number[]) {
     this.version = version || undefined;
     this.nowMs = nowMs;
     this.#seed = seed;
   }
 
   random(): number {
-    this.#prng ??= new Prng(this.#seed);
+    this.#prng ??= new Prng(this.#seed.join(' '));
     return this.#prng.next();
   }
 }
@@ -270,6 +264,22 @@ function commandAt(reader: BatchReader, index: number): Value {
 
 function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : stringText(error, 10_000);
+}
+
+/** The message of an error, as the value of an outcome. */
+export function messageToBytes(error: unknown): Buffer {
+  return valueToBytes(messageOf(error).slice(0, messageMax));
+}
+
+/** Throws if it is too long. Sessions keep the message, so its words belong to the rules. */
+function resultToBytes(value: Value, valueBytesMax: number): Buffer {
+  const end = encodeValue(value, shortResult, 0);
+  if (end >= 0) return shortResult.subarray(0, end);
+  const bytesMax = Math.max(valueBytesMax, resultBytesMax);
+  const limit = `at most ${bytesMax} are sent; ask for more by a query`;
+  const bytes = answerToBytes(value, limit);
+  if (bytes.length <= bytesMax) return bytes;
+  throw new Error(`it has ${bytes.length} encoded bytes; ${limit}`);
 }
 
 function machineFailed(method: string, cause: unknown): RaftError {

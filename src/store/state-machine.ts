@@ -130,10 +130,13 @@ export class StateMachine {
     return this.#applier.apply(payload, at, answered);
   }
 
-  /** Within `answered`: the answer as its client gets it. A full store adds what fills it. */
+  /** Within `answered`: the answer as its client gets it. A full store adds what fills it, and a machine its errors. */
   withNote(answer: Uint8Array): Uint8Array {
-    if (!this.#state.hasRefused) return answer;
-    return Buffer.concat([answer, this.#roomNote.of(this.#state, this.byteLength)]);
+    const { causes } = this.#applier;
+    const { hasRefused } = this.#state;
+    if (!hasRefused && causes === undefined) return answer;
+    const note = hasRefused ? [this.#roomNote.of(this.#state, this.byteLength)] : [];
+    return Buffer.concat([answer, ...note, ...(causes ?? [])]);
   }
 
   /** Goes on with the entry that has paused. Returns what `apply` does. */

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { outline } from '../../build/reference/outline.js';
 import { examplesOf, type Page, pages } from '../markdown.js';
+import { machinePrograms } from './machine-types.js';
 import { emptyProject, link, type ProjectFiles, root, run } from './project.js';
 
 const typed = `
@@ -154,6 +155,10 @@ test('every example of the reference compiles under strict, as it is printed', a
   const all = pages.filter(({ path }) => path.startsWith('docs/reference/')).flatMap(examplesOf);
   t.true(all.length >= 20);
   t.is(Object.keys(files).length, all.length + 1);
+});
+
+test('a machine gives its types to its client, and untyped programs and mocks compile', async (t) => {
+  await t.notThrowsAsync(compile(t, machinePrograms));
 });
 
 function compile(t: ExecutionContext, files: ProjectFiles): Promise<unknown> {

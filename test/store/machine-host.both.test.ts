@@ -8,6 +8,7 @@ import {
   ask,
   type Batch,
   type Command,
+  clock,
   get,
   payloadOf,
   register,
@@ -114,6 +115,46 @@ test('whatever a machine throws is the answer to its command, on every replica',
   t.deepEqual(others, answers);
   t.is(replicas[0]?.digest(), replicas[1]?.digest());
   t.is(replicas[0]?.entries().get('k'), 1, 'the rest of the batch was done');
+});
+
+test('the stack of an error is in no digest and no snapshot', (t) => {
+  const [one, other] = ['/here', '/over/there'].map((path) => {
+    const journal = new Journal();
+    journal.apply = () => {
+      throw Object.assign(new Error('no'), { stack: `at ${path}` });
+    };
+    const machine = withClient(journal);
+    const payload = payloadOf([{ ...by(1), commands: [{ ...command(0), args: [64] }] }]);
+    let sent: Buffer;
+    machine.apply(payload, { index: 2, term: 1 }, (answer) => {
+      sent = Buffer.from(machine.withNote(answer));
+    });
+    t.true(sent.includes(path));
+    return [machine.digest(), snapshotOf(machine), sent.length];
+  });
+
+  t.deepEqual(one, other);
+});
+
+test('only an entry of data format 7 has long results, and commands with a record', (t) => {
+  const long = { ...command('long'), args: [2 ** 19] };
+  const once = { kind: 'once', key: 'record', value: new Uint8Array(1), args: [1_000] };
+  const commands = [command('long'), long, { kind: 'atomic', key: '', args: [2] }, long, once];
+
+  const outcomes = [6, 7].map((rules) => {
+    const machine = withClient();
+    apply(machine, 2, {
+      commands: [{ ...clock('run'), value: { rules, machines: [['', '', '']] } }],
+    });
+    return apply(machine, 3, { commands })
+      .slice(0, 3)
+      .map(({ outcome }) => outcome);
+  });
+
+  t.deepEqual(outcomes, [
+    ['result-lost', 'result-lost', 'refused'],
+    ['result-lost', 'done', 'ok'],
+  ]);
 });
 
 test('what was thrown is told in at most 1,000 characters', (t) => {

@@ -59,6 +59,7 @@ const storedChecksums = {
   '8a61e6b-rewritten': '2ce205a9d166f7d5',
   '93bf763-replayed': '792d87ca0a0efc34',
   'f8e6013-deferred': '6e9e577944b42cf7',
+  'f8e6013-submitted': '5eb254cb3dd5795b',
 };
 
 /** Of the names and bytes of all files below a folder. */

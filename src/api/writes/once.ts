@@ -18,19 +18,21 @@ import type { StoreEntry, Transaction, Value } from '../store.js';
 import { failureOf } from '../write-outcome.js';
 import { type Effect, isDeletion, type Outcome, type Write, type WriteMethod } from './write.js';
 
+/** Only a fingerprint tells two such calls apart. */
+type Uncompared = 'transaction' | 'submit';
+
 /** One call under a key of `once`. */
 export class OnceUse {
   readonly once: OnceKey;
   /** Whether the result of the call is that of an earlier one. */
   isRepeat = false;
-  readonly #method: WriteMethod | 'transaction';
+  readonly #method: WriteMethod | Uncompared;
   readonly #print: Uint8Array | undefined;
 
-  /** Without a write, the call is a transaction. */
-  constructor(once: OnceKey, write?: Write) {
+  constructor(once: OnceKey, write: Write | Uncompared = 'transaction') {
     this.once = once;
-    this.#method = write?.method ?? 'transaction';
-    this.#print = write && printOf(argumentsOf(write));
+    this.#method = typeof write === 'string' ? write : write.method;
+    this.#print = typeof write === 'string' ? undefined : printOf(argumentsOf(write));
   }
 
   recordOf<Result>(result: Result): OnceRecord<Result> {
@@ -48,7 +50,7 @@ export class OnceUse {
 
   /** What the first write has come to. Throws if that was another write. */
   repeatOf(record: StoreEntry): Outcome {
-    const result = this.#resultIn(recordIn(record.value)) as Effect & { revision?: number };
+    const result = this.resultIn(recordIn(record.value)) as Effect & { revision?: number };
     const { revision = record.revision } = result;
     return { ...result, revision, index: revision };
   }
@@ -62,7 +64,7 @@ export class OnceUse {
     return async (tx) => {
       const found = await tx.getRecord(key);
       const first = found === undefined ? undefined : recordIn(found);
-      if (first && !leavesKeyFree(first)) return this.#resultIn(first) as T;
+      if (first && !leavesKeyFree(first)) return this.resultIn(first) as T;
       this.isRepeat = false;
       const result = await code(tx);
       tx.set(key, valueOfRecord(this.recordOf(result), codec, valueBytesMax), { ttlMs });
@@ -95,7 +97,8 @@ export class OnceUse {
     throw failureOf(new RaftError(code, message, options), 'unknown', () => error.settle());
   }
 
-  #resultIn(first: OnceRecord): unknown {
+  /** The first result. Throws if the record is that of another call. */
+  resultIn(first: OnceRecord): unknown {
     const other = this.#differenceFrom(first);
     if (other !== undefined) {
       const found = `${JSON.stringify(this.once.name)} was used for a call of ${first.method}${other}`;
@@ -117,9 +120,9 @@ export class OnceUse {
   }
 }
 
-function successOf(method: WriteMethod | 'transaction'): Effect {
+function successOf(method: WriteMethod | Uncompared): Effect {
   if (method === 'increment') return { succeeded: true, total: 0 };
-  const deletes = method !== 'transaction' && isDeletion(method);
+  const deletes = method !== 'transaction' && method !== 'submit' && isDeletion(method);
   return deletes ? { succeeded: true, deleted: 0 } : { succeeded: true };
 }
 

@@ -17,7 +17,7 @@ import { EntryReader, isLeftOut, leaseName } from '../../protocol/entry.js';
 import { keyTextAt } from '../../protocol/key-text.js';
 import { type Outcome, outcome, outcomeName } from '../../protocol/outcome.js';
 import { decodeValue, type Value } from '../../protocol/value.js';
-import { machineThrew, refusedForGood, resultLost, sessionExpired, storeFull } from '../failure.js';
+import { machineThrew, refusedForGood, sessionExpired, storeFull } from '../failure.js';
 import type { Answer, Batch } from './batch.js';
 import { callsIn, sentCommand } from './remainder.js';
 
@@ -28,6 +28,8 @@ export class CommandAnswer implements Answer {
   readonly bytes: Buffer;
   /** What fills the store, if it is full. */
   readonly note: string;
+  /** What a custom machine has thrown. */
+  readonly cause: Error | undefined;
 
   /** The reader stands at the outcome. */
   constructor(reader: AnswerReader, revision: number) {
@@ -37,6 +39,7 @@ export class CommandAnswer implements Answer {
     this.revision = revision;
     this.bytes = hasValue ? bufferCopyOf({ bytes, start, end }) : nothing;
     this.note = reader.outcome === outcome.full ? reader.note : '';
+    this.cause = reader.outcome === outcome.failed ? reader.cause : undefined;
   }
 }
 
@@ -187,7 +190,7 @@ export function entryThere({ bytes }: CommandAnswer, codec: Codec): StoreEntry |
 
 /** Errors that mean the same for every call. The others are for whoever knows what was asked. */
 function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
-  const { outcome: code, bytes, revision } = answer;
+  const { outcome: code, bytes } = answer;
   switch (code) {
     case outcome.full:
       return storeFull(bytes, answer.note);
@@ -199,9 +202,7 @@ function errorOf(batch: Batch, answer: CommandAnswer): RaftError | undefined {
     case outcome.claimed:
       return givenUp();
     case outcome.failed:
-      return machineThrew(`${machineValue(bytes)}`);
-    case outcome.resultLost:
-      return resultLost(`${machineValue(bytes)}`, revision);
+      return machineThrew(`${machineValue(bytes)}`, answer.cause);
     default:
       if (code >= outcome.ok && code <= outcome.keyTooLong) return undefined;
       // Nobody knows what this outcome means.

@@ -16,7 +16,7 @@ import { doCommit } from './commit.js';
 import { adoptImport, stagePart } from './import-commands.js';
 import { changeKey, deleteSpan, isForKeys, problemWith } from './key-commands.js';
 import { doForLeases, isForLeases } from './lease-commands.js';
-import { loggedMachine } from './logged-machine.js';
+import { doForMachine, doKeyedCommand, isKeyedCommand } from './machine-command.js';
 import { answerFull, exceeds } from './quota.js';
 import { register } from './register-command.js';
 import { skipRevisions } from './revision-skip.js';
@@ -35,6 +35,7 @@ export function doCommand(
   const mayExceed = contents.bytesMax < Number.POSITIVE_INFINITY || command.op === op.full;
   if (mayExceed && exceeds(command, contents)) answerFull(state, answer);
   else if (command.op === op.set || isForKeys(command)) doForKey(state, command, answer);
+  else if (isKeyedCommand(command)) doKeyedCommand(state, command, index, answer);
   else return doOther(state, command, index, answer);
   return undefined;
 }
@@ -74,22 +75,6 @@ function doOther(
   else if (command.op === op.limit) setLimit(state, command, answer);
   else answer.push(outcome.refused);
   return undefined;
-}
-
-function doForMachine(
-  state: State,
-  command: BatchReader,
-  index: number,
-  answer: AnswerWriter,
-): void {
-  const logged = loggedMachine(state, command.key(), index);
-  if (logged === undefined) answer.push(outcome.refused);
-  else
-    logged.host.do(
-      command,
-      { index, nowMs: state.time.calendarMs, version: logged.version },
-      answer,
-    );
 }
 
 function* doForSpan({ contents, budget }: State, command: BatchReader, answer: AnswerWriter): Work {

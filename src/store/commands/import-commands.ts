@@ -15,7 +15,7 @@ import { BatchReader, batchField, op } from '../../protocol/command.js';
 import { type Outcome, outcome } from '../../protocol/outcome.js';
 import { type Contents, stateBytesMax } from '../contents.js';
 import { revisionOf } from '../keys/version.js';
-import type { MachineHost } from '../machine-host.js';
+import { type MachineHost, messageToBytes } from '../machine-host.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
 import { changeKey } from './key-commands.js';
@@ -128,7 +128,7 @@ function replaceMachines(
       machine.restore(state.bytes, state.version);
     } catch (error) {
       for (const [changed, old] of before) changed.restore(old, changed.version);
-      machine.pushMessage(answer, outcome.failed, error);
+      answer.push(outcome.failed, messageToBytes(error));
       return false;
     }
   }

@@ -15,6 +15,7 @@ import {
   codecNames,
   endingWith,
   leavesKeyFree,
+  type RecordedCommand,
   type RecordedResult,
   recordIn,
   storedRecord,
@@ -47,10 +48,13 @@ export function isUsed({ records }: Contents, once: BatchReader): boolean {
   return !orNothing(() => leavesKeyFree(recordIn(valueIn(records, version, codecOf(once)))));
 }
 
-/** The record of a success with its `total`, or its count of `deleted` keys. */
-export function recordOfSuccess(once: BatchReader, number: number): Uint8Array | undefined {
+/** The record of a success with its `total`, its count of `deleted` keys, or the result of its command. */
+export function recordOfSuccess(
+  once: BatchReader,
+  end: number | RecordedCommand,
+): Uint8Array | undefined {
   const sent = bytesIn({ bytes: once.bytes, start: once.keyEnd, end: once.valueEnd });
-  return orNothing(() => endingWith(sent, codecOf(once), number));
+  return orNothing(() => endingWith(sent, codecOf(once), end));
 }
 
 /** The record with another result. `undefined` if that cannot be encoded. */
@@ -88,11 +92,12 @@ export function keepRecord(
   once: BatchReader,
   time: StoreTime,
   record?: Uint8Array,
+  ttlMs: number = once.argument(0),
 ): void {
   const { records } = contents;
   const { keyStart, keyEnd, valueEnd } = once;
   const key = records.keyOf(once);
-  const leaseId = leaseFor(contents, once.argument(0), time);
+  const leaseId = leaseFor(contents, ttlMs, time);
   if (record === undefined) {
     records.set(key, once, keyStart, keyEnd, keyEnd, valueEnd, leaseId);
     return;
@@ -114,7 +119,12 @@ function codecOf(once: BatchReader): Codec {
   return codecs[codecNames[once.argument(1)] ?? 'balsa'];
 }
 
-function valueIn({ memory }: Records, version: Address, codec: Codec): unknown {
+function valueIn(records: Records, version: Address, codec: Codec): unknown {
+  return codec.decode(storedIn(records, version));
+}
+
+/** The bytes of a record, in the memory of the store. */
+export function storedIn({ memory }: Records, version: Address): Buffer {
   const start = valueStartOf(version);
-  return codec.decode(memory.bytes.subarray(start, start + valueBytesOf(memory, version)));
+  return memory.bytes.subarray(start, start + valueBytesOf(memory, version));
 }

@@ -52,7 +52,10 @@ export function mayAdd(command: BatchReader): boolean {
 }
 
 /** Whether a command would take the keys and values above their limit, or further above it. */
-export function exceeds(command: BatchReader, { records, bytesMax }: Contents): boolean {
+export function exceeds(
+  command: BatchReader,
+  { records, bytesMax }: Pick<Contents, 'records' | 'bytesMax'>,
+): boolean {
   if (command.op === op.full) return true;
   const { keyStart, keyEnd, valueEnd } = command;
   const { byteLength } = records;

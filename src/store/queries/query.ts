@@ -67,7 +67,11 @@ export class Queries {
       if (reader.op === op.atomic) this.#answer.push(outcome.done);
       else read(this.#state, reader, this.#answer, clock);
     }
-    return this.#answer.finish(index, this.#state.contents.records.revision);
+    const answer = this.#answer.finish(index, this.#state.contents.records.revision);
+    const { causes } = this.#answer;
+    if (causes === undefined) return answer;
+    const bytes = Buffer.concat([answer.bytes.subarray(0, answer.end), ...causes]);
+    return { bytes, start: answer.start, end: bytes.length };
   }
 }
 

@@ -3,10 +3,12 @@
  *
  * While the sessions are crowded, a batch is applied call by call, until its answer has filled the
  * share of its session. The answer then has fewer outcomes than the batch has commands, and the rest
- * counts as a deferred batch. So only the real length of an answer makes a call wait.
+ * counts as a deferred batch. So only the real length of an answer makes a call wait. Commands of
+ * custom machines are always applied so, because each short one may have a long result.
  */
 import type { AnswerWriter } from '../../protocol/answer.js';
 import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
+import { hasLongResult } from '../commands/machine-command.js';
 import type { State } from '../state.js';
 import { valueBytesFor } from './answer-estimate.js';
 import { shareOf } from './answer-limits.js';
@@ -51,7 +53,7 @@ export class AnswerMeter {
     const { count, valueBytes, byteLength } = this.#answer;
     if (this.#room < (count === 0 ? 0 : byteLength)) return false;
     this.#call = {
-      op: call.op,
+      op: hasLongResult(call) ? op.command : call.op,
       revision: this.#state.contents.records.revision,
       count,
       valueBytes,

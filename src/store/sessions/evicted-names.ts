@@ -56,21 +56,27 @@ export class EvictedNames {
     this.size += 1;
   }
 
+  /** What is remembered of a name. */
+  find(name: string): EvictedName | undefined {
+    const { shard: number, hash } = shardAndHashOf(name);
+    const shard = this.#shards.get(number);
+    return shard && rowAt(shard, seek(shard, hash), hash);
+  }
+
   /** Removes a name, and returns what was remembered of it. */
   take(name: string): EvictedName | undefined {
     const { shard: number, hash } = shardAndHashOf(name);
     const shard = this.#shards.get(number);
     if (shard === undefined) return undefined;
     const at = seek(shard, hash);
-    if (at === shard.length || shard.numbers[at] !== hash) return undefined;
+    const row = rowAt(shard, at, hash);
+    if (row === undefined) return undefined;
     const numbers = writable(shard, shard.length);
-    const serial = numbers[at + column.serial] ?? 0;
-    const usedAtMs = numbers[at + column.usedAtMs] ?? 0;
     numbers.copyWithin(at, at + rowNumbers, shard.length);
     shard.length -= rowNumbers;
     this.size -= 1;
     if (shard.length === 0) this.#shards.delete(number);
-    return { serial, usedAtMs };
+    return row;
   }
 
   /** Forgets the names of one shard that were last used before `sinceMs`. `turn` chooses it. */
@@ -105,6 +111,11 @@ export class EvictedNames {
     this.#shards.set(number, shard);
     this.size += shard.length / rowNumbers;
   }
+}
+
+function rowAt({ numbers, length }: Shard, at: number, hash: number): EvictedName | undefined {
+  if (at === length || numbers[at] !== hash) return undefined;
+  return { serial: numbers[at + column.serial] ?? 0, usedAtMs: numbers[at + column.usedAtMs] ?? 0 };
 }
 
 function shardOf(numbers: Float64Array): Shard {

@@ -238,6 +238,24 @@ export class SessionTable {
     return Object.assign(session, { floor: before.serial + 1, highest: before.serial });
   }
 
+  /** Whether it remembers any session with a name. */
+  get hasNames(): boolean {
+    return this.#named.sessions.size + this.evicted.size > 0;
+  }
+
+  /** Empty if the session has none, or is gone. */
+  nameOf(clientId: number): string {
+    return this.#named.sessions.get(clientId)?.name ?? '';
+  }
+
+  /** The answer to the serial number 1 of a named session, if that was used. It changes nothing. */
+  firstAnswerOf(name: string, nowMs: number): Uint8Array | 'forgotten' | undefined {
+    const session = this.#named.named.get(name);
+    const { usedAtMs = -Infinity } = session ?? this.evicted.find(name) ?? {};
+    if (usedAtMs < nowMs - this.#limits.sessionTtlMs) return undefined;
+    return session?.floor === 1 ? session.recall(1) : 'forgotten';
+  }
+
   get owners(): SessionOwners {
     return this.#unnamed.owners;
   }

@@ -4,7 +4,7 @@ import {
   copyStore,
   totalsOf,
 } from '../../../src/cli/commands/migrate/store-copy.js';
-import { type Cluster, createCluster } from '../../../src/index.js';
+import { type Cluster, createCluster, onceRange } from '../../../src/index.js';
 import { Prng } from '../../../src/prng.js';
 import { soak, test } from '../../soak.js';
 
@@ -46,6 +46,27 @@ function copy(source: Cluster, target: Cluster, options: Partial<CopyOptions> = 
     ...options,
   });
 }
+
+test.serial(
+  'the copy has no custom machine, and so no records of its commands @slow',
+  async (t) => {
+    const stateMachine = new URL('../../cluster/fixtures/ticket-machine.js', import.meta.url);
+    await using source = await createCluster({
+      size: 1,
+      threads: 0,
+      codec: 'bytes',
+      retry: true,
+      stateMachine,
+    });
+    const target = await storeWith([]);
+    await source.submit(source.options.valueBytesMax - 1, { once: 'long' });
+    await source.set('key', Buffer.of(1), { once: '\u{1f4ff}00000000000000' });
+
+    await copy(source, target);
+
+    t.is(await target.count(onceRange), 1);
+  },
+);
 
 test.serial('a write that the source has done once is not done again in the copy', async (t) => {
   const [source, target] = [await storeWith([]), await storeWith([])];

@@ -222,13 +222,12 @@ test.serial(
   'what a machine throws fails its own call, and all nodes go on alike @slow',
   async (t) => {
     await using cluster = await createCluster(ledger);
-    const tooLong = new Uint8Array(resultBytesMax);
 
     const calls = await Promise.all([
       failure(cluster.submit(add)),
       failure(cluster.submit({ kind: 'throw' })),
       failure(cluster.submit({ kind: 'promise' })),
-      failure(cluster.submit({ kind: 'echo', value: tooLong })),
+      failure(cluster.submit({ kind: 'fill', bytes: cluster.options.valueBytesMax })),
       failure(cluster.query('throw')),
       failure(cluster.query('promise')),
       failure(cluster.query('state')),

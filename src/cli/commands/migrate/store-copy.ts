@@ -11,7 +11,7 @@ import { anyKey, keyBytes } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
 import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
 import { invalidOption } from '../../../options/options.js';
-import { onceStart } from '../../../protocol/once-keys.js';
+import { isCommandKey, onceStart } from '../../../protocol/once-keys.js';
 import { Digest } from '../../../store/digest/digest.js';
 import { systemClock } from '../../../time/clock.js';
 
@@ -122,7 +122,8 @@ export async function copyStore(options: CopyOptions): Promise<CopyResult> {
     const kept = records(source.store, { revision }) as AsyncIterator<RawEntry>;
     for await (const pair of writes ? pairsOf(kept, records(target)) : []) {
       signal.throwIfAborted();
-      await writes?.add(pair);
+      // Custom machines are not copied, so the target has not applied their commands.
+      if (!isCommandKey((pair.wanted ?? pair.found)?.key ?? '')) await writes?.add(pair);
     }
     writes?.flush();
   } finally {

@@ -1,0 +1,76 @@
+/** A command of a custom machine with an idempotency key (`store/commands/machine-command.ts`). */
+import type { Codec } from '../../api/codec.js';
+import type { WriteResult } from '../../api/store.js';
+import type { OnceUse } from '../../api/writes/once.js';
+import type { AnswerReader } from '../../protocol/answer.js';
+import type { BatchWriter } from '../../protocol/batch-writer.js';
+import { bufferOf } from '../../protocol/bytes.js';
+import { op } from '../../protocol/command.js';
+import { commandKeyOf } from '../../protocol/once-keys.js';
+import {
+  codecNames,
+  type RecordedCommand,
+  recordIn,
+  valueOfRecord,
+} from '../../protocol/once-record.js';
+import type { Value } from '../../protocol/value.js';
+import { CommandAnswer } from '../batches/answers.js';
+import type { Answer, CommitCallState } from '../batches/batch.js';
+import type { CommitToSend } from '../batches/batcher.js';
+import type { ClientCore } from '../core.js';
+
+/** Its call resolves to the `Answer` of the first command with this key. */
+export function keyedCommand(
+  core: ClientCore,
+  machine: string,
+  command: Value,
+  use: OnceUse,
+): CommitToSend {
+  const { codec, valueBytesMax } = core.engine;
+  const key = commandKeyOf(use.once.key, machine);
+  const record = codec.encode(valueOfRecord(use.recordOf(0), codec, Infinity));
+  const numbers = [use.once.ttlMs, codecNames.indexOf(core.requests.limits.codec)];
+  const encode = (writer: BatchWriter): boolean =>
+    writer.add(op.atomic, '', undefined, [2]) &&
+    writer.add(op.command, machine, command, [valueBytesMax]) &&
+    writer.addBytes(op.once, key, record, numbers);
+  const sent = new SentCommand(use, codec);
+  return {
+    code: op.command,
+    key: machine,
+    encode,
+    sent,
+    byteLength: 0,
+    values: 0,
+    needsValues: false,
+    isAlone: false,
+  };
+}
+
+class SentCommand implements CommitCallState {
+  readonly commands = 3;
+  readonly hasMove = false;
+  readonly #use: OnceUse;
+  readonly #codec: Codec;
+
+  constructor(use: OnceUse, codec: Codec) {
+    this.#use = use;
+    this.#codec = codec;
+  }
+
+  successAt(reader: AnswerReader, revision: number): Answer & WriteResult {
+    reader.next();
+    const { index, outcome, bytes } = new CommandAnswer(reader, revision);
+    reader.next();
+    return { succeeded: true, revision, index, outcome, bytes };
+  }
+
+  /** Only a repeat comes here. All other outcomes are errors of any call. */
+  resultOf(answers: readonly Answer[]): Answer & WriteResult {
+    const [whole, , once] = answers as [Answer, Answer, Answer];
+    const record = recordIn(this.#codec.decode(once.bytes));
+    const [index, outcome, bytes] = this.#use.resultIn(record) as RecordedCommand;
+    const revision = whole.bytes.readDoubleLE();
+    return { succeeded: true, revision, index, outcome, bytes: bufferOf(bytes) };
+  }
+}

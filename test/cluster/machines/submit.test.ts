@@ -1,0 +1,171 @@
+/** Commands with idempotency keys, with long results, and with errors. */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { createCluster, onceRange, openStore } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+import { simulateEach } from '../../lab/test/many-seeds.js';
+
+const stateMachine = new URL('../fixtures/ticket-machine.js', import.meta.url);
+const usual = { stateMachine, size: 1, threads: 0, requestTimeoutMs: 60_000 };
+const open = (options = {}) => createCluster({ ...usual, ...options });
+const numberOf = ({ result }): number => Number(result);
+const upTo = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
+/** As a client of release 0.5.0 sends a key. */
+const asOldClient = (key: string) => ({ once: { session: `once/${key}`, serial: 1 } });
+
+test('keyed commands keep their order, and each machine has keys of its own', async (t) => {
+  await using cluster = await open({ machines: { other: stateMachine }, sessionsMax: 1 });
+  await cluster.set('key', 1, { once: 'b' });
+
+  const firsts = await Promise.all(
+    ['a', undefined, 'b', 'a'].map((once) => cluster.submit(0, { once })),
+  );
+
+  t.deepEqual(firsts.map(numberOf), [1, 2, 3, 1]);
+  t.deepEqual(await cluster.submit(9, { once: 'a' }), firsts[0]);
+  t.like(await cluster.machine('other').submit(0, { once: 'b' }), { result: '1' });
+  t.is(await cluster.count(onceRange), 4);
+});
+
+test('the key of a command lasts for its ttlMs, or else as long as a session @slow', async (t) => {
+  const dayMs = 86_400_000;
+  for (const [sessionTtlMs, ttlMs, days] of [
+    [dayMs, 3 * dayMs, 3],
+    [7 * dayMs, undefined, 7],
+    [7 * dayMs, dayMs, 1],
+    [60_000, undefined, 1],
+  ]) {
+    await using cluster = await open({ sessionTtlMs });
+
+    await cluster.submit(0, { once: { key: 'k', ttlMs } });
+
+    const { value: key } = await cluster.keys(onceRange).next();
+    t.is(Math.round((await cluster.ttl(key)) / dayMs), days);
+  }
+});
+
+for (const codec of ['balsa', 'json', 'bytes']) {
+  test(`the longest result is recorded, for old clients and in backups too (${codec}) @slow`, async (t) => {
+    const file = join(directoryOf(t), 'export.balsa');
+    await using cluster = await open({ codec });
+    const chars = cluster.options.valueBytesMax - 1;
+    const once = 'k'.repeat(1_000);
+
+    const first = await cluster.submit(chars, { once });
+    const ofOld = await cluster.submit(0, asOldClient('old'));
+    await cluster.exportSnapshot(file);
+
+    t.is(first.result.length, chars);
+    t.true((await cluster.submit(0, asOldClient(once))).result === first.result);
+    t.deepEqual(await cluster.submit(0, { once: 'old' }), ofOld);
+    await using restored = await open({ codec, restoreFrom: file });
+    t.deepEqual(await restored.submit(0, { once }), first);
+    await restored.importSnapshot(file);
+    t.deepEqual(await restored.submit(0, { once }), first);
+    t.deepEqual([await cluster.query(), await restored.query()], [2, 2]);
+  });
+}
+
+test('a result of 8 MiB reaches its repeat, although a session keeps only 4 @slow', async (t) => {
+  await using cluster = await open({
+    codec: 'json',
+    entryBytesMax: 2 ** 24,
+    valueBytesMax: 2 ** 23,
+  });
+
+  const results = await Promise.all(upTo(3).map(() => cluster.submit(2 ** 23 - 1, { once: 'k' })));
+
+  t.deepEqual(results.map(numberOf), [1, 1, 1]);
+});
+
+test('a lost result uses its key up, and an error of apply does not @slow', async (t) => {
+  await using cluster = await open({ valueBytesMax: 64 });
+  await t.throwsAsync(cluster.submit('no', { once: 'k' }));
+  await t.throwsAsync(cluster.submit('no', asOldClient('k')));
+
+  for (const chars of [4_096, 0]) {
+    const error = await t.throwsAsync(cluster.submit(chars, { once: 'k' }), { message: /is lost/ });
+    t.like(await error.settle(), { done: true });
+  }
+
+  t.is(numberOf(await cluster.submit(4_095, { once: { key: 'other', fingerprint: 1 } })), 2);
+});
+
+test('a full store refuses a keyed command before it runs, and still answers repeats @slow', async (t) => {
+  const storeBytesMax = 2 ** 20;
+  await using cluster = await open({ storeBytesMax });
+  const burst = () =>
+    Promise.all(
+      upTo(20).map((at) =>
+        cluster.submit(300_000, { once: `${at}` }).then(numberOf, ({ code }) => code),
+      ),
+    );
+
+  const firsts = await burst();
+
+  t.deepEqual(firsts, [...upTo(4), ...Array(16).fill('RAFT_OVERLOADED')]);
+  t.deepEqual(await burst(), firsts);
+  t.is(await cluster.query(), 4);
+  const [full, thrown] = await Promise.all(
+    [cluster.set('k', 1), cluster.submit('no')].map((call) => t.throwsAsync(call)),
+  );
+  t.notRegex(full.message, /RangeError/);
+  t.is(thrown.cause.name, 'RangeError');
+  await cluster.delete(onceRange);
+  for (let chars = 2 ** 18, at = 0; chars >= 1; at += 1) {
+    if (!(await cluster.set(`${at}`, 'x'.repeat(chars)).catch(() => false))) chars /= 2;
+  }
+  t.is(numberOf(await cluster.submit(0, { once: 'it may empty the machine' })), 5);
+});
+
+test('long results and causes reach a guest of a shared store, through any node @slow', async (t) => {
+  const options = { ...usual, size: 3, threads: 1, dataDir: directoryOf(t), shared: true };
+  await using _host = await openStore(options);
+  await using guest = await openStore(options);
+
+  const results = await Promise.all(
+    upTo(40).map((at) => guest.submit(500_000, at % 2 ? { once: `${at}` } : {})),
+  );
+
+  t.deepEqual(results.map(numberOf), upTo(40));
+  for (const node of ['n1', 'n2', 'n3']) {
+    const calls = [
+      guest.submit('a', { node }),
+      guest.submit('é'.repeat(9_000), { node, once: 'k' }),
+      guest.query('c', { node }),
+    ];
+    const causes = await Promise.all(calls.map((call) => call.catch(({ cause }) => cause)));
+    t.deepEqual(
+      causes.map(({ message }) => message[0]),
+      ['a', 'é', 'c'],
+    );
+    for (const cause of causes) {
+      t.like(cause, { name: 'RangeError', code: 'NO', cause: { message: 'deeper' } });
+      t.regex(cause.stack, /at refuse .*ticket-machine\.[jt]s:\d+/);
+    }
+  }
+});
+
+test('a new leader gives the long results and the cause that the old one could not @slow', async (t) => {
+  await simulateEach({ seeds: [1], stateMachine, retry: true, faults: 'none' }, async (sim) => {
+    await sim.run('a', (store) => store.set('begins', 1));
+    const { leaderId } = sim.cluster.status();
+    const deaf = sim.cluster.link({ between: { from: 'nodes', to: 'a' }, lossRate: 1 });
+    const burst = sim.run('a', (store) =>
+      Promise.all([
+        store.submit('no').catch(({ cause }) => cause?.name),
+        ...upTo(30).map((at) =>
+          store.submit(400_000, at % 2 ? { once: `${at}` } : {}).then(numberOf),
+        ),
+      ]),
+    );
+    await sleep(1_000);
+    t.is(await sim.cluster.query(), 11, 'the rest waits until the client has read 4 MiB');
+
+    await sim.cluster.crash(leaderId, { restart: false });
+    deaf[Symbol.dispose]();
+
+    t.deepEqual(await burst, ['RangeError', ...upTo(30)]);
+  });
+});

@@ -1,0 +1,86 @@
+/** Programs with a custom machine, which must compile in strict TypeScript. */
+const many = Array.from({ length: 60 }, (_, at) => `apply(command: { kind: ${at} }): 'r${at}';`);
+
+export const machinePrograms: Record<string, string> = {
+  'ledger.ts': `
+    import type { Machine, MachineContext } from 'balsa';
+    type Pay = { kind: 'pay'; cents: number; note?: string };
+    type Close = { kind: 'close' };
+    export type Command = Pay | Close;
+    export function createStateMachine() {
+      function apply(command: Pay, index: number, context: MachineContext): number;
+      function apply(command: Close): string[];
+      function apply(command: Command) {
+        return command.kind === 'pay' ? command.cents : [''];
+      }
+      const query = (question: 'balance') => question.length;
+      return { apply, query, snapshot: () => new Uint8Array(), restore() {} } satisfies Machine;
+    }
+  `,
+  'typed-machine.ts': `
+    import * as b from 'balsa';
+    import type { Sim } from 'balsa/test';
+    import type { Command, createStateMachine } from './ledger.js';
+    type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
+    declare const is: <A>() => <B>(value: B, isSame: Same<A, B>) => void;
+    declare const cluster: b.Cluster, client: b.Client, sim: Sim, any: Command;
+    const ledger = cluster.machine<typeof import('./ledger.js')>('ledger');
+    is<number>()((await ledger.submit({ kind: 'pay', cents: 1 }, { once: 'k' })).result, true);
+    is<string[]>()((await ledger.submit({ kind: 'close' })).result, true);
+    is<number | string[]>()((await ledger.submit(any)).result, true);
+    is<number>()(await ledger.query('balance', { consistency: 'stale' }), true);
+    // @ts-expect-error
+    ledger.submit({ kind: 'pya', cents: 1 });
+    // @ts-expect-error
+    ledger.submit({ kind: 'pay' });
+    // @ts-expect-error
+    ledger.submit({ kind: 'pay', cents: 1, ntoe: '' });
+    // @ts-expect-error
+    ledger.query('blance');
+    // @ts-expect-error
+    cluster.machine<Command>('ledger');
+    const shared = await b.openStore('.', { shared: true });
+    is<number>()(await shared.machine<typeof createStateMachine>('').query('balance'), true);
+    is<number>()(await sim.cluster.machine<typeof createStateMachine>('').query('balance'), true);
+    const named: b.TypedMachineClient<typeof createStateMachine> = client.machine<typeof createStateMachine>('');
+    const plain: b.MachineClient = ledger;
+
+    declare class Many implements b.Machine {
+      ${many.join('\n')}
+      query(): boolean;
+      snapshot(): Uint8Array;
+      restore(): void;
+    }
+    is<'r0'>()((await client.machine<Many>('').submit({ kind: 0 })).result, true);
+    is<'r59'>()((await client.machine<Many>('').submit({ kind: 59 })).result, true);
+    is<boolean>()(await client.machine<Many>('').query(null), true);
+    interface Generic extends Omit<Many, 'apply'> { apply<C extends 'a' | 'b'>(command: C): { a: 1; b: 2 }[C] }
+    is<1 | 2>()((await client.machine<Generic>('').submit('a')).result, true);
+    is<unknown>()((await client.machine<b.MachineFactory>('').submit(1)).result, true);
+    is<b.MachineClient>()(client.machine('untyped'), true);
+  `,
+  /** It compiles with release 0.5.0, too. */
+  'untyped-machine.ts': `
+    import type * as b from 'balsa';
+    declare const cluster: b.Cluster, own: b.MachineClient;
+    const { result }: b.SubmitResult = await cluster.machine('a').submit({ any: 1 });
+    const all: b.MachineClient[] = ['a'].map(cluster.machine);
+    const returned: ReturnType<b.Client['machine']> = own;
+    const parameters: Parameters<b.Cluster['machine']> = ['a'];
+    cluster.machine('a').submit = own.submit;
+    class Mock implements Pick<b.Client, 'machine'> {
+      machine(name: string): b.MachineClient { return own; }
+    }
+    interface Narrower extends b.Client { machine(name: 'a'): b.MachineClient }
+    const literal: Pick<b.Client, 'machine'> = {
+      machine: (name) => ({
+        submit: async (command, options) => ({ index: options?.timeoutMs ?? name.length, result: command }),
+        query: async (question) => question,
+      }),
+    };
+    const narrow: Pick<b.Cluster, 'machine'> = {
+      machine: () => ({ submit: async (by: number) => ({ index: 1, result: by }), query: async () => 1 }),
+    };
+    const wrapped: b.Client = { ...cluster.client, machine: (name) => cluster.machine(name) };
+  `,
+};

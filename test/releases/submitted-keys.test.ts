@@ -1,0 +1,36 @@
+/** Release 0.5.0 has stored the idempotency keys of commands as sessions. */
+import test from 'ava';
+import { createCluster } from '../../src/index.js';
+import { listMachine, unpack } from './fixtures/stored.js';
+
+const sessionTtlMs = 365 * 86_400_000;
+const options = { size: 1, threads: 0, retry: true, stateMachine: listMachine, sessionTtlMs };
+
+test('a command that 0.5.0 has applied under a key is not applied again', async (t) => {
+  const { dataDir, expected } = unpack(t, 'f8e6013-submitted');
+  await using cluster = await createCluster({ ...options, dataDir });
+  const repeats = [];
+
+  for (const at of [1, 2]) {
+    const [key, index] = expected[at];
+    const once = { key, onRepeat: () => repeats.push(key) };
+    t.deepEqual(await cluster.submit(key, { once }), { index, result: at + 1 });
+  }
+  const error = await t.throwsAsync(cluster.submit('evicted', { once: 'evicted' }));
+
+  t.like(error, {
+    code: 'RAFT_SESSION_EXPIRED',
+    details: { outcome: 'unknown' },
+    retryable: false,
+  });
+  t.deepEqual(repeats, ['größe', 'logged']);
+  t.deepEqual(await cluster.query('list'), expected);
+  t.like(await cluster.submit('new', { once: 'new' }), { result: 4 });
+});
+
+test('an export of 0.5.0 keeps the keys of its commands @slow', async (t) => {
+  const { exported } = unpack(t, 'f8e6013-submitted');
+  await using cluster = await createCluster({ ...options, restoreFrom: exported });
+
+  t.like(await cluster.submit('größe', { once: 'größe' }), { result: 2 });
+});
