@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import test from 'ava';
 import { cacheCalls } from './cache/calls.js';
 import { Dice, pathsOf, type Table } from './dice.js';
+import { machineCalls } from './machine/calls.js';
 import { openCalls, queueCalls } from './queue/calls.js';
 import { atomicSteps, storeCalls, transactionSteps } from './store/calls.js';
 
@@ -36,6 +37,7 @@ const tables: [Table<unknown>, unknown][] = [
   ...[storeCalls, atomicSteps, transactionSteps].map((table) => [table, storeContext]),
   ...[queueCalls, openCalls].map((table) => [table, queueContext]),
   [cacheCalls, cacheContext],
+  [machineCalls, { nodes: ['n1'] }],
 ];
 
 /** Each public row of the tables, with calls that it has drawn. */
@@ -55,7 +57,7 @@ const implied = [
 const fields =
   /^(?:(?:Queue|Cache)\.name|Job\.(?!finish)\w+|BalsaJob\.group|(?:Lock|Lease)\.(?:name|token|signal|id|ttlMs)|\w+\.info)$/;
 
-test('the generated programs draw every public method of a store, a queue and a cache', (t) => {
+test('the generated programs draw every public method of a store, a queue, a cache and a machine', (t) => {
   const types = [
     'BalsaStore',
     'BalsaAtomic',
@@ -66,6 +68,7 @@ test('the generated programs draw every public method of a store, a queue and a 
     'Worker',
     'Job',
     'Cache',
+    'MachineClient',
   ];
   const added = ['Queue', 'Job'].flatMap((type) =>
     membersOf(`Balsa${type}`)

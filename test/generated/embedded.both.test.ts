@@ -2,12 +2,14 @@
 import { seedsOf } from '../seeds.js';
 import { sized, times } from '../soak.js';
 import { runEmbedded } from './embedded.js';
-import { programs } from './programs.js';
+import { seen } from './machine/journal-machine.js';
+import { raftPrograms } from './programs.js';
 
 const seeds = {
   store: seedsOf('generated store', { quick: 1, fresh: 2, full: 600 }),
   queue: seedsOf('generated queue', { quick: 1, fresh: 2, full: 800 }),
   cache: seedsOf('generated cache', { quick: 1, fresh: 2, full: 200 }),
+  machine: seedsOf('generated machine', { quick: 1, fresh: 2, full: 200 }),
 };
 
 /** A test ends at its first failure, which should not hide the hundreds of seeds behind it. */
@@ -16,7 +18,7 @@ function batchesOf(all: number[]): number[][] {
   return all.flatMap((_, at) => (at % size === 0 ? [all.slice(at, at + size)] : []));
 }
 
-for (const [name, program] of Object.entries(programs)) {
+for (const [name, program] of Object.entries(raftPrograms)) {
   for (const [at, batch] of batchesOf(seeds[name]).entries()) {
     const title = `embedded: random calls of a ${name} make progress, and fit the model @slow`;
     sized(at === 0 ? title : `${title}, from seed ${batch[0]} on`, async (t) => {
@@ -27,6 +29,7 @@ for (const [name, program] of Object.entries(programs)) {
         played += (await runEmbedded({ seed, rounds, program })).rounds.length;
 
       t.true(played > 0.8 * rounds * batch.length, 'few seeds may end early');
+      if (name === 'machine' && batch.length >= 10) t.true(seen.restores > 0);
     });
   }
 }

@@ -3,29 +3,42 @@ import { Prng } from '../../src/prng.js';
 import { simulateEach } from '../lab/test/many-seeds.js';
 import { openSmallQueue } from '../small-limits.js';
 import type { History } from './history.js';
+import { urlsOf } from './machine/methods.js';
 import { type Plan, runProgram, storeSetupOf } from './rounds.js';
-import { embeddedStage } from './stage.js';
+import { changingStage, embeddedStage } from './stage.js';
 
 /** Every second seed makes some internal bounds tiny, and every third has `retry`. */
 export async function runEmbedded(plan: Plan): Promise<History> {
   const { seed } = plan;
   const hasSmallLimits = seed % 2 === 0;
-  const { codec, valueBytesMax, storeBytesMax } = storeSetupOf(plan);
+  const { codec, valueBytesMax, storeBytesMax, machines } = storeSetupOf(plan);
   const sizes = {
     ...(valueBytesMax && { entryBytesMax: 2 * valueBytesMax }),
     ...(storeBytesMax && { storeBytesMax }),
+    ...(machines && { checkpointBytes: 4_096 }),
   };
   const small = {
     hasSmallLimits,
     openQueue: (store, name, options) => openSmallQueue(new Prng(seed), store, name, options),
     mayRefuse: (_name, { code }) => code === 'RAFT_OVERLOADED',
   };
-  const options = { seeds: [seed], hasSmallLimits, sizes, codec, retry: seed % 3 === 0 };
+  const options = {
+    seeds: [seed],
+    hasSmallLimits,
+    sizes,
+    codec,
+    machines: urlsOf(machines),
+    retry: seed % 3 === 0,
+  };
   // With tiny bounds, the observer reads a long queue in many small pages after each round.
   const stepsMax = Math.max(1_000_000, 50_000 * plan.rounds);
   let history: History;
   await simulateEach({ ...options, stepsMax, faults: 'none', shrink: false }, async (sim) => {
-    const stage = { ...embeddedStage(sim), storeBytesMax, ...(hasSmallLimits && small) };
+    const stage = {
+      ...(machines ? changingStage : embeddedStage)(sim),
+      storeBytesMax,
+      ...(hasSmallLimits && small),
+    };
     history = await runProgram(stage, plan);
   });
   return history;

@@ -1,13 +1,13 @@
 /** The generated programs on real processes of one shared store. The release check mixes releases. */
 import test from 'ava';
 import { seedsOf } from '../seeds.js';
-import { programs } from './programs.js';
+import { raftPrograms } from './programs.js';
 import { runMixed, thisCheckout } from './releases/mixed.js';
 
 const seeds = seedsOf('generated processes', { quick: 1, full: 10 });
 const checkouts = { older: thisCheckout, newer: thisCheckout, firstHost: 'newer' } as const;
 
-for (const [name, program] of Object.entries(programs)) {
+for (const [name, program] of Object.entries(raftPrograms)) {
   test.serial(`processes: a ${name} fits the model under SIGKILL and SIGSTOP`, async (t) => {
     for (const seed of seeds) {
       t.log(`seed ${seed}`);

@@ -1,6 +1,7 @@
 /** The generated programs, by their feature. */
 
 import { cacheProgram } from './cache/program.js';
+import { machineProgram } from './machine/program.js';
 import { queueProgram } from './queue/program.js';
 import type { Plan } from './rounds.js';
 import { storeProgram } from './store/program.js';
@@ -10,3 +11,6 @@ export const programs: Record<string, Plan['program']> = {
   queue: queueProgram,
   cache: cacheProgram,
 };
+
+/** With those that etcd cannot run. */
+export const raftPrograms: typeof programs = { ...programs, machine: machineProgram };

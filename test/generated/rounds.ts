@@ -56,6 +56,8 @@ export interface StoreSetup {
   readonly codec?: 'balsa' | 'json' | 'bytes';
   readonly valueBytesMax?: number;
   readonly storeBytesMax?: number;
+  /** Their URLs, as text. With them, the embedded engine takes many snapshots, and changes its members. */
+  readonly machines?: Readonly<Record<string, string>>;
 }
 
 export function storeSetupOf({ seed, program }: Pick<Plan, 'seed' | 'program'>): StoreSetup {

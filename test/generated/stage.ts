@@ -66,6 +66,30 @@ export function embeddedStage(sim: Sim): Stage {
   return { store: cluster, run, hurt, crash, nodes: hasLostNode ? [] : cluster.nodes };
 }
 
+/** The same, but some faults change the members or restart all nodes, unless a node is lost. */
+export function changingStage(sim: Sim): Stage {
+  const stage = embeddedStage(sim);
+  if (stage.nodes.length === 0) return stage;
+  const { cluster } = sim;
+  const prng = new Prng(sim.seed).fork('members');
+  const nodes = [...cluster.nodes];
+  let last = Promise.resolve();
+  async function change(): Promise<void> {
+    await prng.pick([
+      () => cluster.replaceNode(prng.pick(nodes)),
+      () => (nodes.length > 3 ? cluster.removeNode(prng.pick(nodes)) : cluster.addNode()),
+      () => cluster.restart('all'),
+    ])();
+    nodes.splice(0, nodes.length, ...cluster.nodes);
+  }
+  // A change is refused while it would leave no majority, so it waits for the fault before it.
+  function hurt(name: string): Promise<void> {
+    last = last.then(() => (prng.chance(0.5) ? change() : stage.hurt(name)));
+    return last;
+  }
+  return { ...stage, nodes, hurt };
+}
+
 async function hurtForGood({ cluster }: Sim, prng: Prng, node: string): Promise<void> {
   const other = prng.pick(cluster.nodes.filter((one) => one !== node));
   const cut = (from: string, to: string) => cluster.link({ between: { from, to }, lossRate: 1 });

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { serialize } from 'node:v8';
 import { clientOf, perform } from '../agent.js';
+import { urlsOf } from '../machine/methods.js';
 import { methods } from '../methods.js';
 
 const [checkout, options] = process.argv.slice(2);
@@ -20,7 +21,8 @@ async function load(file: string) {
 async function open() {
   const { openStore } = await load('index.js');
   const features = { queues: await load('queue.js'), caches: await load('cache.js') };
-  return clientOf(await openStore(JSON.parse(options)), features, (event) => tell({ event }));
+  const given = JSON.parse(options, (name, value) => (name === 'machines' ? urlsOf(value) : value));
+  return clientOf(await openStore(given), features, (event) => tell({ event }));
 }
 
 const opened = open();

@@ -4,7 +4,7 @@
  */
 
 import { buildRelease } from '../../releases/checkout.js';
-import { programs } from '../programs.js';
+import { raftPrograms } from '../programs.js';
 import { thisCheckout as newer, runMixed } from './mixed.js';
 import { checkOldWorkers } from './old-workers.js';
 import { offersOf } from './surface.js';
@@ -14,13 +14,14 @@ const lengths = {
   store: { rounds: 300, faultRound: 270 },
   queue: { rounds: 40 },
   cache: { rounds: 40 },
+  machine: { rounds: 80 },
 };
 const openers = { queue: 'openQueue', cache: 'openCache' };
 
 const [commit, count = '10', first = '1'] = process.argv.slice(2);
 const older = buildRelease(commit);
 
-for (const [name, program] of Object.entries(programs)) {
+for (const [name, program] of Object.entries(raftPrograms)) {
   if (name in openers && !offersOf(older)({ method: openers[name], args: [] })) continue;
   for (const firstHost of ['older', 'newer'] as const) {
     for (let seed = Number(first); seed < Number(first) + Number(count); seed += 1) {

@@ -3,10 +3,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { cacheCalls } from '../cache/calls.js';
 import { type Call, pathsOf, type Table } from '../dice.js';
+import { machineCalls } from '../machine/calls.js';
 import { openCalls, queueCalls } from '../queue/calls.js';
 import { atomicSteps, storeCalls, transactionSteps } from '../store/calls.js';
 
-const calls = { ...cacheCalls, ...storeCalls, ...queueCalls, ...openCalls };
+const calls = { ...cacheCalls, ...storeCalls, ...queueCalls, ...openCalls, ...machineCalls };
 
 export function offersOf(checkout: string): (call: Call) => boolean {
   const lines = readFileSync(join(checkout, 'test/releases/surface.txt'), 'utf8').split('\n');

@@ -1,0 +1,76 @@
+/** The calls of custom machines that a program draws. */
+import type { Dice, Table } from '../dice.js';
+
+export const machineNames = ['money', 'points'];
+export const valueBytesMax = 2 ** 15;
+
+export interface MachineContext {
+  readonly nodes: readonly string[];
+  /** Then it draws only what releases before 0.6.0 get right. */
+  readonly isMixed?: boolean;
+}
+
+function argumentOf(dice: Dice, { isMixed }: MachineContext) {
+  const long = isMixed ? [3_000] : [5_000, valueBytesMax - 200, valueBytesMax];
+  return {
+    id: dice.serial(),
+    chars: 0,
+    ...dice.some({ chars: () => dice.pick(long) }),
+    throws: dice.chance(0.08),
+  };
+}
+
+function onceOf(dice: Dice, id: number, machine: string, { isMixed }: MachineContext) {
+  // Keys come again for a while, and a few of them for ever.
+  const number = dice.pick([1, 2 + (id >> 3), 2 + (id >> 2), 2 + (id >> 4)]);
+  if (dice.chance(0.15)) return { session: machine, serial: number };
+  if (isMixed) return `${machine}/${number}`;
+  const key = `order/${number}`;
+  const options = dice.some({
+    ttlMs: () => dice.pick([50, 2_000, 600_000]),
+    fingerprint: () => dice.pick(['one', 'other']),
+    onRepeat: () => true,
+  });
+  return dice.chance(0.3) ? key : { key, ...options };
+}
+
+export const machineCalls: Table<MachineContext> = {
+  'machine.submit': {
+    member: 'MachineClient.submit',
+    types: ['WriteOptions'],
+    weight: 4,
+    isVital: true,
+    draw: (dice, context) => {
+      const [command, handle] = [argumentOf(dice, context), dice.pick(machineNames)];
+      const once =
+        dice.chance(dice.taste('keyed', [0.2, 0.5, 0.9])) &&
+        onceOf(dice, command.id, handle, context);
+      // A session repeats an error, too.
+      if (once && (once.session || context.isMixed)) command.throws = false;
+      const options = {
+        ...dice.bounds(),
+        ...dice.some({ node: () => dice.any(context.nodes) }),
+        ...(once && { once }),
+        ...(dice.chance(0.02) && { lock: [] }),
+      };
+      return { handle, args: [command], options };
+    },
+  },
+  'machine.query': {
+    member: 'MachineClient.query',
+    types: ['ReadOptions'],
+    isVital: true,
+    draw: (dice, context) => ({
+      handle: dice.pick(machineNames),
+      args: [argumentOf(dice, context)],
+      options: {
+        ...dice.bounds(),
+        ...dice.some({
+          node: () => dice.any(context.nodes),
+          consistency: () => dice.pick(['linearizable', 'lease', 'stale']),
+          revision: () => 1,
+        }),
+      },
+    }),
+  },
+};

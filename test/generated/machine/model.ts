@@ -1,0 +1,113 @@
+/** What the calls of one machine may do. Its rows are the order, so nothing is searched. */
+import { isDeepStrictEqual } from 'node:util';
+import { type History, lineOf, type Made, timesOf } from '../history.js';
+import { valueBytesMax } from './calls.js';
+
+/** A command that the machine has applied. */
+interface Applied {
+  readonly row: { readonly id: number; readonly index: number; readonly position: number };
+  readonly made: Made;
+}
+
+/** The store rounds a deadline, and a program its times. */
+const slackMs = 20;
+
+const argumentOf = ({ call }: Made) => call.args[0];
+const onceOf = ({ call }: Made) => call.options.once;
+const ttlOf = (made: Made): number => onceOf(made).ttlMs ?? 86_400_000;
+const isSubmit = ({ call }: Made): boolean => call.method === 'machine.submit';
+
+function keyOf(made: Made): string | undefined {
+  const once = onceOf(made);
+  return once?.session ? `serial ${once.serial}` : (once?.key ?? once);
+}
+
+export function verifyMachine(
+  history: History,
+  name: string,
+  rows: Applied['row'][],
+  isMixed = false,
+): void {
+  const calls = history.calls.filter(({ call }) => call.handle === name && call.options);
+  const byId = new Map(calls.filter(isSubmit).map((made) => [argumentOf(made).id, made]));
+  const applied = rows.map((row) => ({ row, made: byId.get(row.id) }));
+  const check = (made: Made, problem: string | undefined): void => {
+    if (problem) history.fail(`${problem}: ${lineOf(made)}`, made.sentMs);
+  };
+  for (const [at, { row, made }] of applied.entries()) {
+    if (!made) history.fail(`nobody has submitted ${row.id} to ${name}`);
+    for (const before of applied.slice(0, at))
+      check(made, problemOfOrder(before.made, made, isMixed));
+  }
+  for (const made of calls) {
+    check(
+      made,
+      isSubmit(made)
+        ? problemOfSubmit(made, applied, isMixed)
+        : problemOfQuery(made, applied, calls),
+    );
+  }
+}
+
+function problemOfOrder(before: Made, made: Made, isMixed: boolean): string | undefined {
+  if (before === made) return 'applied twice';
+  const apartMs = timesOf(made).endMs - timesOf(before).beginMs;
+  if (apartMs < 0) return 'applied after a later call';
+  if (keyOf(made) && keyOf(made) === keyOf(before)) {
+    // No program lasts an hour, even if one of its calls has no end.
+    if (Math.min(apartMs, 3_600_000) + slackMs < ttlOf(before)) return 'applied under a used key';
+  }
+  const isOrdered = (one: Made) =>
+    !one.call.options.node && !(isMixed ? onceOf(one) : onceOf(one)?.session);
+  const isOvertaken = before.name === made.name && argumentOf(before).id > argumentOf(made).id;
+  return isOvertaken && made.outcome.kind === 'ok' && [before, made].every(isOrdered)
+    ? 'overtaken'
+    : undefined;
+}
+
+function problemOfSubmit(made: Made, applied: Applied[], isMixed: boolean): string | undefined {
+  const { kind, result, done, message, isRepeat = false } = made.outcome;
+  const own = applied.find((one) => one.made === made);
+  const firsts = applied.filter((one) => mayRepeat(made, one.made));
+  const sources = own ? [own] : firsts.filter((one) => !conflicts(made, one.made));
+  if (own && (kind === 'rejected' || done === false)) return 'applied, although it was refused';
+  if (/another fingerprint/.test(message) && !firsts.some((one) => conflicts(made, one.made)))
+    return 'refused without a conflict';
+  if (
+    /result is lost/.test(message) &&
+    !sources.some((one) => argumentOf(one.made).chars >= valueBytesMax)
+  )
+    return 'a result that fits is lost';
+  if (done && sources.length === 0) return 'settled as done, but not applied';
+  if (kind !== 'ok') return undefined;
+  const source = sources.find(({ row }) => isDeepStrictEqual(row, result.row));
+  if (!source || result.chars !== argumentOf(source.made).chars) return 'a wrong result';
+  // An old client takes the index from the answer to its own batch.
+  if (result.index !== source.row.index && (own || !isMixed)) return 'a wrong index';
+  return onceOf(made)?.onRepeat && isRepeat !== !own ? 'onRepeat is wrong' : undefined;
+}
+
+function mayRepeat(made: Made, first: Made): boolean {
+  if (!keyOf(made) || keyOf(made) !== keyOf(first)) return false;
+  const [own, its] = [made, first].map(timesOf);
+  return its.beginMs <= own.endMs && own.beginMs <= its.endMs + ttlOf(first) + slackMs;
+}
+
+function conflicts(made: Made, first: Made): boolean {
+  const [own, its] = [made, first].map((one) => onceOf(one).fingerprint);
+  return Boolean(own && its) && own !== its;
+}
+
+function problemOfQuery(made: Made, applied: Applied[], calls: Made[]): string | undefined {
+  const { kind, result, beginMs, endMs } = made.outcome;
+  if (kind !== 'ok') return undefined;
+  const position = result.row?.position ?? -1;
+  const last = applied[position];
+  if (!isDeepStrictEqual(last?.row, result.row) || result.chars !== argumentOf(made).chars)
+    return 'a wrong answer';
+  if (last && timesOf(last.made).beginMs > endMs) return 'an answer from the future';
+  const isStale = calls.some(
+    ({ outcome }) => outcome.endMs < beginMs && outcome.result?.row?.position > position,
+  );
+  return isStale && made.call.options.consistency !== 'stale' ? 'a stale answer' : undefined;
+}

@@ -1,0 +1,53 @@
+/** A program of two custom machines, beside snapshots and changes of members. */
+import type { Made } from '../history.js';
+import type { Plan, Program, Run } from '../rounds.js';
+import { machineCalls, machineNames, valueBytesMax } from './calls.js';
+import { verifyMachine } from './model.js';
+
+const { href } = new URL('journal-machine.js', import.meta.url);
+
+function programOf({ dice, clients, history, look }: Run): Program {
+  const { nodes = [], isMixed } = clients;
+  function isOfModel({ call: { args, options }, outcome: { code, message } }: Made): boolean {
+    const { hasFaults } = history.round;
+    if (code === 'RAFT_UNKNOWN_NODE') return hasFaults;
+    if (code === 'RAFT_INVALID_OPTION')
+      return options.lock ? /^lock/.test(message) : /another fingerprint/.test(message);
+    // `settle()` gives a serial number up, and tiny bounds drop the answers of a named session.
+    if (code === 'RAFT_SESSION_EXPIRED') {
+      const isGivenUp = /given this write up/.test(message);
+      return options.once?.session ? isGivenUp || clients.hasSmallLimits : isGivenUp && isMixed;
+    }
+    if (code !== 'RAFT_MACHINE_FAILED') return false;
+    // A node that has started from a snapshot does not know the stack.
+    const end = `${hasFaults || isMixed ? '' : 'cause: '}refused ${args[0].id}`;
+    return /result is lost/.test(message) || message.endsWith(end);
+  }
+  return {
+    isOfModel,
+    // This starts the process of the observer, which hosts when all others have ended.
+    begin: async () => void (await look('has', ['begins'])),
+    draw(name) {
+      const call = dice.call(machineCalls, { nodes, isMixed });
+      return clients.knows?.(name, call) === false ? undefined : call;
+    },
+    onEvent() {},
+    onCrash() {},
+    mayWait: () => false,
+    stalls: async () => [],
+    rest: () => true,
+    async verify() {
+      for (const handle of machineNames) {
+        verifyMachine(history, handle, await look('machine.rows', [], { handle }), isMixed);
+      }
+    },
+  };
+}
+
+export const machineProgram: Plan['program'] = Object.assign(programOf, {
+  drawStore: (prng) => ({
+    valueBytesMax,
+    codec: prng.pick(['balsa', 'json', 'bytes']),
+    machines: Object.fromEntries(machineNames.map((name) => [name, href])),
+  }),
+});
