@@ -62,7 +62,7 @@ export const ratios: Benchmark = benchmark({
   examples: {
     'all parts': '',
     'also with ratios to another build': '--against ../other',
-    'one part, in ten seconds': '--only calls',
+    'one part, in half a minute': '--only calls',
     'on one node': '--nodes 1',
   },
   tiny: '--keys 1000 --rate 1000 --seconds 0.1 --rounds 1',

@@ -113,6 +113,10 @@ const callTexts: Readonly<Record<CallName, string>> = {
   lock: 'a free lock, taken and released',
   sets: '1,000 sets at once',
   setMany: 'setMany of 1,000 keys',
+  keyedSet: 'a set with once',
+  keyedSubmit: 'submit with once',
+  keyedSets: '1,000 sets with once',
+  keyedSubmits: '1,000 submits with once',
 };
 
 /** Each call with its reference. */
@@ -124,13 +128,20 @@ const callPairs: readonly (readonly [CallName, CallName])[] = [
   ['transaction', 'set'],
   ['lock', 'set'],
   ['setMany', 'sets'],
+  ['keyedSubmit', 'keyedSet'],
+  ['keyedSubmits', 'keyedSets'],
 ];
 
 async function calls({ nodes, seconds, seed, signal, tell }: Run): Promise<Ratio[]> {
   tell(0, 'in turn');
-  const names = Object.keys(callTexts) as CallName[];
-  const input = { names, nodes, keys: smallKeys, seconds, seed };
-  const { micros: times } = await runJob('calls', input, { signal });
+  const all = Object.keys(callTexts) as CallName[];
+  const times = {} as Record<CallName, number>;
+  // The records of `once` would slow other calls down, so each such pair has a cluster of its own.
+  const keyed = callPairs.filter(([name]) => name.startsWith('keyed'));
+  for (const names of [all.filter((name) => !keyed.flat().includes(name)), ...keyed]) {
+    const input = { names, nodes, keys: smallKeys, seconds, seed };
+    Object.assign(times, (await runJob('calls', input, { signal })).micros);
+  }
   return callPairs.map(([call, plain]) => ({
     ...{ what: callTexts[call], unit: 'micros', figure: times[call] },
     reference: { what: callTexts[plain], figure: times[plain] },

@@ -1,5 +1,6 @@
 /** Times calls of the store, one at a time, in slices that take turns. */
 import type { Store } from '../../src/api/store.js';
+import type { Client } from '../../src/client/client.js';
 import { spreadOf } from '../../src/format/spread.js';
 import { Prng } from '../../src/prng.js';
 import { systemClock } from '../../src/time/clock.js';
@@ -14,7 +15,32 @@ const { signal } = new AbortController();
 
 export type CallName =
   | ('get' | 'getWithTimeout' | 'getWithSignal' | 'getMany' | 'entries')
-  | ('set' | 'transaction' | 'lock' | 'sets' | 'setMany');
+  | ('set' | 'transaction' | 'lock' | 'sets' | 'setMany')
+  | ('keyedSet' | 'keyedSubmit' | 'keyedSets' | 'keyedSubmits');
+
+/** The machine for `submit`. Like a `set`, a command stores a value under a key. */
+export const mapMachine: URL = new URL(
+  `data:text/javascript,${encodeURIComponent(`import { deserialize, serialize } from 'node:v8';
+  export function createStateMachine() {
+    let map = new Map();
+    return {
+      apply: ([key, value]) => map.set(key, value).size,
+      query: (key) => map.get(key),
+      snapshot: () => serialize(map),
+      restore: (bytes) => void (map = deserialize(Buffer.from(bytes))),
+    };
+  }`)}`,
+);
+
+let lastOnce = 0;
+/** With this TTL, the records of the longest run fit into the store. */
+const nextOnce = () => ({ once: { key: `call/${++lastOnce}`, ttlMs: 20_000 } });
+const keyedSet: Call = (store, key) => store.set(key(), value, nextOnce());
+const keyedSubmit: Call = (store, key) => (store as Client).submit([key(), value], nextOnce());
+const atOnce =
+  (call: Call): Call =>
+  (store, key) =>
+    Promise.all(Array.from({ length: together }, () => call(store, key)));
 
 const calls: Readonly<Record<CallName, Call>> = {
   get: (store, key) => store.get(key()),
@@ -33,6 +59,10 @@ const calls: Readonly<Record<CallName, Call>> = {
   sets: (store, key) =>
     Promise.all(Array.from({ length: together }, () => store.set(key(), value))),
   setMany: (store, key) => store.setMany(Array.from({ length: together }, () => [key(), value])),
+  keyedSet,
+  keyedSubmit,
+  keyedSets: atOnce(keyedSet),
+  keyedSubmits: atOnce(keyedSubmit),
 };
 
 export interface CallsInput {

@@ -6,7 +6,7 @@
  */
 import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import { type CallName, type CallsInput, timeCalls } from './calls.js';
+import { type CallName, type CallsInput, mapMachine, timeCalls } from './calls.js';
 import { assertCount, fill, type KeysInput, openCluster, type PublicEntry } from './keys.js';
 import { type LoadInput, latenciesAtRate, noStore, setsPerSecond } from './loads.js';
 import { timeOpening } from './opening.js';
@@ -65,7 +65,10 @@ interface CallFigures {
 }
 
 async function calls(balsa: PublicEntry, input: CallsInput & KeysInput): Promise<CallFigures> {
-  await using cluster = await openCluster(balsa, input);
+  const machine = input.names.some((name) => name.startsWith('keyedSubmit'))
+    ? { stateMachine: mapMachine }
+    : {};
+  await using cluster = await openCluster(balsa, input, machine);
   await cluster.waitForLeader();
   const filling = stopwatch();
   await fill(cluster, input);

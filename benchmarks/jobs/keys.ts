@@ -25,9 +25,18 @@ export const patience = { requestTimeoutMs: 600_000, startTimeoutMs: 600_000 } a
 export const outstanding = 1_024;
 
 /** A cluster with the default options. */
-export function openCluster(balsa: PublicEntry, input: Omit<KeysInput, 'keys'>): Promise<Cluster> {
+export function openCluster(
+  balsa: PublicEntry,
+  input: Omit<KeysInput, 'keys'>,
+  more: { readonly stateMachine?: URL } = {},
+): Promise<Cluster> {
   const { dataDir, nodes: size = 3 } = input;
-  return balsa.createCluster({ ...patience, size, ...(dataDir !== undefined && { dataDir }) });
+  return balsa.createCluster({
+    ...patience,
+    ...more,
+    size,
+    ...(dataDir !== undefined && { dataDir }),
+  });
 }
 
 /**

@@ -78,6 +78,8 @@ soak('without another build, speed and opening have figures, and the rest ratios
       'transaction that reads and writes a key / a set',
       'a free lock, taken and released / a set',
       'setMany of 1,000 keys / 1,000 sets at once',
+      'submit with once / a set with once',
+      '1,000 submits with once / 1,000 sets with once',
       'sets a second in seconds 1 and 2, 1 outstanding / in seconds 7 and 8',
       'sets a second in seconds 1 and 2, 64 outstanding / in seconds 7 and 8',
       'p99 at 1,000 sets/s, 10,000 keys / no store',
