@@ -60,7 +60,7 @@ export interface MachineClient {
    * (`rejected`); or it was applied, but its result is too long or cannot be encoded (`unknown`).
    * `cause` is what the machine threw, with its stack.
    *
-   * Each machine has its own keys of `once`. A repeat gets the first result, and only its
+   * Each machine has its own keys of `once`. A repeat gets the first result or error, and only its
    * `fingerprint` is compared. The option `lock` is refused.
    */
   submit(command: Value, options?: WriteOptions): Promise<SubmitResult>;

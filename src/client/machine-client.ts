@@ -17,7 +17,7 @@ import { machineValue } from './batches/answers.js';
 import type { Answer, BatchOptions } from './batches/batch.js';
 import type { MachineClient } from './client.js';
 import type { ClientCore } from './core.js';
-import { resultLost } from './failure.js';
+import { machineThrew, resultLost } from './failure.js';
 import { keyedCommand } from './writes/keyed-command.js';
 
 /** What a machine needs of its client. The options of a batch throw if that is closed. */
@@ -77,7 +77,8 @@ function sent(value: Value): Value {
 }
 
 /** The command is done, even if its result cannot be read here. */
-function resultOf({ outcome: code, index, bytes, revision }: Answer): SubmitResult {
+function resultOf({ outcome: code, index, bytes, revision, cause }: Answer): SubmitResult {
+  if (code === outcome.failed) throw machineThrew(`${machineValue(bytes)}`, cause);
   if (code === outcome.resultLost) throw resultLost(`${machineValue(bytes)}`, revision);
   try {
     return { index, result: machineValue(bytes) };

@@ -36,7 +36,7 @@ export interface RecordedResult {
   readonly revision?: number;
 }
 
-/** What a command of a custom machine has come to: its encoded result, or why that is lost. */
+/** What a command of a custom machine has come to: its encoded result, or a message. */
 export type RecordedCommand = readonly [index: number, code: Outcome, bytes: Uint8Array];
 
 /** The numbers are stored: append only. */

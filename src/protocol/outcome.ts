@@ -40,7 +40,7 @@ export const outcome = {
   future: 15,
   /** The batch with this serial number was not applied before, and never will be. */
   claimed: 16,
-  /** A guard did not hold, and the record of `once` says so. Nothing else changed. */
+  /** A guard did not hold or a machine threw, and the record of `once` says so. Nothing else changed. */
   recorded: 17,
   /** The key of `once` is used. Nothing changed. The answer to `op.once` has its record. */
   repeated: 18,

@@ -188,11 +188,18 @@ export class EntryApplier {
     // A batch without commands has no serial number.
     if (session && count > 0) this.#state.sessions.keep(session, firstSerial, answer);
     if (session && applied > 0 && applied < count) this.#deferRest(session, applied, entry.index);
+    if (applied < count || this.#state.hasRefused) this.#noteLimit();
     const isOwn = batch.op === op.clock || batch.op === op.limit || batch.op === op.skip;
     if (count === 1 && isOwn) entry.commands -= 1;
     entry.answer = answer;
     entry.stage = 'answer';
     return this.#publisher.publish();
+  }
+
+  #noteLimit(): void {
+    const { machines, bounds, hasRefused, contents } = this.#state;
+    const bytesMin = hasRefused && contents.records.once.count > 0 ? 0 : bounds.uncountedBytes;
+    for (const host of machines.values()) host.noteLimit(bytesMin);
   }
 
   /** The answer to a batch that must not be applied; `undefined` for a new one. */

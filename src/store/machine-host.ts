@@ -59,6 +59,11 @@ export class MachineHost {
   /** The length of the state when it was last saved or restored, and of the commands since. */
   measuredBytes = 0;
   unmeasuredBytes = 0;
+  /** Whether `noteLimit` has asked for a snapshot since the start, and since the last one. */
+  hasMetLimit = false;
+  isSnapshotDue = false;
+  /** Of the results since the state was last saved. */
+  #resultBytes = 0;
   /** Empty if the machine states none. */
   readonly name: string;
   readonly version: string;
@@ -101,10 +106,22 @@ export class MachineHost {
       return { code: outcome.failed, bytes: messageToBytes(thrown), thrown };
     }
     try {
-      return { code: outcome.done, bytes: resultToBytes(result, valueBytesMax) };
+      const bytes = resultToBytes(result, valueBytesMax);
+      this.#resultBytes += bytes.length;
+      return { code: outcome.done, bytes };
     } catch (error) {
       return { code: outcome.resultLost, bytes: messageToBytes(error) };
     }
+  }
+
+  /**
+   * A write was deferred or refused, perhaps because results of more than `bytesMin` take its room. A
+   * stand-in has no results, and would apply that write. So a snapshot is due, which it starts from.
+   */
+  noteLimit(bytesMin: number): void {
+    if (this.#resultBytes <= bytesMin) return;
+    this.hasMetLimit = true;
+    this.isSnapshotDue = true;
   }
 
   /** Answers the question at the reader. */
@@ -204,6 +221,8 @@ export class MachineHost {
   *#pieces(): Generator<Uint8Array, undefined> {
     this.#endChecksum();
     this.unmeasuredBytes = 0;
+    this.#resultBytes = 0;
+    this.isSnapshotDue = false;
     this.#openSnapshots += 1;
     try {
       yield* this.#ownPieces();

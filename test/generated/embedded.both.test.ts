@@ -2,7 +2,7 @@
 import { seedsOf } from '../seeds.js';
 import { sized, times } from '../soak.js';
 import { runEmbedded } from './embedded.js';
-import { seen } from './machine/journal-machine.js';
+import { seen } from './machine/fixtures/journal-machine.js';
 import { raftPrograms } from './programs.js';
 
 const seeds = {

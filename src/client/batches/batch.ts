@@ -53,6 +53,8 @@ export interface Answer {
   readonly revision: number;
   /** What the outcome says besides. Empty if there is nothing. */
   readonly bytes: Buffer;
+  /** What a custom machine has thrown. */
+  readonly cause?: Error | undefined;
 }
 
 /** A call that changes keys, while it waits for its answer. */

@@ -13,6 +13,7 @@ import {
   recordIn,
   valueOfRecord,
 } from '../../protocol/once-record.js';
+import { outcome } from '../../protocol/outcome.js';
 import type { Value } from '../../protocol/value.js';
 import { CommandAnswer } from '../batches/answers.js';
 import type { Answer, CommitCallState } from '../batches/batch.js';
@@ -60,17 +61,24 @@ class SentCommand implements CommitCallState {
 
   successAt(reader: AnswerReader, revision: number): Answer & WriteResult {
     reader.next();
-    const { index, outcome, bytes } = new CommandAnswer(reader, revision);
+    const { index, outcome: code, bytes } = new CommandAnswer(reader, revision);
     reader.next();
-    return { succeeded: true, revision, index, outcome, bytes };
+    return { succeeded: true, revision, index, outcome: code, bytes };
   }
 
-  /** Only a repeat comes here. All other outcomes are errors of any call. */
+  /** Only a repeat and an error of the machine come here. All other outcomes are errors of any call. */
   resultOf(answers: readonly Answer[]): Answer & WriteResult {
-    const [whole, , once] = answers as [Answer, Answer, Answer];
+    const [whole, command, once] = answers as [Answer, Answer, Answer];
+    if (whole.outcome === outcome.recorded) return { ...command, succeeded: false };
     const record = recordIn(this.#codec.decode(once.bytes));
-    const [index, outcome, bytes] = this.#use.resultIn(record) as RecordedCommand;
+    const [index, code, bytes] = this.#use.resultIn(record) as RecordedCommand;
     const revision = whole.bytes.readDoubleLE();
-    return { succeeded: true, revision, index, outcome, bytes: bufferOf(bytes) };
+    return {
+      succeeded: code !== outcome.failed,
+      revision,
+      index,
+      outcome: code,
+      bytes: bufferOf(bytes),
+    };
   }
 }

@@ -3,8 +3,12 @@
  *
  *                 op.atomic              op.command       op.once
  *     applied     ok                     its result       done
+ *     it threw    recorded               failed           done
  *     a repeat    repeated, revision     refused          done, the record
- *     neither     the reason             refused          refused
+ *     otherwise   the reason             refused          refused
+ *
+ * An error is recorded, too. The command line replays a log without the code of its machines, and
+ * must arrive at the same revisions.
  *
  * A machine cannot undo a command. So the room for the record is judged first, without the result,
  * and the last record may pass the limit of the store by its result.
@@ -46,8 +50,11 @@ export function doForMachine(
   index: number,
   answer: AnswerWriter,
 ): void {
-  const { code, bytes } = firstUseInRecord(state, command) ?? apply(state, command, index, answer);
-  answer.push(code, bytes);
+  pushResult(
+    state,
+    answer,
+    firstUseInRecord(state, command) ?? apply(state, command, index, answer),
+  );
 }
 
 /** The reader stands at `op.atomic`, and ends at `op.once`. */
@@ -107,10 +114,11 @@ function applyAndRecord(
 ): void {
   const { contents, time } = state;
   batch.nextCommand();
-  const { code, bytes } = apply(state, batch, index, answer);
+  const result = apply(state, batch, index, answer);
+  const { code, bytes } = result;
   batch.nextCommand();
-  if (code === outcome.failed || bytes === undefined) {
-    answer.push(code, bytes);
+  if (bytes === undefined) {
+    answer.push(code);
     return;
   }
   contents.records.revision += 1;
@@ -118,8 +126,8 @@ function applyAndRecord(
   // Programs of earlier releases raise `sessionTtlMs` to keep the keys of their commands for longer.
   const ttlMs = batch.argument(0) || Math.max(dayMs, state.settings.sessionTtlMs);
   keepRecord(contents, batch, time, recordOfSuccess(batch, [index, code, bytes]), ttlMs);
-  answer.push(outcome.ok);
-  answer.push(code, bytes);
+  answer.push(code === outcome.failed ? outcome.recorded : outcome.ok);
+  pushResult(state, answer, result);
   answer.push(outcome.done);
 }
 
@@ -139,11 +147,16 @@ function apply(
     version: logged.version,
     valueBytesMax: isLong ? command.argument(0) : 0,
   });
-  if (isLong && result.code === outcome.failed) {
-    answer.addCause(result.thrown);
-    state.budget.spend(causeSteps);
-  }
+  return isLong ? result : { ...result, thrown: undefined };
+}
+
+function pushResult(
+  { budget }: State,
+  answer: AnswerWriter,
+  { code, bytes, thrown }: CommandResult,
+): void {
+  if (thrown !== undefined) answer.addCause(thrown);
+  answer.push(code, bytes);
   // Copying a KiB takes about as long as a step.
-  state.budget.spend((result.bytes?.length ?? 0) >>> 10);
-  return result;
+  budget.spend(thrown === undefined ? (bytes?.length ?? 0) >>> 10 : causeSteps);
 }

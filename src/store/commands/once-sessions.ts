@@ -43,7 +43,8 @@ export function firstUseInSession(
   reader.reset({ bytes: bufferOf(answer), start: 0, end: answer.length });
   reader.next();
   const { outcome: code, index, revision, bytes, valueStart, valueEnd } = reader;
-  if (code !== outcome.done && code !== outcome.resultLost) return undefined;
+  if (code !== outcome.done && code !== outcome.resultLost && code !== outcome.failed)
+    return undefined;
   const result = bytes.subarray(valueStart, valueEnd);
   return { revision, record: recordOfSuccess(once, [index, code, result]) };
 }

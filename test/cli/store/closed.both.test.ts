@@ -69,6 +69,25 @@ soak('a custom machine loses no command when a command writes without it', async
   t.is((await cluster.get<string>('c'))?.length, 500_000);
 });
 
+const ticketMachine = new URL('../../cluster/fixtures/ticket-machine.js', import.meta.url);
+
+for (const [what, command] of [
+  ['errors', 'no'],
+  ['long results', 500_000],
+]) {
+  soak(`a command without the custom machine finds the same keys after its ${what}`, async (t) => {
+    const write = async (cluster) => {
+      const submit = (_, at) =>
+        cluster.submit(command, at < 2 ? { once: `${at}` } : {}).catch(() => {});
+      await Promise.all([...Array.from({ length: 12 }, submit), cluster.increment('sum')]);
+      await cluster.transaction(async (tx) => tx.set('sum', 10 * (await tx.get('sum'))));
+    };
+    const place = await closedPlace(t, write, { stateMachine: ticketMachine });
+
+    t.is((await place.run('get', 'sum')).stdout, '10\n');
+  });
+}
+
 soak('a command keeps the limits of the program: of values, and of the store', async (t) => {
   const large = 'x'.repeat(3 * 2 ** 20);
   const limits = { entryBytesMax: 2 ** 23, valueBytesMax: 2 ** 22, storeBytesMax: 7 * 2 ** 20 };

@@ -79,10 +79,15 @@ test('a result of 8 MiB reaches its repeat, although a session keeps only 4 @slo
   t.deepEqual(results.map(numberOf), [1, 1, 1]);
 });
 
-test('a lost result uses its key up, and an error of apply does not @slow', async (t) => {
+test('a lost result uses its key up, and so does an error of apply @slow', async (t) => {
   await using cluster = await open({ valueBytesMax: 64 });
-  await t.throwsAsync(cluster.submit('no', { once: 'k' }));
-  await t.throwsAsync(cluster.submit('no', asOldClient('k')));
+  await t.throwsAsync(cluster.submit('no', { once: 'new' }));
+  await t.throwsAsync(cluster.submit('no', asOldClient('old')));
+
+  for (const options of [{ once: 'new' }, { once: 'old' }, asOldClient('new')]) {
+    const error = await t.throwsAsync(cluster.submit(0, options), { message: /threw: no$/ });
+    t.is(error.details.outcome, 'rejected');
+  }
 
   for (const chars of [4_096, 0]) {
     const error = await t.throwsAsync(cluster.submit(chars, { once: 'k' }), { message: /is lost/ });
@@ -132,7 +137,7 @@ test('long results and causes reach a guest of a shared store, through any node 
   for (const node of ['n1', 'n2', 'n3']) {
     const calls = [
       guest.submit('a', { node }),
-      guest.submit('é'.repeat(9_000), { node, once: 'k' }),
+      guest.submit('é'.repeat(9_000), { node, once: node }),
       guest.query('c', { node }),
     ];
     const causes = await Promise.all(calls.map((call) => call.catch(({ cause }) => cause)));

@@ -45,8 +45,6 @@ export const machineCalls: Table<MachineContext> = {
       const once =
         dice.chance(dice.taste('keyed', [0.2, 0.5, 0.9])) &&
         onceOf(dice, command.id, handle, context);
-      // A session repeats an error, too.
-      if (once && (once.session || context.isMixed)) command.throws = false;
       const options = {
         ...dice.bounds(),
         ...dice.some({ node: () => dice.any(context.nodes) }),

@@ -43,7 +43,7 @@ export function verifyMachine(
     check(
       made,
       isSubmit(made)
-        ? problemOfSubmit(made, applied, isMixed)
+        ? (problemOfError(made, calls) ?? problemOfSubmit(made, applied, isMixed))
         : problemOfQuery(made, applied, calls),
     );
   }
@@ -71,8 +71,6 @@ function problemOfSubmit(made: Made, applied: Applied[], isMixed: boolean): stri
   const firsts = applied.filter((one) => mayRepeat(made, one.made));
   const sources = own ? [own] : firsts.filter((one) => !conflicts(made, one.made));
   if (own && (kind === 'rejected' || done === false)) return 'applied, although it was refused';
-  if (/another fingerprint/.test(message) && !firsts.some((one) => conflicts(made, one.made)))
-    return 'refused without a conflict';
   if (
     /result is lost/.test(message) &&
     !sources.some((one) => argumentOf(one.made).chars >= valueBytesMax)
@@ -85,6 +83,17 @@ function problemOfSubmit(made: Made, applied: Applied[], isMixed: boolean): stri
   // An old client takes the index from the answer to its own batch.
   if (result.index !== source.row.index && (own || !isMixed)) return 'a wrong index';
   return onceOf(made)?.onRepeat && isRepeat !== !own ? 'onRepeat is wrong' : undefined;
+}
+
+/** A command that throws uses its key up, although the machine has no row of it. */
+function problemOfError(made: Made, calls: Made[]): string | undefined {
+  const { message = '' } = made.outcome;
+  const firsts = calls.filter((one) => mayRepeat(made, one));
+  if (/another fingerprint/.test(message) && !firsts.some((one) => conflicts(made, one)))
+    return 'refused without a conflict';
+  const id = Number(message.match(/threw: refused (\d+)/)?.[1]);
+  const isSource = (one: Made) => argumentOf(one).id === id && argumentOf(one).throws;
+  return id && ![made, ...firsts].some(isSource) ? 'the error of another call' : undefined;
 }
 
 function mayRepeat(made: Made, first: Made): boolean {

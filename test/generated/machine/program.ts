@@ -4,7 +4,7 @@ import type { Plan, Program, Run } from '../rounds.js';
 import { machineCalls, machineNames, valueBytesMax } from './calls.js';
 import { verifyMachine } from './model.js';
 
-const { href } = new URL('journal-machine.js', import.meta.url);
+const { href } = new URL('fixtures/journal-machine.js', import.meta.url);
 
 function programOf({ dice, clients, history, look }: Run): Program {
   const { nodes = [], isMixed } = clients;
@@ -21,7 +21,9 @@ function programOf({ dice, clients, history, look }: Run): Program {
     if (code !== 'RAFT_MACHINE_FAILED') return false;
     // A node that has started from a snapshot does not know the stack.
     const end = `${hasFaults || isMixed ? '' : 'cause: '}refused ${args[0].id}`;
-    return /result is lost/.test(message) || message.endsWith(end);
+    const isRepeated =
+      options.once && /threw: refused/.test(message) && !message.endsWith(` ${args[0].id}`);
+    return isRepeated || /result is lost/.test(message) || message.endsWith(end);
   }
   return {
     isOfModel,
