@@ -55,7 +55,9 @@ test('every example that is a file has a test that runs it', (t) => {
     'app.mjs',
     'bank.test.mjs',
     'events.mjs', // lab/test/recipes/ runs it.
-    'job-queue-machine.ts', // An example of its page loads it.
+    'ledger-2.ts', // An example of its page loads it.
+    'ledger.test.mjs', // lab/test/machines/ runs these two, and transfers.mjs.
+    'ledger.ts',
     'main.mjs',
     'mistake.mjs', // lab/test/tutorial.soak.test.ts runs these three.
     'orders.test.mjs',
@@ -64,6 +66,7 @@ test('every example that is a file has a test that runs it', (t) => {
     'payments.test.mjs',
     'server.mjs',
     'session.test.js', // It needs Vitest, which host/test-runners.test.ts installs.
+    'transfers.mjs',
     'visit.mjs',
   ]);
 });
