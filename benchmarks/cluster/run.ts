@@ -70,9 +70,12 @@ export async function runPoint(
   const { seed, machine, urls, loadId } = context;
   const { requestTimeoutMs: timeoutMs } = cluster.options;
   const memoryReads = point.readMode === 'memory';
-  const ports = { port: () => cluster.port({ memoryReads }) };
+  // A leader that is cut off resigns by then. An earlier repeat would only add to a slow link.
+  const resendMs = Math.max(500, cluster.options.electionTimeout.maxMs);
+  const ports = { port: () => cluster.port({ memoryReads, resendMs }) };
   await using solo = point.baseline ? await createBaseline({ seed }) : undefined;
-  await using asking = memoryReads ? undefined : await openClient(await ports.port());
+  await using asking =
+    memoryReads && !hasNetwork(point) ? undefined : await openClient(await ports.port());
   const store = asking ?? (urls.workload === undefined ? cluster : cluster.client);
   const load = loadOf(point, urls);
   const calls = pool

@@ -3,12 +3,14 @@
  */
 import { clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
-import { checkOptions, type OptionTable, whole } from '../options/options.js';
+import { checkOptions, type Option, type OptionTable, whole } from '../options/options.js';
 
 /** All have defaults; a cluster hands its own limits to its clients. */
 export interface ClientOptions {
   /** Time limit of a call that states none. Whole ms > 0, default 5,000. */
   readonly requestTimeoutMs?: number;
+  /** @internal See `PortOptions`. */
+  readonly resendMs?: number;
   /** Whether calls wait out passing faults and bursts, with no default time limit. Default false. */
   readonly retry?: boolean;
   /** Calls that may be under way; one more rejects with `RAFT_OVERLOADED`. Default 65,536. */
@@ -45,8 +47,11 @@ export const batchMaxDefault = 512;
 
 const timeLimit = { min: 1, max: 86_400_000 };
 
+export const resendMs: Option<number> = whole({ ...timeLimit, default: 500 });
+
 const table: OptionTable<ResolvedClientOptions> = {
   requestTimeoutMs: whole({ ...timeLimit, default: 5_000 }),
+  resendMs,
   outstandingMax: whole({ min: 1, max: 2 ** 24, default: 65_536 }),
   ...clientLimits,
   batchMax: whole({ min: 1, max: 65_536, default: batchMaxDefault }),

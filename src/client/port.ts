@@ -8,6 +8,7 @@ import { calendarMs, limitClock, sleep } from '../time/clock.js';
 import { joinBudget, type SharedBudget } from './batches/call-board.js';
 import { EmbeddedClient } from './embedded-client.js';
 import type { ClientOptions } from './options.js';
+import { resendMs } from './options.js';
 import { type FeedRecord, MemoryFeed } from './reads/memory-feed.js';
 import { FailureBoard } from './routing/failure-board.js';
 import type { ClientSetup } from './setup.js';
@@ -36,9 +37,17 @@ export interface PortOptions {
    * network, and `peek` throws. Default true.
    */
   readonly memoryReads?: boolean;
+  /**
+   * How long its clients wait for an answer before they send a call again, but at most a third of
+   * its timeout. Raise it on links so slow that repeats would clog them. Whole ms, default 500.
+   */
+  readonly resendMs?: number;
 }
 
-export const portOptions: OptionTable<Required<PortOptions>> = { memoryReads: flag(true) };
+export const portOptions: OptionTable<Required<PortOptions>> = {
+  memoryReads: flag(true),
+  resendMs,
+};
 
 /** In what one client differs from the others of its port. */
 interface OwnSetup extends Pick<ClientSetup, 'id' | 'keepAlive'> {

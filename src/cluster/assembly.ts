@@ -11,10 +11,11 @@ import type { SupervisorEvent } from '../actor/supervisor/supervisor-event.js';
 import type { CodecName } from '../api/codec.js';
 import { shareBudget } from '../client/batches/call-board.js';
 import { calendarOffset } from '../client/calendar.js';
-import type { ClientPort } from '../client/port.js';
+import { type ClientPort, type PortOptions, portOptions } from '../client/port.js';
 import { FailureBoard } from '../client/routing/failure-board.js';
 import { type ErrorRecord, packError, RaftError, unpackError } from '../errors.js';
 import { startsOf } from '../memory/member-table.js';
+import { checkOptions } from '../options/options.js';
 import type { NodeId } from '../raft/index.js';
 import { hasQuorum } from '../raft/quorum.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
@@ -402,7 +403,8 @@ export class Assembly implements AsyncDisposable {
     void this.supervisor.crash(nodeId, { restart: false });
   }
 
-  openPort(): ClientPort {
+  openPort(given: PortOptions = {}): ClientPort {
+    const { memoryReads, resendMs } = checkOptions(portOptions, given);
     this.assertOpen();
     const { table, failures } = this.members;
     return {
@@ -412,7 +414,9 @@ export class Assembly implements AsyncDisposable {
       machines: Object.keys(this.options.machines),
       run: this.options.newClusterId,
       budget: this.#budget,
+      memoryReads,
       options: {
+        resendMs,
         requestTimeoutMs: this.options.requestTimeoutMs,
         retry: this.options.retry,
         outstandingMax: this.options.outstandingMax,

@@ -8,12 +8,12 @@ import type { LeaseId } from '../api/store.js';
 import type { Client } from '../client/client.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
-import { type ClientPort, type PortOptions, portOptions } from '../client/port.js';
+import type { ClientPort, PortOptions } from '../client/port.js';
 import type { PartitionOptions, ReleaseOptions } from '../network/installed.js';
 import type { PartitionShape } from '../network/partition.js';
 import type { LinkOptions, Rule } from '../network/rule.js';
 import type { Selector } from '../network/selector.js';
-import { callback, checkOption, checkOptions } from '../options/options.js';
+import { callback, checkOption } from '../options/options.js';
 import type { NodeId } from '../raft/index.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../runtime/events.js';
 import type { Access } from '../sharing/gateway/record.js';
@@ -124,7 +124,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
    * like, it costs nothing until a thread opens it.
    */
   async port(options: PortOptions = {}): Promise<ClientPort> {
-    return { ...checkOptions(portOptions, options), ...this.#assembly.openPort() };
+    return this.#assembly.openPort(options);
   }
 
   // ── observation ──

@@ -151,7 +151,8 @@ function encodeAppend(
     if (term !== entry.term) return false;
     byteLength += entryHeaderBytes + align8(entry.byteLength);
   }
-  const lane = entries.length === 0 ? 'control' : 'bulk';
+  // On a slow link an empty append would overtake entries, and its refusal would repeat them all.
+  const lane = entries.length === 0 && !channel.memory?.isRouted ? 'control' : 'bulk';
   if (!channel.begin(lane, messageCode['append-entries'], byteLength)) return false;
   const { bytes, offset } = channel;
   const view = viewOf(bytes);

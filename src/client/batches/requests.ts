@@ -421,11 +421,12 @@ export class Requests {
   };
 
   #inspect(batch: Batch, nowMs: number): void {
+    const [{ resendMs }, { sentBytes }] = [this.limits, this.#sender];
     if (nowMs >= batch.deadlineMs) {
       this.#fail(batch, timedOut(batch, batch.outbox.lastWord));
     } else if (this.#hasDied(batch)) {
       this.#lost(batch);
-    } else if (isSilent(batch, this.#sender.sentBytes, nowMs)) {
+    } else if (isSilent(batch, { resendMs, sentBytes, nowMs })) {
       this.#counts.silences += 1;
       this.routing.suspect(batch.delivery.nodeId, nowMs);
       this.#repeat(batch, 'silent');

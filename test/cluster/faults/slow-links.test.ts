@@ -1,0 +1,31 @@
+// A link that is only slow must carry each write once, or it would get slower still.
+import test from 'ava';
+import { connect } from '../../../src/index.js';
+import { steadyCluster } from '../../lab/live/steady-cluster.js';
+
+test('a probe does not overtake the entries that arrive with it @slow', async (t) => {
+  await using cluster = await steadyCluster({ size: 2, threads: 0, heartbeatMs: 10 });
+  await cluster.set('k', 0);
+  cluster.link({ delayMs: 0 });
+  const hold = cluster.rule({ kinds: ['append-entries'], effect: { kind: 'hold' } });
+  const answers = new Set();
+  cluster.onMessage(({ kind, record }) => {
+    if (kind === 'append-entries-response') answers.add(record.fields.success);
+    if (cluster.held().length >= 2) hold.release();
+  });
+
+  await cluster.set('k', 1);
+
+  t.deepEqual([...answers], [true]);
+});
+
+test('a client repeats a slow write only after the resendMs of its port @slow', async (t) => {
+  await using cluster = await steadyCluster({ size: 2, threads: 0 });
+  await using client = await connect(await cluster.port({ resendMs: 60_000 }));
+  await client.set('k', 0);
+  cluster.link({ delayMs: 750 });
+
+  await client.set('k', 'x'.repeat(100_000));
+
+  t.is(Math.floor(Math.max(...cluster.traffic().map(({ bytes }) => bytes)) / 100_000), 1);
+});
