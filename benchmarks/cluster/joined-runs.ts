@@ -1,6 +1,6 @@
 /** Joins the runs of a point: rates and percentiles by their median, and counts by their sum. */
 import { type Spread, spreadOf } from '../../src/format/spread.js';
-import { sum } from '../../src/lab/load/windows.js';
+import { roundRate, sum } from '../../src/lab/load/windows.js';
 import { baselineOf, type Throughput } from './run.js';
 
 type Range = Pick<Spread, 'min' | 'median' | 'max'>;
@@ -27,7 +27,7 @@ export function joinRuns(runs: readonly Throughput[]): JoinedRuns {
   const [latencies, verdicts] = [all('latencyMicros'), all('verified')];
   const joined: Throughput = {
     ...first,
-    opsPerSecond: Math.round(median(all('opsPerSecond'))),
+    opsPerSecond: roundRate(median(all('opsPerSecond'))),
     latencyMicros: { ...fieldsBy(median, latencies), max: fieldsBy(largest, latencies).max },
     cpuSeconds: sum(all('cpuSeconds')),
     seconds: sum(all('seconds')),

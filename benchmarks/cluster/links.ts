@@ -8,6 +8,7 @@ type DelayOf = (one: string, other: string) => number;
 /** The shortest one-way delay between two nodes, in ms. Throws `RAFT_INVALID_OPTION`. */
 export function delaysOf(point: Point): DelayOf {
   const ids = nodeIdsOf(point);
+  const named = new Set<string>();
   const pairs = (point.pairDelayMs?.split(',') ?? []).map((word) => {
     const refusal = (expected: string): Error =>
       invalidOption('--pair-delay-ms', `has '${word}'`, expected);
@@ -19,6 +20,9 @@ export function delaysOf(point: Point): DelayOf {
     if (ends[0] === ends[1] || ends.some((end) => !ids.includes(end))) {
       throw refusal(`one or two of ${ids.join(', ')}`);
     }
+    const name = ends.toSorted().join('-');
+    if (named.has(name)) throw refusal(`${name} once; a list is written as ${name}=1,40`);
+    named.add(name);
     return { ends, ms: Number(ms) };
   });
   // A pair overrides a node. Among equals, the later one holds.

@@ -49,6 +49,9 @@ export function notesOf(point: Point, run: Throughput): string[] {
   if (fault !== undefined && rate === undefined) {
     notes.push('Without --rate no call is due during a stall, so the percentiles understate it.');
   }
+  if (Object.keys(run.errors).length > 0) {
+    notes.push('The percentiles include failed calls. Those that fail at once lower them.');
+  }
   // The time of a run includes the wait for its last call.
   const tail = 1 + (run.boundMicros?.write ?? 0) / 1e6 / seconds;
   if (rate !== undefined && run.opsPerSecond * tail < 0.9 * rate) {

@@ -13,6 +13,7 @@ import type { Context } from '../harness/benchmark.js';
 import type { DiskFigures } from '../harness/disk.js';
 import { warmupOf } from '../harness/settings.js';
 import { type Timeline, underFaults } from './fault-run.js';
+import { faultPlanOf } from './fault-steps.js';
 import { linksOf } from './links.js';
 import { type CpuUse, Meter, type Traffic } from './meter.js';
 import type { Modules } from './modules.js';
@@ -140,6 +141,10 @@ async function alternate(
     if (event.kind === 'leader-elected' && event.term > firstTerm) leaders.add(event.nodeId);
     if (event.kind === 'leader-stepped-down' && leaders.has(event.nodeId)) stepDowns += 1;
   });
+  // The first fault of a link starts a thread. The load would see that as a stall.
+  if (faultPlanOf(point).some((step) => step.fault.kind === 'link')) {
+    cluster.link({ delayMs: 0.01 }).release();
+  }
   for (const link of linksOf(point)) cluster.link(link);
   tell(0.1, 'warming up');
   // The cluster comes last. After a pause, its timeline would begin with a peak.

@@ -64,7 +64,7 @@ export class Sweep {
     const points = [...this.#runs.keys()];
     const first = points[0] as Point;
     using modules = new Modules();
-    await modules.load(first);
+    await untilAborted(modules.load(first), context.signal);
     const shared = {
       ...context,
       urls: modules.urls,

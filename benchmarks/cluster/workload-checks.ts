@@ -3,6 +3,7 @@ import type { Clients } from '../../src/lab/load/clients.js';
 import { customCallOf, importWorkload } from '../../src/lab/load/custom-workload.js';
 import type { LoadTarget } from '../../src/lab/load/load.js';
 import type { LoadSpec } from '../../src/lab/load/load-task.js';
+import { thrownText } from '../../src/lab/load/thrown-text.js';
 import { invalidOption } from '../../src/options/options.js';
 import { Prng } from '../../src/prng.js';
 import { systemClock } from '../../src/time/clock.js';
@@ -31,7 +32,7 @@ export async function tryWorkload(url: string, trial: Trial): Promise<void> {
     call('key0', new Uint8Array(valueBytes), readRatio === 1).catch((cause: unknown) => {
       if (left > 1) return attempt(left - 1);
       const hint = Object(cause).code === 'RAFT_WRONG_MACHINE' ? ', with --machine for submit' : '';
-      const found = `has failed in each of its first ${trials} calls: ${String(cause)}`;
+      const found = `has failed in each of its first ${trials} calls: ${thrownText(cause)}`;
       throw invalidOption('--workload', found, `a call that succeeds${hint}`, cause);
     });
   await within(2 * timeoutMs, attempt(trials));

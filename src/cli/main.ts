@@ -6,4 +6,9 @@ import { createTerminal } from './terminal/terminal.js';
 
 using interruption = new Interruption();
 const terminal = createTerminal(interruption.signal);
-process.exitCode = await runCommandLine(process.argv.slice(2), { terminal, interruption });
+const args = process.argv.slice(2);
+process.exitCode = await runCommandLine(args, { terminal, interruption });
+// A user's module may have left a timer or a socket. The output is flushed first.
+if (args[0] === 'bench' && args.some((word) => word.startsWith('--workload'))) {
+  process.stdout.write('', () => process.stderr.write('', () => process.exit()));
+}

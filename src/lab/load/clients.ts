@@ -56,8 +56,12 @@ export function openLoadPool(
     maxThreads: threads,
     // A thread that has compiled the code stays.
     idleTimeout: Number.POSITIVE_INFINITY,
+    // Its client needs the event loop between two loads, too.
+    atomics: 'disabled',
   });
 }
+
+let lastSeries = 0;
 
 /** One client on each thread of a pool, which share the calls that are under way, and the rate. */
 export function clientsOn(
@@ -68,14 +72,17 @@ export function clientsOn(
   firstLoadId = 1,
 ): Clients {
   const { maxThreads: of } = pool.options;
+  lastSeries += 1;
+  const series = lastSeries;
   let loads = firstLoadId - 1;
   return async (seconds) => {
     const tasks = Array.from({ length: of }, async (_, at) => {
       loads += 1;
       const own = Math.floor(outstanding / of) + (at < outstanding % of ? 1 : 0);
-      const load = { ...size, loadId: loads, seconds, outstanding: own, rate: rate && rate / of };
+      const share = { outstanding: own, rate: rate && rate / of, phase: at / of };
+      const load = { ...size, ...share, loadId: loads, seconds };
       const port = await cluster.port();
-      return pool.run({ port, load, seed: seed + at }, { signal });
+      return pool.run({ port, series, load, seed: seed + at }, { signal });
     });
     try {
       return await Promise.all(tasks);

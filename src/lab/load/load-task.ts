@@ -20,18 +20,26 @@ export interface LoadSpec
 /** One client's load, for a thread of a pool. */
 export interface LoadTask {
   readonly port: ClientPort;
+  /** The tasks of a series share the client of their thread. */
+  readonly series: number;
   readonly load: LoadSpec & Pick<LoadSize, 'loadId'>;
   readonly seed: number;
 }
 
+/** A new client opens a session, which would add a round trip to the first calls of each load. */
+let kept: { readonly series: number; readonly store: LoadTarget & AsyncDisposable } | undefined;
+
 export async function runLoadTask(task: LoadTask): Promise<LoadReport> {
-  await using store = await openClient(task.port);
-  return await runLoadSpec(store, task);
+  if (kept?.series !== task.series) {
+    await kept?.store[Symbol.asyncDispose]();
+    kept = { series: task.series, store: await openClient(task.port) };
+  }
+  return await runLoadSpec(kept.store, task);
 }
 
 export async function runLoadSpec(
   store: LoadTarget,
-  { load, seed }: Omit<LoadTask, 'port'>,
+  { load, seed }: Pick<LoadTask, 'load' | 'seed'>,
   signal?: AbortSignal,
 ): Promise<LoadReport> {
   const options = { ...load, store, prng: new Prng(seed).fork(load.loadId) };

@@ -28,6 +28,7 @@ import type { Prng } from '../../prng.js';
 import { type Clock, systemClock, type Timer } from '../../time/clock.js';
 import { countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
 import { acknowledge, emptyLedger, type LoadLedger, stampBytes, writeStamp } from './ledger.js';
+import { thrownText } from './thrown-text.js';
 import { countDone, countWait, emptyTimeline, type TimelineCounts } from './timeline.js';
 import { zipfKeys } from './zipf.js';
 
@@ -46,6 +47,8 @@ export interface LoadSize {
   readonly outstanding: number;
   /** Calls a second. Default: a closed loop. */
   readonly rate: number | undefined;
+  /** An open loop begins so late, as a share of the time between two calls. Default 0. */
+  readonly phase: number;
   /** An open loop does not count so much of its own delay, which its timer causes. Default 2. */
   readonly slackMs: number;
   /** Length of a value. Default 100. */
@@ -134,6 +137,7 @@ const sizes: OptionTable<LoadSize> = {
   calls: decimal({ min: 1, default: Number.POSITIVE_INFINITY }),
   outstanding: whole({ min: 1, max: 2 ** 20, default: 1_024 }),
   rate: optional(decimal({ min: Number.MIN_VALUE })),
+  phase: decimal({ min: 0, max: 1, default: 0 }),
   slackMs: decimal({ min: 0, default: 2 }),
   valueBytes: whole({ min: stampBytes, max: 2 ** 24, default: 100 }),
   keys: whole({ min: 1, max: 2 ** 24, default: 10_000 }),
@@ -169,6 +173,8 @@ class Load {
   #keyShift = 0;
   #lastSerial = 0;
   #made = 0;
+  /** The calls that were due at the last tick of an open loop. */
+  #due = 0;
   #outstanding = 0;
   #operations = 0;
   #isOver = false;
@@ -240,7 +246,7 @@ class Load {
   }
 
   failed(slot: Slot, error: unknown): void {
-    const code = isRaftError(error) ? error.code : String(error);
+    const code = isRaftError(error) ? error.code : thrownText(error);
     const outcome = isRaftError(error) ? (error.details.outcome ?? 'unknown') : 'unknown';
     const isListed = code in this.#errors || Object.keys(this.#errors).length < errorKindsMax;
     const kind = isListed ? code : 'others';
@@ -266,13 +272,15 @@ class Load {
   }
 
   #goOn(slot: Slot, nowMs: number): void {
-    const isClosed = this.#size.rate === undefined;
+    const { rate } = this.#size;
+    const isClosed = rate === undefined;
     if ((isClosed && nowMs >= this.#endMs) || this.#made >= this.#size.calls) this.#stop();
     if (isClosed && !this.#isOver) {
       this.#next(slot, nowMs);
       return;
     }
     this.#idle.push(slot);
+    if (!isClosed && !this.#isOver && nowMs < this.#endMs) this.#catchUp(rate, nowMs);
     if (this.#isOver && this.#outstanding === 0) this.#finish();
   }
 
@@ -290,7 +298,8 @@ class Load {
     slot.isRead = choice >= choiceIsRead;
     this.#made += 1;
     this.#outstanding += 1;
-    if (!slot.isRead) {
+    // A custom call may use its value after an await, so that gets no stamp.
+    if (!slot.isRead && !this.customCall) {
       this.#lastSerial += 1;
       slot.serial = this.#lastSerial;
       // The value is encoded within the call, so one is enough for all.
@@ -300,17 +309,22 @@ class Load {
   }
 
   /** Makes all calls that are due, as far as slots are free; the others are late then. */
+  #catchUp(rate: number, nowMs: number): void {
+    while (this.#made < this.#due) {
+      const slot = this.#idle.pop();
+      if (slot === undefined) break;
+      this.#next(slot, Math.min(nowMs, this.#dueMs(this.#made, rate) + this.#size.slackMs));
+    }
+  }
+
   #keepPace(rate: number): void {
     if (this.#isOver) return;
     const nowMs = this.clock.nowMs();
-    const { calls, seconds, slackMs } = this.#size;
-    const untilNow = Math.floor(((nowMs - this.#startMs) * rate) / 1_000) + 1;
-    const due = Math.min(calls, Math.ceil(seconds * rate), untilNow);
-    while (this.#made < due) {
-      const slot = this.#idle.pop();
-      if (slot === undefined) break;
-      this.#next(slot, Math.min(nowMs, this.#dueMs(this.#made, rate) + slackMs));
-    }
+    const { calls, seconds, phase } = this.#size;
+    const untilNow = Math.floor(((nowMs - this.#startMs) * rate) / 1_000 - phase) + 1;
+    const due = Math.min(calls, Math.ceil(seconds * rate - phase), untilNow);
+    this.#due = due;
+    this.#catchUp(rate, nowMs);
     if (nowMs < this.#endMs && this.#made < calls) {
       this.#pace = this.clock.setTimer(paceMs, () => this.#keepPace(rate));
       return;
@@ -325,7 +339,7 @@ class Load {
 
   /** When a call of an open loop is due. They are counted from 0. */
   #dueMs(call: number, rate: number): number {
-    return this.#startMs + (call * 1_000) / rate;
+    return this.#startMs + ((call + this.#size.phase) * 1_000) / rate;
   }
 
   /** Ends the time that is measured now. */

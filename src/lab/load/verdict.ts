@@ -1,6 +1,7 @@
 /** Whether a cluster has kept its word: every acknowledged write is there, all nodes agree. */
 import type { Cluster } from '../../cluster/cluster.js';
 import { isRaftError } from '../../errors.js';
+import { untilAborted } from '../../time/call-deadline.js';
 import { type LoadLedger, type Verification, verifyLoad } from './ledger.js';
 
 export interface LoadVerdict extends Omit<Verification, 'samples'> {
@@ -8,6 +9,9 @@ export interface LoadVerdict extends Omit<Verification, 'samples'> {
   /** What is wrong. Absent: nothing is. */
   readonly problem?: string;
 }
+
+/** Each node reads its whole store for the digest, and all share the cores. */
+const compareMsMax = 300_000;
 
 /** Reads everything back and compares all nodes. The loads must have ended. */
 export async function judge(
@@ -36,7 +40,7 @@ async function findDisagreement(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   try {
-    await cluster.waitForConverged({ signal });
+    await untilAborted(cluster.waitForConverged({ signal, timeoutMs: compareMsMax }), signal);
     return undefined;
   } catch (error) {
     if (isRaftError(error, 'RAFT_BROKEN_INVARIANT') || isRaftError(error, 'RAFT_TIMEOUT')) {

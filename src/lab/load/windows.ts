@@ -71,13 +71,13 @@ export class Windows {
 
   summary(): WindowsSummary {
     return {
-      opsPerSecond: Math.round(sum(this.#perWindow) / this.#perWindow.length),
+      opsPerSecond: roundRate(sum(this.#perWindow) / this.#perWindow.length),
       latencyMicros: summarizeLatencies(this.#latencies),
       cpuSeconds: this.#cpuMicros / 1e6,
       seconds: this.#seconds,
       rssBytes: this.#rssBytes,
       rssBytesAtStart: this.#rssBytesAtStart,
-      windows: this.#perWindow.map(Math.round),
+      windows: this.#perWindow.map(roundRate),
       errors: this.#errors,
     };
   }
@@ -94,6 +94,11 @@ export class Windows {
   #sampleMemory(): void {
     this.#rssBytes = Math.max(this.#rssBytes, process.memoryUsage.rss());
   }
+}
+
+/** A whole number, but two digits below 1. */
+export function roundRate(rate: number): number {
+  return rate < 1 ? Number(rate.toPrecision(2)) : Math.round(rate);
 }
 
 export function sum(values: readonly number[]): number {

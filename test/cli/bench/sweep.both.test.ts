@@ -3,9 +3,11 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
+import { measurePoint } from '../../../benchmarks/cluster/sweep.js';
 import { directoryOf } from '../../directory.js';
+import { hangMs } from '../../hang.js';
 import { soak, test } from '../../soak.js';
-import { balsa, start } from '../balsa.js';
+import { balsa, lineWith, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 
 const small = '--seconds 0.1 --warmup 0 --keys 10 --outstanding 4 --threads 0 --no-baseline --json';
@@ -40,6 +42,8 @@ const refused: Record<string, RegExp> = {
   '--nodes 5,3 --threads 4': /--threads is '4'/,
   '--nodes 5,3 --pair-delay-ms n5=1': /one or two of n1, n2, n3/,
   '--pair-delay-ms 40': /NODE=MS/,
+  '--pair-delay-ms n3=1,n3=40': /once; a list is written as n3=1,40/,
+  '--pair-delay-ms n1-n2=1,n2-n1=40': /once; a list/,
   '--leader n4': /--leader is 'n4'/,
   '--fault crash-n1@1s': /before the end at 0.1 s/,
   '--fault crash-n1@0': /with its time/,
@@ -161,4 +165,83 @@ soak('Ctrl-C keeps the finished points, also in the files', async (t) => {
   t.like(JSON.parse(stdout), { isComplete: false, points: [{ runs: 1 }] });
   t.deepEqual(readdirSync(cwd), ['a.csv', 'a.html']);
   t.regex(readFileSync(join(cwd, 'a.html'), 'utf8'), /ended early.*<\/html>\n$/s);
+});
+
+const withWorkload = (t: ExecutionContext, text: string) =>
+  balsa([...wordsOf('--workload'), fileWith(t, 'w.mjs', text)]);
+const increments = 'export default (store, { key }) => store.increment(key)';
+
+soak('a module that leaves a timer does not keep the command from ending', async (t) => {
+  const { exitCode } = await withWorkload(t, `setTimeout(process.exit, 20_000, 9); ${increments}`);
+
+  t.is(exitCode, 0);
+});
+
+soak('a module that prints does not spoil the JSON', async (t) => {
+  const { stdout, stderr } = await withWorkload(t, `console.log('hello'); ${increments}`);
+
+  t.is(stderr, 'hello\n');
+  t.true(JSON.parse(stdout).verified.digestsEqual);
+});
+
+for (const [what, text, says] of [
+  ['never loads', 'await new Promise(() => {})', /never settles/],
+  ['forgets an await', 'export default async (store) => { store.submit(1) }', /an await/],
+] as const) {
+  soak(`a module that ${what} gets one line`, async (t) => {
+    const { exitCode, stderr } = await withWorkload(t, text);
+
+    t.is(exitCode, 2);
+    t.regex(stderr, /^balsa: RAFT_INVALID_OPTION: .*\n$/);
+    t.regex(stderr, says);
+  });
+}
+
+for (const flags of ['--delay-ms 5', '--delay-ms 5 --fault isolate-n3@0s']) {
+  soak(`a module whose calls fail shows in the notes and the CSV, with ${flags}`, async (t) => {
+    const text = 'let n = 0; export default async () => { if (n++) throw new Error() }';
+    const [workload, csv] = [fileWith(t, 'w.mjs', text), fileWith(t, 'a.csv', '')];
+
+    const { stdout } = await balsa([...wordsOf(flags), '--workload', workload, '--csv', csv]);
+
+    t.regex(readFileSync(csv, 'utf8'), /^.*,verified\n(.*,false\n)+$/);
+    t.regex(JSON.parse(stdout).notes.join(), /percentiles include failed calls/);
+  });
+}
+
+soak('the JSON of one point says that Ctrl-C has ended its runs', async (t) => {
+  const running = start(wordsOf('--runs 100'));
+  await lineWith(running, 'run 2 of', 'stderr');
+
+  running.process.kill('SIGINT');
+
+  t.like(JSON.parse((await running.ended).stdout), { isComplete: false });
+});
+
+soak('the thread of a link fault starts before the measured time', async (t) => {
+  let phase = '';
+  const starts: string[] = [];
+  const onStart = () => starts.push(phase);
+  process.on('worker', onStart);
+  t.teardown(() => void process.off('worker', onStart));
+  const tell = (_: number, what: string): void => {
+    phase = what;
+  };
+
+  const point = { fault: 'delay-1ms@0s', seconds: 0.5, rate: 10, threads: 1, baseline: false };
+  await measurePoint(point, { seed: 1, signal: AbortSignal.timeout(hangMs), tell });
+
+  t.false(starts.includes('measuring the cluster'));
+});
+
+soak('a client on a thread keeps its session from the warm-up', async (t) => {
+  const text = `let first; export default async (store) => {
+    if (store !== (first ??= store)) throw new Error('a new client');
+    await store.increment('a');
+  }`;
+  const workload = fileWith(t, 'w.mjs', text);
+
+  const { stdout } = await bench('--clients 2 --warmup 0.1 --workload', workload);
+
+  t.deepEqual(JSON.parse(stdout).errors, {});
 });

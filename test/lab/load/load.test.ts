@@ -1,4 +1,5 @@
 import test from 'ava';
+import { clientsOn, type LoadPool } from '../../../src/lab/load/clients.js';
 import { customCallOf } from '../../../src/lab/load/custom-workload.js';
 import {
   countLatency,
@@ -458,4 +459,32 @@ test('a workload that never waits lets timers run, and gets each id once @slow',
   });
 
   t.true(report.operations < 1e6 && ids.size >= report.operations);
+});
+
+test('an open loop uses a free slot at once, and not at its next tick', async (t) => {
+  await using cluster = new FakeCluster();
+  const load = start(cluster, { rate: 3_000, outstanding: 1, customCall: async () => {} });
+
+  const { operations } = await finish(cluster, load);
+
+  t.true(operations >= 297 && operations <= 300, `${operations} operations`);
+});
+
+test('clients that share a rate take turns, and make no more calls than it says', async (t) => {
+  await using cluster = new FakeCluster();
+  const { clock } = cluster;
+  const [times, startMs] = [[], clock.nowMs()];
+  const customCall = async () => times.push(clock.nowMs() - startMs);
+  const run = ({ load }) => runLoad({ ...load, clock, customCall });
+  const pool = { options: { maxThreads: 4 }, run } as unknown as LoadPool;
+  const [size, context] = [
+    { outstanding: 4, rate: 50 },
+    { seed: 1, signal: undefined },
+  ];
+
+  void clientsOn(pool, { port: async () => undefined }, size, context)(0.1);
+  await cluster.round();
+  await pass(cluster, 110);
+
+  t.deepEqual(times, [0, 20, 40, 60, 80]);
 });

@@ -14,6 +14,7 @@ import type { Output, Terminal } from '../../../terminal/terminal.js';
 import { withAliases } from '../bench-aliases.js';
 import { jsonLine, reportOf, textOf, wrapped } from '../bench-output.js';
 import { pointsOf, type SweepFlags } from './flags.js';
+import { guardModules } from './module-guard.js';
 import {
   configOf,
   headOf,
@@ -73,8 +74,9 @@ export async function runSweep(
 async function measure(
   sweep: Sweep,
   { points, varied, runs, seed }: ReturnType<typeof pointsOf> & Pick<Outcome, 'runs' | 'seed'>,
-  { stderr, signal }: Terminal,
+  terminal: Terminal,
 ): Promise<undefined> {
+  const { stderr } = terminal;
   const total = points.length * runs;
   let bar: ProgressBar | undefined;
   let status: string | undefined;
@@ -95,7 +97,9 @@ async function measure(
     if (!stderr.isTerminal) stderr.write(`${status}\n`);
   };
   const tell = (done: number, what: string): void => bar?.update(done, status ?? what);
-  await sweep.run({ seed, signal, tell }, onRun).finally(() => bar?.[Symbol.dispose]());
+  const run = (signal: AbortSignal): Promise<void> =>
+    sweep.run({ seed, signal, tell }, onRun).finally(() => bar?.[Symbol.dispose]());
+  await (points[0]?.workload === undefined ? run(terminal.signal) : guardModules(terminal, run));
 }
 
 function jsonOf(outcome: Outcome, commit: string | undefined): object {
@@ -103,7 +107,7 @@ function jsonOf(outcome: Outcome, commit: string | undefined): object {
   const points = measured.map(({ point, figures }) => {
     return reportOf(withAliases(throughput.name, configOf(point, outcome), { ...figures }), commit);
   });
-  if (varied.length === 0) return { ...points[0] };
+  if (varied.length === 0) return { ...points[0], isComplete };
   const config = sharedConfigOf(outcome);
   return reportOf({ config, varied, runs, isComplete, ...totalsOf(outcome), points }, commit);
 }

@@ -15,6 +15,8 @@ export function significant(value: number): string {
   return value.toLocaleString('en-US', { maximumSignificantDigits: 3 });
 }
 
+const rateText = (rate: number): string => (rate < 1 ? significant(rate) : count(rate));
+
 /** One row for each point. */
 export function pointsTable({ measured, varied, runs }: Outcome): Table {
   const rows = measured.map((one): Cell[] => {
@@ -31,7 +33,7 @@ export function pointsTable({ measured, varied, runs }: Outcome): Table {
     const failed = sum(Object.values(figures.errors));
     return [
       ...varied.map((name): Cell => [headOf(name), String(point[name])]),
-      ...spread('operations/s', opsPerSecond, count),
+      ...spread('operations/s', opsPerSecond, rateText),
       ...spread('p50', latencyMicros.p50, micros),
       ...spread('p99', latencyMicros.p99, micros),
       ...boundCells(one),
@@ -45,7 +47,12 @@ export function pointsTable({ measured, varied, runs }: Outcome): Table {
 
 function singleCells(one: MeasuredPoint): Cell[] {
   const { head, rows } = throughput.table([{ ...one.figures }]);
-  const cells = head.map((name, at): Cell => [name, rows[0]?.[at] ?? '']);
+  const cells = head.map(
+    (name, at): Cell => [
+      name,
+      name === 'operations/s' ? rateText(one.figures.opsPerSecond) : (rows[0]?.[at] ?? ''),
+    ],
+  );
   return [...cells.toSpliced(head.indexOf('max') + 1, 0, ...boundCells(one)), ...costCells(one)];
 }
 
@@ -107,16 +114,17 @@ function eventsIn({ events, stepMs, steps }: Timeline, step: number): string[] {
 export function csvText(outcome: Outcome): string {
   const records = outcome.measured.flatMap(({ point, figures }) => {
     const rows = figures.timeline ? stepRecords(figures.timeline) : [pointRecord(figures)];
+    const verified = (figures.verified.problem ?? figures.problem) === undefined;
     return rows.map((row) => {
       const cells = Object.entries(row).map(([name, value]) => [name, rounded(name, value)]);
-      return { ...configOf(point, outcome), ...Object.fromEntries(cells) };
+      return { ...configOf(point, outcome), ...Object.fromEntries(cells), verified };
     });
   });
   return csvOf(records);
 }
 
 function pointRecord(figures: Figures): CsvRecord {
-  const { runs, opsPerSecond, spread, traffic, verified, limitedBy, stepDowns } = figures;
+  const { runs, opsPerSecond, spread, traffic, limitedBy, stepDowns } = figures;
   const { p50, p99 } = spread.latencyMicros;
   const latencies = Object.entries(figures.latencyMicros).map(([name, time]) => [
     `${name}Micros`,
@@ -135,7 +143,6 @@ function pointRecord(figures: Figures): CsvRecord {
     ...{ messagesPerWrite: traffic.messagesPerWrite, bytesPerWrite: traffic.bytesPerWrite },
     ...{ cores: figures.cpuSeconds / figures.seconds, limitedBy, stepDowns },
     failed: sum(Object.values(figures.errors)),
-    verified: verified.problem === undefined,
   };
 }
 
