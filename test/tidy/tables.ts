@@ -185,6 +185,7 @@ export const importTable: ImportTable = {
   ],
   'lab/text': [],
   'lab/test': [
+    'actor',
     'status',
     'raft/quorum',
     'api',

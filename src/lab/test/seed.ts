@@ -99,6 +99,7 @@ class SeedRun {
     await nextTurn();
     for (const error of bed.unhandled.values()) bed.fail(error);
     const own = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
+    await bed.machines.tryFreshModules(bed.world);
     const { failure, notes } = this.#withMachines(own);
     const call = this.#callOf(failure?.error);
     return {

@@ -47,6 +47,14 @@ export function compareSnapshots(one: Buffer, other: Buffer): Likeness {
   return ofValues ?? compareBytes(one, other);
 }
 
+/** Whether `v8.serialize` has written the same value, in the same order, with other bytes. */
+export function areTwoForms(one: Buffer, other: Buffer): boolean {
+  const areSame = (first: Value, second: Value): boolean =>
+    isDeepStrictEqual(first, second) &&
+    orNothing(() => jsonOf(first).equals(jsonOf(second))) !== false;
+  return orNothing(() => areSame(deserialize(one), deserialize(other))) ?? false;
+}
+
 /** Both snapshots around their first difference. */
 export function excerptsText(found: Buffer, expected: Buffer): string {
   let at = 0;

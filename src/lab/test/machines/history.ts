@@ -1,8 +1,17 @@
-/** Records what the nodes of one seed give to a custom machine: its commands and its questions. */
+/** Records the commands and questions of a custom machine in one seed, and compares its nodes. */
 import { crc32 } from 'node:zlib';
+import { orNothing } from '../../../errors.js';
 import type { Machine, MachineContext } from '../../../protocol/custom-machine.js';
 import { type Value, valueToBytes } from '../../../protocol/value.js';
-import { compareReplies, type Reply, replyOf, replyText } from './compare.js';
+import {
+  areTwoForms,
+  compareReplies,
+  compareSnapshots,
+  excerptsText,
+  type Reply,
+  replyOf,
+  replyText,
+} from './compare.js';
 
 export interface Command extends Pick<MachineContext, 'nowMs' | 'version'> {
   /** Encoded, because `apply` may keep or change what it gets. */
@@ -36,10 +45,15 @@ export class MachineHistory {
   readonly commands: Command[] = [];
   /** Each once, by their checksums. */
   readonly questions: Map<number, Buffer> = new Map();
-  /** The first command that had another result on a node which had applied the whole log. */
-  divergence: { readonly command: Command; readonly text: string } | undefined;
+  /** The first difference between two nodes, and the last command before it. */
+  divergence: { readonly command: Command | undefined; readonly text: string } | undefined;
+  /** Whether two nodes have serialized one state to different bytes. */
+  hasTwoForms = false;
   /** The nodes that have called `restore`. */
-  readonly restoredNodes: Set<string> = new Set();
+  readonly #restoredNodes = new Set<string>();
+  readonly #machines = new Map<string, Machine>();
+  /** By index: the first of a node that has applied the whole log, and the first of another. */
+  readonly #snapshots = new Map<number, { replayed?: Buffer; restored?: Buffer }>();
   /** By the index, and the place in that entry. */
   readonly #known = new Map<string, Command>();
 
@@ -52,6 +66,7 @@ export class MachineHistory {
   /** What a node gets in place of this machine. */
   record(machine: Machine, nodeId: string): Machine {
     const { name, version, replays } = machine;
+    this.#machines.set(nodeId, machine);
     let last = { index: 0, place: 0 };
     return {
       ...({ name, version, replays } as Partial<Machine>),
@@ -68,7 +83,7 @@ export class MachineHistory {
           return result;
         } finally {
           const command = { bytes, index, nowMs, version, draws, reply };
-          this.#add(`${index} ${last.place}`, command, nodeId);
+          this.#add(`${index} ${last.place}`, command);
         }
       },
       query: (question: Value) => {
@@ -78,23 +93,51 @@ export class MachineHistory {
       },
       snapshot: () => machine.snapshot(),
       restore: (bytes, writer) => {
-        this.restoredNodes.add(nodeId);
+        this.#restoredNodes.add(nodeId);
         machine.restore(bytes, writer);
       },
     };
   }
 
-  #add(id: string, command: Command, nodeId: string): void {
+  /**
+   * Compares a node that has applied this index with those that were there before. `restore` may
+   * change an order. Returns whether the node's digest must equal theirs, too.
+   */
+  compare(nodeId: string, index: number): boolean {
+    const found = orNothing(() => bytesOf(this.#machines.get(nodeId)?.snapshot() ?? []));
+    const hasRestored = this.#restoredNodes.has(nodeId);
+    if (found === undefined) return !hasRestored;
+    const known = this.#snapshots.get(index) ?? {};
+    this.#snapshots.set(index, known);
+    const expected = known.replayed ?? known.restored ?? found;
+    const mayReorder = hasRestored || known.replayed === undefined;
+    known[hasRestored ? 'restored' : 'replayed'] ??= found;
+    if (found.equals(expected)) return !hasRestored;
+    if (areTwoForms(found, expected)) this.hasTwoForms = true;
+    else if (!mayReorder || compareSnapshots(found, expected) === 'different') {
+      const command = this.commands.findLast((one) => one.index <= index);
+      const text = `the snapshot of ${nodeId} has ${excerptsText(found, expected)}`;
+      this.divergence ??= { command, text };
+    }
+    return false;
+  }
+
+  #add(id: string, command: Command): void {
     const known = this.#known.get(id);
     if (known === undefined) {
       this.#known.set(id, command);
       this.commands.push(command);
       return;
     }
-    if (this.restoredNodes.has(nodeId)) return;
     if (compareReplies(known.reply, command.reply) === 'different') {
-      const text = `${replyText(known.reply)} on one node, and ${replyText(command.reply)} on another`;
+      const text = `it ${replyText(known.reply)} on one node, and ${replyText(command.reply)} on another`;
       this.divergence ??= { command, text };
     }
   }
+}
+
+/** Copies, because a machine may use the memory of a piece for the next one. */
+function bytesOf(snapshot: Uint8Array | Iterable<Uint8Array>): Buffer {
+  const pieces = snapshot instanceof Uint8Array ? [snapshot] : snapshot;
+  return Buffer.concat(Array.from(pieces, (piece) => Buffer.from(piece)));
 }

@@ -25,9 +25,9 @@ export class Instance {
   readonly #maker: Maker;
   readonly #machine: Machine;
 
-  constructor(maker: Maker) {
+  constructor(maker: Maker, madeAtMs = 0) {
     this.#maker = maker;
-    this.#machine = this.#call(maker.make);
+    this.#machine = this.#call(maker.make, madeAtMs);
   }
 
   apply({ bytes, index, nowMs, version, draws }: Command): Reply {

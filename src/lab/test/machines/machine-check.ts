@@ -4,14 +4,18 @@ import { describe } from '../../../options/options.js';
 import type { Prng } from '../../../prng.js';
 import type { Machine } from '../../../protocol/custom-machine.js';
 import { mainProcess } from '../../../time/clock.js';
+import { sharingInFreshModule } from './fresh-module.js';
 import type { MachineHistory } from './history.js';
 import { Instance, type Maker } from './instance.js';
 import { applyText, Replay, type Script } from './replay.js';
-import { scriptOf } from './script.js';
-import { sharedState, stayIdle, type Trial, trials } from './trials.js';
+import { kindsOf, scriptOf } from './script.js';
+import { differentNodes, sharedState, stayIdle, type Trial, trials } from './trials.js';
 
 /** What the checks may cost, in the units of `Maker`. It follows what the nodes spend. */
 const allowance = { first: 20_000, seed: 500, command: 3, stateKibibyte: 4 } as const;
+
+/** So many seeds of one `simulate` may start a thread. */
+const freshModules = 4;
 
 /** By URL: the first snapshot of a new instance in this process. It resets a shared state. */
 const firstSnapshots = new Map<string, Buffer>();
@@ -26,6 +30,10 @@ export class MachineCheck implements Maker {
   /** The checksums of the histories that have passed a complete check. */
   readonly #passed = new Set<number>();
   #costMax: number = allowance.first;
+  readonly #freshKinds = new Set<string>();
+  #freshLeft = freshModules;
+  /** What a fresh module has shown. It holds for each later run. */
+  #sharing: string | undefined;
   #stateBytes = 0;
   #hasFailed = false;
   #hasWarned = false;
@@ -46,12 +54,29 @@ export class MachineCheck implements Maker {
     });
   }
 
+  /** Called before `check`. Only a seed with a new kind of command or question is tried. */
+  async tryFreshModule(history: MachineHistory, prng: Prng): Promise<void> {
+    if (this.#freshLeft === 0 || this.#hasFailed || history.commands.length === 0) return;
+    const known = this.#freshKinds.size;
+    for (const kind of kindsOf(history)) this.#freshKinds.add(kind);
+    if (this.#freshKinds.size === known) return;
+    this.#freshLeft -= 1;
+    this.#sharing = await sharingInFreshModule(this.#url, scriptOf(history, 1, prng));
+    this.#hasFailed = this.#sharing !== undefined;
+  }
+
   /**
    * A seed that has passed is left out if it brings nothing new, or if the checks have cost too
    * much. The first seed never is, nor any after a mistake. So a failed seed replays and shrinks.
    */
   check(history: MachineHistory, prng: Prng, seed: 'passed' | 'failed'): RaftError | undefined {
     const { commands, questions, checksum, divergence } = history;
+    if (history.hasTwoForms) {
+      this.#warn(
+        'v8.serialize gives different bytes for equal states',
+        'Use another format, such as JSON',
+      );
+    }
     this.#costMax += allowance.seed + allowance.command * commands.length;
     this.#costMax += (allowance.stateKibibyte * this.#stateBytes) / 1024;
     const isSuspect = seed === 'failed' || this.#hasFailed || divergence !== undefined;
@@ -96,9 +121,14 @@ export class MachineCheck implements Maker {
       }
       reordering ??= replay.reordering;
     }
-    if (reordering !== undefined) this.#warn(reordering);
+    if (reordering !== undefined) {
+      this.#warn(`restore changes an order\n${reordering}`, 'Keep the order, or sort');
+    }
+    if (this.#sharing !== undefined) return this.#error(sharedState, this.#sharing);
     if (divergence === undefined) return undefined;
-    return this.#error(sharedState, `${applyText(divergence.command)} ${divergence.text}.`);
+    const { command, text } = divergence;
+    const place = command ? `The last command is ${applyText(command)}` : 'There is no command yet';
+    return this.#error(differentNodes, `${place}, and ${text}.`);
   }
 
   /** The nodes have already applied the commands, so a shared state may not change once more. */
@@ -116,11 +146,11 @@ export class MachineCheck implements Maker {
     return new RaftError('RAFT_BROKEN_INVARIANT', text.replaceAll('\n', '\n  '));
   }
 
-  #warn(evidence: string): void {
+  #warn(finding: string, remedy: string): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
-    const advice = 'Keep the order, or sort: the corruption check compares the bytes of snapshots.';
-    const text = `in ${this.#title}, restore changes an order\n${evidence}\n${advice}`;
+    const advice = `${remedy}: the corruption check compares the bytes of snapshots.`;
+    const text = `in ${this.#title}, ${finding}\n${advice}`;
     mainProcess.emitWarning(text, { code: 'BALSA_MACHINE_ORDER' });
   }
 }

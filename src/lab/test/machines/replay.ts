@@ -50,8 +50,8 @@ export class Replay {
     return this.#last ? `after ${applyText(this.#last)}` : 'before the first command';
   }
 
-  create(): Instance {
-    return new Instance(this.#maker);
+  create(atMs = 0): Instance {
+    return new Instance(this.#maker, atMs);
   }
 
   /** Applies a command to the control alone. */

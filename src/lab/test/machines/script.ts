@@ -30,6 +30,14 @@ export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng
   return { rounds, repeats, questions: asked.length > 0 ? questions : [valueToBytes(undefined)] };
 }
 
+/** The kinds of commands and questions that a seed has had. */
+export function kindsOf({ commands, questions }: MachineHistory): string[] {
+  return [
+    ...commands.map(kindOfCommand),
+    ...[...questions.values()].map((one) => `?${kindOf(one)}`),
+  ];
+}
+
 /** One of each kind comes first, so that a thousand alike do not hide a rare one. */
 function sample<T>(all: readonly T[], count: number, prng: Prng, kind: (one: T) => string): T[] {
   if (all.length <= count) return [...all];

@@ -36,7 +36,7 @@ export class SeedMachines {
     world.invariants.ledger.isCompared = (index, id) =>
       hasMachines &&
       (index <= 16 || Number.isInteger(Math.log2(index))) &&
-      world.nodes.some((node) => node.id === id && this.#isComparable(node));
+      world.nodes.some((node) => node.id === id && this.#compare(node));
     if (hasMachines) this.#snapshots = new EarlySnapshots(world);
     for (const check of this.#histories.keys()) check.begin();
   }
@@ -48,12 +48,10 @@ export class SeedMachines {
 
   /** Lets the nodes apply what is left, and compares their states. The program has stopped. */
   async compareNodes(world: World): Promise<void> {
+    // A restart would wipe out what only this follower has.
+    await this.#catchUp(world);
     await this.#snapshots?.leaveFollowerBehind();
-    await world.runUntil(world.time.nowMs() + catchUpMs);
-    for (const { id, booted } of world.nodes.filter((node) => this.#isComparable(node))) {
-      if (booted === undefined || booted.machine.isBusy) continue;
-      world.invariants.ledger.apply(id, booted.replica.lastApplied, booted.machine.digest());
-    }
+    await this.#catchUp(world);
   }
 
   /** The first mistake of any machine. */
@@ -65,12 +63,27 @@ export class SeedMachines {
     return undefined;
   }
 
-  /**
-   * A digest cannot tell another order from another state, so the trials judge what `restore` does.
-   * And a machine need not be able to make two snapshots at once.
-   */
-  #isComparable({ id, booted }: SimNode): boolean {
-    const hasRestored = [...this.#histories.values()].some((one) => one.restoredNodes.has(id));
-    return !hasRestored && booted?.replica.saves.isSaving === false;
+  /** See `MachineCheck.tryFreshModule`. It takes real time, so it runs outside the seed. */
+  async tryFreshModules(world: World): Promise<void> {
+    for (const [check, history] of this.#histories) {
+      await check.tryFreshModule(history, world.prng.fork('fresh module'));
+    }
+  }
+
+  async #catchUp(world: World): Promise<void> {
+    await world.runUntil(world.time.nowMs() + catchUpMs);
+    for (const node of world.nodes) {
+      const { id, booted } = node;
+      if (booted === undefined || !this.#compare(node)) continue;
+      world.invariants.ledger.apply(id, booted.replica.lastApplied, booted.machine.digest());
+    }
+  }
+
+  /** See `MachineHistory.compare`. A machine need not be able to make two snapshots at once. */
+  #compare({ id, booted }: SimNode): boolean {
+    if (booted === undefined || booted.machine.isBusy || booted.replica.saves.isSaving)
+      return false;
+    const { lastApplied } = booted.replica;
+    return [...this.#histories.values()].map((one) => one.compare(id, lastApplied)).every(Boolean);
   }
 }

@@ -11,6 +11,15 @@ export interface Trial {
 /** Enough for a second piece, if one has 1,024 rows or 64 KiB. */
 const growth = { commands: 2_048, bytes: 2 ** 17, measuredEvery: 32 } as const;
 
+/** A day, an hour, a minute, a second and a millisecond. */
+const laterStartMs = 90_061_001;
+
+export const differentNodes: Omit<Trial, 'run'> = {
+  mistake: 'two nodes differ after the same commands',
+  advice:
+    'Look for a variable of the module, a clock, a random number, a change in query, or a field that restore misses.',
+};
+
 export const sharedState: Omit<Trial, 'run'> = {
   mistake: 'its instances share state, such as a variable of the module',
   advice: 'Make all state inside createStateMachine.',
@@ -32,6 +41,11 @@ export const trials: readonly Trial[] = [
     mistake: 'apply reads the clock or random numbers',
     advice: 'Use context.nowMs and context.random().',
     run: (replay) => applyAlike(replay, 61_001),
+  },
+  {
+    mistake: 'createStateMachine reads the clock or random numbers',
+    advice: 'Each node calls it at each start. Use context.nowMs and context.random() in apply.',
+    run: startLater,
   },
   {
     mistake: 'query changes the state',
@@ -85,6 +99,15 @@ function applyAlike(replay: Replay, lateMs: number): void {
     replay.compareStates();
   }
   replay.apply(replay.script.repeats);
+}
+
+/** Answers are not compared: they may tell of the instance, such as of its age. */
+function startLater(replay: Replay): void {
+  replay.subject = replay.create(laterStartMs);
+  replay.event = 'A second instance starts later, and applies the same commands.';
+  replay.apply(replay.script.rounds.flat());
+  replay.event = `A second instance starts later, and is ${replay.place}.`;
+  replay.expectSnapshot(replay.control.snapshot());
 }
 
 function answerQuestions(replay: Replay): void {

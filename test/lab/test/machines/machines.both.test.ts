@@ -44,8 +44,6 @@ for (const [mistake, tables] of Object.entries(wrong)) {
         const expected = new RegExp(`^seed 1 fails: in the state machine 'table', .*${mistake}`);
         t.regex(message, expected, name);
         t.regex(message, /apply\(|before the first command/, name);
-        // Nothing empties that set, so only a new process repeats the run.
-        if (name === 'a shared set in results') continue;
         t.deepEqual(faults, [], name);
         t.regex((await failureOf({ ...options, seed: 1 }, fill)).message, expected, name);
       }
@@ -88,15 +86,29 @@ sized('no seed accuses a correct machine @slow', async (t) => {
   }
 });
 
-test('another order after restore gets one warning, and fails no seed @slow', async (t) => {
+test('another order or encoding gets one warning, and fails no seed @slow', async (t) => {
   const codes: string[] = [];
   const { emitWarning } = process;
   process.emitWarning = (_text, { code }) => void codes.push(code);
   t.teardown(() => Object.assign(process, { emitWarning }));
 
   await simulate({ seeds: 8, machines: machinesOf('reversed') }, fill);
+  await simulate({ seeds: 2, machines: machinesOf('two forms') }, fill);
 
-  t.deepEqual(codes, ['BALSA_MACHINE_ORDER']);
+  t.deepEqual(codes, ['BALSA_MACHINE_ORDER', 'BALSA_MACHINE_ORDER']);
+});
+
+test('nodes that have restored a snapshot are still compared @slow', async (t) => {
+  const options = { machines: machinesOf('a rare query'), faults: 'none', seeds: 1 } as const;
+
+  const { message } = await failureOf(options, async (sim) => {
+    await fill(sim);
+    await sim.cluster.restart('all');
+    const table = sim.cluster.machine('table');
+    await Promise.all(Array.from({ length: 200 }, (_, number) => table.query(number)));
+  });
+
+  t.regex(message, /'table', two nodes differ after the same commands\n.*asked/);
 });
 
 test('nodes restart from snapshots, and send them to a follower that lags @slow', async (t) => {

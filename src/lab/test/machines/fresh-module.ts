@@ -1,0 +1,143 @@
+/**
+ * Looks for shared state in a new thread, where the machine's module and its imports are unused.
+ * In the thread of the test the nodes have already filled such a state, and the same commands may
+ * not change it again.
+ */
+import { deserialize, serialize } from 'node:v8';
+import { Preloads } from '../../../actor/supervisor/preloads.js';
+import { runTrial } from '../../../actor/supervisor/trial-import.js';
+import { compareReplies, decode, type Reply, replyOf, replyText } from './compare.js';
+import type { Command } from './history.js';
+import { applyText, queryText, type Script } from './replay.js';
+
+const timeoutMs = 5_000;
+/** The thread gets the first commands, up to this size. */
+const commandBytesMax = 2 ** 18;
+
+/** Serialized; `undefined` if the call has thrown. */
+type Sent = Uint8Array | undefined;
+type Run = Record<'results' | 'answers', Sent[]>;
+
+interface Seen {
+  /** What an instance without commands answers: twice at first, and once after the first run. */
+  readonly idle: readonly [Sent[], Sent[], Sent[]];
+  /** Two instances, one after the other. */
+  readonly runs: readonly [Run, Run];
+}
+
+/** Turns `url` and `input` into a `Seen`. It is text, so that no compiler or bundler changes it. */
+const program = `
+  const { serialize, deserialize } = await import('node:v8');
+  const now = Date.now();
+  Date.now = () => now;
+  globalThis.Date = new Proxy(Date, {
+    construct: (real, args, target) => Reflect.construct(real, args.length ? args : [now], target),
+  });
+  performance.now = process.uptime = () => 0;
+  process.hrtime = Object.assign(() => [0, 0], { bigint: () => 0n });
+  const module = await import(url);
+  const create = module.createStateMachine ?? module.default.createStateMachine;
+  const read = () => deserialize(Buffer.from(input, 'base64'));
+  let seed = 1;
+  Math.random = () => (seed = (seed * 48271) % 2147483647) / 2147483647;
+  const make = () => ((seed = 1), create());
+  const reply = (call) => {
+    seed = 1;
+    try { return serialize(call()); } catch {}
+  };
+  const ask = (machine) => read().questions.map((one) => reply(() => machine.query(one)));
+  const run = (machine) => ({
+    results: read().commands.map(({ value, index, nowMs, version, draws }) => {
+      const random = () => draws.shift() ?? Math.random();
+      return reply(() => machine.apply(value, index, { nowMs, version, random }));
+    }),
+    answers: ask(machine),
+  });
+  const witness = make();
+  const [before, again, first] = [ask(witness), ask(witness), run(make())];
+  return { idle: [before, again, ask(witness)], runs: [first, run(make())] };`;
+
+/** The evidence, as sentences. There is none if a thread cannot load the module. */
+export async function sharingInFreshModule(
+  url: string,
+  script: Script,
+): Promise<string | undefined> {
+  const { rounds, questions } = script;
+  let bytes = 0;
+  const commands = rounds.flat().filter((command) => {
+    bytes += command.bytes.length;
+    return bytes <= commandBytesMax;
+  });
+  const look = (): Promise<Difference | undefined> =>
+    observe(url, commands, questions)
+      .then((seen) => firstDifference(seen, commands, questions))
+      .catch(() => undefined);
+  const first = await look();
+  // Its clocks stand still. A difference from another source, such as a UUID, does not repeat.
+  const second = first && (await look());
+  const isRepeated = second?.replies.every(
+    (reply, at) => compareReplies(reply, first?.replies[at] ?? 'throws') === 'equal',
+  );
+  return isRepeated ? first?.text : undefined;
+}
+
+async function observe(
+  url: string,
+  commands: Command[],
+  questions: readonly Buffer[],
+): Promise<Seen> {
+  const input = serialize({
+    commands: commands.map(({ bytes, reply: _, ...rest }) => ({ ...rest, value: decode(bytes) })),
+    questions: questions.map(decode),
+  });
+  const body = `const [url, input] = ${JSON.stringify([url, input.toString('base64')])};${program}`;
+  const preloads = Preloads.ofThisThread();
+  return (await runTrial(body, {
+    inheritance: preloads.only(preloads.loaders),
+    timeoutMs,
+  })) as Seen;
+}
+
+interface Difference {
+  readonly text: string;
+  readonly replies: readonly Reply[];
+}
+
+function firstDifference(
+  seen: Seen,
+  commands: Command[],
+  questions: readonly Buffer[],
+): Difference | undefined {
+  const [before, again, after] = seen.idle;
+  const [first, second] = seen.runs;
+  const last = commands.at(-1);
+  if (last === undefined) return undefined;
+  const idle = `An instance gets no command. Another one is after ${applyText(last)}.\nThen`;
+  const next = `A second instance applies the same commands, up to ${applyText(last)}.\nThen`;
+  const steady = [...questions.entries()].filter(
+    ([at]) => !differenceOf('', again[at], before[at]),
+  );
+  return [
+    ...steady.map(([at, one]) => differenceOf(`${idle} ${queryText(one)}`, after[at], before[at])),
+    ...commands.map((one, at) =>
+      differenceOf(`${next} ${applyText(one)}`, second.results[at], first.results[at]),
+    ),
+    // An instance that is made later may answer otherwise, such as with its own age.
+    ...steady
+      .filter(([at]) => !differenceOf('', second.answers[at], before[at]))
+      .map(([at, one]) =>
+        differenceOf(`${next} ${queryText(one)}`, second.answers[at], first.answers[at]),
+      ),
+  ].find(Boolean);
+}
+
+function differenceOf(call: string, one: Sent, other: Sent): Difference | undefined {
+  const [found, expected] = [received(one), received(other)];
+  if (compareReplies(found, expected) === 'equal') return undefined;
+  const text = `${call} ${replyText(found)}; otherwise it ${replyText(expected)}.`;
+  return { text, replies: [found, expected] };
+}
+
+function received(sent: Sent): Reply {
+  return sent === undefined ? 'throws' : replyOf(() => deserialize(sent));
+}
