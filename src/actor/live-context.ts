@@ -111,6 +111,11 @@ export class LiveContext implements ActorContext {
     };
   }
 
+  /** `exit` without a reason would be a normal end. */
+  #fail(thrown: unknown): void {
+    this.exit((thrown as Error) || new Error(`a handler threw ${String(thrown)}`));
+  }
+
   isMonitoring(actor: ActorId): boolean {
     return [...this.#monitors.values()].includes(actor);
   }
@@ -156,7 +161,7 @@ export class LiveContext implements ActorContext {
       mailbox: this.mailbox,
       turn: () => behavior.turn(),
       dueMs: () => behavior.dueMs?.() ?? Number.POSITIVE_INFINITY,
-      fail: (error) => this.exit(error as Error),
+      fail: (error) => this.#fail(error),
     });
   }
 

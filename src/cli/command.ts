@@ -1,8 +1,8 @@
 /** Runs a command to its end, and turns its errors into a message and an exit code. */
 import { type Command, CommanderError } from 'commander';
 import { isRaftError } from '../errors.js';
+import { printableLines } from '../runtime/printable.js';
 import { checkWords } from './command-words.js';
-import { printableLines } from './terminal/printable.js';
 import type { Terminal } from './terminal/terminal.js';
 
 /** What the exit code of `balsa` says. */

@@ -3,8 +3,8 @@ import { isRaftError } from '../errors.js';
 import { counted } from '../format/figures.js';
 import { invalidHistory, parseLine, shown } from '../lab/check/event.js';
 import type { Band, PageLeader } from '../lab/check/page/history-page.js';
+import { printable } from '../runtime/printable.js';
 import { readInput } from './input-file.js';
-import { printable } from './terminal/printable.js';
 import type { Output } from './terminal/terminal.js';
 
 /** What is known of the cluster behind a history. */

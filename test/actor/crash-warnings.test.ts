@@ -105,3 +105,22 @@ test.serial('each actor warns once a minute, and counts the crashes between @slo
     'the actor a has crashed (3 times since the last warning): out of ink',
   ]);
 });
+
+test.serial('a thrown undefined is a crash, not a normal end @slow', async (t) => {
+  const { supervisor, messages } = supervise(t);
+  const child = await supervisor.start({ id: 'a', worker, restart: 'temporary' });
+
+  supervisor.tell(child.ref, { kind: 'throw' });
+  await until(() => child.state !== 'ready');
+
+  t.deepEqual(await messages(), ['the actor a has crashed: a handler threw undefined']);
+});
+
+test.serial('the text of an error cannot act on the terminal @slow', async (t) => {
+  const { supervisor, fail, warnings } = supervise(t);
+
+  await fail(await supervisor.start({ id: 'a', worker, restart: 'temporary' }), '\u001b[2J');
+
+  const [{ message, detail }] = await warnings();
+  t.false(`${message}${detail}`.includes('\u001b'));
+});

@@ -1,5 +1,6 @@
 /** The warning for a child that dies of an error while nobody listens. */
 import type { ErrorRecord } from '../../errors.js';
+import { printableLines } from '../../runtime/printable.js';
 import { type Clock, mainProcess } from '../../time/clock.js';
 import type { DownNotice } from '../down-notice.js';
 
@@ -30,9 +31,10 @@ export class CrashWarnings {
     }
     this.#last.set(subject, { atMs, skipped: 0 });
     const count = last?.skipped ? ` (${last.skipped + 1} times since the last warning)` : '';
-    mainProcess.emitWarning(`${subject}${count}${error ? `: ${error.message}` : ''}`, {
+    const text = `${subject}${count}${error ? `: ${error.message}` : ''}`;
+    mainProcess.emitWarning(printableLines(text), {
       code: 'BALSA_ACTOR_CRASHED',
-      detail: error ? `${stacksOf(error)}\n${advice}` : advice,
+      detail: error ? `${printableLines(stacksOf(error))}\n${advice}` : advice,
     });
   }
 }

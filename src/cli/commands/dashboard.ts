@@ -9,12 +9,12 @@ import { checkPort } from '../../lab/live/server.js';
 import type { Access } from '../../lab/recording/store-view.js';
 import { flag, optional, text } from '../../options/options.js';
 import { setting, type ValuesOf } from '../../options/setting.js';
+import { printable } from '../../runtime/printable.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import { refuseAddress } from '../open-directory.js';
 import { showLivePage, untilEnded } from '../pages/live-page.js';
 import { attach, controlFlag } from '../running-cluster.js';
-import { printable } from '../terminal/printable.js';
 import type { Terminal } from '../terminal/terminal.js';
 
 const options = {

@@ -15,6 +15,7 @@ import { clusterSize } from '../../cluster/options.js';
 import { type ErrorCode, isRaftError, orNothing, RaftError } from '../../errors.js';
 import { flag, text, whole } from '../../options/options.js';
 import { setting, type ValuesOf } from '../../options/setting.js';
+import { printable } from '../../runtime/printable.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
@@ -29,7 +30,6 @@ import { refuseOther } from '../output-file.js';
 import type { Limit } from '../running-cluster.js';
 import { exportRunning } from '../running-export.js';
 import { incomplete, refuseOlder, type Shortfall } from '../stale-export.js';
-import { printable } from '../terminal/printable.js';
 
 const exportCommand = define({
   name: 'export',

@@ -3,6 +3,7 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { orNothing } from '../../errors.js';
 import { invalidValue } from '../../options/options.js';
+import { printable } from '../../runtime/printable.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { identityPath } from '../../storage/directory/identity.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
@@ -14,7 +15,6 @@ import { nodeSystem as system } from '../../system/node-system.js';
 import type { ProcessMark } from '../../system/system.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
-import { printable } from '../terminal/printable.js';
 
 export const unlockCommand: CommandMaker = define({
   name: 'unlock',

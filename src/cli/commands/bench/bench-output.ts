@@ -9,7 +9,7 @@ import { alignedLines, withoutEmpty } from '../../../format/table.js';
 import type { LoadVerdict } from '../../../lab/load/verdict.js';
 import { describeMachine } from '../../../lab/measure/machine.js';
 
-import { printable } from '../../terminal/printable.js';
+import { printable } from '../../../runtime/printable.js';
 import type { Output } from '../../terminal/terminal.js';
 
 /** The policy in force, for a benchmark that has this option and runs on disk. */

@@ -7,6 +7,7 @@ import { flag } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
 import { configurationText } from '../../../protocol/configuration-entry.js';
 import type { Configuration } from '../../../raft/index.js';
+import { printable } from '../../../runtime/printable.js';
 import { actAsOwner } from '../../../storage/directory/directory-owner.js';
 import { dataFormat } from '../../../storage/format.js';
 import {
@@ -19,7 +20,6 @@ import {
 import { lost, repairOf } from '../../../storage/storage-error.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
-import { printable } from '../../terminal/printable.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { type StoredNodes, storedNodesIn } from './stored-nodes.js';
 

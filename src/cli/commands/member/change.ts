@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { isRaftError } from '../../../errors.js';
 import { flag, optional, text, whole } from '../../../options/options.js';
 import { setting, type ValuesOf } from '../../../options/setting.js';
+import { printable } from '../../../runtime/printable.js';
 import {
   type ChangeOrder,
   type ChangeOutcome,
@@ -11,7 +12,6 @@ import {
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
 import { openDirectory } from '../../open-directory.js';
-import { printable } from '../../terminal/printable.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { upgradeFlag } from '../store/target.js';
 import { directoryOf, memberFlags } from './member-target.js';

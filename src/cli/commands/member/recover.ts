@@ -13,12 +13,12 @@ import { resolveOptions } from '../../../cluster/options.js';
 import { flag, invalidOption, invalidValue } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
 import { configurationText } from '../../../protocol/configuration-entry.js';
+import { printable } from '../../../runtime/printable.js';
 import { actAsOwner } from '../../../storage/directory/directory-owner.js';
 import { readOnlyFileSystem as files } from '../../../storage/file-system/file-system.js';
 import { calendarMs } from '../../../time/clock.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { printable } from '../../terminal/printable.js';
 import { directoryOf, memberFlags } from './member-target.js';
 
 export const recoverCommand: CommandMaker = define({

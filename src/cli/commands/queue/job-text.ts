@@ -1,7 +1,7 @@
 /** Jobs as text. Programs have written their ids, data and errors, so all of it is escaped. */
 import { alignedLines, withoutEmpty } from '../../../format/table.js';
 import type { JobError, JobInfo, JobState } from '../../../queue/index.js';
-import { printable } from '../../terminal/printable.js';
+import { printable } from '../../../runtime/printable.js';
 import { wordOfKey } from '../store/key-word.js';
 import { jsonOfValue } from '../store/value-json.js';
 

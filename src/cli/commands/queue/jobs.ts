@@ -2,10 +2,10 @@
 import { flag, invalidValue, type Option, optional, text } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
 import { anyStateOption, pageOptions } from '../../../queue/options.js';
+import { printable } from '../../../runtime/printable.js';
 import { untilAborted } from '../../../time/call-deadline.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { printable } from '../../terminal/printable.js';
 import { wordOfKey } from '../store/key-word.js';
 import { jsonOfJob, linesOfJob, tableOfJobs } from './job-text.js';
 import { idOfWord, namingFlags, queueWord, withQueue } from './queue-target.js';

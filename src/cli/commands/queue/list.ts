@@ -12,11 +12,11 @@ import {
   schedulesOf,
   workersOf,
 } from '../../../queue/overview.js';
+import { printable } from '../../../runtime/printable.js';
 import { untilAborted } from '../../../time/call-deadline.js';
 import { sleep, systemClock } from '../../../time/clock.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
-import { printable } from '../../terminal/printable.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { wordOfKey } from '../store/key-word.js';
 import { targetFlags } from '../store/target.js';

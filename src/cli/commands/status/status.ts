@@ -1,10 +1,10 @@
 /** `balsa status`: whether every node of a cluster is as it should be. */
 import { flag } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
+import { printable } from '../../../runtime/printable.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { readOptionsFile } from '../../options-file.js';
-import { printable } from '../../terminal/printable.js';
 import { placeOf, targetFlags } from '../store/target.js';
 import { directoryHealth } from './directory-health.js';
 import { etcdHealth } from './etcd-health.js';

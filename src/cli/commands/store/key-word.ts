@@ -9,7 +9,7 @@ import {
   text,
 } from '../../../options/options.js';
 import { type Setting, setting } from '../../../options/setting.js';
-import { printable } from '../../terminal/printable.js';
+import { printable } from '../../../runtime/printable.js';
 
 export const quotedFlag: Setting<boolean> = setting(
   'read a key that begins with " as a JSON string, as balsa keys prints it',

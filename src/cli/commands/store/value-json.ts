@@ -14,7 +14,7 @@ import { boundedText, digitsOf, type Write } from '../../../print/text-buffer.js
 import { bufferOf } from '../../../protocol/bytes.js';
 import { isDense } from '../../../protocol/encoding/kind.js';
 import { isValueTag } from '../../../protocol/value.js';
-import { printable } from '../../terminal/printable.js';
+import { printable } from '../../../runtime/printable.js';
 
 export const mark = '$balsa';
 

@@ -17,7 +17,7 @@ import {
 } from '../../../lab/recording/members.js';
 import type { NodeEvent, RecordedEvent } from '../../../lab/recording/recording.js';
 import { Projector, type Scene } from '../../../lab/recording/scene.js';
-import { printable } from '../../terminal/printable.js';
+import { printable } from '../../../runtime/printable.js';
 import type { Output } from '../../terminal/terminal.js';
 
 export interface TopSize {
