@@ -88,6 +88,9 @@ export function failureOf(error: unknown): Failure {
   if (error instanceof CommanderError) {
     return { exitCode: error.exitCode === 0 ? exitCode.ok : exitCode.badInput };
   }
+  // Nodes that lack the code of a machine need no repair.
+  if (error instanceof Error && isRaftError(error.cause, 'RAFT_WRONG_MACHINE'))
+    return failureOf(error.cause);
   if (isRaftError(error)) {
     const code = badInputCodes.has(error.code) ? exitCode.badInput : exitCode.failed;
     return { exitCode: code, text: `balsa: ${error.code}: ${printableLines(error.message)}` };

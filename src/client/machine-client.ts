@@ -54,7 +54,7 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
       const use = new OnceUse({ ...once, ttlMs }, 'submit');
       const commit = keyedCommand(core, name, sent(command), use);
       const answer = writes.addCommit<Answer>(caller.writeOptions(call), commit);
-      return use.done(resultOf(await answer.catch((error) => use.failed(error))));
+      return resultOf(use.done(await answer.catch((error) => use.failed(error))));
     },
     query: async (question, options) => {
       const own = caller.readOptions(options);

@@ -23,8 +23,7 @@ export async function saveBeforeClose(cluster: ClosingCluster): Promise<void> {
   const hasMachines = Object.keys(options.machines).length > 0;
   const ends = hasMachines ? await askAll(cluster, ['seal']) : [];
   const sealed = ends.filter((end) => end !== undefined);
-  // The next version of a machine can restore a snapshot, but may not replay the log. Neither may
-  // a stand-in, after `MachineHost.noteLimit`.
+  // The next version of a machine can restore a snapshot, but may not replay the log.
   const [order, timeoutMs] =
     sealed.length > 0
       ? [{ index: Math.max(...sealed) }, options.startTimeoutMs]

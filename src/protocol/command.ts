@@ -130,7 +130,7 @@ export const op = {
   tickets: 28,
   /**
    * The leader's limit for the bytes of keys and values (`store/commands/quota.ts`). Arguments:
-   * `bytesMax`, and under a memory limit `keyBytes` and `bytesMin` (`store/capacity.ts`).
+   * `bytesMax`, and perhaps `keyBytes`, `bytesMin` and a 1 for `isOverdrawn` (`store/capacity.ts`).
    */
   limit: 29,
   /** Stands for a command that the leader had no room for. It ends as `full`. */
@@ -161,6 +161,8 @@ export const op = {
    * their new prefix. Arguments: the most keys, and the most bytes of a new key.
    */
   move: 40,
+  /** See `store/sessions/deferral-notes.ts`. Arguments: index, session, serial number, applied commands. */
+  deferral: 41,
 } as const;
 
 /** What a `BatchReader` shows for a command that its `format` does not have. Nodes refuse it. */
@@ -172,6 +174,7 @@ export const unknownOp = 0;
  */
 function lastOpOf(format: number): number {
   if (format <= 3) return op.timeLeft;
+  if (format >= 7) return op.deferral;
   return format === 4 ? op.checkLock : op.move;
 }
 

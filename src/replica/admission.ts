@@ -65,13 +65,15 @@ export class Admission {
   /** A batch with a new limit, which must come before the admitted one; mostly `undefined`. */
   takeLimit(): ByteRange | undefined {
     const { quota } = this.#usage.limit;
-    const { bytesMax, keyBytes, bytesMin } = quota;
-    if (bytesMax === this.#logged.bytesMax && bytesMin === this.#logged.bytesMin) return undefined;
+    const { bytesMax, keyBytes, bytesMin, isOverdrawn } = quota;
+    const isSame = bytesMax === this.#logged.bytesMax && bytesMin === this.#logged.bytesMin;
+    if (isSame && isOverdrawn === this.#logged.isOverdrawn) return undefined;
     this.#logged = quota;
     const bytes = Buffer.alloc(3 * batchHeaderBytes);
     const writer = new BatchWriter();
     writer.reset(bytes);
-    writer.add(op.limit, '', undefined, keyBytes > 0 ? [bytesMax, keyBytes, bytesMin] : [bytesMax]);
+    const count = isOverdrawn ? 4 : keyBytes > 0 ? 3 : 1;
+    writer.add(op.limit, '', undefined, [bytesMax, keyBytes, bytesMin, 1].slice(0, count));
     const end = writer.finish({ clientId: 0, firstSerial: 0, lowestSerial: 0 });
     return { bytes, start: 0, end };
   }
@@ -143,6 +145,11 @@ function usesReserve(call: BatchReader, { hasReserves }: Sieve): boolean {
   return hasReserves && call.op === op.atomic && call.reserveBytes !== undefined;
 }
 
+/** A short command may empty its machine, so the record that follows it comes in by the reserve. */
+function bringsRecord(command: BatchReader, { hasReserves }: Sieve): boolean {
+  return hasReserves && command.op === op.command && command.nextOp === op.once && !mayAdd(command);
+}
+
 /**
  * How many calls the batch at the reader has, and how many of them may add data. It marks those
  * that come in by their reserve.
@@ -155,10 +162,11 @@ function surveyOf(
   while (reader.nextCommand()) {
     let partsLeft = reader.op === op.atomic ? reader.partCount : 0;
     let adds = false;
-    const isReserved = usesReserve(reader, sieve);
+    let isReserved = usesReserve(reader, sieve);
     if (isReserved) reader.addFlag(commandFlag.isFull);
     do {
       survey.isLastResort ||= lastResorts.includes(reader.op);
+      isReserved ||= bringsRecord(reader, sieve);
       adds ||= mayAdd(reader);
       partsLeft -= 1;
     } while (partsLeft >= 0 && reader.nextCommand());
@@ -176,6 +184,7 @@ function withoutAdditions(reader: BatchReader, sieve: Sieve): ByteRange {
   let reservedLeft = 0;
   while (reader.nextCommand()) {
     if (reservedLeft <= 0 && usesReserve(reader, sieve)) reservedLeft = 1 + reader.partCount;
+    if (reservedLeft <= 0 && bringsRecord(reader, sieve)) reservedLeft = 2;
     const next = roundUp(reader.argumentsEnd, 4);
     if (reservedLeft <= 0 && mayAdd(reader)) at = bytes.writeBigUInt64LE(BigInt(op.full), at);
     else at += reader.bytes.copy(bytes, at, from, next);

@@ -50,6 +50,8 @@ export class Applier {
   /** A snapshot that has come is becoming the state. */
   #loading: Work | undefined;
   #lastApplied: number;
+  /** The end of the log at the last `readAhead`. */
+  #readTo = { index: 0, term: 0 };
   /** The length of the entry that is being applied. */
   #entryBytes = 0;
   /** Since this incarnation of the node began. */
@@ -138,6 +140,7 @@ export class Applier {
 
   #applyEntries(last: number, bytesMax: number): void {
     const { storage, machine, limits } = this.#parts;
+    if (limits.isIncomplete && this.#lastApplied < last) this.#readAhead();
     let bytesLeft = bytesMax;
     while (this.#lastApplied < last && bytesLeft > 0) {
       const index = this.#lastApplied + 1;
@@ -154,6 +157,21 @@ export class Applier {
       if (machine.isBusy || machine.budget.left <= 0) return;
       bytesLeft -= this.#entryBytes;
     }
+  }
+
+  /** Finds the `DeferralNotes` that a stand-in needs. */
+  #readAhead(): void {
+    const {
+      storage: { log },
+      machine,
+      raft,
+    } = this.#parts;
+    const known = log.termAt(this.#readTo.index) === this.#readTo.term ? this.#readTo.index : 0;
+    for (let index = Math.max(known, this.#lastApplied) + 1; index <= log.lastIndex; index += 1) {
+      if (raft.configurationAt(index)?.index !== index)
+        machine.deferrals.readAhead(log.payload(index));
+    }
+    this.#readTo = { index: log.lastIndex, term: log.termAt(log.lastIndex) ?? 0 };
   }
 
   /** Whether the entry is a configuration. It goes into the state, and so into every snapshot. */

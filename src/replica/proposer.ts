@@ -48,6 +48,7 @@ export class Proposer {
     this.wasRefused = false;
     this.#order.forget();
     this.#parts.expiry.look();
+    this.#parts.machine.deferrals.putBack();
   }
 
   /** The batch of a client becomes part of the next entry, if there is room for its data. */
@@ -95,6 +96,14 @@ export class Proposer {
     }
   }
 
+  /** Logs the `DeferralNotes` that are due. False if they have to wait. */
+  noteDeferrals(): boolean {
+    const { machine } = this.#parts;
+    for (const batch of machine.deferrals.take()) this.#add(batch, nobody);
+    this.#flush();
+    return !machine.deferrals.areDue;
+  }
+
   /** What was gathered becomes an entry. Returns why not, if it does not. */
   propose(): RefusalReason | undefined {
     const { proposals, space, raft } = this.#parts;
@@ -125,8 +134,14 @@ export class Proposer {
   }
 
   #makeSpace(byteLength: number): RefusalReason | undefined {
-    const { proposals, pump } = this.#parts;
+    const { proposals } = this.#parts;
     if (proposals.hasSpace(byteLength)) return proposals.isFull ? this.propose() : undefined;
+    return this.#flush();
+  }
+
+  /** Proposes and stores what was gathered, so that its memory can be used again. */
+  #flush(): RefusalReason | undefined {
+    const { proposals, pump } = this.#parts;
     const refusal = this.propose();
     pump();
     proposals.release();

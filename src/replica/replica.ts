@@ -214,16 +214,18 @@ export class Replica {
     this.#pump();
     this.#proposals.release();
     this.#space.noteStored();
-    const hasMore = this.#applier.apply();
+    const hasEntries = this.#applier.apply();
     const { isBusy } = machine;
     const hasStateWork = !isBusy && this.#useState(hasChores || this.#hasChores);
+    const hasNotes =
+      machine.deferrals.areDue && this.#gate.hasCaughtUp && this.#proposer.noteDeferrals();
     const hasChanges = this.watches.serve(isBusy);
     if (hasChores) this.#pump();
     if (this.#replies.size > 0) this.#replies.flush();
     if (this.#passed !== undefined) this.#upkeep.run(this.#applier.lastApplied);
     this.#passed = undefined;
     const { stage } = this.#gate;
-    const isUnfinished = hasMore || hasStateWork || hasChanges;
+    const isUnfinished = hasEntries || hasNotes || hasStateWork || hasChanges;
     const isWaiting = stage === 'elected' || stage === 'caught-up' || !this.#reads.isEmpty;
     if (isUnfinished || isWaiting || silences !== undefined) this.#hasChores = true;
     return isUnfinished;

@@ -2,11 +2,13 @@
  * The limit on the bytes of a store, as a leader logs it (`store/commands/quota.ts`). The state
  * machine counts keys and values. The leader takes all else off their limit.
  *
+ * The records of commands have some room of their own, so a keyed command can empty a full machine.
+ *
  * If the limit follows the memory of the process, everything counts what it takes there. But the
  * store always takes `bytesMin`.
  */
 import { costOfKeys, keyMemoryBytes, type Quota, storeBytesDefault } from '../store/capacity.js';
-import { pageBytes } from '../store/memory/memory.js';
+import { memoryBytesMax, pageBytes } from '../store/memory/memory.js';
 import type { ReplicaOptions } from './parts.js';
 
 /** The limit in the log moves in steps of this share, so that it is rarely written. */
@@ -18,12 +20,16 @@ const heapFactor = 3;
  * Only long values of changing lengths need more. Then the limit falls, until the memory stops growing.
  */
 const gaps = { usualFactor: 1.25, costFactor: 3 } as const;
+/** The room of the records of commands. Where memory is limited, it is at most a share of the store. */
+const commandRoom = { bytes: 2 ** 26, share: 1 / 8 } as const;
 
 export class StoreLimit {
   /** What the state machine should go by, as of the last `measure`. */
   quota: Quota = { bytesMax: 0, keyBytes: 0, bytesMin: 0 };
-  /** The `byteLength` at which the store is full, if only its custom machines grow. */
+  /** The bytes at which the store is full, if only its custom machines grow. */
   fullBytes = 0;
+  /** The part of `byteLength` that is in `commandRoom`, and does not count. */
+  exemptBytes = 0;
   /** What the last `measure` has returned. */
   ratio = 0;
   readonly #options: Pick<ReplicaOptions, 'limits' | 'members' | 'machine'>;
@@ -37,16 +43,24 @@ export class StoreLimit {
   /** Renews `quota`, and returns the share of the limit that is used. */
   measure(): number {
     const { limits, members, machine } = this.#options;
-    const { byteLength, records } = machine;
+    const { records } = machine;
     const at = members.ids.length - 1;
     const bytesMax = limits.storeBytesBySize?.[at] ?? limits.storeBytesMax ?? storeBytesDefault;
     const bytesMin = limits.leastBytesBySize?.[at] ?? bytesMax;
     const keyBytes = bytesMin < bytesMax ? keyMemoryBytes : 0;
-    const keysBytes = records.byteLength + costOfKeys(keyBytes, records);
-    this.#peakBytes = Math.max(this.#peakBytes, keysBytes);
-    const otherBytes = byteLength - records.byteLength;
-    const costBytes = heapFactor * otherBytes + gaps.costFactor * this.#lostBytes(bytesMax);
-    const least = lowered(bytesMin, otherBytes);
+    const isTight =
+      limits.storeBytesBySize !== undefined || records.memory.shared.maxByteLength < memoryBytesMax;
+    const { commandBytes } = records.once;
+    const shareBytes = isTight ? Math.floor(commandRoom.share * bytesMax) : Infinity;
+    this.exemptBytes = Math.min(commandBytes, commandRoom.bytes, shareBytes);
+    const excessBytes = commandBytes - this.exemptBytes;
+    const byteLength = machine.byteLength - this.exemptBytes;
+    const keysBytes = records.countedBytes + costOfKeys(keyBytes, records);
+    this.#peakBytes = Math.max(this.#peakBytes, keysBytes + commandBytes);
+    const otherBytes = machine.byteLength - records.byteLength;
+    const costBytes =
+      excessBytes + heapFactor * otherBytes + gaps.costFactor * this.#lostBytes(bytesMax);
+    const least = lowered(bytesMin, excessBytes + otherBytes);
     const most = keyBytes === 0 ? least : Math.max(least, lowered(bytesMax, costBytes));
     this.quota = { bytesMax: most, keyBytes, bytesMin: least };
     const roomBytes = (bytesMax - keysBytes - costBytes) / heapFactor;
@@ -54,6 +68,7 @@ export class StoreLimit {
     const leastShare = byteLength / bytesMin;
     const share = keyBytes === 0 ? leastShare : (keysBytes + costBytes) / bytesMax;
     this.ratio = Math.min(leastShare, share);
+    if (excessBytes > 0 && this.ratio >= 1) this.quota = { ...this.quota, isOverdrawn: true };
     return this.ratio;
   }
 

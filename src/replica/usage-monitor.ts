@@ -94,7 +94,11 @@ export class UsageMonitor {
     const { neededBytes = 0, freeBytes = Infinity } = storage.disk ?? {};
     const disk = { used: neededBytes, max: neededBytes + freeBytes, ratio: this.#diskShare };
     return {
-      bytes: { used: byteLength, max: this.#bytesMax(), ratio: this.limit.ratio },
+      bytes: {
+        used: Math.max(0, byteLength - this.limit.exemptBytes),
+        max: this.#bytesMax(),
+        ratio: this.limit.ratio,
+      },
       keys: { used: size, max: settings.keysMax, ratio: size / settings.keysMax },
       memory: { used: usedBytes, max: shared.maxByteLength, ratio: this.#memoryRatio() },
       ...(freeBytes < Infinity && { disk }),
@@ -107,10 +111,10 @@ export class UsageMonitor {
     const memory = this.#memoryRatio();
     const disk = storage.disk === undefined ? 0 : this.#diskRatio(storage.disk);
     this.#diskShare = disk;
-    this.storeBytes = machine.byteLength;
     this.onceRecords = machine.records.once.count;
     this.onceBytes = machine.records.once.byteLength;
     const bytes = this.limit.measure();
+    this.storeBytes = machine.byteLength - this.limit.exemptBytes;
     this.storeFreeBytes = Math.max(0, Math.floor(this.#bytesMax() - this.storeBytes));
     const keys = machine.size / machine.settings.keysMax;
     this.usedRatio = Math.max(memory, disk, bytes, keys);
@@ -124,7 +128,7 @@ export class UsageMonitor {
       this.#warn('bytes', raft.role === 'leader' ? bytes : 0);
       this.#warn('keys', raft.role === 'leader' ? keys : 0);
     }
-    const isMeasuring = this.#checkpoint.measure(this.limit.fullBytes);
+    const isMeasuring = this.#checkpoint.measure(this.limit.fullBytes + this.limit.exemptBytes);
     return disk >= 1 || memory >= 1 || isMeasuring;
   }
 

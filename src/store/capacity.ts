@@ -30,6 +30,8 @@ export interface Quota {
   readonly keyBytes: number;
   /** The keys do not lower it below this. */
   readonly bytesMin: number;
+  /** The records of commands have used up their own room, and that of the store. */
+  readonly isOverdrawn?: boolean;
 }
 
 export const noQuota: Quota = { bytesMax: Number.POSITIVE_INFINITY, keyBytes: 0, bytesMin: 0 };

@@ -11,6 +11,7 @@ import { RaftError } from '../errors.js';
 import { AnswerWriter } from '../protocol/answer.js';
 import { type ByteRange, copyOf } from '../protocol/bytes.js';
 import { BatchReader, op } from '../protocol/command.js';
+import { submitRules } from '../protocol/custom-machine.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
 import { beginFormat2Term } from './commands/clock-commands.js';
 import { doCommand } from './commands/dispatch.js';
@@ -19,11 +20,15 @@ import { doPlainSet } from './commands/plain-set.js';
 import { expire, nextEndMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
 import { AnswerMeter, roomFor } from './sessions/deferral.js';
+import { assertNeedsNoNote } from './sessions/deferral-notes.js';
 import { RecentCauses } from './sessions/recent-causes.js';
 import type { Session } from './sessions/session.js';
 import { presentRules } from './settings.js';
 import type { State } from './state.js';
 import type { Work } from './work.js';
+
+/** No client sends these. */
+const ownOps: readonly number[] = [op.clock, op.limit, op.skip, op.deferral];
 
 /** Where an entry stands in the log. */
 export interface EntryPosition {
@@ -39,6 +44,8 @@ interface OpenEntry extends EntryPosition {
   session: Session | undefined;
   /** Only while the answer has little room, or may have long results. */
   meter: AnswerMeter | undefined;
+  /** When the batch gets one of the `DeferralNotes`. */
+  note: 'never' | 'if-deferred' | 'always';
   /** The revision before the batch. */
   revision: number;
   answer: Uint8Array | undefined;
@@ -103,6 +110,7 @@ export class EntryApplier {
       stage: 'next',
       session: undefined,
       meter: undefined,
+      note: 'never',
       revision: 0,
       answer: undefined,
       work: undefined,
@@ -162,7 +170,8 @@ export class EntryApplier {
   #openBatch(entry: OpenEntry): Work | undefined {
     const batch = this.#reader;
     const { clientId } = batch;
-    const { sessions, time, contents } = this.#state;
+    const { sessions, time, contents, machines } = this.#state;
+    const wasDeferred = machines.size > 0 && sessions.isDeferred(clientId);
     entry.session = clientId === 0 ? undefined : sessions.open(clientId, batch, time.sessionMs);
     entry.answer = clientId === 0 ? undefined : this.#earlierAnswer(entry.session, entry.index);
     entry.stage = entry.answer === undefined ? 'commands' : 'answer';
@@ -171,8 +180,26 @@ export class EntryApplier {
     entry.revision = contents.records.revision;
     const room = entry.session ? roomFor(entry.session, batch, this.#state) : Infinity;
     entry.meter = room < Infinity ? new AnswerMeter(this.#state, this.#answer, room) : undefined;
+    // All nodes know by themselves that a batch waits behind a deferred one.
+    if (machines.size === 0 || entry.session?.isDeferred !== false) entry.note = 'never';
+    else {
+      entry.note = wasDeferred && batch.format >= submitRules ? 'always' : 'if-deferred';
+      this.#followNote(entry);
+    }
     this.#answer.begin();
     return undefined;
+  }
+
+  /** A stand-in stops where the real machine has stopped. */
+  #followNote(entry: OpenEntry): void {
+    const { deferrals, machines } = this.#state;
+    const applied = deferrals.appliedOf(entry.index, this.#reader);
+    if (applied !== undefined) {
+      entry.meter = new AnswerMeter(this.#state, this.#answer, Infinity);
+      entry.meter.countMax = applied;
+    } else if (entry.note === 'always' && [...machines.values()].some((host) => host.isStandIn)) {
+      assertNeedsNoNote(this.#reader, entry.index);
+    }
   }
 
   #endBatch(entry: OpenEntry): Work | undefined {
@@ -188,18 +215,13 @@ export class EntryApplier {
     // A batch without commands has no serial number.
     if (session && count > 0) this.#state.sessions.keep(session, firstSerial, answer);
     if (session && applied > 0 && applied < count) this.#deferRest(session, applied, entry.index);
-    if (applied < count || this.#state.hasRefused) this.#noteLimit();
-    const isOwn = batch.op === op.clock || batch.op === op.limit || batch.op === op.skip;
-    if (count === 1 && isOwn) entry.commands -= 1;
+    if (entry.note === 'always' || (entry.note === 'if-deferred' && applied < count)) {
+      this.#state.deferrals.add(entry.index, batch, applied);
+    }
+    if (count === 1 && ownOps.includes(batch.op)) entry.commands -= 1;
     entry.answer = answer;
     entry.stage = 'answer';
     return this.#publisher.publish();
-  }
-
-  #noteLimit(): void {
-    const { machines, bounds, hasRefused, contents } = this.#state;
-    const bytesMin = hasRefused && contents.records.once.count > 0 ? 0 : bounds.uncountedBytes;
-    for (const host of machines.values()) host.noteLimit(bytesMin);
   }
 
   /** The answer to a batch that must not be applied; `undefined` for a new one. */

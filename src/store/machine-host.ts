@@ -4,7 +4,7 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { isRaftError, RaftError } from '../errors.js';
+import { isRaftError, orNothing, RaftError } from '../errors.js';
 import { stringText } from '../print/string-text.js';
 import { Prng } from '../prng.js';
 import type { AnswerWriter } from '../protocol/answer.js';
@@ -59,14 +59,10 @@ export class MachineHost {
   /** The length of the state when it was last saved or restored, and of the commands since. */
   measuredBytes = 0;
   unmeasuredBytes = 0;
-  /** Whether `noteLimit` has asked for a snapshot since the start, and since the last one. */
-  hasMetLimit = false;
-  isSnapshotDue = false;
-  /** Of the results since the state was last saved. */
-  #resultBytes = 0;
   /** Empty if the machine states none. */
   readonly name: string;
   readonly version: string;
+  readonly isStandIn: boolean;
   /** The version that wrote the snapshot which it has restored last. */
   restoredVersion = '';
   /** `undefined`: all versions. */
@@ -81,6 +77,7 @@ export class MachineHost {
     const { name = '', version, replays } = machine;
     this.#machine = machine;
     this.name = name;
+    this.isStandIn = isStandIn;
     // A machine of an earlier release may use these members for something else.
     this.version = ['string', 'number'].includes(typeof version) ? String(version) : '';
     const others = Array.isArray(replays) ? replays.map(String) : [];
@@ -106,22 +103,10 @@ export class MachineHost {
       return { code: outcome.failed, bytes: messageToBytes(thrown), thrown };
     }
     try {
-      const bytes = resultToBytes(result, valueBytesMax);
-      this.#resultBytes += bytes.length;
-      return { code: outcome.done, bytes };
+      return { code: outcome.done, bytes: resultToBytes(result, valueBytesMax) };
     } catch (error) {
       return { code: outcome.resultLost, bytes: messageToBytes(error) };
     }
-  }
-
-  /**
-   * A write was deferred or refused, perhaps because results of more than `bytesMin` take its room. A
-   * stand-in has no results, and would apply that write. So a snapshot is due, which it starts from.
-   */
-  noteLimit(bytesMin: number): void {
-    if (this.#resultBytes <= bytesMin) return;
-    this.hasMetLimit = true;
-    this.isSnapshotDue = true;
   }
 
   /** Answers the question at the reader. */
@@ -221,8 +206,6 @@ export class MachineHost {
   *#pieces(): Generator<Uint8Array, undefined> {
     this.#endChecksum();
     this.unmeasuredBytes = 0;
-    this.#resultBytes = 0;
-    this.isSnapshotDue = false;
     this.#openSnapshots += 1;
     try {
       yield* this.#ownPieces();
@@ -281,8 +264,13 @@ function commandAt(reader: BatchReader, index: number): Value {
   }
 }
 
+/** Never throws. That would stop every node at the same entry, at every start. */
 function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : stringText(error, 10_000);
+  const text = orNothing(() => {
+    if (!(error instanceof Error)) return stringText(error, 10_000);
+    return typeof error.message === 'string' ? error.message : stringText(error.message, 10_000);
+  });
+  return text ?? 'a value that has no text';
 }
 
 /** The message of an error, as the value of an outcome. */

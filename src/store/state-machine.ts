@@ -40,6 +40,7 @@ import { Publisher } from './publisher.js';
 import { timesLeft } from './queries/lease-queries.js';
 import { Queries, type ReadTime } from './queries/query.js';
 import { RoomNote } from './room/room-note.js';
+import { DeferralNotes } from './sessions/deferral-notes.js';
 import { SessionTable } from './sessions/session-table.js';
 import { type StoreLimits, type StoreSettings, storeLimitsOf } from './settings.js';
 import { entriesInPiecesOf, type PieceBounds } from './snapshot/contents-snapshot.js';
@@ -68,6 +69,7 @@ export class StateMachine {
   onLockUpdate: LeaseTable['onUpdate'];
   /** Work pauses when this is used up. Without a limit, `apply` does all of it at once. */
   readonly budget: Budget = new Budget();
+  readonly deferrals: DeferralNotes = new DeferralNotes();
   readonly bounds: StoreBounds;
   readonly #initial: StoreSettings;
   readonly #memory: Pages;
@@ -110,6 +112,7 @@ export class StateMachine {
       machines,
       budget,
       bounds,
+      deferrals: this.deferrals,
       hasRefused: false,
     };
     this.#publisher = new Publisher(this.#state);
@@ -290,7 +293,7 @@ export class StateMachine {
     return this.records.size;
   }
 
-  /** Bytes that count against the limit of the store. Only those of the keys are exact. */
+  /** Bytes of the store (`replica/store-limit.ts`). Only those of the keys are exact. */
   get byteLength(): number {
     const { records, leases, staged } = this.#state.contents;
     let byteLength = records.byteLength + leaseBytes * leases.size + (staged?.byteLength ?? 0);

@@ -4,6 +4,7 @@ import type { RaftMembership } from '../raft/index.js';
 import type { StoreBounds } from './bounds.js';
 import type { Contents } from './contents.js';
 import type { Machines } from './machine-host.js';
+import type { DeferralNotes } from './sessions/deferral-notes.js';
 import type { SessionTable } from './sessions/session-table.js';
 import type { StoreSettings } from './settings.js';
 import type { StoreTime } from './store-time.js';
@@ -26,6 +27,7 @@ export interface State {
   /** The newest configuration that was applied. Undefined: the members have never changed. */
   membership?: RaftMembership | undefined;
   readonly machines: Machines;
+  readonly deferrals: DeferralNotes;
   readonly bounds: StoreBounds;
   /** What is left of this turn. It is not replicated. */
   readonly budget: Budget;

@@ -7,9 +7,16 @@ import { restore, snapshotOf } from '../protocol/snapshots.js';
 
 const mebi = 2 ** 20;
 
-function limitWith({ keysBytes = 0, otherBytes = 0, touchedBytes = 0 }): StoreLimit {
+function limitWith({
+  keysBytes = 0,
+  otherBytes = 0,
+  touchedBytes = 0,
+  commandBytes = 0,
+}): StoreLimit {
   const records = {
-    byteLength: keysBytes * mebi,
+    byteLength: (keysBytes + commandBytes) * mebi,
+    countedBytes: keysBytes * mebi,
+    once: { commandBytes: commandBytes * mebi },
     size: 0,
     leased: { size: 0 },
     memory: { touchedCount: 16 * touchedBytes },
@@ -18,7 +25,7 @@ function limitWith({ keysBytes = 0, otherBytes = 0, touchedBytes = 0 }): StoreLi
   const limit = new StoreLimit({
     limits: { storeBytesBySize: [64 * mebi], leastBytesBySize: [16 * mebi] },
     members: { ids: ['n1'] },
-    machine: { records, byteLength: (keysBytes + otherBytes) * mebi },
+    machine: { records, byteLength: records.byteLength + otherBytes * mebi },
   });
   limit.measure();
   return limit;
@@ -40,6 +47,13 @@ test('leases, machines and unusual gaps lower the limit, down to its floor', (t)
   t.deepEqual(quotaWith({ keysBytes: 60, touchedBytes: 90 }), [58, 16]);
   t.deepEqual(quotaWith({ keysBytes: 60, touchedBytes: 200 }), [16, 16]);
   t.deepEqual(quotaWith({ keysBytes: 200, touchedBytes: 250 }), [64, 16], 'a larger store');
+});
+
+test('records of commands count above an eighth of the limit', (t) => {
+  t.deepEqual(quotaWith({ commandBytes: 8 }), [64, 16]);
+  t.deepEqual(quotaWith({ commandBytes: 10 }), [62, 14]);
+  t.falsy(limitWith({ keysBytes: 64, commandBytes: 8 }).quota.isOverdrawn);
+  t.true(limitWith({ keysBytes: 64, commandBytes: 9 }).quota.isOverdrawn);
 });
 
 test('the state machine counts the cost of each key, also after a snapshot', (t) => {

@@ -385,3 +385,15 @@ soak('a huge result is not encoded to its end, and its error names the limit of 
 
   t.regex(String(answer.result), /at least 1\d{7} encoded bytes; at most 4096 are sent/);
 });
+
+test('a thrown value without a text fails its command, and not the node', (t) => {
+  for (const thrown of [Object.create(null), Object.assign(new Error(), { message: undefined })]) {
+    const journal = new Journal();
+    journal.apply = () => {
+      throw thrown;
+    };
+    const store = new StateMachine(limits, { machines: new Map([['', new MachineHost(journal)]]) });
+
+    t.notThrows(() => store.apply(payloadOf([{ commands: [command(1)] }]), { index: 1, term: 1 }));
+  }
+});

@@ -29,8 +29,12 @@ test('the count follows sets and deletes, and a snapshot restores it', (t) => {
     const [before, once] = [one.records.byteLength, { ...one.records.once }];
     apply(one, index, { commands: [...records].map((name) => del(recordKey(name))) });
 
-    t.deepEqual(once, { count: records.size, byteLength: before - one.records.byteLength });
-    t.deepEqual({ ...one.records.once }, { count: 0, byteLength: 0 });
+    t.deepEqual(once, {
+      count: records.size,
+      byteLength: before - one.records.byteLength,
+      commandBytes: 0,
+    });
+    t.deepEqual({ ...one.records.once }, { count: 0, byteLength: 0, commandBytes: 0 });
   }
   t.true(records.size > 10);
 });

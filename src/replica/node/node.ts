@@ -290,8 +290,7 @@ class Node implements Behavior {
     checkStorage: () => this.#checkStorage(),
     seal: () => {
       const { machine, replica, raft } = this.#booted;
-      if (![...machine.machines.values()].some((host) => host.version || host.hasMetLimit))
-        return undefined;
+      if (![...machine.machines.values()].some(({ version }) => version)) return undefined;
       replica.seal();
       return raft.lastLogIndex;
     },

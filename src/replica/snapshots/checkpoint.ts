@@ -113,10 +113,6 @@ export class Checkpoint {
     this.#peakBytes = Math.max(this.#peakBytes, this.snapshotBytes);
     const bytesLeft = storeBytesMax - machine.byteLength;
     this.#mustMeasure = machine.unmeasuredBytes > Math.max(0, bytesLeft / 2);
-    // Only a log on a disk is ever replayed by a stand-in.
-    if (machine.machines.size > 0 && this.#parts.storage.disk && !this.#parts.limits.isIncomplete) {
-      for (const host of machine.machines.values()) this.#mustMeasure ||= host.isSnapshotDue;
-    }
     this.hasWork ||= this.#mustMeasure;
     return this.#mustMeasure;
   }

@@ -188,7 +188,7 @@ function isMoveOf(batch: BatchReader, { othersLeft }: Progress): boolean {
 
 /** Whether the store has room even if each command adds a key, and all bytes are data. */
 function hasRoomFor(batch: BatchReader, { records, keysMax, bytesMax }: Contents): boolean {
-  const wanted = records.byteLength + (batch.batchEnd - batch.batchStart) + leaseBytes;
+  const wanted = records.countedBytes + (batch.batchEnd - batch.batchStart) + leaseBytes;
   return records.size + batch.count <= keysMax && wanted <= Math.min(bytesMax, stateBytesMax);
 }
 
@@ -233,7 +233,7 @@ function judgeMove(
   const added = head ? lengthening(move, head) : 0;
   if (head === undefined) progress.problem = outcome.refused;
   else if (head.tooLongBytes > 0) progress.problem = outcome.keyTooLong;
-  else if (added > 0 && records.byteLength + added > Math.min(bytesMax, stateBytesMax)) {
+  else if (added > 0 && records.countedBytes + added > Math.min(bytesMax, stateBytesMax)) {
     lackRoom(progress);
   }
 }
@@ -261,7 +261,7 @@ function judgeOnce(contents: Contents, once: BatchReader, progress: Progress): v
   else if (problem === undefined) judgePart(contents, once, progress);
   else if (isFailedGuard(problem) && notes(once, onceNotes.failure)) {
     const record = recordOfFailure(contents, once, progress.failedKey);
-    const wanted = contents.records.byteLength + (record?.length ?? Number.POSITIVE_INFINITY);
+    const wanted = contents.records.countedBytes + (record?.length ?? Number.POSITIVE_INFINITY);
     const fits = wanted <= Math.min(contents.bytesMax, stateBytesMax);
     progress.problem =
       problemWithPart(contents, once, 0) ?? (fits ? outcome.recorded : outcome.full);

@@ -73,7 +73,10 @@ function doOther(
   else if (command.op === op.claim) answer.push(outcome.claimed);
   else if (command.op === op.stage) answer.push(stagePart(contents, command, time.nowMs));
   else if (command.op === op.limit) setLimit(state, command, answer);
-  else answer.push(outcome.refused);
+  else if (command.op === op.deferral && command.clientId === 0) {
+    state.deferrals.confirm(command);
+    answer.push(outcome.done);
+  } else answer.push(outcome.refused);
   return undefined;
 }
 
@@ -92,6 +95,11 @@ function* skip(state: State, command: BatchReader, answer: AnswerWriter): Work {
 
 function setLimit({ contents }: State, command: BatchReader, answer: AnswerWriter): void {
   const [bytesMax = 0, keyBytes = 0, bytesMin = 0] = [0, 1, 2].map((at) => command.argument(at));
-  contents.quota = { bytesMax, keyBytes, bytesMin };
+  contents.quota = {
+    bytesMax,
+    keyBytes,
+    bytesMin,
+    ...(command.argument(3) === 1 && { isOverdrawn: true }),
+  };
   answer.push(outcome.done);
 }

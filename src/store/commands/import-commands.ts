@@ -33,7 +33,7 @@ export function stagePart(contents: Contents, command: BatchReader, nowMs: numbe
   const offset = command.argument(0);
   if (offset === 0) {
     const bytesMax = Math.min(command.argument(2), stateBytesMax);
-    if (contents.records.byteLength + command.argument(1) > bytesMax) return outcome.full;
+    if (contents.records.countedBytes + command.argument(1) > bytesMax) return outcome.full;
     contents.staged = { id, endsAtMs: nowMs + command.argument(3), parts: [], byteLength: 0 };
   }
   const { staged } = contents;

@@ -229,7 +229,7 @@ function capacityProblem(
   added: number,
 ): Outcome | undefined {
   const { records } = contents;
-  const hasBytes = records.byteLength + command.valueEnd - command.keyStart <= stateBytesMax;
+  const hasBytes = records.countedBytes + command.valueEnd - command.keyStart <= stateBytesMax;
   if (hasBytes && records.size + added < contents.keysMax) return undefined;
   const version = records.newest(contents.keyOf(command));
   if (version === 0) return outcome.full;

@@ -10,8 +10,7 @@
  * An error is recorded, too. The command line replays a log without the code of its machines, and
  * must arrive at the same revisions.
  *
- * A machine cannot undo a command. So the room for the record is judged first, without the result,
- * and the last record may pass the limit of the store by its result.
+ * For the same reason, only the leader counts the bytes of these records (`replica/store-limit.ts`).
  */
 import { type AnswerWriter, numbersAsBytes } from '../../protocol/answer.js';
 import { bufferOf } from '../../protocol/bytes.js';
@@ -21,14 +20,11 @@ import { outcome } from '../../protocol/outcome.js';
 import { revisionOf } from '../keys/version.js';
 import type { CommandResult } from '../machine-host.js';
 import type { State } from '../state.js';
-import { problemWith } from './key-commands.js';
 import { loggedMachine } from './logged-machine.js';
 import { keepRecord, recordOfSuccess, storedIn } from './once-command.js';
 import { firstUseInRecord, firstUseInSession } from './once-sessions.js';
-import { answerFull, exceeds, mayAdd } from './quota.js';
+import { answerFull, exceeds } from './quota.js';
 
-/** A short command may empty its machine, so its record may pass the limit of the store by this. */
-const recordReserveBytes = 2 ** 16;
 /** Formatting a stack is slow, and a burst of errors must not hold the heartbeats up. */
 const causeSteps = 64;
 const dayMs = 86_400_000;
@@ -79,11 +75,10 @@ function mayApply(state: State, batch: BatchReader, answer: AnswerWriter): boole
   const { records } = contents;
   batch.nextCommand();
   const isTooLong = exceeds(batch, contents);
-  const bytesMax = contents.bytesMax + (mayAdd(batch) ? 0 : recordReserveBytes);
   batch.nextCommand();
   if (batch.op === op.once) {
     if (answerRepeat(state, batch, answer)) return false;
-    const isFull = problemWith(contents, batch) || exceeds(batch, { records, bytesMax });
+    const isFull = contents.quota.isOverdrawn || records.size >= contents.keysMax;
     if (!isTooLong && !isFull) return true;
   }
   answerFull(state, answer);

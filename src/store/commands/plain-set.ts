@@ -11,7 +11,7 @@ export function doPlainSet(contents: Contents, command: BatchReader): boolean {
   if (command.op !== op.set || command.has(commandFlag.hasArguments)) return false;
   const { records } = contents;
   const { keyStart, keyEnd, valueEnd } = command;
-  const wanted = records.byteLength + valueEnd - keyStart + leaseBytes;
+  const wanted = records.countedBytes + valueEnd - keyStart + leaseBytes;
   if (wanted > contents.bytesMax || wanted > stateBytesMax) return false;
   if (records.size >= contents.keysMax) return false;
   records.revision += 1;

@@ -52,13 +52,10 @@ export function mayAdd(command: BatchReader): boolean {
 }
 
 /** Whether a command would take the keys and values above their limit, or further above it. */
-export function exceeds(
-  command: BatchReader,
-  { records, bytesMax }: Pick<Contents, 'records' | 'bytesMax'>,
-): boolean {
+export function exceeds(command: BatchReader, { records, bytesMax }: Contents): boolean {
   if (command.op === op.full) return true;
   const { keyStart, keyEnd, valueEnd } = command;
-  const { byteLength } = records;
+  const byteLength = records.countedBytes;
   // The first part of an import asks for the room of all parts.
   if (command.op === op.stage) {
     return command.argument(0) === 0 && byteLength + command.argument(1) > bytesMax;

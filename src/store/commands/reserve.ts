@@ -26,7 +26,7 @@ export function fitsReserve(
   reserveBytes: number,
 ): boolean {
   const { bytes, keys } = growth;
-  const hasBytes = bytes <= 0 || records.byteLength + bytes <= (1 + overdraft) * stateBytesMax;
+  const hasBytes = bytes <= 0 || records.countedBytes + bytes <= (1 + overdraft) * stateBytesMax;
   const hasKeys = keys <= 0 || records.size + keys <= Math.ceil((1 + overdraft) * keysMax);
   return bytes <= reserveBytes && hasBytes && hasKeys;
 }

@@ -29,7 +29,7 @@ import { type ChangeNumber, column, History, type RowVisitor, rowWords } from '.
 import { ByteOrdering, isBefore, KeyOrder, type KeyPosition } from './key-order.js';
 import { type ByteSource, findKey, hashOf, isKey, KeyTable, partOf } from './key-table.js';
 import { KeyView, keyHeadBytes } from './key-view.js';
-import { isRecordKey, OnceUsage } from './once-usage.js';
+import { isOfCommand, isRecordKey, OnceUsage } from './once-usage.js';
 import {
   beforeOf,
   createRevisionOf,
@@ -412,13 +412,20 @@ export class Records extends KeyView<Pages> {
     this.byteLength += versionBytes(0, leaseId) - versionBytes(0, leaseBefore);
     if (isRecordKey(memory, key)) {
       const bytesBefore = this.#leasedBytes(key, beforeOf(memory, version), leaseBefore);
-      this.once.note(bytesBefore, this.#leasedBytes(key, version, leaseId));
+      const bytesNow = this.#leasedBytes(key, version, leaseId);
+      this.once.note(bytesBefore, bytesNow);
+      if (isOfCommand(memory, key)) this.once.commandBytes += bytesNow - bytesBefore;
     }
     const hasLeft = leaseBefore !== 0 && leaseBefore !== leaseId;
     if (hasLeft) leased.remove(key, leaseBefore);
     memory.words[2 * key] = version;
     if (leaseId !== 0 && leaseId !== leaseBefore) leased.add(key, leaseId);
     if (hasLeft) this.#onLeft(leaseBefore);
+  }
+
+  /** The bytes by which a write is judged. They never depend on the results of a custom machine. */
+  get countedBytes(): number {
+    return this.byteLength - this.once.commandBytes;
   }
 
   /** What a version adds to `byteLength`; 0 if it has no lease. */

@@ -39,6 +39,8 @@ export class AnswerMeter {
   readonly #state: State;
   readonly #answer: AnswerWriter;
   readonly #room: number;
+  /** Commands after which the batch stops, whatever its room. */
+  countMax: number = Infinity;
   /** The last call, and how things stood before it. */
   #call: { op: number; revision: number; count: number; valueBytes: number } | undefined;
 
@@ -51,7 +53,7 @@ export class AnswerMeter {
   /** The reader stands at the first command of a call. False if that call has to wait. */
   admits(call: BatchReader): boolean {
     const { count, valueBytes, byteLength } = this.#answer;
-    if (this.#room < (count === 0 ? 0 : byteLength)) return false;
+    if (count >= this.countMax || this.#room < (count === 0 ? 0 : byteLength)) return false;
     this.#call = {
       op: hasLongResult(call) ? op.command : call.op,
       revision: this.#state.contents.records.revision,

@@ -243,6 +243,11 @@ export class SessionTable {
     return this.#named.sessions.size + this.evicted.size > 0;
   }
 
+  /** See `Session.isDeferred`. */
+  isDeferred(clientId: number): boolean {
+    return this.#unnamed.sessions.get(clientId)?.isDeferred === true;
+  }
+
   /** Empty if the session has none, or is gone. */
   nameOf(clientId: number): string {
     return this.#named.sessions.get(clientId)?.name ?? '';

@@ -69,6 +69,7 @@ interface Numbers {
   /** The rest of that `Quota`. Absent if keys do not lower it. */
   readonly keyBytes?: number;
   readonly bytesMin?: number;
+  readonly isOverdrawn?: boolean;
   readonly lastLeaseId: number;
   readonly leases: number;
   /** The names of the machines, in the order of their parts. */
@@ -110,7 +111,7 @@ export function contentsSnapshotOf(
     ? { ...numbers, staged: { ...staged, parts: staged.parts.length } }
     : numbers;
   const { quota } = contents;
-  const stated = quota.keyBytes > 0 ? quota : { bytesMax: quota.bytesMax };
+  const stated = quota.keyBytes > 0 || quota.isOverdrawn ? quota : { bytesMax: quota.bytesMax };
   const limit = Number.isFinite(quota.bytesMax) && stated;
   const versions = Array.from(machines.values(), ({ version }) => version);
   const writers = versions.some(Boolean) && { versions };
@@ -231,7 +232,12 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
       leasesLeft = numbers.leases;
       contents.compacted = numbers.compacted;
       const { bytesMax = Number.POSITIVE_INFINITY, keyBytes = 0, bytesMin = 0 } = numbers;
-      contents.quota = { bytesMax, keyBytes, bytesMin };
+      contents.quota = {
+        bytesMax,
+        keyBytes,
+        bytesMin,
+        ...(numbers.isOverdrawn && { isOverdrawn: true }),
+      };
       contents.staged = numbers.staged && { ...numbers.staged, parts: [] };
       records.history.oldest = numbers.from;
       records.history.gaps = numbers.gaps ?? [];

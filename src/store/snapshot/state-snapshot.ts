@@ -66,7 +66,7 @@ export function snapshotOf(state: State, bytesMax: number, entries?: EntriesWrit
  */
 export function snapshotReaderOf(
   empty: Pick<State, 'settings' | 'contents' | 'machines' | 'bounds'>,
-  done: (restored: Omit<State, 'machines' | 'budget' | 'bounds'>) => void,
+  done: (restored: Omit<State, 'machines' | 'budget' | 'deferrals' | 'bounds'>) => void,
 ): SnapshotReader {
   let { settings } = empty;
   let sessions: SessionTable;

@@ -97,31 +97,62 @@ test('a lost result uses its key up, and so does an error of apply @slow', async
   t.is(numberOf(await cluster.submit(4_095, { once: { key: 'other', fingerprint: 1 } })), 2);
 });
 
-test('a full store refuses a keyed command before it runs, and still answers repeats @slow', async (t) => {
-  const storeBytesMax = 2 ** 20;
-  await using cluster = await open({ storeBytesMax });
-  const burst = () =>
-    Promise.all(
-      upTo(20).map((at) =>
-        cluster.submit(300_000, { once: `${at}` }).then(numberOf, ({ code }) => code),
-      ),
-    );
+test('onRepeat tells a recorded error from a new one', async (t) => {
+  await using cluster = await open();
+  let repeats = 0;
+  const once = { key: 'k', onRepeat: () => (repeats += 1) };
 
-  const firsts = await burst();
+  for (const expected of [0, 1]) {
+    await t.throwsAsync(cluster.submit('no', { once }));
+    t.is(repeats, expected);
+  }
+});
 
-  t.deepEqual(firsts, [...upTo(4), ...Array(16).fill('RAFT_OVERLOADED')]);
-  t.deepEqual(await burst(), firsts);
-  t.is(await cluster.query(), 4);
+test('records that fill their room and the store refuse a keyed command, but no repeat @slow', async (t) => {
+  await using cluster = await open({ storeBytesMax: 2 ** 20, dataDir: directoryOf(t) });
+  const fitting = Math.ceil((65 * 2 ** 20) / 500_000);
+  for (const at of upTo(fitting)) await cluster.submit(500_000, { once: `${at}` });
+
+  await t.throwsAsync(cluster.submit(0, { once: 'more' }), { message: /delete\(onceRange\)/ });
+
+  t.is(numberOf(await cluster.submit(0, { once: '3' })), 3);
+  t.is(await cluster.query(), fitting);
   const [full, thrown] = await Promise.all(
     [cluster.set('k', 1), cluster.submit('no')].map((call) => t.throwsAsync(call)),
   );
   t.notRegex(full.message, /RangeError/);
   t.is(thrown.cause.name, 'RangeError');
   await cluster.delete(onceRange);
-  for (let chars = 2 ** 18, at = 0; chars >= 1; at += 1) {
-    if (!(await cluster.set(`${at}`, 'x'.repeat(chars)).catch(() => false))) chars /= 2;
-  }
-  t.is(numberOf(await cluster.submit(0, { once: 'it may empty the machine' })), 5);
+  t.is(numberOf(await cluster.submit(0, { once: 'more' })), fitting + 1);
+});
+
+test('keyed commands take no room from keys, and a full store accepts short ones @slow', async (t) => {
+  await using cluster = await open({ storeBytesMax: 2 ** 16 });
+  await cluster.set('a', 'x'.repeat(65_000));
+
+  await Promise.all(upTo(2_000).map((at) => cluster.submit(100, { once: `${at}` })));
+
+  await t.throwsAsync(cluster.submit('x'.repeat(2_000), { once: 'long' }), {
+    code: 'RAFT_OVERLOADED',
+  });
+  await cluster.delete('a');
+  await t.notThrowsAsync(cluster.set('b', 'x'.repeat(65_000)));
+});
+
+test('a full disk accepts a short keyed command, and answers its repeat @slow', async (t) => {
+  await using cluster = await open({ dataDir: directoryOf(t) });
+  await cluster.submit(0, { once: 'a' });
+  await cluster.disk('n1', { freeBytes: 0 });
+  await t.throwsAsync(async () => {
+    for (const at of upTo(10_000)) await cluster.set(`${at}`, 'x'.repeat(10_000));
+  });
+
+  const [, ...results] = await Promise.all([
+    t.throwsAsync(cluster.set('k', 1)),
+    ...['a', 'b'].map((once) => cluster.submit(0, { once })),
+  ]);
+
+  t.deepEqual(results.map(numberOf), [1, 2]);
 });
 
 test('long results and causes reach a guest of a shared store, through any node @slow', async (t) => {
