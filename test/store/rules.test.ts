@@ -142,5 +142,5 @@ test('the first entry of this release makes all commands known, and an older log
   t.is(outcomeOf(2, { kind: 'skip', key: '', args: [1_000] }), 'done');
   outcomeOf(3, begin);
   t.is(outcomeOf(4, ...commit), 'ok');
-  t.is(last, 'move', 'a new command needs its line in lastOpOf');
+  t.is(last, 'deferral', 'a new command needs its line in lastOpOf');
 });
