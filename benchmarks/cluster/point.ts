@@ -61,7 +61,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     jitterMs: setting('adds a random delay, from 0 to this, to each message', delay),
     lossRate: setting(
       'share of the messages between nodes that are lost',
-      optional(decimal({ min: 0, max: 0.9 })),
+      optional(decimal({ min: 0, max: 0.5 })),
     ),
     bytesPerSecond: setting(
       'bandwidth of each link, in each direction',
