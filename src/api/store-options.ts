@@ -56,8 +56,9 @@ export interface CommitOptions extends WriteOptions, ReserveOptions {}
 /** For writes that help to empty a full store. */
 export interface ReserveOptions {
   /**
-   * How many bytes the call may add even to a full store. What it deletes or replaces is
-   * subtracted. A whole number from 0 to 1,048,576. etcd ignores it. Default: none.
+   * How many bytes the call may add even to a full store, while the reserve that all calls share
+   * lasts. What it deletes or replaces is subtracted. A whole number from 0 to 1,048,576. etcd
+   * ignores it. Default: none.
    */
   readonly reserveBytes?: number;
 }

@@ -5,7 +5,7 @@
  */
 import { collector } from '../memory/collection.js';
 import { addressSpaceLeft, noAddressSpace } from '../memory/lazy-memory.js';
-import { memoryBytesFor, snapshotBytesFor } from '../store/capacity.js';
+import { memoryBytesFor, snapshotBytesFor, withReserve } from '../store/capacity.js';
 import { memoryBytesMax } from '../store/memory/memory.js';
 import { type Sizes, storeBytesMin, unconstrainedStoreBytes } from './memory-limit.js';
 
@@ -71,7 +71,7 @@ export function isLimited(): boolean {
 }
 
 function leastFor(options: Sizes): Reservation {
-  const storeBytesMax = unconstrainedStoreBytes(options);
+  const storeBytesMax = withReserve(unconstrainedStoreBytes(options));
   const sessionBytes = Math.max(16 * mebi, Math.floor(storeBytesMax / 4));
   return {
     memoryBytes: memoryBytesFor({ ...options, storeBytesMax }),

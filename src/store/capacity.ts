@@ -2,7 +2,8 @@
  * How the sizes of a node follow from the limit of its store.
  *
  *     limit      keys with their values, leases, locks, custom machines, an import under way
- *     snapshot   the same with padding, and what has limits of its own: sessions, recent changes
+ *     reserve    what calls with `reserveBytes` add to a full store
+ *     snapshot   both with padding, and what has limits of its own: sessions, recent changes
  *     memory     the same in slots, the table of the keys, the history, and a reserve for deletes
  */
 import { memoryBytesMax } from './memory/memory.js';
@@ -42,6 +43,19 @@ export function costOfKeys(
   keys: { readonly size: number; readonly leased: { readonly size: number } },
 ): number {
   return keyBytes * (keys.size + keys.leased.size / 2);
+}
+
+/** The reserve of a store that is full at this size. Only small calls get more than `commonBytes`. */
+export function reserveOf(fullBytes: number): { commonBytes: number; totalBytes: number } {
+  const partBytes = Math.floor(fullBytes / 64);
+  // The largest `reserveBytes` fits into the reserve of any store.
+  const commonBytes = Math.max(mebi, partBytes);
+  return { commonBytes, totalBytes: commonBytes + Math.max(mebi / 8, partBytes) };
+}
+
+/** The bytes of a full store whose reserve is used up. */
+export function withReserve(storeBytesMax: number): number {
+  return storeBytesMax + reserveOf(storeBytesMax).totalBytes;
 }
 
 /** The room for a snapshot of a full store whose sessions take at most `sessionBytes`. */

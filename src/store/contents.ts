@@ -33,6 +33,8 @@ export class Contents {
   compacted = 0;
   /** The limit that the leader has logged; see `commands/quota.ts`. */
   quota: Quota = noQuota;
+  /** See `commands/reserve.ts`. Absent while the store has room. */
+  reserveStart: number | undefined;
   staged: StagedImport | undefined;
   /** What the last command has to say besides its outcome. */
   result: Buffer | undefined;

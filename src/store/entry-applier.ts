@@ -17,6 +17,7 @@ import { beginFormat2Term } from './commands/clock-commands.js';
 import { doCommand } from './commands/dispatch.js';
 import { hasLongResult } from './commands/machine-command.js';
 import { doPlainSet } from './commands/plain-set.js';
+import { trackReserve } from './commands/reserve.js';
 import { expire, nextEndMs } from './expiry.js';
 import type { Publisher } from './publisher.js';
 import { AnswerMeter, roomFor } from './sessions/deferral.js';
@@ -159,6 +160,7 @@ export class EntryApplier {
     state.hasRefused = false;
     entry.commands += batch.count;
     batch.format = Math.max(state.settings.rules ?? 0, this.#replayFormat ?? 0) || presentRules;
+    trackReserve(state, batch);
     time.advance(batch.timeMs);
     const isFormat2Term = entry.term > state.term && time.run === undefined;
     state.term = entry.term;

@@ -2,8 +2,10 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { BatchReader, commandFlag } from '../../src/protocol/command.js';
+import { presentRules } from '../../src/store/settings.js';
 import { StateMachine } from '../../src/store/state-machine.js';
 import { apply, clock, del, move, payloadOf, set } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
 import { trials } from '../seeds.js';
 
 const commit = (reserveBytes: number | undefined, ...parts) => {
@@ -78,4 +80,96 @@ test('a reserve passes the limit of keys by a thirty-second, and no further', (t
   const outcomes = commits.map((commands, at) => apply(machine, 2 + at, { commands })[0]?.outcome);
 
   t.deepEqual(outcomes, ['full', 'ok', 'ok', 'full', 'ok']);
+});
+
+const [kibi, mebi] = [2 ** 10, 2 ** 20];
+
+/** A store of 4 MiB, whose leader logs a limit. */
+function storeOf(bytesMax: number, rules = presentRules) {
+  let [machine, index] = [new StateMachine(), 0];
+  const run = (...commands) => apply(machine, ++index, { commands })[0].outcome;
+  const lead = (...commands) => {
+    run({ ...clock('run'), value: { rules, machines: [] } });
+    if (commands.length > 0) run(...commands);
+  };
+  const add = (bytes: number) => run(...commit(mebi, set(`new/${index}`, new Uint8Array(bytes))));
+  lead();
+  run({ kind: 'register', key: '' });
+  for (const key of 'abcd') run(set(key, new Uint8Array(mebi - 34)));
+  run(...Array.from({ length: 64 }, (_, at) => set(`job/${at}`, 1)));
+  run(limit(bytesMax));
+  return {
+    run,
+    lead,
+    add,
+    lease: (kind = 'lease') => run({ kind, key: 'k', value: 'k', args: [1_000, index, 128] }),
+    write: (...commands) => apply(machine, ++index, { commands, clientId: 1, firstSerial: index }),
+    restart: () => {
+      const snapshot = snapshotOf(machine);
+      machine = new StateMachine();
+      restore(machine, snapshot);
+    },
+    /** By how many KiB the store grows until it refuses the call. */
+    exhaust: (call: () => string): number => {
+      const { byteLength } = machine;
+      while (machine.byteLength < byteLength + 2 * mebi && call() !== 'full');
+      return Math.round((machine.byteLength - byteLength) / kibi);
+    },
+  };
+}
+
+for (const [where, bytesMax] of [
+  ['at', 4 * mebi],
+  ['far above', kibi],
+] as const) {
+  test(`all calls share one reserve in a store ${where} its limit, and small ones have the end`, (t) => {
+    const { run, add, lease, exhaust } = storeOf(bytesMax);
+    const large = () => add(16 * kibi - 42);
+
+    t.is(exhaust(large), 1_024);
+    t.is(run(...commit(mebi, move('job/', `${'x'.repeat(35)}/`, 64))), 'ok');
+    t.is(add(984), 'ok');
+    t.is(exhaust(lease), 125);
+    t.deepEqual([add(100), lease('lock')], ['full', 'full']);
+    t.is(run(...commit(0, del('a'), set('e', 1))), 'ok');
+    t.is(exhaust(large), 896);
+  });
+}
+
+test('no new leader, lower limit or snapshot renews the reserve', (t) => {
+  const { add, lead, restart } = storeOf(4 * mebi);
+  t.is(add(mebi - 100), 'ok');
+
+  lead();
+  restart();
+  lead(limit(mebi));
+
+  t.deepEqual([add(2 * kibi), add(100)], ['full', 'ok']);
+});
+
+test('a store above its limit cannot take back the room that it has freed', (t) => {
+  const { run, add } = storeOf(kibi);
+
+  run(del('a'), del('b'));
+
+  t.deepEqual([add(mebi - 100), add(2 * kibi)], ['ok', 'full']);
+});
+
+test('a store that has grown under a higher limit, or none, has its whole reserve', (t) => {
+  for (const higher of [[limit(8 * mebi)], []]) {
+    const { add, lead, write } = storeOf(kibi);
+    add(mebi - 100);
+
+    lead(...higher);
+    write(set('e', new Uint8Array(mebi - 34)));
+    lead(limit(kibi));
+
+    t.deepEqual([add(mebi - 100), add(2 * kibi)], ['ok', 'full']);
+  }
+});
+
+test('in a log of data format 6, each call has a reserve of its own', (t) => {
+  const { add, lease } = storeOf(kibi, 6);
+
+  t.deepEqual([add(mebi - 100), add(mebi - 100), lease()], ['ok', 'ok', 'done']);
 });

@@ -5,7 +5,7 @@
 
 import type { Consistency } from '../../protocol/frames.js';
 import type { ReplicaRecord, StoreOptions } from '../../replica/boot.js';
-import { snapshotBytesFor } from '../../store/capacity.js';
+import { snapshotBytesFor, withReserve } from '../../store/capacity.js';
 import type { OperationName } from '../check/event.js';
 import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';
@@ -217,7 +217,7 @@ export function diskSizesOf(options: ScenarioOptions): DiskSizes {
     entryBytesMax,
     entriesMax: Math.max(entriesMin, logBytesMax / 128),
     snapshotBytesMax: storeBytesMax
-      ? snapshotBytesFor(storeBytesMax, { sessionBytes: keptAnswerBytes })
+      ? snapshotBytesFor(withReserve(storeBytesMax), { sessionBytes: keptAnswerBytes })
       : usualBytes + keptAnswerBytes,
   };
 }

@@ -20,7 +20,7 @@ import { changeKey, deleteSpan, isNew, isSpanUnchanged, problemWith } from './ke
 import { type Head, headOf, lengthening, moveKeys } from './move-command.js';
 import { isUsed, keepRecord, notes, recordOfFailure, recordOfSuccess } from './once-command.js';
 import { answerFull, exceeds, leaseBytes } from './quota.js';
-import { addGrowth, fitsReserve } from './reserve.js';
+import { addGrowth, admitCommit } from './reserve.js';
 
 /** What is known of the commands so far. */
 interface Progress {
@@ -244,13 +244,14 @@ function lackRoom(progress: Progress): void {
   progress.problem = progress.needsReserve ? undefined : outcome.full;
 }
 
-function judgeReserve({ contents, budget }: State, batch: BatchReader, progress: Progress): void {
-  const growth = { bytes: 0, keys: 0 };
+function judgeReserve(state: State, batch: BatchReader, progress: Progress): void {
+  const { contents, budget } = state;
+  const growth = { bytes: 0, keys: 0, writes: 0 };
   while (nextPart(batch, progress)) {
     addGrowth(growth, contents, batch, progress.head);
     budget.spend();
   }
-  if (!fitsReserve(contents, growth, progress.reserveBytes ?? 0)) progress.problem = outcome.full;
+  if (!admitCommit(state, growth, progress.reserveBytes ?? 0)) progress.problem = outcome.full;
 }
 
 /** A repeat gets the first result, whatever has become of the keys since. */

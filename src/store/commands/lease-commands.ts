@@ -14,6 +14,8 @@ import type { LeaseRow, TicketRow } from '../leases/lease-row.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import type { State } from '../state.js';
 import type { Work } from '../work.js';
+import { answerFull } from './quota.js';
+import { admitLease } from './reserve.js';
 
 /** A lease or a ticket costs about as much as so many keys. */
 const leaseSteps = 8;
@@ -41,7 +43,9 @@ export function doForLeases(
   const { leases } = state.contents;
   const { nowMs } = state.time;
   state.budget.spend(leaseSteps);
-  if (command.op === op.lease) openLease(leases, command, nowMs, answer);
+  const opens = command.op === op.lease || command.op === op.lock;
+  if (opens && !admitLease(state, command)) answerFull(state, answer);
+  else if (command.op === op.lease) openLease(leases, command, nowMs, answer);
   else if (command.op === op.lock) joinLine(state, command, answer);
   else if (command.op === op.leave) return leave(state, command, answer);
   else if (command.op === op.breakLock) return breakLock(state, command, answer);

@@ -26,8 +26,8 @@ export const leaseBytes = 128;
 const valueOps: readonly number[] = [op.set, op.update, op.cas, op.increment, op.once];
 
 /**
- * Whether the command at the reader may make the store larger. A full store accepts all others, and
- * a lease whose `reserveBytes` pays for it.
+ * Whether the command at the reader may make the store larger. A full store accepts all others.
+ * A lease whose `reserveBytes` pays for it is left to `reserve.ts`.
  */
 export function mayAdd(command: BatchReader): boolean {
   switch (command.op) {
