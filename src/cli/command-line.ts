@@ -28,12 +28,13 @@ import { reportCommand } from './report/report.js';
 import { simCommand } from './sim/sim.js';
 import type { Terminal } from './terminal/terminal.js';
 import { version } from './version.js';
+import { explainCommand } from './commands/explain.js';
 
 /** What a newcomer who types nothing but `balsa` gets to see. */
 const defaultCommand = 'start';
 
 /** They are there to show something. `balsa keys | head` has read what it wanted. */
-const viewers: readonly unknown[] = ['start', 'dashboard', 'top', 'keys', 'watch'];
+const viewers: readonly unknown[] = ['start', 'dashboard', 'top', 'explain', 'keys', 'watch'];
 
 /** Runs one command to its end and resolves to its exit code. Never rejects. */
 export async function runCommandLine(
@@ -73,6 +74,7 @@ const makers: readonly CommandMaker[] = [
   startCommand,
   dashboardCommand,
   topCommand,
+  explainCommand,
   runCommand,
   chiCommand,
   simCommand,
@@ -125,6 +127,7 @@ Examples:
   balsa start --nodes 5
   balsa dashboard --open
   balsa top --nodes 5
+  balsa explain figure-8
   balsa run examples/chistributed/tour.chi
   balsa sim --seeds 1..1000
   balsa bench --outstanding 64 --seconds 5

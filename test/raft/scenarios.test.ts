@@ -1,7 +1,5 @@
 /** Transcripts of elections, replication and reads. `harness/scenario.ts` says how to renew them. */
-import type { Message } from '../../src/raft/index.js';
-import type { Conversation } from './harness/conversation.js';
-import { append } from './harness/messages.js';
+import { Conversation } from './harness/conversation.js';
 import { basic, scenario } from './harness/scenario.js';
 
 scenario('first-election', {}, (c) => {
@@ -80,76 +78,100 @@ const figure7: Record<string, number[]> = {
   n7: [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
 };
 
-/** Figure 8 up to (c): entry 2/1 is on a majority, and n1 leads term 3. */
-function playFigure8(c: Conversation): void {
-  const { net } = c;
-  c.actQuietly('n1 leads term 1', () => net.at('n1', (node) => node.campaign()));
-  c.tell('(a) n1 leads term 1 and reaches n2 only with its second entry.');
-  c.act('a is proposed at n1, which hears n2 only', () => {
-    net.partition('n1', 'n2');
-    net.propose('n1', 'a');
-  });
-  c.tell('(b) n1 crashes. n5 wins term 2 with n3 and n4, and its entries reach nobody.');
-  c.act('n1 crashes, n5 campaigns, its appends are lost', () => {
-    net.node('n1').crash();
-    net.drop = ({ kind }: Message) => kind === 'append-entries';
-    net.at('n5', (node) => node.campaign());
-  });
-  c.logs();
-  c.tell('(c) n5 crashes. n1 wins term 3. Entry 2/1 reaches a majority, the new one does not.');
-  c.actQuietly('n5 crashes, n1 restarts and campaigns twice; entries of term 3 get lost', () => {
-    net.node('n5').crash();
-    net.heal();
-    net.isolate('n4');
-    net.drop = (message) =>
-      message.kind === 'append-entries' && message.entries.some(({ term }) => term === 3);
-    net.node('n1').restart();
-    net.at('n1', (node) => node.campaign());
-    net.settle();
-    net.at('n1', (node) => node.campaign());
-  });
-  c.act('n1 sends entry 2/1 alone', () => {
-    const entries = net.node('n1').log.slice(1, 2);
-    for (const to of ['n2', 'n3']) {
-      net.queue.push(append({ from: 'n1', to, term: 3, prev: [1, 1], entries, leaderCommit: 0 }));
-    }
-  });
-  c.logs();
-  c.tell('Entry 2/1 is on a majority and still not committed (§5.4.2).');
+/** Each message has one entry. Otherwise that of term 3 would travel with that of term 1. */
+const figure8 = { ...basic, size: 5, appendBytesMax: 1 };
+
+/** Its first campaign is for a term in which the others have voted. */
+function restartAndCampaignTwice({ net }: Conversation, id: string): void {
+  net.node(id).restart();
+  net.at(id, (node) => node.campaign());
+  net.settle();
+  net.at(id, (node) => node.campaign());
 }
 
-scenario('figure-8-old-entry-replaced', { ...basic, size: 5 }, (c) => {
+function playFigure8UpToC(c: Conversation): void {
   const { net } = c;
-  playFigure8(c);
-  c.tell('(d) n1 crashes. n5 wins a later term, and its entry 2/2 replaces 2/1 on all.');
-  c.actQuietly('n1 crashes, n5 restarts and campaigns twice', () => {
+  c.tell(
+    'Figure 8 of the Raft paper: why a leader may not commit an entry of an earlier term by',
+    'counting its copies (§5.4.2). The terms from (a) on are one lower than in the paper.',
+    'At first n1 leads term 1, and all five nodes have one committed entry.',
+  );
+  c.prepare('n1 is elected', () => {
+    net.elect('n1');
+    net.tick();
+  });
+  c.logs();
+  c.tell(
+    '(a) n1 takes a write as entry 2/1, which reaches only n2.',
+    'Two of five are no majority, so the entry is not committed.',
+  );
+  c.act('a write is proposed at n1; its messages to n3, n4 and n5 are lost', () => {
+    net.drop = ({ kind, to }) => kind === 'append-entries' && to !== 'n2';
+    net.propose('n1', 'write');
+  });
+  c.logs();
+  c.tell(
+    '(b) n1 crashes. n5 wins term 2, and puts another entry at index 2.',
+    'n2 refuses its vote, because its log is longer. But the votes of n3 and n4 are enough.',
+  );
+  c.act('n1 crashes, n5 campaigns; all its entries are lost', () => {
+    net.node('n1').crash();
+    net.drop = ({ kind }) => kind === 'append-entries';
+    net.elect('n5');
+  });
+  c.logs();
+  c.tell(
+    '(c) n5 crashes. n1 wins term 3, and copies 2/1 to n3. Now a majority has that entry.',
+    'Still n1 does not commit it, because it is of an earlier term. The next step shows why.',
+    'The restart has also cost n1 its commit index, which is not saved.',
+  );
+  c.act('n5 crashes, n1 restarts and campaigns twice; n4 is cut off, and n3 after 2/1', () => {
+    net.node('n5').crash();
+    net.drop = ({ to }) => to === 'n4' || (to === 'n3' && net.node(to).log.length > 1);
+    restartAndCampaignTwice(c, 'n1');
+  });
+  c.logs();
+}
+
+scenario('figure-8', figure8, (c) => {
+  playFigure8UpToC(c);
+  c.tell(
+    '(d) n1 crashes. n5 wins term 4: its log ends with a later term than those of n3 and n4.',
+    'Its entry 2/2 replaces 2/1 on all nodes. If n1 had acknowledged that write, it would be lost.',
+  );
+  c.act('n1 crashes, n5 restarts and campaigns twice; then n1 restarts', () => {
+    c.net.node('n1').crash();
+    c.net.heal();
+    restartAndCampaignTwice(c, 'n5');
+    c.net.settle();
+    c.net.node('n1').restart();
+    c.net.tick(4);
+  });
+  c.logs();
+
+  const other = new Conversation(figure8);
+  const { net } = other;
+  other.tell(
+    '(e) The other ending, instead of (d). n1 gets 3/3, an entry of its own term, to a majority.',
+    'That commits 3/3, and 2/1 with it.',
+  );
+  other.prepare('all up to (c) happens again', () => playFigure8UpToC(other));
+  other.act('n1 reaches n3 again', () => {
+    net.drop = ({ to }) => to === 'n4';
+    net.tick(4);
+  });
+  other.logs();
+  other.tell(
+    'Now n5 cannot win, even if n1 crashes. It needs n2 or n3, whose logs end with a later term.',
+    'So every later leader has 2/1.',
+  );
+  other.act('n1 crashes, n5 restarts and campaigns twice', () => {
     net.node('n1').crash();
     net.heal();
-    net.node('n5').restart();
-    net.at('n5', (node) => node.campaign());
-    net.settle();
-    net.at('n5', (node) => node.campaign());
+    restartAndCampaignTwice(other, 'n5');
   });
-  c.act('a tick passes', () => net.tick());
-  c.logs();
-});
-
-scenario('figure-8-old-entry-committed', { ...basic, size: 5 }, (c) => {
-  const { net } = c;
-  playFigure8(c);
-  c.tell('(e) The entry of term 3 gets through: it commits, and 2/1 with it.');
-  c.act('nothing is lost any more, two ticks pass', () => {
-    net.heal();
-    net.isolate('n4', 'n5');
-    net.tick(2);
-  });
-  c.tell('n5 can no longer win.');
-  c.act('n5 restarts and campaigns', () => {
-    net.heal();
-    net.node('n5').restart();
-    net.at('n5', (node) => node.campaign());
-  });
-  c.logs();
+  other.logs();
+  c.lines.push(...other.lines);
 });
 
 scenario('leadership-transfer', {}, (c) => {

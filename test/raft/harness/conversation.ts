@@ -2,7 +2,7 @@
  * Conversations: a scenario on the network, written down line by line as it happens.
  *
  * A transcript is meant to be read. Arrows are messages when they arrive (`x>` when they are lost),
- * other lines tell what a node has become or decided. `scenarios/README.md` explains the notation.
+ * other lines tell what a node has become or decided. `docs/transcripts/README.md` has the notation.
  */
 import type {
   Configuration,

@@ -1,6 +1,6 @@
 /**
- * A test that plays a conversation, and compares it with its transcript in `scenarios/`. After a
- * change of the core, write the transcripts anew, and review their diff:
+ * A test that plays a conversation, and compares it with its transcript in `docs/transcripts/`.
+ * After a change of the core, write the transcripts anew, and review their diff:
  *
  *     UPDATE_SCENARIOS=1 npx ava test/raft/scenarios*.test.ts
  */
@@ -9,7 +9,7 @@ import test from 'ava';
 import { Conversation } from './conversation.js';
 import type { NetworkOptions } from './network.js';
 
-const folder = new URL('../../../../test/raft/scenarios/', import.meta.url);
+const folder = new URL('../../../../docs/transcripts/', import.meta.url);
 const { UPDATE_SCENARIOS } = process.env;
 
 /** Raft as in the paper, without the two extensions of the dissertation. */
