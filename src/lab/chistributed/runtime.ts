@@ -1,4 +1,5 @@
 /** Where the nodes of a script live: on threads, or simulated under virtual time. */
+import type { LogTail } from '../../status/status.js';
 import type { Clock } from '../../time/clock.js';
 import type { ClusterMethods } from '../faults/nemesis.js';
 import type { Printer } from './printer.js';
@@ -23,6 +24,7 @@ export interface ScriptCluster extends ClusterMethods {
   readonly options: { readonly seed: number };
   get(key: string, options: { readonly node: string }): Promise<unknown>;
   set(key: string, value: unknown, options: { readonly node: string }): Promise<unknown>;
+  log(node: string, options: { readonly entriesMax: number }): Promise<LogTail>;
   /** What partitions hold back, oldest first. */
   held(): readonly QueuedMessage[];
   /** Hands a message to a node directly. Absent under virtual time. */

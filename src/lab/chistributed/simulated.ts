@@ -7,8 +7,10 @@
  * the script and the seed only.
  */
 import type { Clock, Timer } from '../../time/clock.js';
-import { SimulatedCluster } from '../sim/cluster.js';
 import { VirtualTime } from '../sim/virtual-time.js';
+import { logEvent } from './event-log.js';
+import { ObservedCluster } from './observed-cluster.js';
+import type { Printer } from './printer.js';
 import type { OpenCluster, Runtime } from './runtime.js';
 
 export class Simulated implements Runtime {
@@ -17,7 +19,7 @@ export class Simulated implements Runtime {
     setTimer: (delayMs, callback) => this.#wait(delayMs, callback),
   };
   readonly #time = new VirtualTime();
-  #cluster: SimulatedCluster | undefined;
+  #cluster: ObservedCluster | undefined;
   /** Timers that the runner has set. Time passes while there are any. */
   readonly #waits = new Set<Timer>();
   #isPumping = false;
@@ -32,9 +34,10 @@ export class Simulated implements Runtime {
     return violation && `${violation.invariant}: ${violation.text}`;
   }
 
-  prepare(nodes: readonly string[]): OpenCluster {
+  prepare(nodes: readonly string[], printer: Printer): OpenCluster {
     return async (seed = 0) => {
-      const cluster = new SimulatedCluster({ seed, nodes, clients: 1, options, time: this.#time });
+      const cluster = new ObservedCluster({ seed, nodes, clients: 1, options, time: this.#time });
+      cluster.onEvent = (event) => logEvent(event, printer);
       cluster.onAnswer = () => {
         this.#hasTold = true;
       };

@@ -2,8 +2,8 @@
 
 import { createCluster } from '../../cluster/create-cluster.js';
 import { resolveOptions } from '../../cluster/options.js';
-import type { ClusterEvent } from '../../status/event.js';
 import { systemClock } from '../../time/clock.js';
+import { logEvent } from './event-log.js';
 import type { Printer } from './printer.js';
 import type { OpenCluster, Runtime } from './runtime.js';
 
@@ -28,35 +28,11 @@ export class Threads implements Runtime {
     resolveOptions(fixed);
     return async (seed) => {
       const cluster = await createCluster({ ...fixed, ...(seed === undefined ? {} : { seed }) });
-      cluster.onAny((event) => this.#onEvent(event, printer));
+      cluster.onAny((event) => {
+        if (event.kind === 'leader-elected') this.elections += 1;
+        logEvent(event, printer);
+      });
       return cluster;
     };
-  }
-
-  #onEvent(event: ClusterEvent, printer: Printer): void {
-    switch (event.kind) {
-      case 'node-started':
-        printer.log('info', `${event.nodeId} connected`);
-        break;
-      case 'node-down':
-        printer.log('info', `${event.nodeId} is down (${event.reason})`);
-        break;
-      case 'leader-elected':
-        this.elections += 1;
-        printer.log('debug', `${event.nodeId} leads term ${event.term}`);
-        break;
-      case 'leader-stepped-down':
-        printer.log('debug', `${event.nodeId} leads no more; it is in term ${event.term}`);
-        break;
-      case 'campaign-started':
-        printer.log('debug', `${event.nodeId} campaigns for term ${event.term}`);
-        break;
-      case 'fault-installed':
-        printer.log('debug', `partition or fault '${event.name}' is in force`);
-        break;
-      case 'fault-healed':
-        printer.log('debug', `partition or fault '${event.name}' is healed`);
-        break;
-    }
   }
 }

@@ -148,6 +148,7 @@ const usages: Readonly<Record<string, readonly string[]>> = {
   show_queue: ['  -v, --verbose..'],
   show_partitions: ['  -f, --include-failed-nodes'],
   crash: ['  -n NODE_ID, --node_id=NODE_ID'],
+  logs: ['  -n NODE_ID, --node_id=NODE_ID'],
   restart: ['  -n NODE_ID, --node_id=NODE_ID'],
   pause: ['  -n NODE_ID, --node_id=NODE_ID'],
   resume: ['  -n NODE_ID, --node_id=NODE_ID'],

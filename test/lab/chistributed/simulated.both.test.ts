@@ -12,9 +12,9 @@ const examples = fileURLToPath(new URL('../../../../examples/chistributed/', imp
 const scripts = readdirSync(examples).filter((file) => file.endsWith('.chi'));
 
 /** Runs lines on simulated nodes; resolves to what they printed and to the time that passed. */
-async function run(lines: string, seed = 1): Promise<{ text: string; ms: number }> {
+async function run(lines: string, seed = 1) {
   const runtime = new Simulated();
-  let text = '';
+  let [text, log] = ['', ''];
   await runScript({
     input: (async function* () {
       yield* lines.trim().split('\n');
@@ -22,13 +22,19 @@ async function run(lines: string, seed = 1): Promise<{ text: string; ms: number 
     configuration: { overrides: ['nodes=a b c'] },
     runtime,
     seed,
+    logLevel: 'debug',
+    stderr: {
+      write: (piece) => {
+        log += piece;
+      },
+    },
     stdout: {
       write: (piece) => {
         text += piece;
       },
     },
   });
-  return { text, ms: runtime.clock.nowMs() };
+  return { text, log, ms: runtime.clock.nowMs() };
 }
 
 const startAll = 'start -n a\nstart -n b\nstart -n c\nwait -t 2\n';
@@ -99,4 +105,34 @@ test('other seeds elect others @slow', async (t) => {
   for (let seed = 0; seed < 8; seed += 1) leaders.add((await run(`${startAll}leader`, seed)).text);
 
   t.true(leaders.size > 1);
+});
+
+test('the log tells of starts, elections, faults and crashes', async (t) => {
+  const [, leader] = /Leader: (\w)/.exec((await run(`${startAll}leader`)).text);
+
+  const { log } = await run(
+    `${startAll}create_partition -n p -p ${leader}\nwait -t 3\nremove_partition -n p\ncrash -n ${leader}`,
+  );
+
+  const beginning = `a connected.*${leader} campaigns for term 1.*${leader} leads term 1.*'p' is in force`;
+  t.regex(log, new RegExp(`${beginning}.*leads term 2.*'p' is healed.*${leader} is down`, 's'));
+  t.regex(log, new RegExp(`${leader} leads no more`));
+});
+
+test('logs shows the entry that a leader could not commit', async (t) => {
+  const [, leader] = /Leader: (\w)/.exec((await run(`${startAll}leader`)).text);
+  const [one, other] = ['a', 'b', 'c'].filter((id) => id !== leader);
+
+  const { text } = await run(`${startAll}set -n ${leader} -k x -v 1 --wait
+crash -n ${one}
+pause -n ${other}
+set -n ${leader} -k y -v 2
+wait -t 0.1
+logs
+logs -n d`);
+
+  t.regex(text, new RegExp(`^${leader}: leader in term 1\n  index 1, term 1: new term$`, 'm'));
+  t.regex(text, /term 1: set x\n {2}index \d+, term 1: set y \(not committed\)\n/);
+  for (const line of [`${one}: down`, `${other}: paused`, 'No such node: d'])
+    t.true(text.includes(line));
 });

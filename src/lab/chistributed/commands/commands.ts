@@ -2,6 +2,7 @@
 
 import { PythonError } from '../python.js';
 import type { Run } from '../run.js';
+import { showLogs } from './logs.js';
 import { sendMessage } from './message.js';
 import {
   createPartition,
@@ -62,6 +63,7 @@ export const commands: ReadonlyMap<string, Command> = new Map([
   ['drop', ours([nodeId, rate], drop)],
   ['leader', ours([wait], showLeader)],
   ['status', ours([], showStatus)],
+  ['logs', ours([nodeId], showLogs)],
   ['seed', ours([seed], showSeed)],
   ['send_msg', onText(sendMessage)],
   ['load', onText((run, file) => run.script.load(file, { isRelative: false }))],

@@ -1,0 +1,25 @@
+/** The command `logs`. */
+import { printable } from '../../../runtime/printable.js';
+import type { Run } from '../run.js';
+import type { ParsedOptions } from './options.js';
+
+const entriesMax = 20;
+
+export async function showLogs(run: Run, options: ParsedOptions): Promise<void> {
+  const { printer } = run;
+  const nodes = options.texts.has('node_id') ? [run.nodeOf(options)] : run.nodes.values();
+  for (const node of nodes) if (node !== undefined) printer.lines(await linesOf(run, node.id));
+}
+
+async function linesOf({ cluster }: Run, id: string): Promise<string[]> {
+  const node = cluster?.status().nodes.find((one) => one.id === id);
+  // The thread of a paused node cannot answer.
+  if (cluster === undefined || node?.state !== 'running')
+    return [`${id}: ${node?.state ?? 'down'}`];
+  const { first, entries } = await cluster.log(id, { entriesMax });
+  const rows = entries.map(({ term, text }, at) => {
+    const mark = first + at > node.commitIndex ? ' (not committed)' : '';
+    return `  index ${first + at}, term ${term}: ${printable(text)}${mark}`;
+  });
+  return [`${id}: ${node.role} in term ${node.currentTerm}`, ...rows];
+}

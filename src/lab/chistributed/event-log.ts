@@ -1,0 +1,29 @@
+/** What `--verbose` and `--debug` say about a cluster. */
+import type { ClusterEvent } from '../../status/event.js';
+import type { Printer } from './printer.js';
+
+export function logEvent(event: ClusterEvent, printer: Printer): void {
+  switch (event.kind) {
+    case 'node-started':
+      printer.log('info', `${event.nodeId} connected`);
+      break;
+    case 'node-down':
+      printer.log('info', `${event.nodeId} is down (${event.reason})`);
+      break;
+    case 'leader-elected':
+      printer.log('debug', `${event.nodeId} leads term ${event.term}`);
+      break;
+    case 'leader-stepped-down':
+      printer.log('debug', `${event.nodeId} leads no more; it is in term ${event.term}`);
+      break;
+    case 'campaign-started':
+      printer.log('debug', `${event.nodeId} campaigns for term ${event.term}`);
+      break;
+    case 'fault-installed':
+      printer.log('debug', `partition or fault '${event.name}' is in force`);
+      break;
+    case 'fault-healed':
+      printer.log('debug', `partition or fault '${event.name}' is healed`);
+      break;
+  }
+}
