@@ -9,7 +9,7 @@ import { RaftError } from '../../errors.js';
 import type { BatchRun, BatchTask } from '../../lab/chistributed/batch-task.js';
 import { type Departure, Expectation } from '../../lab/chistributed/expectation.js';
 import { mistakeText } from '../../lab/chistributed/mistake.js';
-import { lookalikeIn } from '../../lab/text/typography.js';
+import { firstDifference, lookalikeIn } from '../../lab/text/typography.js';
 import { systemClock } from '../../time/clock.js';
 import { readInput } from '../input-file.js';
 import { writeFor } from '../output-file.js';
@@ -234,7 +234,10 @@ function causeOf(expected: readonly string[], found: string): string | undefined
   if (isAlike((text) => text.normalize())) return 'accents are stored in another form of Unicode';
   if (isAlike(stripVTControlCharacters)) return 'only codes for colours differ';
   const lookalike = lookalikeIn(expected.join(' '));
-  return lookalike && `that has ${lookalike}`;
+  if (lookalike) return `that has ${lookalike}`;
+  const visible = (text: string): string => text.replace(/\p{Default_Ignorable_Code_Point}/gu, '');
+  const alike = expected.find((text) => visible(text) === visible(found));
+  return alike && `they ${firstDifference(found, alike)}`;
 }
 
 function overTime(limitMs: number): string {

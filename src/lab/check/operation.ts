@@ -5,6 +5,7 @@
  * the lines of several recorders may be put together in any order.
  */
 import { anyList, checkOption } from '../../options/options.js';
+import { firstDifference } from '../text/typography.js';
 import {
   checkedEvent,
   type HistoryEvent,
@@ -138,10 +139,12 @@ function joined({ event, line }: NumberedEvent, completion: HistoryEvent | undef
 function checkCompletion(event: HistoryEvent, line: number, invocation: NumberedEvent): void {
   const { op, key } = invocation.event;
   if (event.op === op && event.key === key) return;
+  const isPlain = shown(event.key) !== shown(key) && /^[ -~]*$/.test(event.key + key);
+  const difference = isPlain ? undefined : firstDifference(event.key, key);
   throw invalidHistory(
     line,
     `completes ${event.op} ${shown(event.key)}, but process ${event.process} has invoked ` +
-      `${op} ${shown(key)} (line ${invocation.line})`,
+      `${op} ${shown(key)} (line ${invocation.line})${difference ? `; the keys ${difference}` : ''}`,
   );
 }
 

@@ -97,7 +97,12 @@ test('an expectation with a misspelt name is refused', async (t) => {
 test('a difference that nobody can see is named', async (t) => {
   const script = 'start -n a\nset -n a -k k -v é --wait\n';
   const answer = 'SET id=1 OK: k = é';
-  const expectations = [`${answer} `, answer.normalize('NFD'), `\x1b[32m${answer}\x1b[0m`];
+  const expectations = [
+    `${answer} `,
+    answer.normalize('NFD'),
+    `\x1b[32m${answer}\x1b[0m`,
+    `${answer}\u00ad`,
+  ];
   const files = expectations.flatMap((text, at) => [
     [`${at}.chi`, script],
     [`${at}.expected`, text],
@@ -105,7 +110,10 @@ test('a difference that nobody can see is named', async (t) => {
 
   const { stdout } = await batch(folderWith(t, Object.fromEntries(files)));
 
-  t.regex(stdout, /white space differs.*\n.*form of Unicode.*\n.*codes for colours/);
+  t.regex(
+    stdout,
+    /white space differs.*\n.*form of Unicode.*\n.*codes for colours.*\n.*the end and U\+00AD/,
+  );
 });
 
 test('options of balsa migrate are read as they were saved, or refused with the line', async (t) => {
