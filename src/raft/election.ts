@@ -5,7 +5,10 @@ import { isVoter } from './configuration.js';
 import { lastIndex, lastTerm } from './log.js';
 import type { MessageOf } from './message.js';
 import { send, sendAfterDurable } from './outbox.js';
+import type { VoteRefusal } from './ready.js';
 import { hearsLeader, type RaftState } from './state.js';
+
+const refusalsMax = 8;
 
 /**
  * §5.4.1: "up-to-date" compares the term of the last entry first and the length second.
@@ -50,12 +53,14 @@ export function answerRequestVote(state: RaftState, message: MessageOf<'request-
     // (§5.2).
     state.timers.electionResetAt = state.timers.now;
   }
+  if (!granted) noteRefusal(state, message);
   sendAfterDurable(state, message.from, { kind: 'request-vote-response', granted });
 }
 
 /** Refuses a vote whatever the terms are; the answer carries this node's own. */
-export function refuseVote(state: RaftState, { from }: MessageOf<'request-vote'>): void {
-  sendAfterDurable(state, from, { kind: 'request-vote-response', granted: false });
+export function refuseVote(state: RaftState, message: MessageOf<'request-vote'>): void {
+  noteRefusal(state, message);
+  sendAfterDurable(state, message.from, { kind: 'request-vote-response', granted: false });
 }
 
 /** Answers a pre-vote without touching anything: no term, no vote, no timer (dissertation 9.6). */
@@ -65,4 +70,24 @@ export function answerPreVote(state: RaftState, message: MessageOf<'pre-vote'>):
   // A refusal has this node's own term: an asker with an older one would ask in vain for ever.
   const term = granted ? message.term : state.currentTerm;
   send(state, message.from, { kind: 'pre-vote-response', granted }, term);
+  if (!granted) noteRefusal(state, message);
+}
+
+function noteRefusal(state: RaftState, message: MessageOf<'request-vote' | 'pre-vote'>): void {
+  const { from: candidate, term, kind } = message;
+  const count = (state.refusals.at(-1)?.count ?? 0) + 1;
+  const refusal = { count, candidate, term, kind, reason: reasonOf(state, message) };
+  state.refusals = [...state.refusals, refusal].slice(-refusalsMax);
+}
+
+/** The first of the rules above that the request has broken. */
+function reasonOf(
+  state: RaftState,
+  message: MessageOf<'request-vote' | 'pre-vote'>,
+): VoteRefusal['reason'] {
+  const { kind, term, from } = message;
+  const { currentTerm, votedFor = from } = state;
+  if (term < currentTerm || (kind === 'pre-vote' && term === currentTerm)) return 'old-term';
+  if (term === currentTerm && votedFor !== from) return 'has-voted';
+  return isUpToDate(state, message) ? 'has-leader' : 'old-log';
 }

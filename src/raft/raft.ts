@@ -14,6 +14,7 @@ import { dueTicks, elapse, endQuiescence, hasNothingToDo } from './quiescence.js
 import { holdsLease } from './reads/lease.js';
 import { askReadIndex } from './reads/read-index.js';
 import type {
+  ElectionStatus,
   ProposeChangeResult,
   ProposeResult,
   RaftStatus,
@@ -35,7 +36,7 @@ import {
   type SnapshotPosition,
   savedSnapshot,
 } from './state.js';
-import { heardPeers, statusOf } from './status.js';
+import { electionOf, heardPeers, statusOf } from './status.js';
 import { step } from './step.js';
 
 /** What the caller knows of the cluster at a tick. */
@@ -294,6 +295,11 @@ export class Raft {
   /** The state of this node, as plain data. */
   status(): RaftStatus {
     return statusOf(this.#state);
+  }
+
+  /** The election timer, and why this node has refused votes. */
+  get election(): ElectionStatus {
+    return electionOf(this.#state);
   }
 
   /** Term of the entry at the index; undefined outside what is held. */

@@ -157,3 +157,30 @@ export interface RaftStatus {
   /** At a leader: every other member, and those whose removal it has yet to commit. */
   readonly progress?: Readonly<Record<NodeId, ProgressStatus>>;
 }
+
+/** What a viewer can show of a node's elections. */
+export interface ElectionStatus {
+  /** The election timer. Absent in a leader, in a node that may not campaign, and during quiescence. */
+  readonly timer?: {
+    /** The timeout that the node has drawn. */
+    readonly timeoutTicks: number;
+    /** The node campaigns after these, unless it hears a leader or grants a vote. */
+    readonly leftTicks: number;
+  };
+  /** The last eight votes that the node has refused, oldest first. */
+  readonly refusals: readonly VoteRefusal[];
+}
+
+/** A vote that a node has refused. */
+export interface VoteRefusal {
+  /** The refusals since the node started, with this one. */
+  readonly count: number;
+  /** Who has asked. */
+  readonly candidate: NodeId;
+  /** The term that it has asked for. */
+  readonly term: number;
+  /** The kind of its request. */
+  readonly kind: 'request-vote' | 'pre-vote';
+  /** The candidate's term or log is behind, or this node has voted for another or knows a leader. */
+  readonly reason: 'old-term' | 'old-log' | 'has-voted' | 'has-leader';
+}

@@ -9,7 +9,7 @@ import { createLog, type Log, lastIndex, lastTerm, membershipAt, newestMembershi
 import type { HardState, NodeId, OutboundMessage, SnapshotPart } from './message.js';
 import type { ResolvedRaftOptions } from './options.js';
 import type { Progress } from './progress.js';
-import type { ConfirmedRead, Leadership, Role } from './ready.js';
+import type { ConfirmedRead, Leadership, Role, VoteRefusal } from './ready.js';
 
 export interface RaftState {
   readonly id: NodeId;
@@ -44,6 +44,8 @@ export interface RaftState {
   readonly timers: Timers;
   /** Candidate: the answers of this campaign; the first answer of a node stands. */
   readonly votes: Map<NodeId, boolean>;
+  /** They decide nothing. */
+  refusals: readonly VoteRefusal[];
   /** Set exactly while `role` is leader. */
   leadership: LeaderState | undefined;
   readonly reads: ReadQueue;
@@ -214,6 +216,7 @@ export function createState(options: ResolvedRaftOptions): RaftState {
       isLeaderQuiescent: false,
     },
     votes: new Map(),
+    refusals: [],
     leadership: undefined,
     reads: { waiting: [], question: 0, askedAt: 0, index: 0 },
     nextReadId: options.incarnation * readIdsPerIncarnation + 1,

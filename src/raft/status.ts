@@ -3,9 +3,11 @@
  */
 
 import { lastIndex, lastTerm } from './log.js';
+import { mayCampaign } from './membership/adoption.js';
 import type { NodeId } from './message.js';
 import { inflight } from './progress.js';
-import type { ProgressStatus, RaftStatus } from './ready.js';
+import { dueTicks } from './quiescence.js';
+import type { ElectionStatus, ProgressStatus, RaftStatus } from './ready.js';
 import type { LeaderState, RaftState } from './state.js';
 
 export function statusOf(state: RaftState): RaftStatus {
@@ -29,6 +31,14 @@ export function statusOf(state: RaftState): RaftStatus {
     readsWaiting: state.reads.waiting.length,
     ...(leadership === undefined ? undefined : { progress: progressOf(state, leadership) }),
   };
+}
+
+export function electionOf(state: RaftState): ElectionStatus {
+  const { leadership, refusals, timers } = state;
+  if (leadership || !mayCampaign(state) || !Number.isFinite(dueTicks(state))) return { refusals };
+  const firesAt = Math.max(timers.electionResetAt + timers.electionTicks, timers.electionNotBefore);
+  const leftTicks = Math.max(0, firesAt - timers.now);
+  return { timer: { timeoutTicks: firesAt - timers.electionResetAt, leftTicks }, refusals };
 }
 
 /**

@@ -124,6 +124,7 @@ export const fixed = {
   ],
   'It only shortens what is shown to people.': [
     'api/nesting framesMax',
+    'raft/election refusalsMax',
     'replica/log-tail',
     'store/room/',
     'sharing/socket/presence',

@@ -272,7 +272,7 @@ export const importTable: ImportTable = {
     ...leaves,
   ],
   'lab/measure': leaves,
-  'lab/recording': ['raft/quorum', 'lab/check', 'lab/faults'],
+  'lab/recording': ['raft (types)', 'raft/quorum', 'lab/check', 'lab/faults'],
   lab: ['lab/check', 'runtime/disposal'],
   cli: ['*'],
   // The rest of the project stands outside; only `cli`, the threads and the tests look into it.

@@ -287,3 +287,18 @@ withBrowser('a page that only looks offers no change, and shows keys as text', a
   t.is(await page.locator('#bold, #picture').count(), 0);
   t.is(await page.locator('#connection').textContent(), 'live, only looking');
 });
+
+withBrowser('the demonstration finds a crashed leader by an election timer', async (t) => {
+  const page = await openCommand(t, []);
+  const speed = page.locator('#pace input');
+  await speed.fill(String(Number(await speed.getAttribute('max')) - 2));
+  await page
+    .getByText(/per hop/)
+    .first()
+    .waitFor();
+
+  await press(page, 'Crash the leader');
+
+  // A node that is told of the crash skips the pre-vote.
+  await t.notThrowsAsync(page.locator('.node[data-condition="pre-candidate"]').first().waitFor());
+});

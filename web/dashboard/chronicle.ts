@@ -65,6 +65,9 @@ export class Chronicle {
       case 'election':
         this.happenings.push({ at, text: electionText(event), kind: 'election' });
         break;
+      case 'refusal':
+        this.happenings.push({ at, text: event.text, kind: 'election' });
+        break;
       case 'fault': {
         const text = event.isOver ? `Over: ${event.text}` : event.text;
         const before = this.#faultOf.get(event.fault);

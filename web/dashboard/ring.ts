@@ -8,6 +8,7 @@ import { element, make, put } from './elements.js';
 import { type LinkCondition, LinkPainter, type SentMessage } from './link-painter.js';
 import { type Point, pair, RingShape } from './ring-shape.js';
 import { Surface } from './surface.js';
+import { drawTimers } from './timer-painter.js';
 
 /** A node, or the link between two. */
 export type Choice = readonly [string] | readonly [string, string];
@@ -92,6 +93,7 @@ export class Ring {
     const isStill = this.#isStill.matches;
     const painter = new LinkPainter(brush, this.#shape);
     painter.drawLinks(conditionsOf(scene), [this.#pointed, this.#choice]);
+    drawTimers(brush, this.#shape, scene);
     const marks = scene.messages.filter((message) => isSlowEnough(message, rate));
     if (marks.length > 0) painter.drawMessages(marks, scene, isStill);
     else painter.drawTraffic(scene.traffic, isStill ? 0 : screenMs);

@@ -25,7 +25,10 @@ export async function showLivePage(
   { stdout }: Pick<Terminal, 'stdout'>,
 ): Promise<Dashboard> {
   const options = { ...rest, port, hasClients, access, isAlwaysRecording: true };
-  const page = await servePage(cluster, options);
+  const page = await servePage(cluster, {
+    ...options,
+    isDemonstration: rest.handover === undefined,
+  });
   stdout.write(`See the cluster at ${stdout.colours.bold(page.url)}\n`);
   if (open) {
     void openBrowser(page.url).then((isOpen) => {

@@ -39,6 +39,8 @@ export interface ControlOptions {
   readonly access?: Access;
   /** The cluster is of a program from `signal` on. Then its `access` holds, and the clients stop. */
   readonly handover?: { readonly signal: AbortSignal; readonly access: Access } | undefined;
+  /** The nodes find a crash by their election timeouts, as in the paper. Default: they are told. */
+  readonly isDemonstration?: boolean | undefined;
 }
 
 export class Controls implements AsyncDisposable {
@@ -48,6 +50,7 @@ export class Controls implements AsyncDisposable {
   readonly #console: Console;
   readonly access: () => Access;
   readonly #handover: ControlOptions['handover'];
+  readonly #isDemonstration: boolean;
   readonly #ending = new AbortController();
   /** The names of the faults that were ordered here. */
   readonly #own = new Set<string>();
@@ -59,6 +62,7 @@ export class Controls implements AsyncDisposable {
     const { access = 'control', handover } = options;
     this.access = () => (handover?.signal.aborted ? handover.access : access);
     this.#handover = handover;
+    this.#isDemonstration = options.isDemonstration === true;
     handover?.signal.addEventListener('abort', () => this.#clients.stop());
     this.#cluster = cluster;
     this.#broadcaster = broadcaster;
@@ -144,7 +148,7 @@ export class Controls implements AsyncDisposable {
         await cluster.resume([node]);
         return `${node} goes on.`;
       case 'crash':
-        await cluster.crash([node], { restart: false });
+        await cluster.crash([node], { restart: false, announce: !this.#isDemonstration });
         return this.#tell(`crash ${node}`);
       case 'restart':
         await this.#restart(node);

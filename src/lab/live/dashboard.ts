@@ -94,6 +94,7 @@ export async function dashboard(
 
 export interface PageOptions extends Required<Omit<DashboardOptions, 'isAlwaysFilming'>> {
   readonly handover?: ControlOptions['handover'];
+  readonly isDemonstration?: ControlOptions['isDemonstration'];
   /** The page opens on the data, and not on the nodes. Default: false. */
   readonly isStoreFirst?: boolean;
 }
@@ -121,7 +122,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
       unwatched = controls.undo();
     },
   });
-  const controls = new Controls(cluster, broadcaster, { access, handover });
+  const controls = new Controls(cluster, broadcaster, { ...options, access });
   const store = new StoreView(cluster, () => {
     return { access: controls.access(), isAttached: isAttached() };
   });

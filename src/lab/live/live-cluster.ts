@@ -36,6 +36,13 @@ export interface SeenCluster
   readonly absence?: string | undefined;
   /** Of recent writes in the leader, if the calls of the program cannot be seen in this thread. */
   readonly latency?: Reports['latency'] | undefined;
+  readonly reports: {
+    report<Name extends keyof Reports>(
+      node: string,
+      call: readonly [Name, ReportQuery],
+      limit: WaitOptions,
+    ): Promise<Reports[Name]>;
+  };
   status(): SeenStatus;
   log(node: string, limit: WaitOptions): ReturnType<Cluster['log']>;
 }
@@ -44,18 +51,15 @@ export interface SeenCluster
 export interface LiveCluster extends SeenCluster, LiveStore {
   readonly options: { readonly name?: string | undefined; readonly dataDir?: unknown };
   readonly client: BalsaStore;
-  readonly reports: {
-    report<Name extends keyof Reports>(
-      node: string,
-      call: readonly [Name, ReportQuery],
-      limit: WaitOptions,
-    ): Promise<Reports[Name]>;
-  };
   /** Absent if the cluster is of this process. */
   presence?(): Promise<Presence>;
   pause(nodes: [string]): Promise<unknown>;
   resume(nodes: [string]): unknown;
-  crash(nodes: [string], options: { readonly restart: false }): Promise<unknown>;
+  /** A cluster in another process always announces it. */
+  crash(
+    nodes: [string],
+    options: { readonly restart: false; readonly announce: boolean },
+  ): Promise<unknown>;
   restart(nodes: [string]): Promise<unknown>;
   disk(nodes: [string], faults: DiskFaults): Promise<unknown>;
   transferLeadership(to: string, limit: OrderLimit): Promise<void>;

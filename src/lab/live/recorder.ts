@@ -3,7 +3,7 @@
  *
  *     members, status, traffic   shared memory: the nodes do not notice
  *     logs                       asked of the nodes whose log has changed
- *     elections                  events of the cluster
+ *     elections                  events of the cluster, and reports of the nodes (election-watch.ts)
  *     messages                   those on links with a fault, and in slow motion all
  *     calls                      the diagnostics channel `balsa:call` (calls.ts)
  *
@@ -24,6 +24,7 @@ import type {
   RecordedEvent,
 } from '../recording/recording.js';
 import { CallWatch } from './calls.js';
+import { ElectionWatch } from './election-watch.js';
 import { absenceOf, type FaultInForce, faultsOf } from './faults-in-force.js';
 import { isSettledLeader, type SeenCluster, type SeenStatus } from './live-cluster.js';
 import { wordsOf } from './message-words.js';
@@ -59,6 +60,7 @@ class Recorder implements Disposable {
   readonly #startedMs = systemClock.nowMs();
   readonly #listeners: readonly Disposable[];
   readonly #calls: CallWatch;
+  readonly #elections: ElectionWatch;
   readonly #ending = new AbortController();
   /** What was last told of each node, log and link, as JSON. */
   readonly #told = new Map<string, string>();
@@ -85,6 +87,11 @@ class Recorder implements Disposable {
       cluster.onAny((event) => this.#hear(event)),
     ];
     this.#calls = new CallWatch();
+    this.#elections = new ElectionWatch(cluster, {
+      nowMs: () => this.#now,
+      add: (event) => this.#fresh.push(event),
+      signal: this.#ending.signal,
+    });
     this.#look();
   }
 
@@ -97,7 +104,9 @@ class Recorder implements Disposable {
 
   readonly #look = (): void => {
     this.#see();
-    for (const node of this.#cluster.status().nodes) this.#askForLog(node);
+    const { nodes } = this.#cluster.status();
+    for (const node of nodes) this.#askForLog(node);
+    this.#elections.look(nodes);
     this.#looks += 1;
     this.#messages = 0;
     if (this.#looks % looksPerMeasure === 0) this.#measure();

@@ -89,6 +89,7 @@ function subjectOf(event: RecordedEvent): string | undefined {
   switch (event.kind) {
     case 'node':
     case 'log':
+    case 'refusal':
       return `${event.kind} ${event.id}`;
     case 'message':
       return `${event.from} ${event.to} ${event.type}`;

@@ -25,6 +25,8 @@ export type RecordedEvent = { readonly at: number } & (
   | MessageEvent
   | TrafficEvent
   | ElectionEvent
+  | TimerEvent
+  | RefusalEvent
   | FaultEvent
   | CallEvent
   | LoadEvent
@@ -110,6 +112,22 @@ export interface ElectionEvent {
   readonly id: string;
   readonly term: number;
   readonly step: 'campaigned' | 'won' | 'stepped down';
+}
+
+/** The election timer of a node in slow motion, from now on. */
+export interface TimerEvent {
+  readonly kind: 'timer';
+  readonly id: string;
+  /** `null`: it does not run. */
+  readonly span: { readonly from: number; readonly to: number } | null;
+}
+
+/** A node has refused a vote. */
+export interface RefusalEvent {
+  readonly kind: 'refusal';
+  readonly id: string;
+  /** A sentence with the candidate and the reason. */
+  readonly text: string;
 }
 
 /** A fault begins or ends. */

@@ -9,6 +9,7 @@ import type {
   MessageEvent,
   NodeEvent,
   RecordedEvent,
+  TimerEvent,
   TrafficEvent,
   VerdictEvent,
 } from './recording.js';
@@ -18,6 +19,7 @@ export interface Scene {
   readonly members: MembersEvent;
   readonly nodes: ReadonlyMap<string, NodeEvent>;
   readonly logs: ReadonlyMap<string, LogEvent & { readonly at: number }>;
+  readonly timers: ReadonlyMap<string, TimerEvent>;
   /** On their way at this moment. */
   readonly messages: readonly (MessageEvent & { readonly at: number })[];
   /** In force at this moment. */
@@ -42,6 +44,7 @@ const beginning: Scene = {
   members: allVoting([]),
   nodes: new Map(),
   logs: new Map(),
+  timers: new Map(),
   messages: [],
   faults: new Map(),
   traffic: [],
@@ -97,8 +100,9 @@ export class Projector {
   /** The recording from then on. It begins with events that say what is true at that moment. */
   eventsFrom(at: number): readonly RecordedEvent[] {
     const scene = this.sceneAt(at);
-    const { messages, nodes, logs, faults, traffic, load, verdict, hopMs } = scene;
-    const states = [...nodes.values(), ...logs.values(), ...faults.values(), load, verdict]
+    const { messages, nodes, logs, timers, faults, traffic, load, verdict, hopMs } = scene;
+    const ofNodes = [...nodes.values(), ...logs.values(), ...timers.values()];
+    const states = [...ofNodes, ...faults.values(), load, verdict]
       .filter((event) => event !== undefined)
       .map((event): RecordedEvent => ({ ...event, at }));
     const first: readonly RecordedEvent[] = [
@@ -128,6 +132,7 @@ function play(before: Scene, events: readonly RecordedEvent[], at: number): Scen
     at,
     nodes: new Map(before.nodes),
     logs: new Map(before.logs),
+    timers: new Map(before.timers),
     faults: new Map(before.faults),
   };
   let messages = [...before.messages];
@@ -156,7 +161,7 @@ function apply(scene: Mutable, event: Exclude<RecordedEvent, { readonly kind: 'm
   switch (event.kind) {
     case 'members':
       scene.members = event;
-      for (const byNode of [scene.nodes, scene.logs]) {
+      for (const byNode of [scene.nodes, scene.logs, scene.timers]) {
         for (const id of byNode.keys()) if (!event.nodes.includes(id)) byNode.delete(id);
       }
       break;
@@ -165,6 +170,9 @@ function apply(scene: Mutable, event: Exclude<RecordedEvent, { readonly kind: 'm
       break;
     case 'log':
       scene.logs.set(event.id, event);
+      break;
+    case 'timer':
+      scene.timers.set(event.id, event);
       break;
     case 'traffic':
       scene.traffic = event.links;
@@ -189,6 +197,7 @@ function apply(scene: Mutable, event: Exclude<RecordedEvent, { readonly kind: 'm
       scene.hasClients = event.areRunning;
       break;
     case 'election':
+    case 'refusal':
     case 'failure':
       break;
   }

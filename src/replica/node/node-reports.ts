@@ -1,4 +1,5 @@
-/** What a node tells an operator about its store. Reports are JSON, and change nothing. */
+/** What a node tells an operator about its store and its elections. Reports are JSON, and change nothing. */
+import type { ElectionStatus, Raft } from '../../raft/index.js';
 import { type LockSurvey, surveyLocks } from '../../store/queries/lock-survey.js';
 import {
   type KeyFacts,
@@ -20,6 +21,10 @@ export interface Reports {
   /** `next` is the `from` of the next page. */
   readonly keys: { readonly rows: readonly KeyFacts[]; readonly next?: string };
   readonly locks: LockSurvey;
+  /** The timer is in real time, also in slow motion. */
+  readonly election: Pick<ElectionStatus, 'refusals'> & {
+    readonly timer?: { readonly timeoutMs: number; readonly leftMs: number };
+  };
 }
 
 /** Each is a key, with one character for each of its bytes. A report reads those that it needs. */
@@ -32,6 +37,9 @@ export interface ReportQuery {
 export interface Reporter {
   readonly machine: StateMachine;
   readonly replica: Replica;
+  readonly raft: Raft;
+  /** The real time until so many more ticks of the core have passed. */
+  readonly msUntil: (ticks: number) => number;
   readonly latency: WriteLatency;
   /** The longest answer that every link carries. */
   readonly bytesMax: number;
@@ -42,7 +50,7 @@ const keysMax = 25;
 const headBytes = 1_536;
 
 export function* reportOf(
-  { machine, replica, latency, bytesMax }: Reporter,
+  { machine, replica, raft, msUntil, latency, bytesMax }: Reporter,
   name: keyof Reports,
   { prefix = '', from = '', deeper = '' }: ReportQuery,
 ): Work<Reports[keyof Reports]> {
@@ -58,6 +66,12 @@ export function* reportOf(
       return { ...replica.usage.report, rssBytes: process.memoryUsage.rss() };
     case 'latency':
       return latency.take(systemClock.nowMs());
+    case 'election': {
+      const { timer, refusals } = raft.election;
+      if (timer === undefined) return { refusals };
+      const timeoutMs = msUntil(timer.timeoutTicks) - msUntil(0);
+      return { timer: { timeoutMs, leftMs: msUntil(timer.leftTicks) }, refusals };
+    }
     case 'prefixes': {
       const survey = yield* surveyPrefixes(machine, { prefix, deeper });
       return { ...survey, rows: fitting(survey.rows) };

@@ -275,10 +275,17 @@ class Node implements Behavior {
       return false;
     },
     report: (name, query) => {
-      const { machine, replica } = this.#booted;
+      const { machine, replica, raft } = this.#booted;
+      const { clock } = this.#context.space;
+      const nowMs = clock.nowMs();
+      const msUntil = (ticks: number): number => (this.#time.msAt(ticks) - nowMs) * clock.slowness;
       const bytesMax = this.#context.data.limits.entryBytesMax;
       return this.#inPieces(
-        reportOf({ machine, replica, latency: this.#latency, bytesMax }, name, query),
+        reportOf(
+          { machine, replica, raft, msUntil, latency: this.#latency, bytesMax },
+          name,
+          query,
+        ),
       );
     },
     logTail: (entriesMax: number) => tailOf(this.#opened.storage.log, entriesMax),

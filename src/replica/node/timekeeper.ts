@@ -73,6 +73,11 @@ export class Timekeeper {
     return this.#ticks.passed(nowMs);
   }
 
+  /** When so many ticks will have passed since the last turn. */
+  msAt(ticks: number): number {
+    return this.#ticks.dueMs(ticks);
+  }
+
   /**
    * When the node needs its next turn, in ms of its clock. Infinity: it is quiescent. Call this
    * only when the node can be woken, because somebody may begin to wait at once.

@@ -76,7 +76,14 @@ const newsMsMax = 250;
 const orderMsMax = 5_000;
 const logLength = 20;
 
-const reportName = oneOf<keyof Reports>(['usage', 'latency', 'prefixes', 'keys', 'locks']);
+const reportName = oneOf<keyof Reports>([
+  'usage',
+  'latency',
+  'prefixes',
+  'keys',
+  'locks',
+  'election',
+]);
 const key: Option<string> = {
   expected: 'a string',
   default: '',

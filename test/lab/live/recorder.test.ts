@@ -167,3 +167,25 @@ test.serial('a commit counts as one write, and the replay of a log as none', asy
 
   t.is(served(), 0);
 });
+
+test.serial('slow motion shows the timers, and a refused vote has its reason @slow', async (t) => {
+  await using cluster = await createCluster({ electionTimeout: { minMs: 300, maxMs: 600 } });
+  await cluster.set('a', 1);
+  const viewer = new Viewer();
+  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
+
+  const slow = cluster.slowMotion({ hopMs: 500 });
+  const { id, span } = await viewer.finds('timer', (timer) => timer.span !== null);
+  slow[Symbol.dispose]();
+  await viewer.sees(({ timers }) => [...timers.values()].every((timer) => timer.span === null));
+  cluster.partition({
+    kind: 'links',
+    links: cluster.nodes.filter((one) => one !== id).map((source) => ({ source, destination: id })),
+  });
+  const { text } = await viewer.finds('refusal', (refusal) => refusal.id !== id);
+
+  const slowness = 1 + (3 * 500) / (300 - cluster.options.heartbeatMs);
+  const timeoutMs = Math.round((span.to - span.from) / slowness);
+  t.true(timeoutMs >= 300 && timeoutMs <= 600, `${timeoutMs}`);
+  t.regex(text, /^n\d refuses n\d its (pre-)?vote for term \d+: it/);
+});

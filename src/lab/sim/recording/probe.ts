@@ -16,6 +16,7 @@ import type {
   RecordedEvent,
   Recording,
 } from '../../recording/recording.js';
+import { refusalEvents } from '../../recording/refusals.js';
 import { describeMessage } from '../trace.js';
 
 /** What a node is now. `booted` is absent while it is down. */
@@ -38,6 +39,8 @@ export class Probe {
   readonly #seen = new Map<string, NodeEvent>();
   /** How the log of each node ended when it was seen last. */
   readonly #ends = new Map<string, string>();
+  /** The count of the last refusal that was told of each incarnation. */
+  readonly #refusals = new WeakMap<BootedReplica['raft'], number>();
   /** Messages on their way, by what names them. */
   readonly #underWay = new Map<unknown, Sent[]>();
   #endsAt = 0;
@@ -67,6 +70,7 @@ export class Probe {
     const isShown = this.#members?.nodes.includes(node.id) ?? true;
     if (isNew && isShown) this.add({ at, ...event });
     if (isNew) this.#tellElection(at, event, before);
+    this.#tellRefusals(at, node);
     const { log } = node;
     if (log === undefined || !isShown) return;
     const end = `${log.firstIndex} ${log.lastIndex} ${log.termAt(log.lastIndex)}`;
@@ -136,6 +140,14 @@ export class Probe {
       if (event !== undefined && id !== lookedAt) this.add({ at, ...event });
       this.#ends.delete(id);
     }
+  }
+
+  #tellRefusals(at: number, { id, booted }: SeenNode): void {
+    if (booted === undefined) return;
+    const { refusals } = booted.raft.election;
+    const told = this.#refusals.get(booted.raft) ?? 0;
+    for (const event of refusalEvents(id, refusals, told)) this.add({ at, ...event });
+    this.#refusals.set(booted.raft, refusals.at(-1)?.count ?? 0);
   }
 
   #tellElection(at: number, { id, role, term }: NodeEvent, before: NodeEvent | undefined): void {

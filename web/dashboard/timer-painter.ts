@@ -1,0 +1,23 @@
+/** Draws what is left of each election timer, as an arc around its node. */
+import type { Scene } from '../../src/lab/recording/scene.js';
+import type { Brush } from '../shared/brush.js';
+import type { RingShape } from './ring-shape.js';
+
+/** In pixels. The arc fits between a node and the outline of a chosen one. */
+const arc = { gap: 3.5, width: 4 } as const;
+const top = -Math.PI / 2;
+
+export function drawTimers({ pen, use }: Brush, shape: RingShape, scene: Scene): void {
+  use('vote');
+  pen.lineWidth = arc.width;
+  pen.setLineDash([]);
+  for (const [id, { x, y }] of shape.positions) {
+    const [span, node] = [scene.timers.get(id)?.span, scene.nodes.get(id)];
+    if (!span || span.to <= scene.at || node?.state !== 'running' || node.role === 'leader')
+      continue;
+    const share = Math.min(1, (span.to - scene.at) / (span.to - span.from));
+    pen.beginPath();
+    pen.arc(x, y, shape.radius + arc.gap, top, top + 2 * Math.PI * share);
+    pen.stroke();
+  }
+}
