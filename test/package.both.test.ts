@@ -169,6 +169,7 @@ soak('every command of the README, and some more, works where balsa is installed
   const others = [
     'balsa start',
     'balsa top',
+    'balsa get user/7 --data-dir data',
     'balsa chaos --seconds 2 --history history.jsonl',
     'balsa check history.jsonl',
     'balsa sim --seeds 1..100',
@@ -186,7 +187,7 @@ soak('every command of the README, and some more, works where balsa is installed
     );
   }
 
-  // The program whose key the README reads.
+  // The program whose key `balsa get` reads.
   const program = `const store = await (await import('balsa')).openStore({ dataDir: 'data' });
     await store.set('user/7', { name: 'Ann' });
     await store.close();`;

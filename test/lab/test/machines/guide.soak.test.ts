@@ -1,4 +1,4 @@
-/** The test and the benchmark of docs/guide/state-machines.md. `docs.both.test.ts` runs the rest. */
+/** The ava tests of the README and of docs/guide/state-machines.md, and that guide's benchmark. */
 import { spawnSync } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,11 +12,15 @@ const { text } = pages.find(({ path }) => path === 'docs/guide/state-machines.md
 const ava = [join(root, 'node_modules/.bin/ava'), '--timeout=5m'];
 
 function runWith(t: ExecutionContext, ledger: string, words: string[]) {
-  const cwd = emptyProject(t, {
+  return runIn(t, words, {
     'ledger.js': transformSync(ledger, { loader: 'ts' }).code,
     'ledger.test.mjs': exampleFiles['ledger.test.mjs'],
     'transfers.mjs': exampleFiles['transfers.mjs'],
   });
+}
+
+function runIn(t, words, files) {
+  const cwd = emptyProject(t, files);
   link(cwd, 'ava');
   symlinkSync(root, join(cwd, 'node_modules/balsa'));
   const env = { TMPDIR: process.env['TMPDIR'] };
@@ -46,4 +50,15 @@ test.serial('the benchmark of the ledger runs', (t) => {
 
   t.is(status, 0, stdout + stderr);
   t.regex(stdout, /equal digests on all nodes/);
+});
+
+test.serial('the test of the README passes, and fails as it says without `once`', (t) => {
+  const right = exampleFiles['pay.test.mjs'];
+
+  const [passed, failed] = [right, right.replace(/, \{ once.*?\}/, '')].map((file) =>
+    runIn(t, ava, { 'pay.test.mjs': file }),
+  );
+
+  t.is(passed.status, 0, passed.stdout + passed.stderr);
+  t.regex(failed.stdout, /the reply to a write of shop is lost/);
 });
