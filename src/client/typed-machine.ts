@@ -29,22 +29,43 @@ type CallsOf<Source, Method extends string> =
   MachineOf<Source> extends Record<Method, infer Code> ? WithUnion<OverloadsOf<Code>> : never;
 
 /**
- * TypeScript infers only from the last signature. But an intersection drops a signature that it
+ * TypeScript infers only from the last signatures. But an intersection drops a signature that it
  * already has, so with the known ones in front, the one before them becomes the last.
  */
-type OverloadsOf<Code, Known = unknown, Calls extends Call[] = []> = Known & Code extends (
-  ...args: infer Args
-) => infer Result
-  ? IsAmong<[FirstOf<Args>, Result], Calls[number]> extends false
+type OverloadsOf<Code, Known = unknown, Calls extends Call[] = []> =
+  FirstNew<LastOf<Known & Code>, Calls[number]> extends [infer Args extends unknown[], infer Result]
     ? OverloadsOf<Code, Known & ((...args: Args) => Result), [[FirstOf<Args>, Result], ...Calls]>
-    : Calls
-  : Calls;
+    : Calls;
+
+/** The last signature comes first. Generic ones are never dropped, so this looks past five of them. */
+type LastOf<Code> = Code extends {
+  (...args: infer A6): infer R6;
+  (...args: infer A5): infer R5;
+  (...args: infer A4): infer R4;
+  (...args: infer A3): infer R3;
+  (...args: infer A2): infer R2;
+  (...args: infer A1): infer R1;
+}
+  ? [[A1, R1], [A2, R2], [A3, R3], [A4, R4], [A5, R5], [A6, R6]]
+  : [];
+
+type FirstNew<Last, Known> = Last extends [
+  [infer Args extends unknown[], infer Result],
+  ...infer Rest,
+]
+  ? true extends IsAmong<[FirstOf<Args>, Result], Known>
+    ? FirstNew<Rest, Known>
+    : [Args, Result]
+  : undefined;
 
 type FirstOf<Args extends unknown[]> = Args extends [] ? unknown : Args[0];
 
-type IsAmong<One, All> = true extends (All extends One ? (One extends All ? true : never) : never)
-  ? true
-  : false;
+/** Tests for identity, because `any` or an optional field makes different types assignable. */
+type IsAmong<One, All> = All extends unknown
+  ? (<T>() => T extends One ? 1 : 2) extends <T>() => T extends All ? 1 : 2
+    ? true
+    : never
+  : never;
 
 /** The last signature accepts a command whose kind is known only at run time. */
 type WithUnion<Calls extends Call[]> = Calls extends [Call]

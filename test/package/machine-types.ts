@@ -56,6 +56,16 @@ export const machinePrograms: Record<string, string> = {
     is<boolean>()(await client.machine<Many>('').query(null), true);
     interface Generic extends Omit<Many, 'apply'> { apply<C extends 'a' | 'b'>(command: C): { a: 1; b: 2 }[C] }
     is<1 | 2>()((await client.machine<Generic>('').submit('a')).result, true);
+    interface Mixed extends Omit<Many, 'apply' | 'query'> {
+      apply(command: 'first'): 1;
+      ${[1, 2, 3, 4, 5].map((at) => `apply<T>(command: { echo${at}: T }): T;`).join('\n')}
+      query(question: 'first'): 1;
+      query(question: { page: 1; after?: string }): 2;
+      query(question: { page: 1; before?: string }): 2;
+      query(question: any): any;
+    }
+    is<1>()((await client.machine<Mixed>('').submit('first')).result, true);
+    is<1>()(await client.machine<Mixed>('').query('first'), true);
     is<unknown>()((await client.machine<b.MachineFactory>('').submit(1)).result, true);
     is<b.MachineClient>()(client.machine('untyped'), true);
   `,
