@@ -35,11 +35,19 @@ const program = `
   });
   performance.now = process.uptime = () => 0;
   process.hrtime = Object.assign(() => [0, 0], { bigint: () => 0n });
+  let seed = 1;
+  Math.random = () => (seed = (seed * 48271) % 2147483647) / 2147483647;
+  const { default: crypto } = await import('node:crypto');
+  let hasDrawn = false;
+  for (const name of ['randomInt', 'randomBytes', 'randomFillSync', 'getRandomValues']) {
+    const owner = name in crypto.webcrypto ? crypto.webcrypto : crypto;
+    const real = owner[name].bind(owner);
+    owner[name] = (...args) => ((hasDrawn = true), real(...args));
+  }
+  (await import('node:module')).syncBuiltinESMExports();
   const module = await import(url);
   const create = module.createStateMachine ?? module.default.createStateMachine;
   const read = () => deserialize(Buffer.from(input, 'base64'));
-  let seed = 1;
-  Math.random = () => (seed = (seed * 48271) % 2147483647) / 2147483647;
   const make = () => ((seed = 1), create());
   const reply = (call) => {
     seed = 1;
@@ -53,11 +61,14 @@ const program = `
     }),
     answers: ask(machine),
   });
+  hasDrawn = false;
   const witness = make();
   const [before, again, first] = [ask(witness), ask(witness), run(make())];
-  return { idle: [before, again, ask(witness)], runs: [first, run(make())] };`;
+  const seen = { idle: [before, again, ask(witness)], runs: [first, run(make())] };
+  if (hasDrawn) throw new Error('a difference may be chance');
+  return seen;`;
 
-/** The evidence, as sentences. There is none if a thread cannot load the module. */
+/** The evidence, as sentences. Rejects if a thread cannot load or judge the module. */
 export async function sharingInFreshModule(
   url: string,
   script: Script,
@@ -69,9 +80,7 @@ export async function sharingInFreshModule(
     return bytes <= commandBytesMax;
   });
   const look = (): Promise<Difference | undefined> =>
-    observe(url, commands, questions)
-      .then((seen) => firstDifference(seen, commands, questions))
-      .catch(() => undefined);
+    observe(url, commands, questions).then((seen) => firstDifference(seen, commands, questions));
   const first = await look();
   // Its clocks stand still. A difference from another source, such as a UUID, does not repeat.
   const second = first && (await look());

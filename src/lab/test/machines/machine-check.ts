@@ -61,7 +61,12 @@ export class MachineCheck implements Maker {
     for (const kind of kindsOf(history)) this.#freshKinds.add(kind);
     if (this.#freshKinds.size === known) return;
     this.#freshLeft -= 1;
-    this.#sharing = await sharingInFreshModule(this.#url, scriptOf(history, 1, prng));
+    try {
+      this.#sharing = await sharingInFreshModule(this.#url, scriptOf(history, 1, prng));
+    } catch {
+      // The next thread would fail, too, perhaps only at its timeout.
+      this.#freshLeft = 0;
+    }
     this.#hasFailed = this.#sharing !== undefined;
   }
 

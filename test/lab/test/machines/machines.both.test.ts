@@ -1,6 +1,7 @@
 /** `simulate` names the mistakes of custom machines, and accuses no correct one. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { threadId } from 'node:worker_threads';
 import { type Sim, simulate } from '../../../../src/lab/test/index.js';
 import { seedsOf } from '../../../seeds.js';
 import { sized, test, times } from '../../../soak.js';
@@ -96,6 +97,40 @@ test('another order or encoding gets one warning, and fails no seed @slow', asyn
   await simulate({ seeds: 2, machines: machinesOf('two forms') }, fill);
 
   t.deepEqual(codes, ['BALSA_MACHINE_ORDER', 'BALSA_MACHINE_ORDER']);
+});
+
+/** A machine without a state. */
+function machineWith(head: string, query: string): URL {
+  const source = `${head};
+    export const createStateMachine = () =>
+      ({ apply() {}, query: ${query}, snapshot: () => new Uint8Array(), restore() {} });`;
+  return new URL(`data:text/javascript,${encodeURIComponent(source)}`);
+}
+
+/** Each seed has a new kind of command. A second thread for a seed confirms a difference. */
+async function threadsFor(stateMachine: URL, seeds: number): Promise<number> {
+  let threads = 0;
+  const count = () => (threads += 1);
+  process.on('worker', count);
+  await simulate({ stateMachine, seeds, faults: 'none' }, async ({ cluster, seed }) => {
+    await cluster.submit('new'.repeat(seed));
+    await Promise.all(Array.from({ length: 16 }, (_, number) => cluster.query(number)));
+  }).finally(() => process.off('worker', count));
+  return threads;
+}
+
+test.serial('a query that tosses a coin is not suspected of shared state @slow', async (t) => {
+  const head = `import { randomBytes, randomInt } from 'node:crypto'; const { random } = Math`;
+  for (const toss of ['random() < 0.5', 'randomInt(2)', 'randomBytes(1)[0] % 2']) {
+    t.is(await threadsFor(machineWith(head, `() => ${toss}`), 1), 1, toss);
+  }
+});
+
+test.serial('a module that no thread can load is tried once @slow', async (t) => {
+  const head = `import { threadId } from 'node:worker_threads';
+    if (threadId !== ${threadId}) throw new Error('not here')`;
+
+  t.is(await threadsFor(machineWith(head, '() => 0'), 3), 1);
 });
 
 test('nodes that have restored a snapshot are still compared @slow', async (t) => {
