@@ -37,6 +37,20 @@ test('balsa loads without the frameworks, and an adapter names the one that it l
   }
 });
 
+test('a socket.io-adapter that is too old is refused by name', async (t) => {
+  const cwd = await unpacked(t, {
+    'node_modules/socket.io-adapter/package.json': '{ "version": "2.5.3" }',
+    'node_modules/socket.io-adapter/index.js': 'exports.Adapter = class {};',
+  });
+
+  for (const load of ['require', 'await import']) {
+    const code = `try { ${load}('balsa/socket.io'); } catch (e) { console.log(e.code, e.message); }`;
+    const { stdout } = await evaluate(cwd, code);
+
+    t.regex(stdout, /^RAFT_INVALID_OPTION socket.io-adapter is too old.*2\.5\.4.*npm install/);
+  }
+});
+
 test('an adapter of one kind of module works on a store of the other', async (t) => {
   const names = JSON.stringify(entries);
   const { stdout } = await evaluate(

@@ -4,16 +4,9 @@
  * The base class acts on the messages of other servers. Its methods that send are replaced: they
  * would let local clients wait for the store, and count the servers before a request has its place.
  */
-import {
-  Adapter,
-  type BroadcastOptions,
-  ClusterAdapter,
-  type ClusterMessage,
-  type ClusterResponse,
-  MessageType,
-  type Room,
-} from 'socket.io-adapter';
-import { systemClock } from '../../time/clock.js';
+import type { BroadcastOptions, ClusterMessage, ClusterResponse, Room } from 'socket.io-adapter';
+import { nextTick, systemClock } from '../../time/clock.js';
+import { Adapter, ClusterAdapter, MessageType } from './base.js';
 import type { Member } from './member.js';
 import type { Fields, Head, Packet, ParserOwner } from './messages.js';
 
@@ -22,11 +15,12 @@ export interface Namespace {
   readonly name: string;
   readonly server: ParserOwner & { readonly _opts: { readonly connectionStateRecovery?: unknown } };
   readonly adapter?: unknown;
+  readonly sockets: ReadonlyMap<string, { _onclose(reason: string): unknown }>;
   use(middleware: (socket: unknown, next: () => void) => void): unknown;
 }
 
 /** The methods for the sockets of this server. With µWebSockets.js, socket.io replaces some. */
-const local: Adapter = Adapter.prototype;
+const local = Adapter.prototype;
 
 export class StoreAdapter extends ClusterAdapter {
   readonly #nsp: Namespace;
@@ -39,8 +33,8 @@ export class StoreAdapter extends ClusterAdapter {
     this.#nsp = nsp;
     this.#member = member;
     member.attach(nsp.name, this);
-    // A client that is connected must get what another server emits from then on.
-    nsp.use((_, next) => (member.joining ? void member.joining.then(() => next()) : next()));
+    // The middleware stays when `io.adapter()` replaces this adapter.
+    nsp.use((_, next) => (nsp.adapter === this ? member.admit(next) : next()));
     if (nsp.server._opts.connectionStateRecovery) {
       const reason = 'a client that reconnects gets a new session';
       member.scope.report('RAFT_INVALID_OPTION', 'has no connectionStateRecovery', { reason });
@@ -49,6 +43,17 @@ export class StoreAdapter extends ClusterAdapter {
 
   override close(): Promise<void> {
     return this.#member.detach(this.#nsp.name, this);
+  }
+
+  /**
+   * Each new socket joins its own room. One that was in a later middleware when the close began is
+   * disconnected as the others were, while the messages of its handlers can still be sent.
+   */
+  override addAll(id: string, rooms: Set<Room>): Promise<void> | void {
+    if (this.#member.isClosing && this.#nsp.adapter === this) {
+      nextTick(() => this.#nsp.sockets.get(id)?._onclose('server shutting down'));
+    }
+    return super.addAll(id, rooms);
   }
 
   override serverCount(): Promise<number> {

@@ -21,6 +21,9 @@ const isBinary = 1;
 /** What the objects of a waiting message take beside its bytes. */
 const messageOverheadBytes = 300;
 
+/** A frame without a message: its only piece is empty, and neither begins nor ends one. */
+export const pingFrame: Buffer = Buffer.alloc(headBytes);
+
 /** Copies the parts, so that later changes do not matter. */
 export function joinParts(parts: readonly Part[]): Buffer {
   const size = parts.reduce((sum, part) => sum + headBytes + Buffer.byteLength(part), 0);

@@ -2,10 +2,12 @@
  * One socket.io server among those that share a store. All its namespaces use one watch, one lease
  * and one row of frames, so its messages keep their order across them.
  */
-import { MessageType } from 'socket.io-adapter';
+
 import { RaftError } from '../../errors.js';
-import { sleep, systemClock, type Timer, throwLater } from '../../time/clock.js';
+import { nextTurn, sleep, systemClock, type Timer, throwLater } from '../../time/clock.js';
 import type { OpenedStore } from '../namespace.js';
+import { Allowance } from './allowance.js';
+import { MessageType } from './base.js';
 import { joinParts, partsOf } from './frames.js';
 import type { ParserOwner } from './messages.js';
 import { decodeFields, encodeMessage, type Fields, type Head } from './messages.js';
@@ -14,6 +16,7 @@ import { Presence } from './presence.js';
 import { Reader } from './reader.js';
 import { Request, type RequestHandler } from './request.js';
 import { Scope } from './scope.js';
+import { Watchdog } from './watchdog.js';
 import { Writer } from './writer.js';
 
 /** The adapter of a namespace. */
@@ -27,7 +30,14 @@ const joinWaitMs = 2_000;
 /** How long a close waits for its frames to be read, and then for its lease to end. */
 const cleanUpMs = 1_000;
 
-const dropping = 'drops messages for the other servers';
+/**
+ *     joining    it may still miss messages, so new clients wait
+ *     serving
+ *     closing    it sends its last messages, and waits for its requests; new clients wait
+ *     leaving    it also stops responding, or the requests of others would prolong the close
+ *     closed     socket.io has had its turn to end the connections of the waiting clients
+ */
+type Phase = 'joining' | 'serving' | 'closing' | 'leaving' | 'closed';
 
 const responseTypes: Partial<Record<MessageType, MessageType>> = {
   [MessageType.BROADCAST]: MessageType.BROADCAST_CLIENT_COUNT,
@@ -37,8 +47,6 @@ const responseTypes: Partial<Record<MessageType, MessageType>> = {
 
 export class Member {
   readonly scope: Scope;
-  /** Resolves when it gets all later messages, or has waited too long for that. Then it is absent. */
-  joining: Promise<void> | undefined;
   readonly #server: ParserOwner;
   readonly #reader: Reader;
   readonly #writer: Writer;
@@ -46,8 +54,9 @@ export class Member {
   readonly #requests = new Map<string, { request: Request; timer: Timer }>();
   readonly #running: Promise<void>;
   #requestCount = 0;
-  /** False at the end of a close, which the requests of others would otherwise prolong. */
-  #responds = true;
+  #phase: Phase = 'joining';
+  /** Resolves when new clients need not wait any longer in this phase. */
+  #gate: Promise<void>;
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -67,10 +76,10 @@ export class Member {
     this.#writer = new Writer(this.scope, this.#reader);
     this.scope.signal.addEventListener('abort', () => this.#abandon());
     this.#running = this.#run(opening);
-    this.joining = this.scope
+    this.#gate = this.scope
       .until(() => this.#reader.servers.has(id), joinWaitMs)
       .then(() => {
-        this.joining = undefined;
+        if (this.#phase === 'joining') this.#phase = 'serving';
       });
   }
 
@@ -79,6 +88,16 @@ export class Member {
     const { servers } = this.#reader;
     if (this.scope.signal.aborted) return 1;
     return servers.size + (servers.has(this.scope.id) ? 0 : 1);
+  }
+
+  get isClosing(): boolean {
+    return this.#phase === 'closing' || this.#phase === 'leaving';
+  }
+
+  /** Calls `next` when a new client may go on. A refusal would keep it from reconnecting. */
+  admit(next: () => void): void {
+    if (this.#phase === 'joining' || this.isClosing) void this.#gate.then(() => this.admit(next));
+    else next();
   }
 
   /** The time that socket.io's `timeout()` has given a call, or else `timeoutMs`. */
@@ -94,13 +113,20 @@ export class Member {
   /** The server leaves with its last namespace. Never rejects. */
   async detach(nsp: string, receiver: Receiver): Promise<void> {
     if (this.#receivers.get(nsp) === receiver) this.#receivers.delete(nsp);
-    if (this.#receivers.size === 0) this.#closing ??= this.#close();
+    if (this.#receivers.size === 0 && this.#closing === undefined) {
+      this.#phase = 'closing';
+      this.#closing = this.#close();
+      this.#gate = this.#closing.then(nextTurn).then(() => {
+        this.#phase = 'closed';
+      });
+    }
     await this.#closing;
   }
 
   /** Throws if the message cannot be encoded. Returns the error for which it was dropped, if any. */
   send(head: Head, fields: Fields): unknown {
-    if (head.to !== undefined && !this.#responds) return undefined;
+    const responds = this.#phase !== 'leaving' && this.#phase !== 'closed';
+    if (head.to !== undefined && !responds) return undefined;
     const message = joinParts(encodeMessage(this.#server, head, fields));
     const { signal, options } = this.scope;
     if (!signal.aborted && this.#writer.add(message)) return undefined;
@@ -108,7 +134,10 @@ export class Member {
     const error = signal.aborted
       ? signal.reason
       : new RaftError('RAFT_OVERLOADED', limit, { details: { outcome: 'rejected' } });
-    if (!this.#hasLeft) this.scope.reportCause(dropping, error);
+    if (!this.#hasLeft) this.scope.reportCause('drops messages for the other servers', error);
+    else if (this.#mayHaveOthers && head.type !== MessageType.FETCH_SOCKETS) {
+      this.scope.reportCause('drops messages that are sent after io.close()', error);
+    }
     return error;
   }
 
@@ -134,10 +163,21 @@ export class Member {
     return this.#closing !== undefined && this.scope.signal.aborted;
   }
 
+  get #mayHaveOthers(): boolean {
+    return this.#reader.hasOthers || this.#reader.revision === undefined;
+  }
+
   async #run(opening: Promise<OpenedStore>): Promise<void> {
     try {
       const opened = await opening;
-      const tasks = [this.#reader, this.#writer, new Presence(this.scope, this.#reader)];
+      const [scope, reader, writer] = [this.scope, this.#reader, this.#writer];
+      const tasks = [
+        reader,
+        writer,
+        new Presence(scope, reader),
+        new Watchdog(scope, reader, writer),
+        new Allowance(scope, reader, writer),
+      ];
       await Promise.all(tasks.map((task) => task.run(opened)));
     } catch (error) {
       if (!this.scope.signal.aborted) this.scope.reportCause('has no store', error);
@@ -200,9 +240,10 @@ export class Member {
     const [scope, writer] = [this.scope, this.#writer];
     if (await this.#flush()) {
       await scope.until(() => this.#requests.size === 0, scope.options.timeoutMs);
-      this.#responds = false;
-      await this.#flush();
-      await scope.until(() => writer.written === writer.added && !writer.keepsFrames, cleanUpMs);
+      this.#phase = 'leaving';
+      const isWorking = await this.#flush();
+      await scope.until(() => writer.written === writer.added && writer.keptBytes === 0, cleanUpMs);
+      if (isWorking && writer.written < writer.added) await this.#flush();
     }
     const details = { outcome: 'unknown' } as const;
     scope.stop(new RaftError('RAFT_STOPPED', 'the server is closed', { details }));
@@ -224,7 +265,7 @@ export class Member {
     const { reason } = this.scope.signal;
     const { added, written } = this.#writer;
     this.#writer.clear();
-    if (added > written) this.scope.reportCause(dropping, reason);
+    if (added > written) this.scope.reportCause('drops messages that were waiting', reason);
     for (const [requestId, { request }] of this.#requests) {
       this.#remove(requestId);
       guarded(() => request.fail(reason));

@@ -4,8 +4,9 @@
  * The first part is a head in JSON. A packet follows as the server's own parser has encoded it, so
  * a client of another server gets what a local one gets. Other payloads follow as JSON.
  */
-import { MessageType } from 'socket.io-adapter';
+
 import { RaftError } from '../../errors.js';
+import { MessageType } from './base.js';
 import type { Part } from './frames.js';
 
 /** What a socket.io server has of its parser. */

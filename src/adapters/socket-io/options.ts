@@ -17,7 +17,7 @@ export interface SocketIoOptions {
    * only the clients of this server.
    */
   readonly waitingBytesMax?: number;
-  /** The most bytes that this server keeps in the store for a server that lags. */
+  /** The most bytes that this server keeps in the store for a server that lags, if there is room. */
   readonly keptBytesMax?: number;
   /**
    * Gets the failures that no call can report. Without it, they are warnings of the process.

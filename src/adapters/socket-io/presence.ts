@@ -1,6 +1,7 @@
 /**
  * The key of one server. It tells the others that they must wait for its answers, and how far it
- * has read. The key ends with its lease, so a dead server is missed without heartbeats.
+ * has read. The key ends with its lease, so a dead server is soon missed. `watchdog.ts`
+ * deletes the key of one that hangs.
  */
 import type { Lease } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';

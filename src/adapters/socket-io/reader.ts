@@ -21,6 +21,8 @@ export interface Listener {
 export interface ServerState extends ServerRecord {
   /** It reads every frame that is written after this revision. */
   readonly joinedAt: number;
+  /** Of its key. */
+  readonly revision: number;
 }
 
 interface Sender {
@@ -60,6 +62,10 @@ export class Reader {
   /** The serial number of the newest frame that it has read from a server. */
   serialOf(id: string): number {
     return this.#senders.get(id)?.serial ?? 0;
+  }
+
+  get hasOthers(): boolean {
+    return this.servers.size > (this.servers.has(this.#scope.id) ? 1 : 0);
   }
 
   /** All servers have read the frames up to this revision. */
@@ -144,7 +150,10 @@ export class Reader {
       }
       const { read, sent } = valueToJson(change.value, codec) as ServerRecord;
       if (!Number.isInteger(read) || !Number.isInteger(sent)) throw new Error('it is no record');
-      this.servers.set(id, { read, sent, joinedAt: change.createRevision });
+      const { createRevision: joinedAt, revision } = change;
+      // A scan brings unchanged keys, too. They are no sign of life.
+      const isKnown = this.servers.get(id)?.revision === revision;
+      if (!isKnown) this.servers.set(id, { read, sent, joinedAt, revision });
     } catch (error) {
       this.#scope.reportCause('has skipped a key', error, 'RAFT_VALUE_UNREADABLE');
     }
@@ -174,7 +183,8 @@ export class Reader {
     sender.serial = serial;
     sender.inbox.interrupt();
     if (this.revision === undefined || id === this.#scope.id) return sender;
-    const reason = 'it has fallen behind both the history of the store and keptBytesMax';
+    const reason =
+      'it has fallen behind both the history of the store and the kept frames (keptBytesMax)';
     this.#scope.report('RAFT_COMPACTED', 'has missed messages of another server', { reason });
     return sender;
   }

@@ -5,8 +5,9 @@
  * that have joined by then are exactly those that must respond. The request does not wait for a
  * server that has left.
  */
-import { MessageType } from 'socket.io-adapter';
+
 import { RaftError } from '../../errors.js';
+import { MessageType } from './base.js';
 import type { Fields, Head } from './messages.js';
 
 export interface RequestHandler {

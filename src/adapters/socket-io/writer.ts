@@ -5,8 +5,9 @@
  * order. If the outcome of an attempt was unknown, readers may see it twice, with one serial number.
  */
 import { isRaftError } from '../../errors.js';
+import { systemClock } from '../../time/clock.js';
 import type { OpenedStore } from '../namespace.js';
-import { Outbox } from './frames.js';
+import { Outbox, pingFrame } from './frames.js';
 import { frameToValue } from './keys.js';
 import type { Reader } from './reader.js';
 import type { Scope } from './scope.js';
@@ -15,6 +16,7 @@ interface KeptFrame {
   readonly serial: number;
   readonly revision: number;
   readonly bytes: number;
+  readonly writtenMs: number;
 }
 
 /** It keeps a commit short, also in base64. */
@@ -25,6 +27,9 @@ const keyBytes = 512;
 
 /** A frame outlives its server, because another one may still have to read it. */
 const frameTtlMs = 30_000;
+
+/** Even without room, the others get so long to read the newest frame. */
+const newestFrameMs = 1_000;
 
 export class Writer {
   /** The messages that it has accepted. */
@@ -39,14 +44,30 @@ export class Writer {
   /** The frames that are not deleted yet, the oldest first. */
   readonly #kept: KeptFrame[] = [];
   #keptBytes = 0;
+  #allowedBytes = Infinity;
+  /** A ping is due until `serial` has reached it. */
+  #pingSerial = 0;
 
   constructor(scope: Scope, reader: Reader) {
     this.#scope = scope;
     this.#reader = reader;
   }
 
-  get keepsFrames(): boolean {
-    return this.#kept.length > 0;
+  get keptBytes(): number {
+    return this.#keptBytes;
+  }
+
+  /** The store has room for so many bytes of kept frames. */
+  allow(bytes: number): void {
+    this.#allowedBytes = bytes;
+    this.#scope.changed();
+  }
+
+  /** Resolves when the store has one more frame, with messages or without. */
+  async ping(): Promise<void> {
+    this.#pingSerial = this.serial + 1;
+    this.#scope.changed();
+    await this.#scope.until(() => this.serial >= this.#pingSerial);
   }
 
   /** Returns false if too much is waiting. */
@@ -69,12 +90,13 @@ export class Writer {
     const bytesMax = Math.max(16, Math.min(frameBytesMax, Math.floor(0.7 * roomBytes)));
     // The reader must see the requests of its own server.
     await scope.until(() => this.#reader.revision !== undefined);
-    while (await scope.until(() => this.#outbox.length > 0 || this.#needlessCount() > 0)) {
+    const isDue = (): boolean => this.#outbox.length > 0 || this.serial < this.#pingSerial;
+    while (await scope.until(() => isDue() || this.#needlessCount() > 0)) {
       await scope.retry('delete messages', () => this.#delete(opened, this.#needlessCount()));
-      if (this.#outbox.length > 0) {
+      if (isDue()) {
         const { frame, count } = this.#outbox.takeFrame(bytesMax);
         await scope.retry('send messages', async () => {
-          await this.#write(opened, frame);
+          await this.#write(opened, frame.length > 0 ? frame : pingFrame);
           this.written += count;
         });
       }
@@ -96,20 +118,24 @@ export class Writer {
       // The earlier frames go first, so a server takes a full store past its limit by one frame.
       await this.#delete(opened, this.#kept.length);
       const result = await commit({ reserveBytes: bytes });
-      this.#scope.reportCause('keeps only its newest messages', error);
+      if (frame !== pingFrame) this.#scope.reportCause('keeps only its newest messages', error);
       return result;
     });
     this.serial = serial;
-    this.#kept.push({ serial, revision, bytes });
+    this.#kept.push({ serial, revision, bytes, writtenMs: systemClock.nowMs() });
     this.#keptBytes += bytes;
   }
 
-  /** How many of the oldest frames all servers have read, or do not fit into `keptBytesMax`. */
+  /** How many of the oldest frames all servers have read, or have no room. */
   #needlessCount(): number {
     const { confirmed } = this.#reader;
-    const { keptBytesMax } = this.#scope.options;
-    // It makes room for more than one frame, or else each write would need a delete.
-    let excess = this.#keptBytes > keptBytesMax ? this.#keptBytes - (7 / 8) * keptBytesMax : 0;
+    const newest = this.#kept.at(-1);
+    if (newest === undefined) return 0;
+    const sparedBytes = systemClock.nowMs() < newest.writtenMs + newestFrameMs ? newest.bytes : 0;
+    let excess = Math.max(
+      excessOf(this.#keptBytes, this.#scope.options.keptBytesMax),
+      excessOf(this.#keptBytes - sparedBytes, this.#allowedBytes),
+    );
     let count = 0;
     for (const { revision, bytes } of this.#kept) {
       if (revision > confirmed && excess <= 0) break;
@@ -126,4 +152,9 @@ export class Writer {
     await store.delete({ gte: keys.frame(id, 0), lte: keys.frame(id, last.serial) }, { signal });
     for (const { bytes } of this.#kept.splice(0, count)) this.#keptBytes -= bytes;
   }
+}
+
+/** It makes room for more than one frame, or else each write would need a delete. */
+function excessOf(bytes: number, bytesMax: number): number {
+  return bytes > bytesMax ? bytes - (7 / 8) * bytesMax : 0;
 }

@@ -1,7 +1,7 @@
 /** The adapter for socket.io on a store that is slow, full, down, or forgets. */
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
-import test, { type ExecutionContext } from 'ava';
+import test from 'ava';
 import type { Server } from 'socket.io';
 import { joinParts, Outbox } from '../../../src/adapters/socket-io/frames.js';
 import { RaftError, type Store } from '../../../src/index.js';
@@ -10,38 +10,19 @@ import { listOf } from '../stores.js';
 import {
   framesIn,
   heard,
+  laggingSite,
   numbers,
   siteOf,
   storeOf,
   threeSites,
   withFrameCommit,
+  withoutTtl,
   wrapped,
 } from './sites.js';
 
 const timeout = () =>
   new RaftError('RAFT_TIMEOUT', 'no answer', { details: { outcome: 'unknown' } });
 const codesOf = ({ errors }: { errors: RaftError[] }) => errors.map(({ code }) => code);
-
-/** A server that reads nothing after `hold`. `release` lets its watch go on from where it was. */
-async function laggingSite(t: ExecutionContext, store: Store) {
-  let isHeld = false;
-  async function* watch(range, { since, signal }) {
-    for (let known = since; ; ) {
-      await until(() => !isHeld);
-      for await (const step of store.watch(range, { since: known, signal })) {
-        if (isHeld) break;
-        known = step.revision;
-        yield step;
-      }
-    }
-  }
-  const site = await siteOf(t, wrapped(store, { watch }));
-  const release = () => {
-    isHeld = false;
-  };
-  t.teardown(release);
-  return { ...site, hold: () => (isHeld = true), release };
-}
 
 async function compact(store: Store): Promise<void> {
   await store.compact((await store.set('other', 1)).revision);
@@ -148,14 +129,7 @@ test.serial('messages arrive through a store without history', async (t) => {
 
 test.serial('a burst and a message of 5 MB arrive, and leave no frame', async (t) => {
   const store = await storeOf(t);
-  // Without their TTL, the frames go only if the server deletes them.
-  const atomic = () => {
-    const write = store.atomic();
-    const set = write.set.bind(write);
-    write.set = (key, value, options) => set(key, value, options?.ttlMs ? {} : options);
-    return write;
-  };
-  const [a, b] = await Promise.all([siteOf(t, wrapped(store, { atomic })), siteOf(t, store)]);
+  const [a, b] = await Promise.all([siteOf(t, withoutTtl(store)), siteOf(t, store)]);
   const file = Buffer.alloc(5_000_000, 'abcdefg');
 
   for (const n of numbers(10_000)) a.socket.broadcast.emit('n', n);

@@ -64,6 +64,30 @@ export async function siteOf(
   return { io, port, errors, socket: io.sockets.sockets.get(visitor.client.id), ...visitor };
 }
 
+/** A server that reads nothing after `hold`. `release` lets its watch go on from where it was. */
+export async function laggingSite(
+  t: ExecutionContext,
+  store: Store,
+): Promise<Site & { hold(): void; release(): void }> {
+  let isHeld = false;
+  async function* watch(range, { since, signal }) {
+    for (let known = since; ; ) {
+      await until(() => !isHeld);
+      for await (const step of store.watch(range, { since: known, signal })) {
+        if (isHeld) break;
+        known = step.revision;
+        yield step;
+      }
+    }
+  }
+  const site = await siteOf(t, wrapped(store, { watch }));
+  const release = () => {
+    isHeld = false;
+  };
+  t.teardown(release);
+  return { ...site, hold: () => (isHeld = true), release };
+}
+
 export async function threeSites(t: ExecutionContext, store: Store): Promise<Site[]> {
   const sites = await Promise.all([1, 2, 3].map(() => siteOf(t, store)));
   t.teardown(() => Promise.all(sites.map(({ io }) => io.close())));
@@ -104,6 +128,17 @@ export function withFrameCommit(
       if (String(key).includes('/frame/')) write.commit = (options) => commit(() => real(options));
       return set(key, ...rest);
     };
+    return write;
+  };
+  return wrapped(store, { atomic });
+}
+
+/** Without their TTL, the frames go only if the server deletes them. */
+export function withoutTtl(store: Store): Store {
+  const atomic = () => {
+    const write = store.atomic();
+    const set = write.set.bind(write);
+    write.set = (key, value, options) => set(key, value, options?.ttlMs ? {} : options);
     return write;
   };
   return wrapped(store, { atomic });
