@@ -9,6 +9,7 @@ import { chaosCommand } from './commands/chaos/chaos.js';
 import { checkCommand } from './commands/check.js';
 import { compileCommand } from './commands/compile.js';
 import { dashboardCommand } from './commands/dashboard.js';
+import { explainCommand } from './commands/explain.js';
 import { logCommand } from './commands/log/log.js';
 import { memberCommand } from './commands/member/member.js';
 import { migrateCommand } from './commands/migrate/migrate.js';
@@ -28,7 +29,6 @@ import { reportCommand } from './report/report.js';
 import { simCommand } from './sim/sim.js';
 import type { Terminal } from './terminal/terminal.js';
 import { version } from './version.js';
-import { explainCommand } from './commands/explain.js';
 
 /** What a newcomer who types nothing but `balsa` gets to see. */
 const defaultCommand = 'start';

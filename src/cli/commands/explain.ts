@@ -36,7 +36,13 @@ Examples:
       const lines = readFileSync(new URL(`${name}.txt`, folder), 'utf8').split(/\r?\n/);
       const shown = messages ? lines : lines.filter((line) => !/^ {2}\S+ [-x]> /.test(line));
       terminal.stdout.write(legend.logs + (messages ? legend.messages : ''));
-      await showSteps(shown.join('\n').trim().split(/\n\n(?=#)/), terminal);
+      await showSteps(
+        shown
+          .join('\n')
+          .trim()
+          .split(/\n\n(?=#)/),
+        terminal,
+      );
     }
   },
 });
