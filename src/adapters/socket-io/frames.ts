@@ -68,8 +68,9 @@ export class Outbox {
     return true;
   }
 
-  /** Removes as much as fits into a frame. `count` messages end in it. */
-  takeFrame(bytesMax: number): { frame: Buffer; count: number } {
+  /** Removes as much as fits into a frame. `count` messages end in it. `putBack` undoes that. */
+  takeFrame(bytesMax: number): { frame: Buffer; count: number; putBack(): void } {
+    const [offset, bytes] = [this.#offset, this.bytes];
     const frame = Buffer.allocUnsafe(Math.min(bytesMax, this.bytes));
     let [at, count] = [0, 0];
     for (const message of this.#messages) {
@@ -84,8 +85,13 @@ export class Outbox {
       this.bytes -= message.length + messageOverheadBytes;
       count += 1;
     }
-    this.#messages.splice(0, count);
-    return { frame: frame.subarray(0, at), count };
+    const [taken, takenBytes] = [this.#messages.splice(0, count), bytes - this.bytes];
+    const putBack = (): void => {
+      this.#messages.unshift(...taken);
+      this.#offset = offset;
+      this.bytes += takenBytes;
+    };
+    return { frame: frame.subarray(0, at), count, putBack };
   }
 
   clear(): void {

@@ -17,8 +17,11 @@ import type { Writer } from './writer.js';
 
 const tickMs = 1_000;
 
-/** A server is pinged, and then left out, after so many ticks of silence. */
-const silentTicks = { ping: 4, leaveOut: 10 } as const;
+/**
+ * A server is pinged, and then left out, after so many ticks of silence. One ping serves all, so the
+ * server with the lowest id goes first.
+ */
+const silentTicks = { firstPing: 4, ping: 5, leaveOut: 10 } as const;
 
 export class Watchdog {
   readonly #scope: Scope;
@@ -45,6 +48,8 @@ export class Watchdog {
 
   async #tick({ store }: OpenedStore): Promise<void> {
     const { id: ownId, keys, signal } = this.#scope;
+    const isFirst = [...this.#reader.servers.keys()].every((id) => ownId <= id);
+    const pingTicks = isFirst ? silentTicks.firstPing : silentTicks.ping;
     let needsPing = false;
     for (const [id, state] of [...this.#reader.servers]) {
       if (id === ownId) continue;
@@ -54,7 +59,7 @@ export class Watchdog {
         await this.#scope.retry('leave out a server that hangs', async () => {
           await store.atomic().check({ key, revision }).delete(key).commit({ signal });
         });
-      } else needsPing ||= ticks >= silentTicks.ping;
+      } else needsPing ||= ticks >= pingTicks;
       this.#ticks.set(state, ticks + 1);
     }
     if (needsPing) await this.#writer.ping();

@@ -4,7 +4,7 @@
  * One frame is in flight at a time, and is repeated until the store confirms it. That keeps the
  * order. If the outcome of an attempt was unknown, readers may see it twice, with one serial number.
  */
-import { isRaftError } from '../../errors.js';
+import { isRaftError, type RaftError } from '../../errors.js';
 import { systemClock } from '../../time/clock.js';
 import type { OpenedStore } from '../namespace.js';
 import { Outbox, pingFrame } from './frames.js';
@@ -21,6 +21,9 @@ interface KeptFrame {
 
 /** It keeps a commit short, also in base64. */
 const frameBytesMax = 2 ** 18;
+
+/** With its key, and in base64, it fits the part of a store's reserve that is for small calls. */
+const smallFrameBytes = 384;
 
 /** More than the key of a frame, and what the store adds to it. */
 const keyBytes = 512;
@@ -91,17 +94,35 @@ export class Writer {
     // The reader must see the requests of its own server.
     await scope.until(() => this.#reader.revision !== undefined);
     const isDue = (): boolean => this.#outbox.length > 0 || this.serial < this.#pingSerial;
+    let frameBytes = bytesMax;
     while (await scope.until(() => isDue() || this.#needlessCount() > 0)) {
       await scope.retry('delete messages', () => this.#delete(opened, this.#needlessCount()));
       if (isDue()) {
-        const { frame, count } = this.#outbox.takeFrame(bytesMax);
-        await scope.retry('send messages', async () => {
-          await this.#write(opened, frame.length > 0 ? frame : pingFrame);
-          this.written += count;
-        });
+        const fits = await this.#send(opened, frameBytes);
+        frameBytes = fits ? Math.min(bytesMax, 2 * frameBytes) : smallFrameBytes;
       }
       scope.changed();
     }
+  }
+
+  /** Resolves to false if the frame has no room, and its messages wait for a smaller one. */
+  async #send(opened: OpenedStore, frameBytes: number): Promise<boolean> {
+    const { frame, count, putBack } = this.#outbox.takeFrame(frameBytes);
+    let mayShrink = frame.length > smallFrameBytes;
+    let fits = true;
+    await this.#scope.retry('send messages', async () => {
+      try {
+        await this.#write(opened, frame.length > 0 ? frame : pingFrame);
+        this.written += count;
+      } catch (error) {
+        // After any other failure, a reader may have this frame under its serial number.
+        mayShrink &&= isFull(error) && error.details.outcome === 'rejected';
+        if (!mayShrink) throw error;
+        putBack();
+        fits = false;
+      }
+    });
+    return fits;
   }
 
   async #write(opened: OpenedStore, frame: Buffer): Promise<void> {
@@ -114,7 +135,7 @@ export class Writer {
       return write.commit({ ...reserve, signal });
     };
     const { revision } = await commit({}).catch(async (error: unknown) => {
-      if (!isRaftError(error, 'RAFT_OVERLOADED') || !error.details['resource']) throw error;
+      if (!isFull(error)) throw error;
       // The earlier frames go first, so a server takes a full store past its limit by one frame.
       await this.#delete(opened, this.#kept.length);
       const result = await commit({ reserveBytes: bytes });
@@ -152,6 +173,10 @@ export class Writer {
     await store.delete({ gte: keys.frame(id, 0), lte: keys.frame(id, last.serial) }, { signal });
     for (const { bytes } of this.#kept.splice(0, count)) this.#keptBytes -= bytes;
   }
+}
+
+function isFull(error: unknown): error is RaftError {
+  return isRaftError(error, 'RAFT_OVERLOADED') && Boolean(error.details['resource']);
 }
 
 /** It makes room for more than one frame, or else each write would need a delete. */

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { io as dial } from 'socket.io-client';
-import type { Store } from '../../../src/index.js';
+import { RaftError, type Store } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
 import { until } from '../../until.js';
 import { listOf } from '../stores.js';
@@ -82,6 +82,52 @@ test('messages arrive through a full store without history', async (t) => {
     a.io.emit('n', n, text);
     t.deepEqual(await heard(a.io, [b]), [[['n', n, text]]]);
   }
+});
+
+test('a server leaves the first ping to one with a lower id, and then steps in', async (t) => {
+  const store = await storeOf(t);
+  await siteOf(t, store);
+  const startMs = performance.now();
+
+  await store.set('socket.io/default/v1/server/0', { read: 0, sent: 0 });
+  await until(async () => (await frameBytesIn(store)) > 0);
+
+  t.true(performance.now() - startMs >= 4_900);
+});
+
+for (const codec of ['balsa', 'json']) {
+  test(`messages arrive when only small calls have a reserve left (${codec})`, async (t) => {
+    const store = await storeOf(t, { storeBytesMax: 10_000, codec });
+    const fill = (key: string) => store.atomic().set(key, 'x'.repeat(264_500));
+    for (const key of 'abcd') await fill(key).commit({ reserveBytes: 2 ** 20 });
+    const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, store)]);
+    const events = numbers(10).map((n) => ['n', 'x'.repeat(200 * n)]);
+
+    for (const [name, text] of events) a.io.emit(name, text);
+
+    t.deepEqual(await heard(a.io, [b]), [events]);
+    t.is((await b.io.fetchSockets()).length, 2);
+  });
+}
+
+test('a frame that the store may have is repeated whole, even if there is no room', async (t) => {
+  const store = await storeOf(t);
+  const full = new RaftError('RAFT_OVERLOADED', 'full', {
+    details: { outcome: 'rejected', resource: 'store' },
+  });
+  const failures = [new RaftError('RAFT_TIMEOUT', 'no answer'), full, full];
+  const failing = withFrameCommit(store, async (commit) => {
+    const failure = failures.shift();
+    const result = failure === full || (await commit());
+    if (failure) throw failure;
+    return result;
+  });
+  const [a, b] = await Promise.all([siteOf(t, failing), siteOf(t, store)]);
+
+  for (const n of numbers(50)) a.io.emit('n', n);
+
+  t.deepEqual(await heard(a.io, [b]), [numbers(50).map((n) => ['n', n])]);
+  t.deepEqual(await heard(a.io, [b]), [[]]);
 });
 
 /** Two servers. The first announces its clients, and its close lasts until `resume`. */
