@@ -102,6 +102,7 @@ function storeOf(bytesMax: number, rules = presentRules) {
     run,
     lead,
     add,
+    size: () => machine.records.countedBytes,
     lease: (kind = 'lease') => run({ kind, key: 'k', value: 'k', args: [1_000, index, 128] }),
     write: (...commands) => apply(machine, ++index, { commands, clientId: 1, firstSerial: index }),
     restart: () => {
@@ -172,4 +173,15 @@ test('in a log of data format 6, each call has a reserve of its own', (t) => {
   const { add, lease } = storeOf(kibi, 6);
 
   t.deepEqual([add(mebi - 100), add(mebi - 100), lease()], ['ok', 'ok', 'done']);
+});
+
+test('a last write of many short keys takes nothing of the reserve', (t) => {
+  for (const roomBytes of [50, 127, 128]) {
+    const { run, add, size } = storeOf(8 * mebi);
+    run(limit(size() + roomBytes));
+
+    const last = run(...commit(undefined, ...Array.from('efghijkl', (key) => set(key, 1))));
+
+    t.deepEqual([last, add(mebi - 100), add(2 * kibi)], ['ok', 'ok', 'full']);
+  }
 });

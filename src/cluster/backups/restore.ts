@@ -22,9 +22,9 @@ import {
 import { dataFormat } from '../../storage/format.js';
 import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/index.js';
 import { BackupReader } from '../../storage/snapshot/backup-file.js';
-import { snapshotBytesFor } from '../../store/capacity.js';
+import { snapshotBytesFor, withReserve } from '../../store/capacity.js';
 import { skipEntry } from '../../store/commands/revision-skip.js';
-import { withoutMembership } from '../../store/snapshot/snapshot-header.js';
+import { headerIn, withoutMembership } from '../../store/snapshot/snapshot-header.js';
 import { calendarMs } from '../../time/clock.js';
 import { inSteps } from '../directories/in-steps.js';
 import type { Layout } from '../directories/layout.js';
@@ -54,7 +54,9 @@ export async function restoreCluster(
   checkMachines(backup.description.machines, Object.fromEntries(own), restoreFrom);
   // An export is longer than its store. If it is a little too large, the store opens full.
   const sessionBytes = Math.ceil(storeBytesMax / 4);
-  if (backup.byteLength > snapshotBytesFor(storeBytesMax, { sessionBytes })) {
+  const wasFull = headerIn(backup.parts()).reserveStart !== undefined;
+  const roomBytes = wasFull ? withReserve(storeBytesMax) : storeBytesMax;
+  if (backup.byteLength > snapshotBytesFor(roomBytes, { sessionBytes })) {
     const expected = `at least ${backup.byteLength}, the bytes of the state to restore`;
     throw invalidOption('storeBytesMax', `is ${storeBytesMax}`, expected);
   }

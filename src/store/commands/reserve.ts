@@ -42,7 +42,8 @@ export function trackReserve(state: State, batch: BatchReader): void {
   // A new leader logs its limit only before the first batch of a client.
   const isLimitKnown = contents.quota.bytesMax < Infinity || batch.clientId !== 0;
   if (!isLimitKnown || !isShared(state)) return;
-  contents.reserveStart = roomOf(contents) >= leaseBytes ? undefined : startOf(contents);
+  // With any room, a plain write of many keys may still pass the limit. That takes no reserve.
+  contents.reserveStart = roomOf(contents) > 0 ? undefined : startOf(contents);
 }
 
 /** Whether a lease, or a place in the line of a lock, gets the reserve that it asks for. */

@@ -70,8 +70,6 @@ interface Numbers {
   readonly keyBytes?: number;
   readonly bytesMin?: number;
   readonly isOverdrawn?: boolean;
-  /** Absent while the store has room. */
-  readonly reserveStart?: number;
   readonly lastLeaseId: number;
   readonly leases: number;
   /** The names of the machines, in the order of their parts. */
@@ -112,14 +110,13 @@ export function contentsSnapshotOf(
   const head: Numbers = staged
     ? { ...numbers, staged: { ...staged, parts: staged.parts.length } }
     : numbers;
-  const { quota, reserveStart } = contents;
+  const { quota } = contents;
   const stated = quota.keyBytes > 0 || quota.isOverdrawn ? quota : { bytesMax: quota.bytesMax };
   const limit = Number.isFinite(quota.bytesMax) && stated;
   const versions = Array.from(machines.values(), ({ version }) => version);
   const writers = versions.some(Boolean) && { versions };
   const { gaps } = records.history;
-  const reserve = reserveStart !== undefined && { reserveStart };
-  const rare = { ...limit, ...reserve, ...writers, ...(gaps.length > 0 && { gaps }) };
+  const rare = { ...limit, ...writers, ...(gaps.length > 0 && { gaps }) };
   const values = valuePieces([{ ...head, ...rare }], rows, [...(staged?.parts ?? [])]);
   const parts = Array.from(machines.values(), (machine) => machine.contents());
   const owner = {};
@@ -235,7 +232,6 @@ export function contentsReaderOf(contents: Contents, machines: Machines): Conten
       leasesLeft = numbers.leases;
       contents.compacted = numbers.compacted;
       const { bytesMax = Number.POSITIVE_INFINITY, keyBytes = 0, bytesMin = 0 } = numbers;
-      contents.reserveStart = numbers.reserveStart;
       contents.quota = {
         bytesMax,
         keyBytes,

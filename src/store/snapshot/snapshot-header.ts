@@ -1,17 +1,22 @@
-/** The members in the header of a stored snapshot, for those who do not load its state. */
+/** The header of a stored snapshot, for those who do not load its state. */
 import { corruptSnapshot, PieceCursor, valuePieces } from '../../protocol/snapshot-format.js';
 import type { RaftMembership } from '../../raft/index.js';
-import { readHeader } from './state-snapshot.js';
+import { type Header, readHeader } from './state-snapshot.js';
 
 /** A header is never longer. Most of a long one is the names of nodes. */
 const headerBytesMax = 2 ** 24;
 
 /** `undefined` if the members had never changed. Throws `RAFT_STORAGE_CORRUPT`. */
 export function membershipIn(parts: Iterable<Uint8Array>): RaftMembership | undefined {
+  return headerIn(parts).membership;
+}
+
+/** Throws `RAFT_STORAGE_CORRUPT`. */
+export function headerIn(parts: Iterable<Uint8Array>): Header {
   const cursor = new PieceCursor();
   for (const bytes of parts) {
     const header = feed(cursor, bytes);
-    if (header !== undefined) return header.membership;
+    if (header !== undefined) return header;
   }
   throw corruptSnapshot('it has no beginning');
 }
@@ -36,7 +41,7 @@ export function* withoutMembership(parts: Iterable<Uint8Array>): Generator<Uint8
 }
 
 /** The cursor keeps all bytes from the beginning on. */
-function feed(cursor: PieceCursor, bytes: Uint8Array): ReturnType<typeof readHeader> {
+function feed(cursor: PieceCursor, bytes: Uint8Array): Header | undefined {
   if (cursor.left > headerBytesMax) throw corruptSnapshot('it has no beginning');
   // The memory of a part is used again for the next one.
   cursor.add(Buffer.from(bytes));

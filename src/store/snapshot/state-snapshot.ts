@@ -26,7 +26,7 @@ const version = 11;
 const versionMin = 6;
 
 /** The beginning of a snapshot. */
-interface Header extends TimeRow {
+export interface Header extends TimeRow {
   readonly version: number;
   /** Rows of sessions. */
   readonly sessions: number;
@@ -38,6 +38,8 @@ interface Header extends TimeRow {
   readonly settings?: StoreSettings;
   /** Absent: the members have never changed. */
   readonly membership?: RaftMembership;
+  /** Absent while the store has room. */
+  readonly reserveStart?: number;
 }
 
 /** See `StateMachine.snapshot`. */
@@ -48,8 +50,10 @@ export function snapshotOf(state: State, bytesMax: number, entries?: EntriesWrit
   const { snapshot: shards } = state.sessions.evicted;
   const counts = { sessions: rows.rowCount, shards: shards.length };
   const { membership, settings } = state;
+  const { reserveStart } = state.contents;
   const members = membership && { membership };
-  const header: Header = { version, ...counts, lastClientId, ...time, settings, ...members };
+  const rare = { ...members, ...(reserveStart !== undefined && { reserveStart }) };
+  const header: Header = { version, ...counts, lastClientId, ...time, settings, ...rare };
   const before = valuePieces([header], rows, shards);
   return {
     next: () => before.next().value ?? contents.next(),
@@ -81,6 +85,7 @@ export function snapshotReaderOf(
       if (header === undefined) return;
       settings = header.settings ?? settings;
       empty.contents.keysMax = settings.keysMax;
+      empty.contents.reserveStart = header.reserveStart;
       sessions = new SessionTable(settings, empty.bounds);
       sessions.lastClientId = header.lastClientId;
       sessionsLeft = header.sessions;

@@ -200,6 +200,24 @@ soak('an event and the metrics warn at 80 %, once', async (t) => {
   t.regex(await cluster.prometheus(), /^balsa_node_nearly_full\{.*\} 1$/m);
 });
 
+soak('the export of a store that has used its reserve fits the same limit', async (t) => {
+  const options = { ...small, size: 1, storeBytesMax: 2 ** 16 };
+  const restoreFrom = join(directoryOf(t), 'export');
+  await using cluster = await createCluster(options);
+  const add = (to: Cluster, at: number) =>
+    to
+      .atomic()
+      .set(`k${at}`, value)
+      .commit({ reserveBytes: 2 ** 14 });
+  const count = await untilFull((at) => add(cluster, at));
+  await cluster.exportSnapshot(restoreFrom);
+
+  await using restored = await createCluster({ ...options, restoreFrom });
+
+  t.is(await restored.count({ prefix: 'k' }), count);
+  await t.throwsAsync(add(restored, count), full);
+});
+
 soak('leases count against the limit, and give their room back', async (t) => {
   await using cluster = await createCluster({ ...small, storeBytesMax: 2 ** 14 });
   const leases: AsyncDisposable[] = [];
