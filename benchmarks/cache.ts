@@ -1,4 +1,5 @@
 /** What a cache achieves and costs, beside references from the same run, and beside Redis. */
+
 import { count, ratioText } from '../src/format/figures.js';
 import type { ValuesOf } from '../src/options/setting.js';
 import { hitRatios } from './cache/hit-ratios.js';
@@ -7,10 +8,12 @@ import { memory } from './cache/memory.js';
 import { type CacheRow, options, parts, type Run } from './cache/run.js';
 import { processCount, setSliceMs, sets } from './cache/sets.js';
 import { generatedTraces, readTrace } from './cache/traces.js';
+import { writes } from './cache/writes.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { inUnit, ratioColumns } from './harness/ratio-row.js';
 import { isRedisInstalled } from './harness/redis-server.js';
 import { Subject } from './harness/subject.js';
+import { changeBytes } from './jobs/cache-writes.js';
 
 export const cache: Benchmark = benchmark({
   name: 'cache',
@@ -33,6 +36,9 @@ export const cache: Benchmark = benchmark({
     'For memory and disk, `--floods` times the bound goes through a cache on disk. Sizes are read ' +
       'each time that the bound has gone through. They rise and fall, so the figure is the peak ' +
       'of the second half, and the reference that of the first.',
+    'The bytes written are the keys and values of all changes, and ' +
+      `${changeBytes} more for each, which is about what etcd keeps in its history. Here values ` +
+      'have 200 bytes, the cache is full, and each entry that is hit is read ten times.',
     'Redis has `maxmemory-policy allkeys-lru`, and the same bound above what it uses when empty. ' +
       'Beside a store on disk it has `appendfsync always`. It is always reached through a Unix ' +
       'socket. Its LRU counts in whole seconds, so a fast replay costs it hits. The comparison ' +
@@ -56,7 +62,13 @@ async function measure(size: ValuesOf<typeof options>, context: Context) {
     file === undefined ? generatedTraces(context.seed, accesses) : [readTrace(file, accesses)];
   using subject = new Subject(size, context);
   const hasRedis = await isRedisInstalled();
-  const measures = { 'hit-ratio': (run: Run) => hitRatios(run, traces), hits, sets, memory };
+  const measures = {
+    'hit-ratio': (run: Run) => hitRatios(run, traces),
+    hits,
+    sets,
+    memory,
+    writes,
+  };
   const wanted = only === undefined ? parts : [only];
   const ratios: CacheRow[] = [];
   for (const [at, part] of wanted.entries()) {

@@ -36,11 +36,7 @@ export const smallQueueLimits: SmallValues<QueueLimits> = {
 };
 
 export const smallCacheLimits: SmallValues<CacheLimits> = {
-  // The line of a hashed key takes 73.
-  pageBytesMax: [80, 150, 400],
   grantBytesMax: [1, 600],
-  // One of them may be the page that the sweep has just closed.
-  sweptPagesMax: [2, 3],
   notesMax: [0, 1, 3],
   waitingBytesMax: [3_000, 20_000],
   conflictsMax: [2, 8],

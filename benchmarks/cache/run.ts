@@ -6,7 +6,7 @@ import type { RatioRow } from '../harness/ratio-row.js';
 import * as settings from '../harness/settings.js';
 import { accessesMax } from './traces.js';
 
-export const parts = ['hit-ratio', 'hits', 'sets', 'memory'] as const;
+export const parts = ['hit-ratio', 'hits', 'sets', 'memory', 'writes'] as const;
 
 interface Options {
   readonly only: Setting<(typeof parts)[number] | undefined>;

@@ -4,7 +4,7 @@ import type { Column } from './benchmark.js';
 
 export interface Figure {
   readonly what: string;
-  readonly unit: 'bytes' | 'micros' | 'ms' | 'perSecond' | 'perJob' | 'percent';
+  readonly unit: 'bytes' | 'micros' | 'ms' | 'perSecond' | 'perJob' | 'perCall' | 'percent';
   readonly figure: number;
 }
 
@@ -17,6 +17,7 @@ export interface RatioRow extends Figure {
 const units: Readonly<Record<Figure['unit'], (figure: number) => string>> = {
   ...{ bytes: mebibytes, micros, ms, perSecond: count },
   perJob: (figure) => fixed(figure, 3),
+  perCall: (figure) => fixed(figure, 1),
   percent: (figure) => `${fixed(figure, 1)} %`,
 };
 

@@ -1,14 +1,15 @@
 /** The handle of a cache: it checks arguments, and reads. docs/internals/cache.md has the design. */
+
 import type { BalsaStore, BalsaTransaction } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import { type Bounds, CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
 import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../feature/arguments.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
-import { pack } from './format/payload.js';
-import { kindOf, linksOf, payloadOf, type StoredRecord } from './format/record.js';
+import type { Ledger } from './format/ledger.js';
+import { lostClassIn, type Packed, pack } from './format/payload.js';
+import { isExpired, kindOf } from './format/record.js';
 import { CacheSpace } from './format/space.js';
-import { Bound } from './format/state.js';
 import { type CacheLimits, cacheLimits } from './limits.js';
 import { Loader, type LoaderParts } from './loads/loader.js';
 import { Notes } from './notes.js';
@@ -20,11 +21,14 @@ import {
   checkSet,
   checkTags,
 } from './options.js';
-import { type Found, isExpired, Reader } from './reader.js';
+import { statsOf } from './overview.js';
+import { type Found, Reader } from './reader.js';
 import { Reporter } from './reporter.js';
-import { statsOf } from './stats.js';
+import { Bound } from './room/bound.js';
+import { Room } from './room/room.js';
+import { guardStore } from './room/store-share.js';
 import type * as api from './types.js';
-import { entryBytesMaxOf, fits, type Step, tagSteps, valueSteps } from './writes/steps.js';
+import { entryBytesMaxOf, fits, removal, type Step, tagSteps, valueSteps } from './writes/steps.js';
 import { Writer, type Written } from './writes/writer.js';
 
 const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', 'stats'];
@@ -38,6 +42,9 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   readonly #limit: CallLimit;
   readonly #loader: Loader;
   readonly #reporter: Reporter;
+  /** Loads have a writer of their own, so an invalidation never waits for their room. */
+  readonly #writer: Writer;
+  #mayWarn: boolean;
 
   constructor(
     store: BalsaStore,
@@ -50,16 +57,24 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const options = checkOptions(cacheOptions, given ?? {});
     const space = new CacheSpace(store, name, traits, limits);
     const notes = new Notes(limits.notesMax);
-    const directory = { space, notes, bound: new Bound(options.bytesMax) };
-    const writer = new Writer(directory, () => notes.hasPages && this.#reporter.wake());
+    const bound = new Bound(options.bytesMax);
     // A failing callback must not fail the call, which goes on without the store.
     const report = async (error: unknown): Promise<void> => await options.onError?.(error);
     const onError = (error: unknown): void => void report(error).catch(() => undefined);
-    this.#parts = { ...directory, writer, reader: new Reader(space, notes), options, onError };
+    const onLedger = (ledger: Ledger): void => this.#reporter.onLedger(ledger);
+    const room = new Room({ space, bound, hits: notes.hits, onLedger, onError });
+    const waiting = { bytes: 0 };
+    const [reader, writer] = [new Reader(space, notes), new Writer(space, room, waiting)];
+    const pack = (value: Value): Packed | undefined => this.#pack(value);
+    this.#parts = { space, notes, bound, room, reader, writer, options, onError, pack };
+    this.#writer = new Writer(space, room, waiting);
     this.#space = space;
+    // The adapters restore their own values.
+    this.#mayWarn = !name.startsWith('balsa:');
     this.#limit = new CallLimit(options.timeoutMs);
     this.#loader = new Loader(this.#parts);
-    this.#reporter = new Reporter(notes, writer, onError);
+    this.#reporter = new Reporter(this.#parts);
+    guardStore(space);
     space.observer?.methods(this, name, callNames);
   }
 
@@ -81,12 +96,13 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const storeKey = space.keys.entry(checkKey(key));
     const checked = checkSet(options);
     if (value === undefined) throw invalidValue('value', value, 'a value; `delete` removes a key');
-    const packed = pack(value, entryBytesMaxOf(bytesMax));
+    const packed = this.#pack(value);
     const tags = tagSteps(space, checked.tags);
     const target = { key: storeKey, ttlMs: this.#ttlOf(checked), tags: tags.links };
     const steps = packed && [...tags.steps, ...valueSteps(space, target, packed)];
     const isCached = steps !== undefined && fits(space, steps, bytesMax);
     const written = await this.#write(isCached ? steps : removalOf([storeKey]), checked);
+    this.#reporter.wake();
     return isCached && !written.isTooLarge;
   }
 
@@ -100,7 +116,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
       if (typeof load !== 'function') throw invalidValue('load', load, callback.expected);
       const checked = checkLoad(options);
       const { signal } = checked;
-      const value = signal?.aborted ? undefined : this.#parts.reader.peek(key);
+      const value = signal?.aborted ? undefined : this.#parts.reader.peek(key, checked.tags);
       if (value !== undefined) return Promise.resolve(this.#count(value) as V);
       return unlimited.run(() => this.#getOrLoad(key, load, checked), { signal }) as Promise<V>;
     } catch (error) {
@@ -111,8 +127,11 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   async delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
     const keys = [this.#space.keys.entry(checkKey(key))];
     const change = changeOf(options);
+    if (change.tx) this.#removeWithin(change.tx, keys, change);
+    // A read through `tx` would make the transaction conflict with the cache.
+    const read = (call: Call) => this.#space.records(keys, call.bind(this.#space.store));
     const record = change.tx
-      ? (await this.#removeWithin(change.tx, keys, change))[0]
+      ? (await this.#limit.run(read, change))[0]
       : (await this.#write(removalOf(keys), change)).replaced;
     return record !== undefined && kindOf(record) !== 'l' && !isExpired(record);
   }
@@ -123,22 +142,22 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   ): Promise<void> {
     const keys = checkTags(tags).map((tag) => this.#space.keys.tag(tag));
     const change = changeOf(options);
-    // The transaction need not wait for the notes, and does without them.
-    if (change.tx) this.#removeWithin(change.tx, keys, change).catch(() => undefined);
+    if (change.tx) this.#removeWithin(change.tx, keys, change);
     else if (keys.length > 0) await this.#write(removalOf(keys), change);
   }
 
   async clear(options?: api.CacheCallOptions): Promise<void> {
     const clear = (call: Call): Promise<unknown> =>
-      call.track(this.#parts.writer.clear(checkOf(call)));
+      call.track(this.#writer.clear(checkOf(call)).then(() => this.#parts.notes.clear()));
     await this.#limit.run(clear, boundsOf(options));
   }
 
   async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
-    const { space, notes, writer, onError } = this.#parts;
+    const { space, notes, room } = this.#parts;
     return await this.#limit.run(async (call) => {
-      // A full store may refuse the report, and still has figures.
-      if (notes.hasPages) await writer.report().catch(onError);
+      if (notes.counts.hits + notes.counts.misses + notes.hits.size > 0)
+        await this.#reporter.report();
+      await room.swept();
       return await statsOf(this.#parts, call.bind(space.store));
     }, boundsOf(options));
   }
@@ -148,11 +167,11 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   #getOrLoad(key: string, load: (key: string) => Value, options: CheckedLoad): Promise<Value> {
-    return this.#loader.find(key).then((found) => {
+    return this.#loader.find(key, options.tags).then((found) => {
       const value = this.#count(found && valueIn(found));
       if (value !== undefined) return value;
       const request = { key, load, ttlMs: this.#ttlOf(options), tags: options.tags };
-      return this.#loader.load(request, found);
+      return this.#loader.load(request, found).finally(() => this.#reporter.wake());
     });
   }
 
@@ -169,47 +188,28 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   #write(steps: readonly Step[], bounds: Bounds): Promise<Written> {
-    const { writer, bound, onError } = this.#parts;
-    const write = (call: Call): Promise<Written> => call.track(writer.write(steps, checkOf(call)));
-    return this.#limit.run(write, bounds).then((written) => {
-      // The process may end now, and its notes with it. Much room must not stay taken then.
-      if (!isLarge(written.replaced, bound.bytesMax)) return written;
-      const report = (): Promise<unknown> => writer.report().catch(onError);
-      // The write is done, even if the caller cannot wait for the report.
-      const end = (): Written => written;
-      return this.#limit.run(report, bounds).then(end, end);
-    });
+    return this.#limit.run((call) => call.track(this.#writer.write(steps, checkOf(call))), bounds);
   }
 
-  /** It adds the deletes at once, or throws. Resolves to the records that the keys have now. */
-  #removeWithin(
-    tx: BalsaTransaction,
-    keys: readonly string[],
-    bounds: Bounds,
-  ): Promise<(StoredRecord | undefined)[]> {
-    const { space, notes } = this.#parts;
-    checkOwn(space.traits, tx, 'openCache');
-    bounds.signal?.throwIfAborted();
+  #removeWithin(tx: BalsaTransaction, keys: readonly string[], { signal }: Bounds): void {
+    checkOwn(this.#space.traits, tx, 'openCache');
+    signal?.throwIfAborted();
     for (const key of keys) tx.delete(key);
-    return this.#limit.run(async (call) => {
-      // A read through `tx` would make the transaction conflict with the cache.
-      const records = await space.records(keys, call.bind(space.store));
-      for (const [at, record] of records.entries()) {
-        if (record) notes.expectGarbage(space, keys[at] as string, record);
-      }
-      this.#reporter.wake();
-      return records;
-    }, bounds);
+  }
+
+  #pack(value: Value): Packed | undefined {
+    const packed = pack(value, entryBytesMaxOf(this.#parts.bound.bytesMax));
+    const lost = packed?.kind === 'v' && this.#mayWarn ? lostClassIn(value) : undefined;
+    if (lost === undefined) return packed;
+    this.#mayWarn = false;
+    const message = `the cache ${JSON.stringify(this.name)} returns copies, which lose the class ${JSON.stringify(lost)} with its methods and its toJSON; cache plain data, such as the result of toJSON()`;
+    process.emitWarning(message, { code: 'BALSA_CACHE_CLASS_LOST' });
+    return packed;
   }
 }
 
 function removalOf(keys: readonly string[]): Step[] {
-  return keys.map((key) => ({ kind: 'remove', key }));
-}
-
-function isLarge(record: StoredRecord | undefined, bytesMax: number): boolean {
-  if (record === undefined) return false;
-  return payloadOf(record).length >= bytesMax / 64 || linksOf(record).chunks !== undefined;
+  return keys.map((key) => removal(key));
 }
 
 function checkOf({ signal }: Call): (() => void) | undefined {

@@ -10,8 +10,10 @@ import type { Cache, CacheOptions } from './types.js';
 export type * from './types.js';
 
 /**
- * Opens the cache of this name, which has up to 128 bytes. It reads and writes nothing, and needs
- * no closing. `T` is the type of its values, which only the compiler checks. Throws
+ * Opens the cache of this name, which has up to 128 bytes. It needs no closing. From then on, all
+ * caches of the store give room back when the store fills up.
+ *
+ * `T` is the type of its values, which only the compiler checks. Throws
  * `RAFT_INVALID_OPTION`.
  *
  * @example

@@ -1,22 +1,22 @@
 /** What the record of an entry means for a caller: a hit, a running load, or a miss. */
+
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { Value } from '../api/store.js';
-import { nowMs } from '../feature/ambient.js';
 import { isThenable } from '../runtime/promises.js';
+import { tagPath } from './format/keys.js';
 import { bytesIn, unpack } from './format/payload.js';
 import {
-  expiryOf,
   hasLinks,
+  isExpired,
   kindOf,
   type Links,
   linksOf,
-  pageOf,
   payloadOf,
   type StoredRecord,
   type TagLink,
 } from './format/record.js';
 import type { CacheSpace } from './format/space.js';
-import type { Hit, Notes } from './notes.js';
+import type { Notes } from './notes.js';
 
 /** The right to fill a key. A write, a delete or an invalidation ends it. */
 export interface Claim {
@@ -26,7 +26,7 @@ export interface Claim {
 
 export interface Miss {
   readonly kind: 'miss';
-  /** The record that is there, but is no longer valid. */
+  /** The record that is there, but is no longer valid, or lacks a tag of the call. */
   readonly stale: StoredRecord | undefined;
 }
 
@@ -35,17 +35,11 @@ export type Found =
   | { readonly kind: 'claim'; readonly claim: Claim }
   | Miss;
 
-/** The tags and then the chunks of a record, as they were read after it. */
-interface Linked {
-  readonly links: Links;
-  readonly keys: readonly string[];
-  readonly records: readonly (StoredRecord | undefined)[];
-}
-
 /** Only `get` lets the event loop run between reads, so it has to come regularly. */
 const peeksInRow = 16;
 /** A guest refuses each `peek`, and an error costs as much as ten reads. */
 const readsAfterRefusal = 1_024;
+const noTags: readonly string[] = [];
 
 export class Reader {
   readonly #space: CacheSpace;
@@ -61,22 +55,23 @@ export class Reader {
    * The value, if shared memory shows a hit at once. That saves the promise and the timeout of a
    * read, which would cost a third more. `undefined` means that the caller has to ask.
    */
-  peek(key: string): Value | undefined {
+  peek(key: string, tags: readonly string[] = noTags): Value | undefined {
     this.#turn = this.#turn < peeksInRow ? this.#turn + 1 : 0;
     if (this.#turn <= 0) return undefined;
-    const hit = this.#notes.recent.get(key);
-    const storeKey = hit?.storeKey ?? this.#space.keys.entry(key);
+    const noted = this.#notes.recent.get(key);
+    const storeKey = noted ?? this.#space.keys.entry(key);
     try {
       const record = this.#peekAt(storeKey);
       if (record === undefined || isExpired(record)) return undefined;
-      if (!hasLinks(record)) return this.#plainValue(key, storeKey, record, hit);
-      const links = linksOf(record);
-      // To copy a large value takes long, so the event loop may have to run first.
-      if (links.chunks) return undefined;
-      const keys = this.#keysOf(links);
-      const records = keys.map((one) => this.#peekAt(one));
-      const found = this.#linkedValue(storeKey, record, { links, keys, records });
-      return found.kind === 'hit' ? found.value : undefined;
+      if (hasLinks(record) || tags.length > 0) {
+        const links = linksOf(record);
+        // To copy a large value takes long, so the event loop may have to run first.
+        if (links.chunks || links.claim || !this.#covers(links, tags)) return undefined;
+        const records = this.#space.linkedKeys(links).map((one) => this.#peekAt(one));
+        if (!isValid(links, records)) return undefined;
+      }
+      if (noted === undefined) this.#notes.addHit(key, storeKey);
+      return unpack(kindOf(record), payloadOf(record));
     } catch {
       this.#turn = -readsAfterRefusal;
       return undefined;
@@ -84,14 +79,15 @@ export class Reader {
   }
 
   /** `store`: the view of the call. A hit in a guest comes this way, so it has no async function. */
-  find(key: string, store: BalsaStore = this.#space.store): Promise<Found> {
-    const hit = this.#notes.recent.get(key);
-    const storeKey = hit?.storeKey ?? this.#space.keys.entry(key);
+  find(key: string, store: BalsaStore, tags: readonly string[] = noTags): Promise<Found> {
+    const noted = this.#notes.recent.get(key);
+    const storeKey = noted ?? this.#space.keys.entry(key);
     return store.get(storeKey).then((stored): Found | Promise<Found> => {
       const record = this.#space.fromValue(stored);
       if (record === undefined || isExpired(record)) return { kind: 'miss', stale: record };
-      if (hasLinks(record)) return this.#follow(storeKey, record, store);
-      return { kind: 'hit', value: this.#plainValue(key, storeKey, record, hit) };
+      if (noted === undefined && kindOf(record) !== 'l') this.#notes.addHit(key, storeKey);
+      if (hasLinks(record) || tags.length > 0) return this.#follow(record, store, tags);
+      return { kind: 'hit', value: unpack(kindOf(record), payloadOf(record)) };
     });
   }
 
@@ -102,44 +98,36 @@ export class Reader {
     return this.#space.fromValue(stored);
   }
 
-  /** The value of a record without links. */
-  #plainValue(key: string, storeKey: string, record: StoredRecord, noted: Hit | undefined): Value {
-    if (noted === undefined) this.#notes.addRecent(key, { storeKey, page: pageOf(record) });
-    return unpack(kindOf(record), payloadOf(record));
-  }
-
-  async #follow(storeKey: string, record: StoredRecord, store: BalsaStore): Promise<Found> {
+  async #follow(
+    record: StoredRecord,
+    store: BalsaStore,
+    wanted: readonly string[],
+  ): Promise<Found> {
     const links = linksOf(record);
-    const keys = this.#keysOf(links);
-    const records = await this.#space.records(keys, store);
-    return this.#linkedValue(storeKey, record, { links, keys, records });
-  }
-
-  #keysOf({ tags = [], chunks }: Links): string[] {
-    const { keys } = this.#space;
-    const tagKeys = tags.map(([path]) => keys.prefix + path);
-    if (chunks === undefined) return tagKeys;
-    return [...tagKeys, ...chunks.pages.map((_, at) => keys.chunk(chunks.token, at))];
-  }
-
-  /** A token never comes back, so a tag that has it now had it when the record was read. */
-  #linkedValue(storeKey: string, record: StoredRecord, { links, keys, records }: Linked): Found {
     const { tags = [], chunks, claim } = links;
-    const miss = { kind: 'miss', stale: record } as const;
-    if (!records.every((one) => one !== undefined)) return miss;
-    if (tags.some(([, token], at) => payloadOf(records[at] as StoredRecord) !== token)) return miss;
+    const records = await this.#space.records(this.#space.linkedKeys(links), store);
+    if (!isValid(links, records) || !this.#covers(links, wanted))
+      return { kind: 'miss', stale: record };
     if (claim !== undefined) return { kind: 'claim', claim: { token: claim, tags } };
-    const { hits } = this.#notes;
-    hits.add(pageOf(record), storeKey);
-    for (const [at, one] of records.entries()) hits.add(pageOf(one), keys[at] as string);
     const parts = chunks && records.slice(tags.length).map((one) => bytesIn(payloadOf(one)));
     const value = unpack(kindOf(record), parts ? Buffer.concat(parts) : payloadOf(record));
     return { kind: 'hit', value };
   }
+
+  /** Whether the invalidation of each wanted tag would end a record with these links. */
+  #covers({ tags = [] }: Links, wanted: readonly string[]): boolean {
+    return wanted.every((tag, at) => {
+      const path = tagPath(tag);
+      return tags[at]?.[0] === path || tags.some(([other]) => other === path);
+    });
+  }
 }
 
-/** The store deletes the record, too. But etcd does that late, and `peek` may still show it. */
-export function isExpired(record: StoredRecord): boolean {
-  const expiresAt = expiryOf(record);
-  return expiresAt > 0 && expiresAt <= nowMs();
+/** A token never comes back, so a tag that has it now had it when the record was read. */
+function isValid(
+  { tags = [] }: Links,
+  linked: (StoredRecord | undefined)[],
+): linked is StoredRecord[] {
+  if (linked.includes(undefined)) return false;
+  return tags.every(([, token], at) => payloadOf(linked[at] as StoredRecord) === token);
 }

@@ -7,10 +7,9 @@ import type { BalsaStore } from '../api/balsa-store.js';
 import type { ReadOptions, Value } from '../api/store.js';
 import { checkStore } from '../feature/arguments.js';
 import { bytesIn, unpack } from './format/payload.js';
-import { kindOf, linksOf, payloadOf, type StoredRecord } from './format/record.js';
+import { isExpired, kindOf, linksOf, payloadOf, type StoredRecord } from './format/record.js';
 import { CacheSpace } from './format/space.js';
 import { cacheLimits } from './limits.js';
-import { isExpired } from './reader.js';
 
 /** So many keys of chunks fit into a request of any store. */
 const chunksPerRead = 64;
@@ -47,7 +46,7 @@ export class CacheScan {
     const { chunks, claim } = linksOf(record);
     if (claim !== undefined) return undefined;
     if (chunks === undefined) return unpack(kindOf(record), payloadOf(record));
-    const keys = chunks.pages.map((_, index) => this.#space.keys.chunk(chunks.token, index));
+    const keys = this.#space.linkedKeys({ chunks });
     const parts: Buffer[] = [];
     for (let from = 0; from < keys.length; from += chunksPerRead) {
       for (const chunk of await store.getMany(keys.slice(from, from + chunksPerRead), at)) {

@@ -58,7 +58,7 @@ export interface CacheChangeOptions extends CacheCallOptions {
 export interface CacheStats {
   /** How many entries the store has. Invalidated entries and running loads count, too. */
   readonly entries: number;
-  /** What the cache takes in the store, with its keys and its own records. */
+  /** What the cache takes in the store, with its keys and its own records. Above 64 MiB, an upper bound. */
   readonly bytes: number;
   /** The bound that this handle keeps to. */
   readonly bytesMax: number;
@@ -104,6 +104,8 @@ export interface Cache<T = Value> {
    * `undefined` is not cached. Rejects with the error of `load`, and with
    * `RAFT_VALUE_NOT_CLONEABLE` for a result that no cache could hold.
    *
+   * An entry that lacks one of `tags` is a miss. `load` must not read through a transaction.
+   *
    * @example
    * const html = await pages.getOrLoad(url, render, { tags: ['product/7'] });
    */
@@ -136,6 +138,9 @@ export interface Cache<T = Value> {
   /** Removes all entries at once, as `delete` removes one, and sets the counters to zero. */
   clear(options?: CacheCallOptions): Promise<void>;
 
-  /** Reads the size and the counters. Other handles report their counts within a second. */
+  /**
+   * Reads the size and the counters. Other handles report their counts within a second. On etcd, one
+   * with few calls may take 30 s.
+   */
   stats(options?: CacheCallOptions): Promise<CacheStats>;
 }

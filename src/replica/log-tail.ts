@@ -67,6 +67,7 @@ function beginsCommit(reader: BatchReader): boolean {
 function commandText(reader: BatchReader): string {
   if (reader.op === op.register) return 'new client';
   const key = reader.keyEnd > reader.keyStart ? ` ${reader.key()}` : '';
-  const text = opName(reader.op) + key;
+  // The name of a cache means something to its user, and its own keys do not.
+  const text = opName(reader.op) + key.replace(/^( balsa-cache\/v1\/[^/]+\/).+/s, '$1…');
   return text.length <= keyLengthMax ? text : `${text.slice(0, keyLengthMax - 1)}…`;
 }

@@ -202,17 +202,14 @@ soak('one sweep or batch of long keys stays within the bytes of a write', async 
   t.true((await storedBytes(store)) <= 10_000);
 });
 
-soak('a cache whose directory was deleted by hand says how to mend it', async (t) => {
+soak('a cache finds the room of entries that were deleted by hand', async (t) => {
   const store = await storeOf(t);
   await flood(cacheOf(store, bytesMax), 'old', 200);
   await store.delete({ prefix: 'balsa-cache/v1/c/e/' });
-  await store.delete({ prefix: 'balsa-cache/v1/c/p/' });
 
-  const cache = new StoreCache(store, 'c', { bytesMax }, { ...cacheLimits, conflictsMax: 4 });
-  await t.throwsAsync(flood(cache, 'new', 100), { code: 'RAFT_OVERLOADED', message: /clear\(\)/ });
-
-  await cache.clear();
+  const cache = cacheOf(store, bytesMax);
   await flood(cache, 'new', 100);
+
   t.is(await hitsOf(cache, keysOf('new0/', 10)), 10);
 });
 

@@ -204,3 +204,31 @@ test.serial(
     t.deepEqual([await cache.get('a'), await cache.get('b')], ['new', 'old']);
   },
 );
+
+test.serial('a miss returns what a hit does, and a lost class is named once', async (t) => {
+  class Money {
+    cents = 5;
+  }
+  const cache = cacheOf(await storeOf(t));
+  const [{ emitWarning }, warnings] = [process, []];
+  t.teardown(() => Object.assign(process, { emitWarning }));
+  process.emitWarning = (message, { code }) => warnings.push(`${code} ${message}`);
+  await cache.set('kept', [new Date(0), new Map([[1, new Float32Array(1)]]), new TypeError('no')]);
+
+  for (const key of 'aab') {
+    t.deepEqual(await cache.getOrLoad(key, () => [new Money()]), [{ cents: 5 }]);
+  }
+
+  t.regex(warnings.join('\n'), /^BALSA_CACHE_CLASS_LOST .*"Money".*$/);
+});
+
+test.serial('an entry that lacks a tag of the call is a miss', async (t) => {
+  const cache = cacheOf(await storeOf(t));
+  const values = [];
+
+  for (const [at, tags] of [[], ['a'], ['b', 'a'], ['a'], []].entries()) {
+    values.push(await cache.getOrLoad('k', () => at, { tags }));
+  }
+
+  t.deepEqual(values, [0, 1, 2, 2, 2]);
+});

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { openCache } from '../../src/cache/index.js';
 import { simulate } from '../../src/lab/test/index.js';
+import { storedBytes } from './helpers.js';
 
 const quietly = { seed: 1, size: 1, faults: 'none', shrink: false } as const;
 
@@ -15,7 +16,7 @@ function delayed(store, method: string, before: () => unknown) {
   return new Proxy({}, { get: (_, name) => (name === method ? later : store[name]?.bind(store)) });
 }
 
-test.serial('a sweep that finds the new page of another one tries again', async (t) => {
+test.serial('a writer that another one overtakes still finds room', async (t) => {
   await simulate(quietly, async ({ cluster }) => {
     const open = (store) => openCache(store, 'c', { bytesMax: 1_500 });
     const value = 'x'.repeat(100);
@@ -78,5 +79,16 @@ test.serial('a writer finds room in a cache that has only its own claim', async 
     await cache.getOrLoad('k', () => 'x'.repeat(100));
 
     t.deepEqual([await cache.set('k', 1), errors], [true, []]);
+  });
+});
+
+test.serial('writers that all see the same free room do not all take it @slow', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const caches = [...'abcdef'].map(() => openCache(cluster, 'c', { bytesMax: 10_000 }));
+    await caches[0].set('first', 1);
+
+    await Promise.all(caches.map((cache, at) => cache.set(`${at}`, 'x'.repeat(2_000))));
+
+    t.true((await storedBytes(cluster)) <= 10_000);
   });
 });

@@ -14,8 +14,8 @@ import type { Stage } from './stage.js';
 
 /** The part that is the feature's own. */
 export interface Program extends Listeners {
-  /** How long a stall may last in virtual time. Default: `progressMsMax`. */
-  readonly stallMsMax?: number;
+  /** Where a call stands in a line. It makes progress while that changes. */
+  placeOf?(made: Made): string;
   begin(): Promise<void>;
   /** Returns nothing if this client has to leave the call out. */
   draw(name: string): Call | undefined;
@@ -188,8 +188,11 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
     const looked = await within(hangMs, program.stalls());
     const boundMs = clients.isRealTime
       ? hangMs
-      : Math.max(program.stallMsMax ?? progressMsMax, looksMax * (nowMs() - lookMs));
-    const stalls = [...pending.map((made) => `no answer to ${lineOf(made)}`), ...looked];
+      : Math.max(progressMsMax, looksMax * (nowMs() - lookMs));
+    const stalls = [
+      ...pending.map((made) => `no answer to ${lineOf(made)}${program.placeOf?.(made) ?? ''}`),
+      ...looked,
+    ];
     if (stalls.length === 0) return;
     since = new Map(stalls.map((stall) => [stall, since.get(stall) ?? nowMs()]));
     const lasting = stalls.filter((stall) => nowMs() > since.get(stall) + boundMs);

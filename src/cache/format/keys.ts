@@ -1,13 +1,13 @@
 /**
  * The keys of a cache, below `balsa-cache/v1/NAME/`. They are stored data (docs/formats.md).
  *
- *     e/KEY, e#HASH     an entry, or the claim of its load     ┐ records; each is paid for
- *     t/TAG, t#HASH     the token of a tag                     │ by an item of a page
- *     c/TOKEN-N         a chunk of a large value               ┘
- *     p/PAGE            a page of the directory
- *     o/PRIORITY-PAGE   the pages in the order of eviction
- *     x/TIME-PAGE       the pages in the order of expiry
- *     state             the bytes of all pages, the bound and the counters
+ *     a/TOKEN           a report of accesses
+ *     c/TOKEN-          the pin of a large value, which keeps its chunks while they are written
+ *     c/TOKEN-N         a chunk of a large value
+ *     e/KEY, e#HASH     an entry, or the claim of its load
+ *     lease             a probe of the lease of a claim
+ *     state, state-…    the ledger
+ *     t/TAG, t#HASH     the token of a tag
  */
 import { createHash } from 'node:crypto';
 import { escapedName } from '../../feature/arguments.js';
@@ -18,24 +18,25 @@ export const featurePrefix = 'balsa-cache/';
 
 export const rootPrefix = 'balsa-cache/v1/';
 
-export const pageDigits = 9;
-export const timeDigits = 9;
-export const priorityDigits = 11;
+export const accessDigits = 5;
 
 /** In UTF-8 it has at most 600 bytes, which fit into a key beside the longest prefix. */
 const plainLengthMax = 200;
 
-const digits = [...'0123456789abcdefghijklmnopqrstuvwxyz'];
-const digitPairs = digits.flatMap((high) => digits.map((low) => high + low));
-
 export class CacheKeys {
   readonly prefix: string;
   readonly state: string;
+  readonly epoch: string;
+  readonly sweep: string;
+  readonly taken: string;
   readonly #entries: string;
 
   constructor(name: string) {
     this.prefix = `${rootPrefix}${escapedName(name)}/`;
     this.state = `${this.prefix}state`;
+    this.epoch = `${this.state}-epoch`;
+    this.sweep = `${this.state}-sweep`;
+    this.taken = `${this.state}-taken`;
     this.#entries = `${this.prefix}e/`;
   }
 
@@ -44,42 +45,28 @@ export class CacheKeys {
   }
 
   tag(tag: string): string {
-    return isPlain(tag) ? `${this.prefix}t/${tag}` : `${this.prefix}t#${hashOf(tag)}`;
+    return this.prefix + tagPath(tag);
   }
 
-  chunk(token: string, at: number): string {
+  chunk(token: string, at: number | ''): string {
     return `${this.prefix}c/${token}-${at}`;
   }
 
-  page(id: number): string {
-    return `${this.prefix}p/${digitsOf(id, pageDigits)}`;
-  }
-
-  byPriority(priority: number, page: number): string {
-    return `${this.prefix}o/${digitsOf(priority, priorityDigits)}-${digitsOf(page, pageDigits)}`;
-  }
-
-  byExpiry(expiresAt: number, page: number): string {
-    return `${this.prefix}x/${digitsOf(expiresAt, timeDigits)}-${digitsOf(page, pageDigits)}`;
-  }
-
-  /** The key without the prefix, as pages and links have it. */
+  /** The key without the prefix, as links have it. */
   pathOf(key: string): string {
     return key.slice(this.prefix.length);
   }
 }
 
-/** Of the key of a page, or of an index. */
-export function pageIn(key: string): number {
-  return numberAt(key, key.length - pageDigits, pageDigits);
+export function tagPath(tag: string): string {
+  return isPlain(tag) ? `t/${tag}` : `t#${hashOf(tag)}`;
 }
 
-export function isEntryPath(path: string): boolean {
-  return path.startsWith('e');
-}
-
-export function isChunkPath(path: string): boolean {
-  return path.startsWith('c');
+/** How a report names a key: by FNV-1a. A collision only keeps an entry longer. */
+export function accessOf(key: string): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), 0x1000193);
+  return (hash >>> 0) % 36 ** accessDigits;
 }
 
 /** Whether the key of the store has this key or tag as it is, and not its hash. */
@@ -89,15 +76,7 @@ export function isPlain(text: string): boolean {
 
 /** In base 36, so that the texts sort as the numbers do. */
 export function digitsOf(number: number, length: number): string {
-  let text = '';
-  let rest = number;
-  // Each write needs five numbers, and `toString` takes twice as long.
-  for (let left = length; left > 1; left -= 2) {
-    const low = rest % digitPairs.length;
-    text = digitPairs[low] + text;
-    rest = (rest - low) / digitPairs.length;
-  }
-  return length % 2 === 0 ? text : digits[rest] + text;
+  return number.toString(36).padStart(length, '0');
 }
 
 /** The reverse of `digitsOf`. Each hit calls it, and `parseInt` would need a substring. */

@@ -1,5 +1,5 @@
 /** A user's value as text or bytes, and back. This does not depend on the codec of the store. */
-import { isUint8Array } from 'node:util/types';
+import { isMap, isSet, isUint8Array } from 'node:util/types';
 import type { Value } from '../../api/store.js';
 import { isRaftError, orNothing } from '../../errors.js';
 import { bufferOf } from '../../protocol/bytes.js';
@@ -17,6 +17,8 @@ export interface Packed {
 }
 
 const jsonLevelsMax = 32;
+const keptClasses =
+  /^(?:Object|Map|Set|Date|RegExp|Number|String|Boolean|BigInt|DataView|ArrayBuffer|(?:\w+\d(?:Clamped)?)?Array|(?:Eval|Range|Reference|Syntax|Type|URI)?Error)$/;
 
 /** Copies the value. `undefined` if it is far too large. Throws `RAFT_VALUE_NOT_CLONEABLE`. */
 export function pack(value: Value, bytesMax: number): Packed | undefined {
@@ -54,6 +56,19 @@ export function unpack(kind: string, payload: Payload): Value {
 /** A value that shares no memory with the packed one. */
 export function copyOf({ kind, payload }: Packed): Value {
   return unpack(kind, typeof payload === 'string' ? payload : Buffer.from(payload));
+}
+
+/** The name of a class within a value that a copy of the value lacks. */
+export function lostClassIn(value: Value): string | undefined {
+  const all = new Set<unknown>(Buffer.isBuffer(value) ? [] : [value]);
+  for (const one of all) {
+    if (typeof one !== 'object' || one === null) continue;
+    const name = String(Object.getPrototypeOf(one)?.constructor?.name ?? 'Object');
+    if (!keptClasses.test(name)) return name;
+    if (ArrayBuffer.isView(one)) continue;
+    for (const part of isMap(one) || isSet(one) ? one : Object.values(one)) all.add(part);
+  }
+  return undefined;
 }
 
 /** Of a payload that was stored as bytes. */

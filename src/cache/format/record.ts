@@ -4,16 +4,17 @@
  *     PAGE  EXPIRY  KIND  LINKS  newline  payload
  *     9     9       1     JSON
  *
- * The page has the item that pays for the record. An expiry of 0 means none. Most records have no
+ * Only version 1 has pages (`version-1.ts`). An expiry of 0 means none. Most records have no
  * links. A payload of bytes is the second element of a pair, whose first one is the header.
  */
-import { digitsOf, numberAt, pageDigits, timeDigits } from './keys.js';
+import { nowMs } from '../../feature/ambient.js';
+import { digitsOf, numberAt } from './keys.js';
 import type { Payload, ValueKind } from './payload.js';
 
 export type StoredRecord = string | readonly [header: string, payload: Uint8Array];
 
-/** Beside those of values, `l`: the claim of a load. `t`: a tag. `c`: a chunk. */
-export type RecordKind = ValueKind | 'l' | 't' | 'c';
+/** Beside those of values, `l`: the claim of a load. `t`: a tag. `c`: a chunk or a pin. `a`: any other. */
+export type RecordKind = ValueKind | 'l' | 't' | 'c' | 'a';
 
 /** The record is valid while the tag at this path has this token. */
 export type TagLink = readonly [path: string, token: string];
@@ -21,7 +22,7 @@ export type TagLink = readonly [path: string, token: string];
 /** The other records that a record needs. */
 export interface Links {
   readonly tags?: readonly TagLink[];
-  /** The value is in chunks with this token. Each chunk has its page here. */
+  /** The value is in chunks with this token. `pages` has a number for each chunk. */
   readonly chunks?: { readonly token: string; readonly pages: readonly number[] };
   /** Names a claim. */
   readonly claim?: string;
@@ -34,6 +35,8 @@ export interface Content {
   readonly payload: Payload;
 }
 
+const [pageDigits, timeDigits] = [9, 9];
+const noPage = 'z'.repeat(pageDigits);
 const kindAt = pageDigits + timeDigits;
 const linksAt = kindAt + 1;
 const newline = 0x0a;
@@ -43,18 +46,16 @@ export const headerBytes: number = linksAt + 1;
 
 const noLinks: Links = {};
 
-export function recordOf(page: number, { kind, expiresAt, links, payload }: Content): StoredRecord {
-  const fixed = digitsOf(page, pageDigits) + digitsOf(expiresAt, timeDigits) + kind;
+export function recordOf({ kind, expiresAt, links, payload }: Content): StoredRecord {
+  const fixed = noPage + digitsOf(expiresAt, timeDigits) + kind;
   const header = `${fixed}${links ? JSON.stringify(links) : ''}\n`;
   return typeof payload === 'string' ? header + payload : [header, payload];
 }
 
-export function pageOf(record: StoredRecord): number {
-  return numberAt(textOf(record), 0, pageDigits);
-}
-
-export function expiryOf(record: StoredRecord): number {
-  return numberAt(textOf(record), pageDigits, timeDigits);
+/** The store deletes the record, too. But etcd does that late, and `peek` may still show it. */
+export function isExpired(record: StoredRecord): boolean {
+  const expiresAt = numberAt(textOf(record), pageDigits, timeDigits);
+  return expiresAt > 0 && expiresAt <= nowMs();
 }
 
 export function kindOf(record: StoredRecord): RecordKind {

@@ -8,11 +8,11 @@ import { type FeatureObserver, simulatedObserver } from '../../runtime/simulated
 import type { CacheLimits } from '../limits.js';
 import { CacheKeys, featurePrefix } from './keys.js';
 import type { Payload } from './payload.js';
-import type { StoredRecord } from './record.js';
+import type { Links, StoredRecord } from './record.js';
 
-/** A value with the revision that a commit can check. That of a missing key is 0. */
-export interface Versioned<T> {
-  readonly value: T;
+/** A record with the revision that a commit can check. That of a missing key is 0. */
+export interface Versioned {
+  readonly record: StoredRecord | undefined;
   readonly revision: number;
 }
 
@@ -30,14 +30,13 @@ export class CacheSpace {
   readonly traits: StoreTraits;
   readonly limits: CacheLimits;
   readonly keys: CacheKeys;
-  /** What the records of one commit may cost. The rest is for pages. */
+  /** What the records of one commit may cost. */
   readonly batchBytesMax: number;
   /** What one record may cost. */
   readonly recordBytesMax: number;
-  readonly pageBytesMax: number;
   /** Other codecs store only texts, so bytes become Base64. */
   readonly hasBytes: boolean;
-  readonly #isRaw: boolean;
+  readonly isRaw: boolean;
 
   constructor(store: BalsaStore, name: string, traits: StoreTraits, limits: CacheLimits) {
     const { codec, valueBytesMax, writeBytesMax } = traits;
@@ -47,9 +46,8 @@ export class CacheSpace {
     this.keys = new CacheKeys(name);
     this.batchBytesMax = Math.floor(0.75 * Math.min(writeBytesMax, commitBytesMax));
     this.recordBytesMax = Math.min(valueBytesMax, this.batchBytesMax);
-    this.pageBytesMax = Math.min(limits.pageBytesMax, valueBytesMax / 2, writeBytesMax / 8);
     this.hasBytes = orNothing(() => codec.encode(0n)) !== undefined;
-    this.#isRaw = orNothing(() => codec.encode(0)) === undefined;
+    this.isRaw = orNothing(() => codec.encode(0)) === undefined;
   }
 
   /** What tells `simulate` of the calls of the cache. `undefined` outside a simulation. */
@@ -62,11 +60,11 @@ export class CacheSpace {
       typeof stored === 'string' || this.hasBytes
         ? stored
         : stored[0] + bufferOf(stored[1]).toString('base64');
-    return this.#isRaw ? Buffer.from(text as string) : text;
+    return this.isRaw ? Buffer.from(text as string) : text;
   }
 
   fromValue<T extends StoredRecord = StoredRecord>(value: Value): T | undefined {
-    const isText = this.#isRaw && value !== undefined;
+    const isText = this.isRaw && value !== undefined;
     return (isText ? bufferOf(value as Uint8Array).toString() : value) as T | undefined;
   }
 
@@ -78,9 +76,21 @@ export class CacheSpace {
     return own + frameBytes.pair + (this.hasBytes ? length : 4 * Math.ceil(length / 3));
   }
 
+  costOfRecord(key: string, record: StoredRecord): number {
+    if (typeof record === 'string') return this.costOf(key, record);
+    return this.costOf(key, record[1]) + this.bytesOf(record[0]);
+  }
+
+  /** The keys of the tags, and then those of the chunks. */
+  linkedKeys({ tags = [], chunks }: Links): string[] {
+    const tagKeys = tags.map(([path]) => this.keys.prefix + path);
+    if (chunks === undefined) return tagKeys;
+    return [...tagKeys, ...chunks.pages.map((_, at) => this.keys.chunk(chunks.token, at))];
+  }
+
   /** What a text adds to a value. JSON escapes some characters. */
   bytesOf(text: string): number {
-    if (this.hasBytes || this.#isRaw) return Buffer.byteLength(text);
+    if (this.hasBytes || this.isRaw) return Buffer.byteLength(text);
     return Buffer.byteLength(JSON.stringify(text)) - frameBytes.text;
   }
 
@@ -93,8 +103,13 @@ export class CacheSpace {
     return (await store.getMany(keys)).map((value) => this.fromValue(value));
   }
 
-  async versioned<T extends StoredRecord>(key: string): Promise<Versioned<T | undefined>> {
+  async versioned(key: string): Promise<Versioned> {
     const entry = await this.store.entry(key);
-    return { value: this.fromValue<T>(entry?.value), revision: entry?.revision ?? 0 };
+    return { record: this.fromValue(entry?.value), revision: entry?.revision ?? 0 };
   }
+}
+
+/** What the delete or the check of a key may add to a request. A delete is sent as a range. */
+export function requestBytesOf(key: string): number {
+  return 2 * Buffer.byteLength(key) + 16;
 }

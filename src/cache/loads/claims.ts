@@ -1,12 +1,15 @@
 /** The writes of a load: its claim, and then its value or the release of the claim. */
 import { outcomeSaidBy } from '../../api/write-outcome.js';
+import { isRaftError } from '../../errors.js';
 import { newToken } from '../../feature/ambient.js';
 import type { Packed } from '../format/payload.js';
 import { headerOf, linksOf, type StoredRecord } from '../format/record.js';
+import type { CacheSpace } from '../format/space.js';
 import type { CheckedEntry } from '../options.js';
 import type { Claim } from '../reader.js';
-import { type Condition, claimStep, fits, tagSteps, valueSteps } from '../writes/steps.js';
-import type { Directory } from '../writes/sweep.js';
+import type { Bound } from '../room/bound.js';
+import type { Room } from '../room/room.js';
+import { type Condition, claimStep, fits, removal, tagSteps, valueSteps } from '../writes/steps.js';
 import type { Writer } from '../writes/writer.js';
 import { ClaimLease, type LeaseUse } from './claim-lease.js';
 
@@ -23,15 +26,20 @@ export interface HeldClaim extends Claim {
 /** `taken`: the key has changed since the miss. `none`: the cache has no room for a claim. */
 export type ClaimResult = HeldClaim | 'taken' | 'none';
 
+export interface ClaimParts {
+  readonly space: CacheSpace;
+  readonly bound: Bound;
+  readonly room: Room;
+  readonly writer: Writer;
+}
+
 export class Claims {
-  readonly #directory: Directory;
-  readonly #writer: Writer;
+  readonly #parts: ClaimParts;
   readonly #lease: ClaimLease;
 
-  constructor(directory: Directory, writer: Writer) {
-    this.#directory = directory;
-    this.#writer = writer;
-    this.#lease = new ClaimLease(directory.space);
+  constructor(parts: ClaimParts) {
+    this.#parts = parts;
+    this.#lease = new ClaimLease(parts.space);
   }
 
   /** `stale`: the record that the miss has found. `check` throws once nobody waits for the claim. */
@@ -40,7 +48,7 @@ export class Claims {
     stale: StoredRecord | undefined,
     check: () => void,
   ): Promise<ClaimResult> {
-    const { space, bound } = this.#directory;
+    const { space, bound } = this.#parts;
     const [use, token, tags] = [this.#lease.use(), newToken(), tagSteps(space, wanted.tags)];
     const condition: Condition = (record) =>
       record === undefined || (stale !== undefined && headerOf(record) === headerOf(stale));
@@ -54,7 +62,7 @@ export class Claims {
       const leaseId = (await use.lease).id;
       const steps = [...tags.steps, claimStep(space, target, { token, leaseId })];
       const isFitting = fits(space, steps, bound.bytesMax);
-      const written = isFitting ? await this.#writer.write(steps, check) : undefined;
+      const written = isFitting ? await this.#parts.writer.write(steps, check) : undefined;
       if (written && !written.isRefused && !written.isTooLarge) {
         return { token, tags: tags.links(), use };
       }
@@ -68,13 +76,13 @@ export class Claims {
 
   /** Replaces the claim with a value, if it is still there. Without a value that fits, it releases it. */
   async fill(wanted: Wanted, claim: HeldClaim, packed: Packed | undefined): Promise<void> {
-    const { space, bound } = this.#directory;
+    const { space, bound } = this.#parts;
     const [key, ttlMs] = [space.keys.entry(wanted.key), wanted.ttlMs];
     const target = { key, ttlMs, tags: () => claim.tags, condition: isClaim(claim.token) };
     const steps = packed && valueSteps(space, target, packed);
     if (!steps || !fits(space, steps, bound.bytesMax)) return await this.release(wanted, claim);
     try {
-      await this.#writer.write(steps);
+      await this.#parts.writer.write(steps);
       claim.use?.end('gone');
     } catch (error) {
       void this.release(wanted, claim);
@@ -84,20 +92,27 @@ export class Claims {
 
   /** It never rejects: if it fails, the claim ends with its lease. */
   async release({ key }: Wanted, { token, use }: HeldClaim): Promise<void> {
-    const storeKey = this.#directory.space.keys.entry(key);
+    const storeKey = this.#parts.space.keys.entry(key);
     try {
-      await this.#writer.write([{ kind: 'remove', key: storeKey, condition: isClaim(token) }]);
+      await this.#parts.writer.write([removal(storeKey, isClaim(token))]);
       use?.end('gone');
     } catch {
       use?.end('left');
     }
   }
 
-  /** Whether the invalidation of each wanted tag would end a value that fills this claim. */
-  covers(claim: Claim, { tags }: Wanted): boolean {
-    const { keys } = this.#directory.space;
-    const paths = new Set(claim.tags.map(([path]) => path));
-    return tags.every((tag) => paths.has(keys.pathOf(keys.tag(tag))));
+  async leaseAt(key: string): Promise<string | undefined> {
+    const { store, keys } = this.#parts.space;
+    return (await store.entry(keys.entry(key)))?.leaseId;
+  }
+
+  /** Only a write can tell that of the lease of another process. */
+  hasEnded(leaseId: string): Promise<boolean> {
+    const probe = this.#parts.room.offer('lease', '', { leaseId });
+    return probe.then(
+      () => false,
+      (error) => isRaftError(error, 'RAFT_LEASE_ENDED'),
+    );
   }
 }
 

@@ -7,15 +7,21 @@
  * an entry ends the claim, too. So a caller may take the result of a load if it has seen its claim,
  * or if the load begins after its call. It never takes the result of any other load.
  */
+
+import assert from 'node:assert';
 import type { Value } from '../../api/store.js';
-import { afterReal } from '../../feature/ambient.js';
-import { copyOf, type Packed, pack } from '../format/payload.js';
+import { copyOf, type Packed } from '../format/payload.js';
+import type { Notes } from '../notes.js';
 import type { CheckedCache } from '../options.js';
+import { pause } from '../pauses.js';
 import type { Claim, Found, Miss, Reader } from '../reader.js';
-import { entryBytesMaxOf } from '../writes/steps.js';
-import type { Directory } from '../writes/sweep.js';
-import type { Writer } from '../writes/writer.js';
-import { type ClaimResult, Claims, type HeldClaim, type Wanted } from './claims.js';
+import {
+  type ClaimParts,
+  type ClaimResult,
+  Claims,
+  type HeldClaim,
+  type Wanted,
+} from './claims.js';
 import { StoreWaits } from './store-waits.js';
 import { Timeouts } from './timeouts.js';
 
@@ -24,7 +30,6 @@ export interface Request extends Wanted {
   readonly load: (key: string) => Value;
 }
 
-/** The call whose load it was gets the value, and the others get copies, as from a hit. */
 interface Loaded {
   readonly request: Request;
   readonly value: Value;
@@ -35,25 +40,36 @@ interface Loaded {
 interface Run {
   /** It settles after the claim has been filled or released. */
   readonly result: Promise<Loaded>;
-  hasLoaded: boolean;
   /** 0 for the first load of a claim. Further loads get rising numbers. */
   readonly serial: number;
 }
 
-/** One call that waits for the loads of others. */
+/**
+ * Which loads of others a call still waits for. It only moves down this list.
+ *
+ *     patient   any load
+ *     let down  one of this handle: a load elsewhere has ended, and left no value
+ *     late      one that this handle has begun since the call: `loadWaitMs` has passed
+ *     alone     none: it has passed twice
+ */
+const states = ['patient', 'let down', 'late', 'alone'] as const;
+
 interface Waiter {
   /** That of the latest run when it began. */
   readonly serial: number;
-  /** How often `loadWaitMs` has passed. */
-  timeouts: number;
+  state: (typeof states)[number];
   wake: () => void;
 }
 
-export interface LoaderParts extends Directory {
+/** `died`: the lease of the claim has ended, so its end says nothing of the next load. */
+type ClaimEnd = 'filled' | 'died' | 'no value' | 'running';
+
+export interface LoaderParts extends ClaimParts {
+  readonly notes: Notes;
   readonly reader: Reader;
-  readonly writer: Writer;
   readonly options: CheckedCache;
   readonly onError: (error: unknown) => void;
+  readonly pack: (value: Value) => Packed | undefined;
 }
 
 const pollMs = { min: 2, max: 200, growth: 1.25 } as const;
@@ -69,7 +85,7 @@ export class Loader {
   readonly #unclaimed = new Map<string, Promise<Loaded>>();
   /** By the token of their claim. */
   readonly #runs = new Map<string, Run>();
-  readonly #polls = new Map<string, Promise<undefined>>();
+  readonly #polls = new Map<string, Promise<ClaimEnd>>();
   #serial = 0;
 
   constructor(parts: LoaderParts) {
@@ -77,31 +93,30 @@ export class Loader {
     this.#parts = parts;
     this.#storeWaits = new StoreWaits(options.storeWaitMs, writer, onError);
     this.#loadWaits = new Timeouts(options.loadWaitMs);
-    this.#claims = new Claims(parts, writer);
+    this.#claims = new Claims(parts);
   }
 
   /** Resolves to `undefined` if the store fails, or does not answer in time. */
-  find(key: string): Promise<Found | undefined> {
-    return this.#storeWaits.ask(() => this.#parts.reader.find(key));
+  find(key: string, tags?: readonly string[]): Promise<Found | undefined> {
+    return this.#storeWaits.ask(() => this.#parts.reader.find(key, this.#parts.space.store, tags));
   }
 
   /** `first`: what `find` has found. */
   async load(request: Request, first: Found | undefined): Promise<Value> {
-    const waiter: Waiter = { serial: this.#serial, timeouts: 0, wake: () => undefined };
+    const waiter: Waiter = { serial: this.#serial, state: 'patient', wake: () => undefined };
     const onTimeout = (): void => {
-      waiter.timeouts += 1;
-      if (waiter.timeouts === 1) wait = this.#loadWaits.begin(onTimeout);
+      advance(waiter, waiter.state === 'late' ? 'alone' : 'late');
+      if (waiter.state === 'late') wait = this.#loadWaits.begin(onTimeout);
       waiter.wake();
     };
     let wait = this.#loadWaits.begin(onTimeout);
     try {
-      for (let found = first; ; found = await this.find(request.key)) {
+      for (let found = first; ; found = await this.find(request.key, request.tags)) {
         if (found?.kind === 'hit') return found.value;
         const loaded = await (found?.kind === 'claim'
           ? this.#afterClaim(request, found.claim, waiter)
           : this.#afterMiss(request, found, waiter));
-        if (loaded === undefined) continue;
-        return loaded.request === request || !loaded.packed ? loaded.value : copyOf(loaded.packed);
+        if (loaded !== undefined) return valueFor(request, loaded);
       }
     } finally {
       this.#loadWaits.end(wait);
@@ -114,7 +129,7 @@ export class Loader {
     miss: Miss | undefined,
     waiter: Waiter,
   ): Promise<Loaded | undefined> {
-    if (waiter.timeouts > 1) return this.#call(request);
+    if (waiter.state === 'alone') return this.#call(request);
     const shared = this.#attempts.get(request.key);
     if (shared) return waitFor([shared], waiter);
     const attempt = this.#attempt(request, miss);
@@ -122,21 +137,25 @@ export class Loader {
     return attempt;
   }
 
-  /**
-   * After `loadWaitMs`, a call starts a further load under the same claim, unless another call has
-   * just done so. After twice that time it starts one anyway. Whichever ends first fills the key.
-   */
-  #afterClaim(request: Request, claim: Claim, waiter: Waiter): Promise<Loaded | undefined> {
-    const run = this.#runs.get(claim.token);
-    const isFresh = run !== undefined && run.serial > waiter.serial;
-    if (waiter.timeouts === 0 || (waiter.timeouts === 1 && isFresh)) {
-      const poll = this.#poll(request.key, claim.token);
-      if (run === undefined) return waitFor([poll], waiter);
-      // The poll may see the end of the claim before the run has heard of it.
-      const ended = poll.then(() => (run.hasLoaded ? run.result : undefined));
-      return waitFor([run.result, ended], waiter);
+  /** A call that waits no longer starts a further load under the claim. The first result fills the key. */
+  async #afterClaim(request: Request, claim: Claim, waiter: Waiter): Promise<Loaded | undefined> {
+    const [run, { state }] = [this.#runs.get(claim.token), waiter];
+    if (run && state !== 'alone' && (state !== 'late' || run.serial > waiter.serial)) {
+      // It has seen the claim, so it stays with the load even if that is invalidated.
+      const poll = this.#poll(request.key, claim);
+      const filled = poll.then((end) =>
+        end === 'filled' ? this.find(request.key, request.tags) : undefined,
+      );
+      const hit = filled.then((found) =>
+        found?.kind === 'hit' ? { request, value: found.value, packed: undefined } : run.result,
+      );
+      return await waitFor([run.result, hit], waiter);
     }
-    return this.#claims.covers(claim, request) ? this.#run(request, claim) : this.#call(request);
+    if (state !== 'patient') return await this.#run(request, claim);
+    const end = await waitFor([this.#poll(request.key, claim)], waiter);
+    if (end !== 'died' && end !== 'running' && waiter.state === 'patient')
+      advance(waiter, 'let down');
+    return undefined;
   }
 
   /** Without `miss`, the store has not answered. Callers share an attempt until its load begins. */
@@ -147,7 +166,7 @@ export class Loader {
     const running = this.#unclaimed.get(key);
     // A full store refuses at once. Without this wait, each caller would start a load of its own.
     if (claim === 'none' && running) await this.#storeWaits.until(running);
-    this.#attempts.delete(key);
+    assert(this.#attempts.delete(key), 'nobody joins an attempt after its load has begun');
     if (claim === 'taken') return undefined;
     if (typeof claim === 'object') return await this.#run(request, claim);
     const loading = this.#call(request);
@@ -185,42 +204,57 @@ export class Loader {
         loaded = await this.#call(request);
         return loaded;
       } finally {
-        run.hasLoaded = true;
         await this.#storeWaits.ask(() => this.#claims.fill(request, claim, loaded?.packed));
         if (this.#runs.get(claim.token) === run) this.#runs.delete(claim.token);
       }
     };
     this.#serial += 1;
-    const run: Run = { result: fill(), hasLoaded: false, serial: claim.use ? 0 : this.#serial };
+    const run: Run = { result: fill(), serial: claim.use ? 0 : this.#serial };
     this.#runs.set(claim.token, run);
     return run.result;
   }
 
   async #call(request: Request): Promise<Loaded> {
-    const { notes, bound } = this.#parts;
+    const { notes, pack } = this.#parts;
     const { key, load } = request;
     notes.counts.loads += 1;
     const value = await load(key);
-    const packed = value === undefined ? undefined : pack(value, entryBytesMaxOf(bound.bytesMax));
+    const packed = value === undefined ? undefined : pack(value);
     return { request, value, packed };
   }
 
   /** Resolves when a claim has ended. A watch would miss an invalidated tag, and a store that is down. */
-  #poll(key: string, token: string): Promise<undefined> {
-    const poll = async (): Promise<undefined> => {
+  #poll(key: string, { token }: Claim): Promise<ClaimEnd> {
+    const poll = async (): Promise<ClaimEnd> => {
+      const [claims, waits] = [this.#claims, this.#storeWaits];
+      const lease = this.#runs.has(token) ? undefined : waits.ask(() => claims.leaseAt(key));
       let ms: number = pollMs.min;
       for (let waitedMs = 0; waitedMs < this.#parts.options.loadWaitMs; waitedMs += ms) {
         await pause(ms);
         const found = await this.find(key);
-        if (found?.kind !== 'claim' || found.claim.token !== token) break;
+        if (found?.kind === 'hit') return 'filled';
+        if (found?.kind !== 'claim' || found.claim.token !== token) {
+          const id = found && (await lease);
+          return id && (await waits.ask(() => claims.hasEnded(id))) ? 'died' : 'no value';
+        }
         ms = Math.min(pollMs.max, pollMs.growth * ms);
       }
-      this.#polls.delete(token);
+      return 'running';
     };
-    const polling = this.#polls.get(token) ?? poll();
+    const polling = this.#polls.get(token) ?? poll().finally(() => this.#polls.delete(token));
     this.#polls.set(token, polling);
     return polling;
   }
+}
+
+function advance(waiter: Waiter, state: Waiter['state']): void {
+  assert(states.indexOf(state) > states.indexOf(waiter.state), 'a call never regains its patience');
+  waiter.state = state;
+}
+
+/** What a hit would give. The call that has loaded keeps its own value if that is just the same. */
+function valueFor(caller: Request, { request, value, packed }: Loaded): Value {
+  return packed && (request !== caller || packed.kind === 'v') ? copyOf(packed) : value;
 }
 
 /** The first of some results, or `undefined` when `loadWaitMs` passes. */
@@ -229,8 +263,4 @@ function waitFor<T>(results: readonly Promise<T>[], waiter: Waiter): Promise<T |
     waiter.wake = () => resolve(undefined);
     for (const result of results) result.then(resolve, reject);
   });
-}
-
-function pause(ms: number): Promise<undefined> {
-  return new Promise((resolve) => afterReal(ms, () => resolve(undefined)));
 }

@@ -1,6 +1,7 @@
 /** What a handle asks its writer for: the steps of one call, with the most that each may cost. */
+
+import type { ExpiryOptions } from '../../api/store.js';
 import { newToken, nowMs } from '../../feature/ambient.js';
-import { lineHeadBytes } from '../format/page.js';
 import type { Packed } from '../format/payload.js';
 import {
   type Content,
@@ -16,6 +17,8 @@ export type Condition = (record: StoredRecord | undefined) => boolean;
 
 interface KeyStep {
   readonly key: string;
+  /** The room that it needs. */
+  readonly bytes: number;
   /** If it does not hold, the call ends here. */
   readonly condition?: Condition | undefined;
 }
@@ -26,17 +29,11 @@ export interface RemoveStep extends KeyStep {
 
 /** Writes a record. A `tag` does so only if its key has none, and learns its token. */
 export interface PutStep extends KeyStep {
-  readonly kind: 'put' | 'tag';
-  /** What its item pays. */
-  readonly bytes: number;
-  /** The part of that which its line in the page takes. */
-  readonly lineBytes: number;
+  readonly kind: 'put' | 'tag' | 'pin';
   /** Asked when the commit is made, because links need the results of earlier steps. */
   readonly content: () => Content;
-  readonly ttlMs?: number | undefined;
-  readonly leaseId?: string | undefined;
-  /** Results: the page of the record, and the token of a tag. */
-  page?: number;
+  readonly expiry?: ExpiryOptions | undefined;
+  /** Result: the token of a tag. */
   token?: string;
 }
 
@@ -51,7 +48,13 @@ export interface Target {
 }
 
 /** For the cost of a record whose links are not known yet. */
-const longest = { token: 'f'.repeat(12), page: Number.MAX_SAFE_INTEGER };
+const anyToken = 'f'.repeat(12);
+/** After so long, the chunks of a writer that has died are garbage. */
+const pinExpiry = { ttlMs: 60_000 };
+
+export function removal(key: string, condition?: Condition): Step {
+  return { kind: 'remove', key, bytes: 0, condition };
+}
 
 /** The steps that give tags a token, and the links that follow from them. */
 export function tagSteps(
@@ -65,7 +68,7 @@ export function tagSteps(
     return putStep(space, { kind: 'tag', key, content });
   });
   const links = (): TagLink[] =>
-    steps.map(({ key, token = longest.token }) => [space.keys.pathOf(key), token]);
+    steps.map(({ key, token = anyToken }) => [space.keys.pathOf(key), token]);
   return { steps, links };
 }
 
@@ -77,41 +80,45 @@ export function claimStep(
   const content = (): Content => {
     return { kind: 'l', expiresAt: 0, links: { claim: token, tags: tags() }, payload: '' };
   };
-  return putStep(space, { kind: 'put', key, content, leaseId, condition });
+  return putStep(space, { kind: 'put', key, content, expiry: { leaseId }, condition });
 }
 
 /** The chunks of a large value come first, so a reader never finds the entry without them. */
 export function valueSteps(space: CacheSpace, target: Target, packed: Packed): PutStep[] {
   const { key, ttlMs, tags, condition } = target;
   const expiresAt = ttlMs === undefined ? 0 : Math.floor(nowMs()) + ttlMs;
-  const entry = (payload: Packed['payload'], chunks?: () => Links['chunks']): PutStep => {
-    const content = (): Content => ({
-      kind: packed.kind,
-      expiresAt,
-      links: linksOf(tags(), chunks?.()),
-      payload,
-    });
-    return putStep(space, { kind: 'put', key, content, ttlMs, condition });
-  };
-  const whole = entry(packed.payload);
+  const expiry = ttlMs === undefined ? undefined : { ttlMs };
+  const contentOf =
+    (kind: Content['kind'], payload: Packed['payload'], chunks?: Links['chunks']) =>
+    (): Content => ({ kind, expiresAt, links: linksOf(tags(), chunks), payload });
+  const entry = (content: () => Content): PutStep =>
+    putStep(space, { kind: 'put', key, content, expiry, condition });
+  const whole = entry(contentOf(packed.kind, packed.payload));
   if (whole.bytes <= space.recordBytesMax) return [whole];
   const token = newToken();
-  const chunks = partsOf(space, packed).map((payload, at): PutStep => {
+  const parts = partsOf(space, packed).map((payload, at): PutStep => {
     const content = (): Content => ({ kind: 'c', expiresAt, payload });
-    return putStep(space, { kind: 'put', key: space.keys.chunk(token, at), content, ttlMs });
+    return putStep(space, { kind: 'put', key: space.keys.chunk(token, at), content, expiry });
   });
-  const pages = (): number[] => chunks.map(({ page = longest.page }) => page);
-  return [...chunks, entry('', () => ({ token, pages: pages() }))];
+  const chunks = { token, pages: parts.map(() => 0) };
+  const pin = {
+    key: space.keys.chunk(token, ''),
+    content: contentOf('c', '', chunks),
+    expiry: pinExpiry,
+  };
+  return [
+    putStep(space, { kind: 'pin', ...pin }),
+    ...parts,
+    entry(contentOf(packed.kind, '', chunks)),
+  ];
 }
 
 /** Whether the store takes the records of these steps, and a cache with this bound does. */
 export function fits(space: CacheSpace, steps: readonly PutStep[], bound: number): boolean {
-  let bytes = 0;
-  for (const step of steps) {
-    if (step.bytes > space.recordBytesMax || step.lineBytes > space.pageBytesMax) return false;
-    bytes += step.bytes;
-  }
-  return bytes <= entryBytesMaxOf(bound);
+  const bytes = steps.reduce((sum, step) => sum + (step.kind === 'pin' ? 0 : step.bytes), 0);
+  return (
+    bytes <= entryBytesMaxOf(bound) && steps.every((step) => step.bytes <= space.recordBytesMax)
+  );
 }
 
 /** The limit of 64 MiB keeps the copies of one value small beside the heap. */
@@ -119,14 +126,13 @@ export function entryBytesMaxOf(bound: number): number {
   return Math.min(Math.floor(bound / 4), 2 ** 26);
 }
 
-function putStep(space: CacheSpace, given: Omit<PutStep, 'bytes' | 'lineBytes'>): PutStep {
-  const { kind, key, content, condition, ttlMs, leaseId } = given;
+function putStep(space: CacheSpace, given: Omit<PutStep, 'bytes'>): PutStep {
+  const { kind, key, content, condition, expiry } = given;
   const { links, payload } = content();
-  const lineBytes = lineHeadBytes + space.bytesOf(space.keys.pathOf(key));
   const linkBytes = links ? space.bytesOf(JSON.stringify(links)) : 0;
   // JSON writes the newline of the header as two bytes.
-  const bytes = space.costOf(key, payload) + headerBytes + 1 + linkBytes + lineBytes;
-  return { kind, key, bytes, lineBytes, content, condition, ttlMs, leaseId };
+  const bytes = space.costOf(key, payload) + headerBytes + 1 + linkBytes;
+  return { kind, key, bytes, content, condition, expiry };
 }
 
 function linksOf(tags: readonly TagLink[], chunks: Links['chunks']): Links | undefined {
@@ -136,7 +142,7 @@ function linksOf(tags: readonly TagLink[], chunks: Links['chunks']): Links | und
 
 function partsOf(space: CacheSpace, { payload }: Packed): Uint8Array[] {
   const bytes = typeof payload === 'string' ? Buffer.from(payload) : payload;
-  const key = space.keys.chunk(longest.token, bytes.length);
+  const key = space.keys.chunk(anyToken, bytes.length);
   const content = (): Content => ({ kind: 'c', expiresAt: 0, payload: new Uint8Array(3) });
   const empty = putStep(space, { kind: 'put', key, content }).bytes;
   const free = Math.max(headerBytes, space.recordBytesMax - empty);

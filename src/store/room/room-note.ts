@@ -29,6 +29,9 @@ const ofJobs: Record<StoredJobState, readonly [string, (queue: string) => string
   active: ['active jobs', () => 'let them end, or start a worker if theirs has died'],
 };
 
+const ofCaches =
+  ': "balsa cache list" shows the caches, and "balsa cache clear NAME" frees the room of one';
+
 export class RoomNote {
   #kept: { changes: number; atMs: number; text: Buffer } | undefined;
 
@@ -50,7 +53,8 @@ function sentenceOf(occupant: Occupant): string[] {
   const taken = `About ${Math.min(100, Math.round(100 * occupant.share))} % of its room is taken by`;
   if (occupant.kind === 'prefix') {
     const prefix = textOf(occupant.prefix);
-    return prefix === undefined ? [] : [`${taken} keys that begin with '${prefix}'`];
+    const advice = prefix === 'balsa-cache/' ? ofCaches : '';
+    return prefix === undefined ? [] : [`${taken} keys that begin with '${prefix}'${advice}`];
   }
   const [jobs, advice] = ofJobs[occupant.state];
   const names = occupant.queues.slice(0, namedQueuesMax).flatMap((name) => nameOf(name) ?? []);

@@ -25,9 +25,10 @@ test.serial('without Redis its cells say so, and each figure of the cache is the
       ...times(11, 'a hit / plain get'),
       ...times(9, 'sets a second / plain sets'),
       ...['resident memory / up to 1', 'storeBytes / up to 1', 'disk / up to 1'],
+      ...times(2, 'bytes written / plain set'),
     ],
   );
-  for (const row of rows) t.is(row[5], row[0].includes('a tag') ? '' : 'not installed');
+  for (const row of rows) t.is(row[5], /a tag|written/.test(row[0]) ? '' : 'not installed');
   t.deepEqual(readdirSync(env.TMPDIR), []);
 });
 

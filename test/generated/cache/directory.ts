@@ -1,9 +1,7 @@
 /** The keys of a cache, as the observer's watch gives them, and what must hold at each revision. */
-import { pageIn } from '../../../src/cache/format/keys.js';
-import { emptyPageBytes, Page } from '../../../src/cache/format/page.js';
-import { kindOf, pageOf } from '../../../src/cache/format/record.js';
+import { ledgerBytes } from '../../../src/cache/format/ledger.js';
+import { kindOf } from '../../../src/cache/format/record.js';
 import { CacheSpace } from '../../../src/cache/format/space.js';
-import { parseState, stateBytes } from '../../../src/cache/format/state.js';
 import { cacheLimits } from '../../../src/cache/limits.js';
 import { codecs } from '../../../src/protocol/codecs.js';
 import { cacheName } from './methods.js';
@@ -14,7 +12,6 @@ interface Stored {
   /** As the store counts them. The cache's own sums have no part in this. */
   readonly bytes: number;
   readonly text: string;
-  readonly page?: Page;
   readonly leaseId?: string;
 }
 
@@ -56,57 +53,26 @@ export class Directory {
     const path = key.slice(prefix.length);
     if (value === undefined) return void this.#keys.delete(path);
     const record = this.#space.fromValue(value);
-    const text = typeof record === 'string' ? record : record[0];
+    const text = Array.isArray(record) ? record[0] : String(record);
     const ends = leaseId !== undefined || expiresAt !== undefined;
     const valueBytes = this.#space.traits.codec.encode(value).length;
     const bytes = Buffer.byteLength(key) + valueBytes + (ends ? 40 : 32);
-    const page = path.startsWith('p/') ? Page.parse(pageIn(key), text) : undefined;
-    this.#keys.set(path, { bytes, text, page, leaseId });
+    this.#keys.set(path, { bytes, text, leaseId });
     return text;
+  }
+
+  /** Whether a process of version 1 has written. Its directory pays for its records. */
+  get hasPages(): boolean {
+    return [...this.#keys.keys()].some((path) => path.startsWith('p/'));
   }
 
   /** What is inconsistent, if anything is. */
   flaw(): string | undefined {
-    if (this.isEmpty) return undefined;
-    if (!this.#keys.has('state')) return `there is no state beside ${[...this.#keys.keys()]}`;
-    const pages = new Map<number, Page>();
-    for (const { page } of this.#keys.values()) if (page) pages.set(page.id, page);
-    return this.#flawOfSums(pages) ?? this.#flawOfRecords(pages) ?? this.#flawOfIndexes(pages);
-  }
-
-  #flawOfSums(pages: Map<number, Page>): string | undefined {
-    const state = parseState(this.#keys.get('state').text);
-    let sum = stateBytes(this.#space) + pages.size * emptyPageBytes(this.#space);
-    for (const { id, room, items } of pages.values()) {
-      if (room === 0 && items.size === 0) return `page ${id} is empty`;
-      if (id >= state.nextPage) return `page ${id} is not below nextPage, ${state.nextPage}`;
-      sum += [...items.values()].reduce((all, { bytes }) => all + bytes, room);
-    }
-    if (sum !== state.bytes) return `the state has ${state.bytes} bytes, and the pages ${sum}`;
-    return this.bytes > sum ? `the keys take ${this.bytes} bytes, and ${sum} are paid` : undefined;
-  }
-
-  #flawOfRecords(pages: Map<number, Page>): string | undefined {
-    for (const [path, { bytes, text }] of this.#keys) {
-      if (!/^[etc][/#]/.test(path)) continue;
-      const paid = pages.get(pageOf(text))?.items.get(path)?.bytes ?? 0;
-      if (paid < bytes)
-        return `${path} takes ${bytes} bytes, and page ${pageOf(text)} pays ${paid}`;
-    }
-    return undefined;
-  }
-
-  #flawOfIndexes(pages: Map<number, Page>): string | undefined {
-    const { keys } = this.#space;
-    const wanted = [...pages.values()].flatMap(({ id, room, roomPriority, items }) => {
-      const all = [...items.values()];
-      const priority = Math.min(room ? roomPriority : Infinity, ...all.map((one) => one.priority));
-      const expiry = Math.min(...all.map(({ expiresAt }) => expiresAt || Infinity));
-      const byExpiry = expiry < Infinity ? [keys.byExpiry(expiry, id)] : [];
-      return [keys.byPriority(priority, id), ...byExpiry].map((key) => keys.pathOf(key));
-    });
-    const found = [...this.#keys.keys()].filter((path) => /^[ox]\//.test(path));
-    const isSame = `${wanted.sort()}` === `${found.sort()}`;
-    return isSame ? undefined : `the indexes have ${found}, and the pages need ${wanted}`;
+    const records = [...this.#keys].filter(([path]) => !path.startsWith('state'));
+    const bytes = records.reduce((sum, [, one]) => sum + one.bytes, 0);
+    if (this.bytes - bytes > ledgerBytes(this.#space)) return 'the ledger is too large';
+    const [taken, sweep] = ['taken', 'sweep'].map((name) => this.#keys.get(`state-${name}`)?.text);
+    const paid = sweep ? Number(taken) - Number.parseInt(sweep.slice(0, 11), 36) : 0;
+    return bytes <= paid ? undefined : `the records take ${bytes} bytes, and ${paid} are paid`;
   }
 }

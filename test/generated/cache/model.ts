@@ -25,6 +25,8 @@ const clockMs = 2;
 const lateness = 9 / 8;
 /** Two reads, a claim, a read after a lost claim, another claim, and the fill. */
 const storeWaitsMax = 6;
+/** For polls and commits. */
+const overheadMs = 700;
 
 /** Throws if a result is wrong. */
 export function verifyCalls(facts: Facts): void {
@@ -59,7 +61,12 @@ class Model {
       return result.value === 'undefined' ? this.#loss(made, endMs) : this.#flawOfValue(made);
     }
     if (method !== 'cache.getOrLoad') return undefined;
-    return this.#flawOfValue(made) || this.#needlessLoad(made) || this.#delay(made);
+    return (
+      this.#flawOfValue(made) ||
+      this.#needlessLoad(made) ||
+      this.#delay(made) ||
+      this.#thirdLoad(made)
+    );
   }
 
   #handleOf({ call }: Made): Handle {
@@ -90,8 +97,10 @@ class Model {
       const isNext = isOrdered && made.call.serial > source.made.call.serial;
       return beginMs > source.endMs || (isNext && source.made.outcome?.kind === 'ok');
     };
+    // Release 0.5.0 does not compare the tags of a call with those of the entry.
+    const asked = this.#facts.clients.knows ? [] : (read.call.options?.tags ?? []);
     const later = this.#sources
-      .changesOf(source)
+      .changesOf({ ...source, tags: [...source.tags, ...asked] })
       .find((one) => one.made.outcome?.kind === 'ok' && one.endMs < beginOf(read) && follows(one));
     return later && `it is stale: ${lineOf(later.made)}\n  came after ${lineOf(source.made)}`;
   }
@@ -141,6 +150,13 @@ class Model {
     const meets = (other: Change) => other.made !== read && other.endMs >= sinceMs;
     const changes = this.#sources.changesOf(source).filter(meets);
     if (changes.some(({ made: other }) => beginOf(other) <= untilMs)) return false;
+    // A call with a further tag misses the entry, and replaces it.
+    const loads = [
+      read,
+      ...this.#sources.loadsDuring(source.key, sinceMs, untilMs).map((one) => one.made),
+    ];
+    if (loads.some(({ call }) => call.options?.tags?.some((tag) => !source.tags.includes(tag))))
+      return false;
     // A fault of etcd may end a lease early, and with it a TTL.
     const calmMs = this.#facts.clients.isEtcd && ttlMs < Infinity ? sinceMs : beginOf(read);
     if (!this.#isCalm(read, calmMs, untilMs)) return false;
@@ -195,6 +211,21 @@ class Model {
     const waitMs = history.calls.some(isOther) ? 2 * loadWaitMs : 0;
     const boundMs = lateness * (storeWaitsMax * (storeWaitMs + 8) + waitMs + 8) + loadMs;
     return (result.ticks - 1) * tickMs > boundMs && `it has taken longer than ${boundMs} ms`;
+  }
+
+  /** On a healthy store, a call lasts no longer than two of the loads that it meets. */
+  #thirdLoad(read: Made): string | undefined {
+    const { clients } = this.#facts;
+    const { beginMs, endMs } = read.outcome;
+    const loads = this.#sources.loadsDuring(read.call.args[0], beginMs, endMs);
+    const sinceMs = Math.min(beginMs, ...loads.map(({ made }) => made.sentMs));
+    if (clients.isRealTime || clients.hasSmallLimits || !this.#isCalm(read, sinceMs, endMs))
+      return undefined;
+    const times = loads.map((one) =>
+      Math.max(0, Math.min(one.endMs, endMs) - Math.max(one.beginMs, beginMs)),
+    );
+    const [first = 0, second = 0] = times.sort((one, other) => other - one);
+    return endMs - beginMs > first + second + overheadMs && 'it has taken longer than two loads';
   }
 
   #flawOfSet(made: Made): string | undefined {

@@ -17,6 +17,8 @@ import { beginOf, costOf, type Handle, handleOf } from './sources.js';
 const bounds = [1_024, 4_000, 4_000, 16_000, 16_000, 64_000, 2 ** 24, 2 ** 24, 2 ** 24];
 /** A handle closes its lease when it has had no claim for so long. */
 const idleLeaseMs = 1_000;
+/** The bound of the newest handle holds for so long after its use. */
+const heldMs = 5_000;
 
 export const cacheProgram = Object.assign((run: Run): Program => new CacheProgram(run), {
   drawStore: (prng: Prng): StoreSetup => ({
@@ -27,8 +29,6 @@ export const cacheProgram = Object.assign((run: Run): Program => new CacheProgra
 });
 
 class CacheProgram implements Program {
-  /** Writers that are short of room take turns, and back off after a conflict. */
-  readonly stallMsMax = 3_000;
   readonly #run: Run;
   readonly #handles = new Map<string, Handle>();
   /** By client: the handle that it uses. */
@@ -44,6 +44,9 @@ class CacheProgram implements Program {
   #watch: string | undefined;
   /** The bound that the keys must keep to now. */
   #bytesMax = 0;
+  #loweredUntilMs = 0;
+  /** Whether processes of two versions have written. */
+  #isMixed = false;
   #flaw: { what: string; atMs: number } | undefined;
   #isFull = false;
   #filledMs = Infinity;
@@ -103,6 +106,14 @@ class CacheProgram implements Program {
     );
   }
 
+  /** The writes of a handle happen in the order of their calls, and so do those of its loads. */
+  placeOf({ call }: Made): string {
+    const isLoad = ({ method }: Call) => method === 'cache.getOrLoad';
+    const isAhead = ({ call: other }: Made) =>
+      other.handle === call.handle && isLoad(other) === isLoad(call) && other.serial < call.serial;
+    return `, behind ${this.#run.history.pending.filter(isAhead).length} calls of its handle`;
+  }
+
   async stalls(): Promise<string[]> {
     if (this.#watch === undefined) await this.#observe();
     const left = [...this.#directory.claims.keys()].filter((key) => !this.#isLoading(key));
@@ -120,8 +131,7 @@ class CacheProgram implements Program {
     for (const { type, handle: id, atMs, code, message } of history.events) {
       if (type !== 'error' || atMs < history.round.beginMs) continue;
       const handle = this.#handles.get(id);
-      // Under a small bound, a writer may have to back off for longer than `getOrLoad` waits.
-      const mayTimeOut = handle.storeWaitMs < 1_000 || handle.bytesMax < 2 ** 20;
+      const mayTimeOut = handle.storeWaitMs < 1_000;
       if (code === 'RAFT_TIMEOUT' ? mayTimeOut : this.#mayOverload(handle)) continue;
       history.fail(`onError was called without a reason: ${message}`);
     }
@@ -272,9 +282,11 @@ class CacheProgram implements Program {
       else flaws.push(`${shown(change.key)} is no key of the cache, and has changed`);
     }
     const { bytes, isEmpty } = this.#directory;
-    if (isEmpty) this.#forgetBound();
-    if (bytes > this.#bytesMax) flaws.push(`it takes ${bytes} bytes, above ${this.#bytesMax}`);
-    const flaw = flaws[0] ?? this.#directory.flaw();
+    this.#isMixed ||= this.#directory.hasPages;
+    if (isEmpty || this.#isMixed || nowMs() >= this.#loweredUntilMs) this.#forgetBound();
+    const bytesMax = (this.#isMixed ? 2 : 1) * this.#bytesMax;
+    if (bytes > bytesMax) flaws.push(`it takes ${bytes} bytes, above ${bytesMax}`);
+    const flaw = flaws[0] ?? (this.#isMixed ? undefined : this.#directory.flaw());
     if (flaw) this.#flaw ??= { what: `the cache at revision ${revision}: ${flaw}`, atMs: nowMs() };
   }
 
@@ -286,6 +298,9 @@ class CacheProgram implements Program {
     const opens = this.#run.history.calls.filter((made) => made.call.method === 'openCache');
     const own = opens.find((made) => made.call.handle === call.handle);
     const isOlder = (made: Made) => made === own || made.outcome?.endMs < beginOf(own) - 2;
-    if (opens.every(isOlder)) this.#bytesMax = handle.bytesMax;
+    if (!opens.every(isOlder)) return;
+    const isUse = (made: Made) => made !== own && made.call.handle === call.handle;
+    this.#bytesMax = handle.bytesMax;
+    this.#loweredUntilMs = this.#run.history.calls.find(isUse).sentMs + heldMs;
   }
 }

@@ -32,8 +32,8 @@ export interface Source extends Change {
   /** 0 for an error or `undefined`, which must not be cached. */
   readonly ttlMs: number;
   readonly isLoad: boolean;
-  /** A load that has begun because that of another call took too long. */
-  readonly isSecond: boolean;
+  /** A load that has begun because that of another call took too long, or left no value. */
+  isSecond: boolean;
 }
 
 /** A write with an unknown outcome is not under way any more so long after its round. */
@@ -86,6 +86,22 @@ export class Sources {
       const endMs = times.get(`loaded ${args[1].serial}`) ?? this.#crashAfter(made);
       this.all.push(sourceOf({ made, beginMs: loadMs, endMs }, handles.get(handle)));
     }
+    for (const source of this.all) source.isSecond ||= source.isLoad && this.#isLetDown(source);
+  }
+
+  /** Whether its call may have waited for the load of another handle, and then met a further one. */
+  #isLetDown({ made, key, beginMs }: Source): boolean {
+    const met = this.loadsDuring(key, beginOf(made), beginMs).filter((one) => one.made !== made);
+    return met.length > 1 && met.some((one) => one.made.call.handle !== made.call.handle);
+  }
+
+  /** The loads that may have had a claim between these times. */
+  loadsDuring(key: string, sinceMs: number, untilMs: number): Source[] {
+    const endOf = ({ made, endMs }: Source) =>
+      made.outcome?.kind === 'ok' ? made.outcome.endMs : endMs + lateMs;
+    return this.of(key).filter(
+      (one) => one.isLoad && beginOf(one.made) <= untilMs && endOf(one) >= sinceMs,
+    );
   }
 
   of(key: string): Source[] {

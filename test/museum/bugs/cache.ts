@@ -1,4 +1,4 @@
-/** The cache: its bound, its directory, tags and loads. */
+/** The cache: its bound, its ledger, tags and loads. */
 import type { Edit, Exhibit } from '../exhibit.js';
 
 const editOf =
@@ -11,22 +11,22 @@ const bugs: readonly Exhibit[] = [
     id: 'cache-page-unchecked',
     title: 'a writer of a cache uses room that a sweep has taken back',
     seen: danger,
-    edits: [editOf('writes/batch')('if (first && pages.length > 0)', 'if (false)')],
+    edits: [editOf('writes/batch')('if (this.spentBytes > 0)', 'if (false)')],
   },
   {
     id: 'cache-state-unchecked',
-    title: 'two sweeps of a cache grant the same room',
+    title: 'two writers of a cache get the same room',
     seen: danger,
-    edits: [editOf('writes/sweep')('.check({ key, revision })', '')],
+    edits: [editOf('room/room')('keys.taken, wanted)', 'keys.taken, bytes)')],
   },
   {
     id: 'cache-refund-unread',
-    title: 'a sweep frees the item of a record that is still there',
+    title: 'a sweep frees the room of a record that is still there',
     seen: danger,
     edits: [
-      editOf('writes/directory-edit')(
-        "if (reason === 'garbage') {",
-        "if (reason === 'garbage') { continue;",
+      editOf('room/sweep')(
+        'await deleteUnchanged(space, items)',
+        'await deleteUnchanged(space, victims)',
       ),
     ],
   },
@@ -34,7 +34,7 @@ const bugs: readonly Exhibit[] = [
     id: 'cache-bound-not-lowered',
     title: 'an older handle of a cache ignores the lower bound of a newer one',
     seen: danger,
-    edits: [editOf('format/state')('Math.min(this.bytesMax, state.bytesMax)', 'this.bytesMax')],
+    edits: [editOf('room/bound')('Math.min(this.bytesMax, state.bytesMax)', 'this.bytesMax')],
   },
   {
     id: 'cache-fill-unconditional',
@@ -59,7 +59,7 @@ const bugs: readonly Exhibit[] = [
     id: 'cache-token-not-compared',
     title: 'an invalidated entry is valid again once its tag is used again',
     seen: danger,
-    edits: [editOf('reader')('!== token)', '=== undefined)')],
+    edits: [editOf('reader')('=== token)', '!== undefined)')],
   },
 ];
 

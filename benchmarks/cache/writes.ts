@@ -1,0 +1,16 @@
+/** The bytes that a miss and a hit write, beside those of a plain set. */
+import { beside } from '../harness/ratio-row.js';
+import type { CacheRow, Run } from './run.js';
+import { renew, Stage } from './stage.js';
+
+export async function writes(run: Run): Promise<CacheRow[]> {
+  const { accesses = 10_000 } = run;
+  await using stage = new Stage(run, 'in memory');
+  const one = await stage.join({ size: 1, threads: 0 });
+  await renew([one], Math.max(2 ** 17, 100 * accesses));
+  const { plain, ...calls } = await one.askCaches('writes', accesses);
+  return Object.entries(calls).map(([name, figure]) => {
+    const own = { what: `bytes written, a ${name}`, unit: 'perCall', figure } as const;
+    return beside(own, 'plain set', plain);
+  });
+}

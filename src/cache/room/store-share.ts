@@ -1,0 +1,92 @@
+/** The caches of a store take at most three quarters of the room that its other data leaves. */
+import type { BalsaStore } from '../../api/balsa-store.js';
+import { isRaftError } from '../../errors.js';
+import { afterInBackground } from '../../feature/ambient.js';
+import { Ledger, ledgerBytes } from '../format/ledger.js';
+import type { CacheSpace } from '../format/space.js';
+import { hasOldPages } from '../format/version-1.js';
+import { cacheNamesFrom, spaceOf } from '../overview.js';
+import { isSweeping, Sweep } from './sweep.js';
+
+export interface Usage {
+  readonly storeBytes: number;
+  readonly storeFreeBytes: number;
+}
+
+interface StatusSource {
+  status?(): Promise<{ leaderId?: string; nodes?: readonly (Usage & { id: string })[] }>;
+}
+
+const lookMs = { growing: 100, idle: 1_000 } as const;
+const guarded = new WeakSet<object>();
+
+/** What caches may take that now have at most so many bytes. */
+export function shareOf({ storeBytes, storeFreeBytes }: Usage, bytes: number): number {
+  return 0.75 * (Math.min(bytes, storeBytes) + storeFreeBytes);
+}
+
+/** `undefined` if the store does not tell, as on etcd. It wakes no node. */
+export async function usageOf(store: BalsaStore): Promise<Usage | undefined> {
+  try {
+    const status = await (store as StatusSource).status?.();
+    const leader = status?.nodes?.find(({ id }) => id === status.leaderId);
+    return leader?.storeFreeBytes === undefined ? undefined : leader;
+  } catch {
+    // The other reads report a store that does not answer.
+    return undefined;
+  }
+}
+
+/** From now on, all caches of the store give room back. It keeps no store or thread alive. */
+export function guardStore({ store, traits, observer }: CacheSpace): void {
+  if (observer || guarded.has(store) || (traits.isEtcd && traits.client !== store)) return;
+  guarded.add(store);
+  lookLater(new WeakRef(store), lookMs.growing, Infinity);
+}
+
+/** `settledBytes`: the free room at the last look that has left nothing to do. */
+function lookLater(weak: WeakRef<BalsaStore>, ms: number, settledBytes: number): void {
+  afterInBackground(ms, async () => {
+    const store = weak.deref();
+    if (store === undefined) return;
+    const usage = await usageOf(store);
+    if (!usage || usage.storeFreeBytes === settledBytes) {
+      return lookLater(weak, Math.min(2 * ms, lookMs.idle), settledBytes);
+    }
+    const isSettled = await shrinkCaches(store, usage).catch(() => undefined);
+    const nextMs = isSettled === undefined ? lookMs.idle : lookMs.growing;
+    lookLater(weak, nextMs, isSettled ? usage.storeFreeBytes : Infinity);
+  });
+}
+
+/** Shrinks all caches by the same factor. True if there was no need. */
+async function shrinkCaches(store: BalsaStore, usage: Usage): Promise<boolean> {
+  if (usage.storeBytes <= shareOf(usage, usage.storeBytes)) return true;
+  const caches: { space: CacheSpace; ledger: Ledger }[] = [];
+  for await (const name of cacheNamesFrom(store)) {
+    const space = spaceOf(store, name);
+    const ledger = await Ledger.read(space);
+    // A sweep may not be able to free the last few bytes, and must not try that for ever.
+    if (ledger.paidBytes > ledgerBytes(space)) caches.push({ space, ledger });
+  }
+  const paid = caches.reduce((sum, { ledger }) => sum + ledger.paidBytes, 0);
+  const factor = shareOf(usage, paid) / Math.min(paid, usage.storeBytes);
+  if (paid === 0 || factor >= 1) return true;
+  for (const { space, ledger } of caches) {
+    if (!isSweeping(ledger)) await shrink(space, ledger, factor);
+  }
+  return false;
+}
+
+async function shrink(space: CacheSpace, ledger: Ledger, factor: number): Promise<void> {
+  try {
+    if (ledger.kind !== 'whole') return void (await ledger.withState({}).commit());
+    const sweep = new Sweep(space, ledger, { hasOldPages: await hasOldPages(space) });
+    if (await sweep.begin()) await sweep.run(() => factor * ledger.paidBytes);
+  } catch (error) {
+    // A full store has no room for the ledger that a cache of version 1 lacks.
+    if (!isRaftError(error, 'RAFT_OVERLOADED') || error.details['resource'] !== 'store')
+      throw error;
+    await space.store.delete({ prefix: space.keys.prefix });
+  }
+}

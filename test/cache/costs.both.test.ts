@@ -1,0 +1,150 @@
+/** What a cache costs its callers, its other processes, and the other users of its store. */
+import assert from 'node:assert';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { writtenBytes } from '../../benchmarks/jobs/cache-writes.js';
+import { openCache } from '../../src/cache/index.js';
+import { holdCalendar, hourMs } from '../adapters/stores.js';
+import { soak, test } from '../soak.js';
+import { until } from '../until.js';
+import {
+  cacheOf,
+  hitsOf,
+  keysOf,
+  mebibyte,
+  setAll,
+  storedBytes,
+  storeOf,
+  virtually,
+} from './helpers.js';
+
+test.serial('a miss writes at most three plain sets, and a hit a tenth of one @slow', async (t) => {
+  const store = await storeOf(t);
+
+  const { plain, miss, hit } = await writtenBytes(store, cacheOf(store, 2 ** 17), 500);
+
+  t.true(miss <= 3 * plain && hit <= plain / 10, `${[plain, miss, hit]}`);
+});
+
+const troubles = {
+  'is invalidated': { result: () => 1, change: (cache) => cache.invalidate('t') },
+  'is deleted': { result: () => 1, change: (cache) => cache.delete('k') },
+  'returns undefined': { result: () => undefined },
+  throws: { result: () => Promise.reject(new Error('down')) },
+};
+
+for (const [name, { result, change }] of Object.entries(troubles)) {
+  soak(`if each load ${name}, a call waits for at most two`, (t) =>
+    virtually(async ({ on, cache }) => {
+      await cache.set('first', 1);
+      const call = async (own, afterMs: number) => {
+        const startMs = await sleep(afterMs).then(Date.now);
+        await own.getOrLoad('k', () => sleep(1_000).then(result), { tags: ['t'] }).catch(() => {});
+        return Date.now() - startMs;
+      };
+      const calls = (own) => Promise.all(keysOf('', 12).map((at) => call(own, 310 * at)));
+      const all = Promise.all(keysOf('p', 4).map((process) => on(process, calls)));
+
+      for (const _ of keysOf('', 5)) await sleep(900).then(() => change?.(cache));
+
+      const longestMs = Math.max(...(await all).flat());
+      t.true(longestMs < 2_400, `${longestMs}`);
+    }),
+  );
+}
+
+soak('eight handles of a full cache seldom lose a commit', (t) =>
+  virtually(async ({ store }) => {
+    const outcomes = [];
+    const atomic = () => {
+      const write = store.atomic();
+      const commit = write.commit.bind(write);
+      write.commit = async (options) => {
+        const result = await sleep(10).then(() => commit(options));
+        outcomes.push(result.succeeded);
+        return result;
+      };
+      return write;
+    };
+    const slow = new Proxy(
+      {},
+      { get: (_, name) => (name === 'atomic' ? atomic : store[name]?.bind(store)) },
+    );
+    const visit = async (name: string) => {
+      const cache = cacheOf(slow, mebibyte / 2);
+      for (const key of keysOf(name, 80)) {
+        for (const _ of ['miss', 'hit']) await cache.getOrLoad(key, () => key.padEnd(1_000));
+      }
+    };
+
+    await Promise.all(keysOf('p', 8).map(visit));
+
+    const lost = outcomes.filter((succeeded) => !succeeded).length;
+    t.true(lost < outcomes.length / 10, `${lost} of ${outcomes.length}`);
+  }),
+);
+
+test.serial('caches that nobody opens give room back, or the error says how @slow', async (t) => {
+  const [earlier, store] = [await storeOf(t), await storeOf(t, { storeBytesMax: 200_000 })];
+  for (const name of 'ab')
+    await setAll(openCache(earlier, name, { bytesMax: mebibyte }), keysOf('k', 60));
+  for await (const { key, value } of earlier.entries()) await store.set(key, value);
+  const fill = async () => {
+    for (const key of keysOf('order/', 100)) await store.set(key, 'x'.repeat(5_000));
+  };
+  await t.throwsAsync(fill, { code: 'RAFT_OVERLOADED', message: /"balsa cache clear NAME"/ });
+
+  cacheOf(store);
+
+  await until(async () => (await storedBytes(store)) < 105_000);
+  await until(() => store.status().nodes[0].storeFreeBytes > 10_000);
+  await t.notThrowsAsync(store.set('login', 'x'.repeat(5_000)));
+});
+
+test.serial('no entry is evicted for the tags of expired ones @slow', async (t) => {
+  const pass = holdCalendar(t);
+  const cache = cacheOf(await storeOf(t), 40_000);
+  const lasting = keysOf('lasting', 12);
+  await setAll(cache, lasting);
+
+  for (const key of keysOf('k', 40)) {
+    await cache.set(key, 1, { ttlMs: hourMs, tags: keysOf(`${key}/`, 10) });
+    pass(hourMs);
+  }
+
+  t.is(await hitsOf(cache, lasting), lasting.length);
+});
+
+test.serial('no entry is evicted for what short processes have replaced @slow', (t) =>
+  virtually(
+    async ({ cache, store }) => {
+      const lasting = keysOf('lasting', 30);
+      await setAll(cache, lasting);
+
+      for (const _ of keysOf('', 12)) {
+        let isOpen = true;
+        const get = (_, name) => (isOpen ? store[name]?.bind(store) : () => assert.fail('ended'));
+        await setAll(cacheOf(new Proxy({}, { get }), 100_000), keysOf('hot', 10));
+        isOpen = false;
+      }
+
+      t.is(await hitsOf(cache, lasting), lasting.length);
+    },
+    { bytesMax: 100_000 },
+  ),
+);
+
+test.serial('the bound of a script needs a value, and ends with the script @slow', (t) =>
+  virtually(async ({ cache, store }) => {
+    const keys = keysOf('k', 20);
+    await setAll(cache, [...keys, 'gone']);
+
+    await cacheOf(store, 4_000).delete('gone');
+    await sleep(1_000);
+    t.is(await hitsOf(cache, keys), keys.length);
+    await cacheOf(store, 4_000).set('script', 1);
+    await sleep(6_000);
+
+    await setAll(cache, keys);
+    t.is(await hitsOf(cache, keys), keys.length);
+  }),
+);
