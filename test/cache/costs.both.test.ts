@@ -148,3 +148,16 @@ test.serial('the bound of a script needs a value, and ends with the script @slow
     t.is(await hitsOf(cache, keys), keys.length);
   }),
 );
+
+test.serial('the reports of an older handle do not undo a raised bound @slow', (t) =>
+  virtually(async ({ store }) => {
+    const [old, keys] = [cacheOf(store, 4_000), keysOf('k', 20)];
+    await old.set('first', 1);
+    const raised = cacheOf(store);
+    await setAll(raised, keys);
+
+    for (const _ of ['in use', 'idle']) await old.get('first').then(() => sleep(6_000));
+
+    t.is(await hitsOf(raised, keys), keys.length);
+  }),
+);

@@ -40,7 +40,8 @@ export class Bound {
 
   /** A stored time in the future shows that the wall clock was set back. */
   #prevails({ bytesMax, openedAt, usedAt }: State): boolean {
-    if (bytesMax === 0 || this.#openedAt > openedAt || nowMs() - usedAt > heldMs) return true;
+    if (bytesMax === 0 || this.#openedAt > openedAt) return true;
+    if (this.bytesMax > bytesMax && nowMs() - usedAt > heldMs) return true;
     return !this.isStored && (this.#openedAt === openedAt || openedAt > nowMs());
   }
 }

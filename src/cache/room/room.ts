@@ -103,11 +103,12 @@ export class Room {
     return succeeded;
   }
 
-  /** Brings the cache within the bound of this handle. */
+  /** Brings the cache within the bound of this handle, if that is the stored one. */
   async trim(): Promise<void> {
     const view = await this.#look();
     const { ledger } = view;
     if (ledger.kind !== 'whole' || this.#sweeping || isSweeping(ledger)) return;
+    if (ledger.state.bytesMax !== this.#parts.bound.bytesMax) return;
     if (ledger.paidBytes <= this.#capacityIn(view)) return;
     const sweep = new Sweep(this.#parts.space, ledger, view);
     if (await sweep.begin()) this.#run(sweep, view);
