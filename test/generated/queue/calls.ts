@@ -34,6 +34,8 @@ export interface Ending {
 export interface Context {
   /** The latest ids, each with its key. */
   readonly ids: readonly (readonly [id: string, key: string])[];
+  /** The ids of the jobs that were failed at the last rest. */
+  readonly failed: readonly (readonly [id: string])[];
   /** The jobs that waited at the last rest. */
   readonly backlog: number;
   /** The open workers of all clients. */
@@ -52,8 +54,12 @@ export const paddingMax = 20_000;
 export const scheduleNames = ['s', 't'];
 export const periodsMs = { '*/4 * * * * *': 4_000, '*/20 * * * * *': 20_000, '@hourly': 3_600_000 };
 
-/** A third of the seeds have none of the features that are asked for here, and most have a few. */
+/** One seed of five has long groups and few workers, so that the order of starts shows. */
+const isOfLines = (dice: Dice) => dice.taste('lines', [0, 0, 0, 0, 1]) === 1;
+
+/** A third of the other seeds have none of the features that are asked for here, and most have a few. */
 export function has(dice: Dice, feature: string): boolean {
+  if (isOfLines(dice)) return /^(?:group|replace|cancel|limits|pause|keepMs)$/.test(feature);
   const share = dice.taste('features', [6, 3, 2, 2, 0, 0]);
   return dice.taste(`has ${feature}`, [1, 2, 3, 4, 5, 6]) <= share;
 }
@@ -85,7 +91,8 @@ function jobOptions(dice: Dice) {
     backoffMs: () => dice.pick([0, 20, 20, 60_000]),
     timeoutMs: () => dice.pick([1, 50, 400, 60_000]),
   });
-  return { ...plain, ...rules };
+  const ofLines = isOfLines(dice) && { priority: dice.pick([0, 0, 1]), attemptsMax: dice.pick([1, 2]) };
+  return { ...ofLines, ...plain, ...rules };
 }
 
 const delayOption = (dice: Dice) =>
@@ -152,8 +159,8 @@ function change(member: string, weight: number, more = (_dice: Dice) => ({})): R
 }
 
 function limitsOf(dice: Dice) {
-  const active = { activeMax: dice.pick([1, 1, 2, 3]) };
-  const starts = { startsMax: dice.pick([1, 2, 4]), windowMs: dice.pick([400, 2_000, 5_000]) };
+  const active = { activeMax: dice.pick([1, 1, 2, 3, 10]) };
+  const starts = { startsMax: dice.pick([1, 2, 4, 1_000]), windowMs: dice.pick([400, 2_000, 5_000]) };
   return dice.pick([{}, active, active, active, starts, starts, { ...active, ...starts }]);
 }
 
@@ -170,7 +177,7 @@ function withWorker(member: string, weight: number, draw: Row<Context>['draw']):
 
 /** Most seeds have about as many jobs as slots. Then workers are now busy and now idle. */
 const isEnough = (dice: Dice, backlog: number) =>
-  backlog > dice.taste('backlog', [0, 1, 3, 30]) && dice.chance(0.9);
+  backlog > dice.taste('backlog', isOfLines(dice) ? [8] : [0, 1, 3, 30]) && dice.chance(0.9);
 
 export const queueCalls: Table<Context> = {
   'queue.add': {
@@ -206,7 +213,8 @@ export const queueCalls: Table<Context> = {
     weight: 4,
     isVital: true,
     draw(dice, { workerCount }) {
-      if (workerCount >= dice.taste('workers', [1, 2, 2, 3, 5])) return undefined;
+      const most = dice.taste('workers', [1, 2, 2, 3, 12]);
+      if (workerCount >= (isOfLines(dice) ? Math.min(most, 2) : most)) return undefined;
       const options = dice.some({
         concurrency: () => dice.pick([1, 2, 2, 8]),
         leaseTtlMs: () => dice.pick([2_000, 5_000]),
@@ -236,7 +244,13 @@ export const queueCalls: Table<Context> = {
       return handle && { args: [dice.pick([1, 1, 1, 2, 30])], handle };
     },
   }),
-  'queue.retry': change('Queue.retry', 1),
+  'queue.retry': {
+    ...change('Queue.retry', 1.5),
+    draw(dice, context) {
+      const ids = context.failed.length > 0 && dice.chance(0.6) ? context.failed : context.ids;
+      return change('Queue.retry', 1).draw(dice, { ...context, ids });
+    },
+  },
   'queue.remove': {
     ...change('Queue.remove', 1, (dice) => dice.some({ state: () => dice.pick(statesOf(dice)) })),
     types: ['RemoveOptions'],

@@ -1,6 +1,7 @@
 /** What must hold for each event of a worker, and for results that the model does not see. */
 import { type History, lineOf, type Made, type Round, shown } from '../history.js';
 import { isExcused } from '../rounds.js';
+import { graceEndOf } from './groups.js';
 import { queueName, resultOfFinish } from './handlers.js';
 import { codesOfResults } from './model.js';
 import type { Attempt, Runs } from './operations.js';
@@ -12,10 +13,11 @@ const codesOfHandlers = ['thrown', 'permanent', 'RAFT_TIMEOUT', 'RAFT_STOPPED'];
 const mayLose = (round: Round) => round.hasFaults || hasCalled(round, /clear/);
 
 /** The job may have been taken from its run before that could commit its end. */
-function mayBeTaken({ start }: Attempt, { rounds }: History): boolean {
+function mayBeTaken({ start, stop }: Attempt, { rounds }: History): boolean {
+  const count = Math.max(2, rounds.filter(({ endMs }) => endMs > stop?.atMs).length);
   const isCancel = ({ call }: Made) => call.method === 'queue.cancel' && call.args[0] === start.id;
   return (
-    rounds.slice(-3).some((round) => round.calls.some(isCancel)) || rounds.slice(-2).some(mayLose)
+    rounds.slice(-count - 1).some((round) => round.calls.some(isCancel)) || rounds.slice(-count).some(mayLose)
   );
 }
 
@@ -104,7 +106,10 @@ export function faultOfRound(history: History, runs: Runs): string | undefined {
   const unstored = [...runs.values()].map(
     ({ start, stop }) => start.options?.keepMs && codesOfResults[stop?.result],
   );
-  for (const event of history.events.filter(isInRound)) {
+  // The end of an attempt is stored only after its grace.
+  const isDue = ({ type, handle, atMs }) =>
+    isInRound({ atMs: type === 'stop' ? Math.max(atMs, graceEndOf(runs.get(handle))) : atMs });
+  for (const event of history.events.filter(isDue)) {
     const { type, handle, code } = event;
     if (
       type === 'error' &&

@@ -97,6 +97,7 @@ async function handle(client: Client, job, worker: string, run: string): Promise
   if (ending.finish && ending.lingerMs)
     await new Promise((end) => setTimeout(end, ending.lingerMs));
   signal.removeEventListener('abort', aborted);
+  if (signal.aborted) emit('exit', run);
   const how = howOf(client, job, ending, isFinished);
   const { returns, snoozeMs } = ending;
   const result = how !== 'returned' ? undefined : returns ? results[returns] : run;

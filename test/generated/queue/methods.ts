@@ -37,7 +37,9 @@ async function result(client: Client, call: Call) {
     return { value: await plain(client, call) };
   } catch (error) {
     if (codesOfCalls.test(error.code) && !messagesOfJobs.test(error.message)) throw error;
-    return { error: error.code };
+    // Only the failure of a call has an outcome. The model knows no answer with one.
+    const outcome = error.code !== 'RAFT_NO_JOB' && error.details?.outcome;
+    return { error: error.code, ...(outcome && { outcome }) };
   }
 }
 

@@ -7,6 +7,7 @@ import type { Program, Run } from '../rounds.js';
 import { deadEndOf, type Moment } from '../search.js';
 import { type Context, has, openCalls, paddingMax, queueCalls, states, statesOf } from './calls.js';
 import { faultOfCrash, faultOfRound } from './events.js';
+import { faultOfGroups, graceEndOf } from './groups.js';
 import { identityOf, markPrefix } from './handlers.js';
 import { jobModel, roundingMs, scheduleModel } from './model.js';
 import { addedBy, infosIn, jobOperations, scheduleOperations } from './operations.js';
@@ -163,6 +164,9 @@ class QueueProgram implements Program {
     const workers = [...this.#workers.values()].map((one) => ({
       ...one,
       running: this.#runningOn(one),
+      stopping: [...this.#runs.values()].filter(
+        (run) => run.worker === one && graceEndOf(run) > sight.nowMs,
+      ),
     }));
     const runs = [...this.#runs.values()];
     const { options } = this.#open;
@@ -226,7 +230,8 @@ class QueueProgram implements Program {
       }
     }
     const { isRealTime } = clients;
-    const fault = faultOfRules({ history, runs: this.#runs, sights: this.#sights, isRealTime });
+    const past = { history, runs: this.#runs, sights: this.#sights, isRealTime };
+    const fault = faultOfRules(past) ?? (clients.isMixed ? undefined : faultOfGroups(past));
     if (fault) history.fail(fault.text, fault.atMs);
   }
 
@@ -375,6 +380,7 @@ class QueueProgram implements Program {
     const pages = calls.filter(({ outcome }) => outcome?.result?.next).slice(-2);
     return {
       isPaused: this.#sight?.isPaused ?? false,
+      failed: this.#sight?.failed.map(({ id }) => [id]) ?? [],
       backlog: this.#sight?.waiting.length ?? 0,
       workerCount: [...this.#workers.values()].filter(({ slots }) => slots > 0).length,
       ids: [...this.#keys].slice(-8),

@@ -54,17 +54,14 @@ export function orderOf(history: History) {
     const { beginMs, endMs } = adds.has(token) ? timesOf(adds.get(token).made) : {};
     return clears.some((clear) => clear.beginMs <= endMs && clear.endMs >= beginMs);
   }
-  /** It may still wait for the job that it replaces. */
-  const replaces = (token: string) => adds.get(token)?.made.call.options.replace;
   function isEarlier(token: string, other: string): boolean {
     const [a, b] = [adds.get(token), adds.get(other)];
-    if (a?.made.outcome?.kind !== 'ok' || !b || overlapsClear(token) || replaces(token))
-      return false;
+    if (a?.made.outcome?.kind !== 'ok' || !b || overlapsClear(token)) return false;
     return a.made === b.made ? a.at < b.at : a.made.outcome.endMs < b.made.sentMs;
   }
   function isAhead(one, other): boolean {
     if (one.priority === other.priority) return isEarlier(one.token, other.token);
-    return one.priority > other.priority && !replaces(one.token);
+    return one.priority > other.priority;
   }
   const sentMsOf = (token: string) => adds.get(token)?.made.sentMs;
   return { isEarlier, isAhead, overlapsClear, sentMsOf };

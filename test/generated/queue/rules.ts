@@ -24,7 +24,7 @@ interface Hold {
   readonly heldMs: number;
 }
 
-interface Fault {
+export interface Fault {
   readonly text: string;
   readonly atMs: number;
 }
@@ -162,7 +162,7 @@ export function linesOf({ group, overlap } = {}, origin: string): string[] {
  * A job has the turn from its first start until its end, and no later job of its group passes it.
  * Only `retry` brings back a job that has ended.
  */
-function faultOfTurns(holds: readonly Hold[], { history, sights }: Past): Fault | undefined {
+function faultOfTurns(holds: readonly Hold[], { history, sights, runs }: Past): Fault | undefined {
   const { isEarlier } = orderOf(history);
   const retries = history.calls.filter(
     (made) =>
@@ -170,6 +170,19 @@ function faultOfTurns(holds: readonly Hold[], { history, sights }: Past): Fault 
       hasEffectOrResult(made) &&
       made.outcome?.result !== false,
   );
+  const retriesOf = (id: string, untilMs: number) =>
+    retries.filter(({ call, sentMs }) => call.args[0] === id && sentMs <= untilMs);
+  /** A failed job that is retried comes before each job of its group that has not begun. */
+  function isRetriedBefore(job, { start, claimMs }: Hold): boolean {
+    const before = [...runs.values()].filter((run) => run.start.atMs < start.atMs);
+    return (
+      before.some((run) => run.start.token === job.token && run.failed?.state === 'failed') &&
+      retriesOf(job.id, job.untilMs).every((made) => timesOf(made).endMs < claimMs) &&
+      start.attempt === 1 &&
+      !before.some((run) => run.start.token === start.token) &&
+      retriesOf(start.id, start.atMs).length === 0
+    );
+  }
   const held = holds.map(({ start, startMs, heldMs }) => ({ ...start, startMs, untilMs: heldMs }));
   const listed = sights.flatMap(({ waiting, delayed, nowMs }) =>
     [...waiting, ...delayed].map((info) => ({
@@ -185,10 +198,11 @@ function faultOfTurns(holds: readonly Hold[], { history, sights }: Past): Fault 
         if (job.token === token || job.untilMs <= hold.startMs) return false;
         if (!linesOf(job.options, job.origin).includes(line)) return false;
         if (job.startMs <= hold.startMs) return true;
-        if (retries.some(({ call, sentMs }) => call.args[0] === job.id && sentMs <= job.untilMs))
-          return false;
+        if (retriesOf(job.id, job.untilMs).length > 0)
+          return line.startsWith('the group') && isRetriedBefore(job, hold);
         const hasBegun = held.some((one) => one.token === job.token && one.startMs < hold.startMs);
-        return hasBegun || (!job.options.delayMs && isEarlier(job.token, token));
+        const isRetried = retriesOf(hold.start.id, hold.startMs).length > 0;
+        return hasBegun || (!job.options.delayMs && !isRetried && isEarlier(job.token, token));
       };
       const first = alive.find(isFirst);
       if (first)

@@ -5,6 +5,7 @@
 import type { JobInfo, QueueOptions } from '../../../src/queue/index.js';
 import { type History, lineOf, shown, timesOf } from '../history.js';
 import { states } from './calls.js';
+import { graceEndOf } from './groups.js';
 import { roundingMs } from './model.js';
 import { type Attempt, hasEffectOrResult } from './operations.js';
 import { isHeir, orderOf, pendingIn, type Sight, tokenOf } from './rests.js';
@@ -13,7 +14,7 @@ import { linesOf } from './rules.js';
 export interface Scene {
   readonly sight: Sight;
   readonly history: History;
-  /** They have `slots`, which is 0 once they close, and their `running` runs. */
+  /** They have `slots`, which is 0 once they close, their `running` runs, and those that are `stopping`. */
   readonly workers: readonly object[];
   readonly runs: readonly Attempt[];
   /** By token: the first time of `Date` at which the job was known to exist. */
@@ -40,8 +41,8 @@ export function stallsOf(scene: Scene): string[] {
 }
 
 function* ofRuns({ sight, workers }: Scene) {
-  for (const { handle, slots, running } of workers) {
-    if (slots + running.length === 0) yield `${handle} does not close`;
+  for (const { handle, slots, running, stopping } of workers) {
+    if (slots + running.length + stopping.length === 0) yield `${handle} does not close`;
     for (const { start, progress } of running.filter(({ finishing }) => !finishing)) {
       const info = sight.active.find((one) => tokenOf(one) === start.token);
       const newest = progress.at(-1);
@@ -166,7 +167,7 @@ export function holdMsOf(
 
 function* ofClaims(scene: Scene) {
   const { sight, workers, runs, history } = scene;
-  const running = workers.flatMap((worker) => worker.running);
+  const running = workers.flatMap((worker) => [...worker.running, ...worker.stopping]);
   const unbegun = sight.active.filter(
     (info) => !running.some(({ start }) => start.token === tokenOf(info)),
   );
@@ -180,8 +181,8 @@ function* ofClaims(scene: Scene) {
   if (alone.length === 0)
     yield* unbegun.map((info) => `${attemptOf(info)} is active, but does not run`);
   const free = workers.find(
-    ({ name, slots, running }) =>
-      running.length < slots && !alone.some(({ start }) => start.name === name),
+    ({ name, slots, running, stopping }) =>
+      running.length + stopping.length < slots && !alone.some(({ start }) => start.name === name),
   );
   if (!free || isLimited(scene)) return;
   for (const info of sight.waiting.filter((one) => !isBehindAnother(one, scene)))
@@ -201,11 +202,16 @@ function isLimited({ sight, runs, history, hasSmallLimits }: Scene): boolean {
   return count >= startsMax || (hasSmallLimits && count > 0);
 }
 
-/** A job has the turn of its group while it runs, and while it is delayed after it has begun. */
-function isBehindAnother(info: JobInfo, { sight, runs }: Scene): boolean {
+/** A job holds its group up while it runs or cleans up, between its attempts, and as an earlier heir. */
+function isBehindAnother(info: JobInfo, { sight, runs, history }: Scene): boolean {
   const hasBegun = (one: JobInfo) =>
     one.attempts > 0 || runs.some(({ start }) => start.token === tokenOf(one));
-  const turns = [...sight.active, ...sight.delayed.filter(hasBegun)];
+  const { isEarlier } = orderOf(history);
+  const heirs = sight.waiting.filter(
+    (one) => isHeir(one, sight) && one.dueAt <= sight.atMs && !isEarlier(tokenOf(info), tokenOf(one)),
+  );
+  const stopping = runs.filter((run) => graceEndOf(run) > sight.nowMs).map(({ start }) => start);
+  const turns = [...sight.active, ...sight.delayed.filter(hasBegun), ...heirs, ...stopping];
   return isHeir(info, sight) || (info.group && turns.some(({ group }) => group === info.group));
 }
 
