@@ -27,6 +27,7 @@ const processCount = 4;
 const concurrencies = [2, 16] as const;
 const dayMs = 86_400_000;
 const groupsMax = 1_000;
+const farLimits = { activeMax: 1_000, startsMax: 1_000_000, windowMs: 1_000 };
 
 const options = {
   only: setting(
@@ -169,6 +170,7 @@ async function features(run: Run): Promise<RatioRow[]> {
   const others = [
     entry('with results', { keepMs: dayMs }),
     entry(`in ${count(groups)} groups`, { groups }),
+    entry('under limits that are not reached', { limits: farLimits }),
   ];
   // The first turn warms up the code of each kind.
   for (let turn = 0; turn <= run.rounds; turn += 1) {

@@ -2,7 +2,7 @@
 import type { BalsaStore } from '../../src/api/balsa-store.js';
 import { spreadOf } from '../../src/format/spread.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import type { openQueue } from '../../src/queue/index.js';
+import type { openQueue, WorkLimits } from '../../src/queue/index.js';
 import { sleep, systemClock } from '../../src/time/clock.js';
 import { timeToAdopt } from '../../src/time/thread-time.js';
 import { loadInstalled } from '../harness/installed-package.js';
@@ -27,6 +27,8 @@ export interface JobKind {
   readonly keepMs?: number;
   /** The jobs go to so many groups, in turn. */
   readonly groups?: number;
+  /** Of the queue, until it is cleared. */
+  readonly limits?: WorkLimits;
 }
 
 export const batchJobs = 100;
@@ -153,14 +155,15 @@ async function ownQueue(store: BalsaStore, name: string): Promise<Product> {
   const queue = entry.openQueue<JobData>(store, name);
   return {
     add: (data) => queue.add(data),
-    addMany: (list, { groups, ...options }) => {
+    addMany: async (list, { groups, limits, ...options }) => {
+      if (limits) await queue.setLimits(limits);
       if (groups === undefined) return queue.addMany(list, options);
       const groupOf = ({ order }: JobData): string => `user/${order % groups}`;
       return Promise.all(list.map((data) => queue.add(data, { ...options, group: groupOf(data) })));
     },
     left: () => queue.counts().then(({ waiting, active }) => waiting + active),
     work: (handler, concurrency) => queue.work(handler, { concurrency }),
-    clear: () => queue.clear(),
+    clear: () => queue.setLimits({}).then(() => queue.clear()),
   };
 }
 

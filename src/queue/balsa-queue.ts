@@ -136,7 +136,8 @@ export interface BalsaQueue<T = Value, R = unknown> extends Queue<T, R> {
   /**
    * Waits until a job with `keepMs` is completed, and resolves to what its handler has returned.
    * Rejects with the job's error if it fails for good, and with `RAFT_NO_JOB` if it does not exist,
-   * or no longer. The `callTimeoutMs` of the queue does not limit the wait.
+   * or no longer. The `callTimeoutMs` of the queue does not limit the wait. A `RAFT_TIMEOUT` of the
+   * job has `details.jobId`, and one of the wait does not.
    *
    * @example
    * const { id } = await reports.add({ user }, { keepMs: 3_600_000 });

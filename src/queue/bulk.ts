@@ -2,7 +2,7 @@
 import type { BalsaStore } from '../api/balsa-store.js';
 import { isRaftError } from '../errors.js';
 import { traitsOf } from '../feature/traits.js';
-import { retried } from './changes.js';
+import { reserve, retried } from './changes.js';
 import { edit } from './edits.js';
 import { Ledger, type StoredJob } from './ledger.js';
 
@@ -42,7 +42,22 @@ export function changeFailedJobs(
       const next = verb === 'retry' ? retried(job) : { job };
       return next && { changes: [next] };
     });
-  return changeEach(failedJobs(ledger), change, signal);
+  return changeEach(endedJobs(ledger, 'failed'), change, signal);
+}
+
+/** Removes the completed jobs that are kept now, also one whose id another job has taken. */
+export function removeCompletedJobs(
+  { store, name }: { readonly store: BalsaStore; readonly name: string },
+  signal: AbortSignal,
+): Promise<BulkResult<unknown>> {
+  const ledger = new Ledger(store, name, traitsOf(store));
+  const remove = async (job: StoredJob): Promise<boolean> => {
+    const pointer = await ledger.read<string>(`id/${job.id}`);
+    const write = store.atomic().check(job).delete(job.key);
+    if (pointer.value === ledger.pathOf(job.key)) write.check(pointer).delete(pointer.key);
+    return (await write.commit(reserve)).succeeded;
+  };
+  return changeEach(endedJobs(ledger, 'completed'), remove, signal);
 }
 
 /** After an error or an abort, no further batch begins. */
@@ -75,12 +90,16 @@ async function changeEach<Job>(
  * A job that fails again goes to the end of the list. So the newest failure at the start is the
  * last one. The count ends the list, too, because the clock of a worker may be behind.
  */
-async function* failedJobs(ledger: Ledger): AsyncGenerator<StoredJob[]> {
-  const prefix = 'failed/';
+async function* endedJobs(
+  ledger: Ledger,
+  state: 'failed' | 'completed',
+): AsyncGenerator<StoredJob[]> {
+  const prefix = `${state}/`;
   const [lte] = await ledger.paths({ prefix, limit: 1, reverse: true });
   if (lte === undefined) return;
   let gt: string | undefined;
-  for (let left = (await ledger.counts()).failed; left > 0; left -= batchMax) {
+  const count = await ledger.store.count({ prefix: ledger.prefix + prefix });
+  for (let left = count; left > 0; left -= batchMax) {
     const jobs = await ledger.jobs({ prefix, gt, lte, limit: Math.min(left, batchMax) });
     const last = jobs.at(-1);
     if (last === undefined) return;

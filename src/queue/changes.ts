@@ -1,6 +1,7 @@
 /** What becomes of a job, and how such changes are divided into commits. */
 
 import type { BalsaAtomic } from '../api/balsa-store.js';
+import { isRaftError } from '../errors.js';
 import { nowMs, random } from '../feature/ambient.js';
 import { departureOf } from './counters.js';
 import { groupIn, nextPath } from './keys.js';
@@ -13,6 +14,7 @@ import {
   type Change,
   hasTurn,
   JobWriter,
+  keepsTurn,
   lineOf,
   mayBeSpared,
   operationsOf,
@@ -24,6 +26,9 @@ const otherOperations = 8;
 
 /** A job gains little on its way, so a full store lets it go on. New jobs get no reserve. */
 export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 20 };
+
+/** A full store accepts such a commit only if it does not grow by it. */
+export const noReserve: typeof reserve = { reserveBytes: 0 };
 
 const backoffMsMax = 86_400_000;
 
@@ -69,12 +74,22 @@ export interface Batch {
   readonly bytes: number;
 }
 
+interface BatchOptions {
+  readonly fences?: readonly Check[];
+  /** Other workers make such commits all the time, so they should share no counter on etcd. */
+  readonly isConcurrent?: boolean;
+}
+
+export function isStoreFull(error: unknown): boolean {
+  return isRaftError(error, 'RAFT_OVERLOADED') && error.details['resource'] === 'store';
+}
+
 export function isFailure({ job, to }: Change): boolean {
   return (to?.record.attempts ?? 0) > (job.record.attempts ?? 0);
 }
 
 function runsAgain({ job, to }: Change): boolean {
-  return job.state === 'active' && (to?.state === 'waiting' || to?.state === 'delayed');
+  return job.state === 'active' && (to?.state === 'blocked' || keepsTurn(to));
 }
 
 /**
@@ -103,9 +118,13 @@ export async function readReplaced(
  * It fails as a whole if one of its jobs has changed since it was read, or one of the `fences`, or
  * if a replaced job would run again.
  */
-export function batchOf(ledger: Ledger, changes: readonly Change[], fences?: Check[]): Batch {
+export function batchOf(
+  ledger: Ledger,
+  changes: readonly Change[],
+  { fences, isConcurrent }: BatchOptions = {},
+): Batch {
   const write = ledger.store.atomic<BalsaAtomic>();
-  const writer = new JobWriter(ledger, write);
+  const writer = new JobWriter(ledger, write, isConcurrent);
   const room = new Room(ledger);
   for (const fence of fences ?? []) write.check(fence);
   let [count, bytes] = [0, 0];
@@ -148,19 +167,27 @@ export function writeChange(
 
 /**
  * Commits changes in batches. Resolves to false as soon as somebody else was faster.
- * `complete` may add to each batch.
+ * `complete` may add to each batch. The end of the reserve is for small calls, so there it commits
+ * one change at a time.
  */
 export async function commitAll(
   ledger: Ledger,
   changes: readonly Change[],
   complete?: (batch: Batch, isLast: boolean) => void,
+  options: typeof reserve = reserve,
 ): Promise<boolean> {
-  for (let rest = changes; rest.length > 0; ) {
-    const batch = batchOf(ledger, rest);
+  for (let rest = changes, limit = Infinity; rest.length > 0; ) {
+    const batch = batchOf(ledger, rest.slice(0, limit));
     const { write, count } = batch;
     complete?.(batch, count === rest.length);
-    const commit = observedCommit(ledger, { changes: rest, count }, write.commit(reserve));
-    if (!(await commit).succeeded) return false;
+    const commit = observedCommit(ledger, { changes: rest, count }, write.commit(options));
+    try {
+      if (!(await commit).succeeded) return false;
+    } catch (error) {
+      if (!isStoreFull(error) || count === 1 || options === noReserve) throw error;
+      limit = 1;
+      continue;
+    }
     for (const { onCommit } of rest.slice(0, count)) onCommit?.();
     rest = rest.slice(count);
   }
@@ -176,7 +203,7 @@ export async function trimFailed(
   const own = ledger.counters.keyOf(departureOf('failed'));
   let checks = [...departures];
   for (let rest = jobs.map((job) => ({ job })); rest.length > 0; ) {
-    const { write, count } = batchOf(ledger, rest, checks);
+    const { write, count } = batchOf(ledger, rest, { fences: checks });
     const { succeeded, revision } = await write.commit(reserve);
     if (!succeeded) return false;
     checks = checks.map((check) => (check.key === own ? { key: own, revision } : check));

@@ -40,7 +40,7 @@ const sumOperations = 16;
 
 /**
  * The counter of a job that leaves a state. Release 0.4.0 knows only `departed`, and subtracts the
- * other names all the same. So that name tells that it has moved a job (`upkeep/groups.ts`).
+ * other names all the same. So that name tells that it has moved a job (`groups/repair.ts`).
  */
 export function departureOf(state: CountedState, isCompleted = false): string {
   if (state === 'failed') return 'departed/failed';

@@ -2,6 +2,7 @@
  * The keys of a queue, below `balsa-queue/v1/NAME/`. They are stored data (docs/formats.md).
  *
  *     waiting/RANK                  the record of a job, which moves from state to state
+ *     waiting/ORDER/RANK            it follows a job of its group, and lets another job go first
  *     blocked/GROUP/ORDER/RANK      it waits for its group
  *     blocked/next/RANK             a successor: it waits for the running job that it replaces
  *     active/WORKER/CLAIM/RANK
@@ -14,11 +15,15 @@
  *     alone/WORKER/CLAIM/RANK       │
  *     cancelled/WORKER/CLAIM/RANK   ┘
  *     starts                        the latest claims of a queue with limits
+ *     ticket/WORKER                 how many jobs it is about to claim, on etcd
+ *     probe/TOKEN                   asks a full store whether its reserve has room
  *     meta/DIRECTION/STATE-SHARD    counters                                 ┐
  *     meta/fence                    is written when a rule changes           │
  *     meta/next/ID                  the key of a successor                   │ what the
  *     meta/notice/TIME-TOKEN        groups that may have a job to admit      │ workers watch
+ *     meta/refund                   a worker has given prepaid starts back   │
  *     meta/schedule/NAME                                                     │
+ *     meta/stopping/GROUP           the handler of its cancelled job runs    │
  *     meta/worker/WORKER            lives as long as its lease               ┘
  *
  * A job keeps its rank for life. Ranks sort by priority, and then by the order of adding.
@@ -40,6 +45,12 @@ export const schedulePath = 'meta/schedule/';
 export const noticePath = 'meta/notice/';
 export const nextPath = 'meta/next/';
 export const fencePath = 'meta/fence';
+export const refundPath = 'meta/refund';
+export const stoppingPath = 'meta/stopping/';
+
+/** Why a notice was written. In its key, this character stands between the time and the token. */
+export const noticeMarks = { changed: '-', ended: '+', retried: '!' } as const;
+export type NoticeCause = keyof typeof noticeMarks;
 
 /** In the place of a group, for a successor. */
 export const nextSection = 'next';
@@ -76,10 +87,10 @@ export function groupIn(rank: string): string | undefined {
   return at < 0 ? undefined : rank.slice(at + 1);
 }
 
-/** Within a group, the priority does not count. */
-export function blockedPathOf(rank: string): string {
+/** Within a group, the priority does not count. Retried jobs come before all others. */
+export function blockedPathOf(rank: string, isRetried = false): string {
   const [, position, serial] = rank.split('-');
-  return `blocked/${groupIn(rank)}/${position}-${serial}/${rank}`;
+  return `blocked/${groupIn(rank)}/${isRetried ? '0-' : ''}${position}-${serial}/${rank}`;
 }
 
 /** The id of a job that is added without one says where that is. So it needs no key `id/ID` yet. */
@@ -146,7 +157,7 @@ export function isPending(job: Place | undefined): boolean {
 }
 
 /** Its number of digits comes first, so a longer number sorts later. */
-function sortable(number: number): string {
+export function sortable(number: number): string {
   const digits = number.toString(36);
   return digits.length.toString(36) + digits;
 }

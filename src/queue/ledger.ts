@@ -47,6 +47,8 @@ export interface WorkerRecord {
   readonly startedAt: number;
   /** Of the keys that it understands. A worker of 0.4.0 has none. */
   readonly version?: number;
+  /** Since version 3. */
+  readonly concurrency?: number;
 }
 
 type Origin = Partial<Pick<Ledger, 'limits' | 'records' | 'counters'>> & {

@@ -90,8 +90,10 @@ export function prometheusOf(queues: readonly (BalsaQueueMetrics & { name: strin
 async function oldestDueAt(ledger: Ledger): Promise<number> {
   const [[delayed], ...times] = await Promise.all([
     ledger.paths({ prefix: 'delayed/', limit: 1 }),
-    oldestIn(ledger, 'waiting/'),
-    oldestIn(ledger, 'blocked/'),
+    ledger.store
+      .count({ prefix: `${ledger.prefix}busy/` })
+      .then((groups) => oldestIn(ledger, 'waiting/', 2 * groups)),
+    oldestIn(ledger, 'blocked/', 0),
   ]);
   return Math.min(delayed === undefined ? Infinity : timeIn(placeOf(delayed)), ...times);
 }
@@ -100,19 +102,25 @@ async function oldestDueAt(ledger: Ledger): Promise<number> {
  * The jobs of a priority, or of a group, are in the order of adding, and none is due before it was
  * added. So the rest of them is skipped once a job was added after the oldest due time so far.
  * Mostly that is the first job. Only delayed and retried jobs keep a place that is older than they.
+ * A job of a group may stand behind newer ones, but among the first `depth` of its priority.
  */
-async function oldestIn(ledger: Ledger, prefix: string): Promise<number> {
+async function oldestIn(ledger: Ledger, prefix: string, depth: number): Promise<number> {
+  const counts = new Map<string, number>();
   let [oldest, bytes, limit] = [Infinity, 0, 1];
   let gt: string | undefined;
   for (let requests = 0; requests < requestsMax && bytes < scannedBytesMax; requests += 1) {
     const jobs = await ledger.jobs({ prefix, gt, limit });
-    for (const { record } of jobs) {
+    for (const job of jobs) {
+      const { record } = job;
+      const section = sectionPrefixOf(job);
+      counts.set(section, (counts.get(section) ?? 0) + 1);
       oldest = Math.min(oldest, record.dueAt ?? record.addedAt);
       bytes += record.data?.length ?? 0;
     }
     const last = jobs[limit - 1];
     if (last === undefined) break;
-    const isDone = last.record.addedAt >= oldest;
+    const isDone =
+      last.record.addedAt >= oldest && (counts.get(sectionPrefixOf(last)) ?? 0) > depth;
     gt = isDone ? sectionPrefixOf(last) + afterRanks : ledger.pathOf(last.key);
     // A page of one long line was read in vain. Short lines, and unfinished ones, need longer pages.
     const wasInVain =

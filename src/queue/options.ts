@@ -12,6 +12,7 @@ import {
 import {
   abortSignal,
   checkOption,
+  decimal,
   flag,
   group,
   invalidOption,
@@ -67,7 +68,9 @@ const centuryMs = 36_500 * dayMs;
 export const idOption: Option<string> = shortText(256);
 const states = ['waiting', 'delayed', 'active', 'failed'] as const;
 export const anyStateOption: Option<JobState | 'completed'> = oneOf([...states, 'completed']);
-export const delayOption: Option<number> = whole({ min: 0, max: centuryMs });
+const delayOption: Option<number> = whole({ min: 0, max: centuryMs });
+/** A handler computes this time, and a refusal would cost its job an attempt. */
+export const snoozeOption: Option<number> = decimal({ min: 0, max: centuryMs });
 
 export const timeZoneOption: Option<string> = {
   ...text('an IANA time zone, such as Europe/Berlin'),

@@ -11,6 +11,8 @@ import type { ScheduleInfo } from './types.js';
 
 export interface QueueOverview extends BalsaQueueMetrics {
   readonly name: string;
+  /** How many completed jobs are kept. */
+  readonly kept: number;
   /** How many workers are alive. */
   readonly workers: number;
   readonly isPaused: boolean;
@@ -31,12 +33,13 @@ export interface ScheduleOverview extends ScheduleInfo {
 
 export async function queueOverviewOf(store: BalsaStore, name: string): Promise<QueueOverview> {
   const ledger = new Ledger(store, name, traitsOf(store));
-  const [metrics, workers, { isPaused = false, ...limits }] = await Promise.all([
+  const [metrics, kept, workers, { isPaused = false, ...limits }] = await Promise.all([
     metricsOf(ledger),
+    store.count({ prefix: `${ledger.prefix}completed/` }),
     ledger.workers(),
     readRules(ledger),
   ]);
-  return { name, ...metrics, workers: workers.length, isPaused, limits };
+  return { name, ...metrics, kept, workers: workers.length, isPaused, limits };
 }
 
 /** The living workers, the oldest first. */

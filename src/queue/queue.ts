@@ -30,8 +30,8 @@ import type { Ledger, StoredJob, WorkerRecord } from './ledger.js';
 import { metricsOf } from './metrics.js';
 import * as tables from './options.js';
 import { Replacer } from './replacer.js';
-import { resultOf } from './results.js';
-import { changeRules, ignoredBy, isOld, readRules, refuseOldWorkers } from './rules.js';
+import { endOf, resultOf } from './results.js';
+import { changeRules, ignoredBy, isCurrent, isOld, readRules, refuseOldWorkers } from './rules.js';
 import { declare, readSchedules, scheduleInfoOf, undeclare } from './schedules.js';
 import { keepsId } from './succession.js';
 import type * as api from './types.js';
@@ -148,10 +148,12 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
   async result(id: string, options?: api.QueueCallOptions): Promise<R> {
     checkOption(tables.idOption, 'id', id);
     const watches = this.#ledger;
-    return await noLimit.run(
-      (call) => resultOf<R>({ ledger: watches.boundTo(call), watches }, id, call.signal),
+    const job = await noLimit.run(
+      (call) => endOf({ ledger: watches.boundTo(call), watches }, id, call.signal),
       boundsOf(options),
     );
+    // Within the call, the job's own timeout would be taken for that of the call.
+    return resultOf<R>(watches, job);
   }
 
   async retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
@@ -176,7 +178,11 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
       const worker = await workerOf(ledger, job);
       if (worker && isOld(worker)) throw ignoredBy(ledger, worker, 'cancel');
       const isCancelled = worker !== undefined;
-      return { changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled })) };
+      const isOfGroup = isCancelled && job?.record.group !== undefined;
+      const hasGrace = isOfGroup && (await ledger.workers()).every(isCurrent);
+      return {
+        changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled, hasGrace })),
+      };
     });
   }
 

@@ -149,6 +149,16 @@ export class Records {
   }
 }
 
+/** Whether an attempt of the job has ended since it was added or retried. */
+export function hasBegun({ attempts, snoozes }: JobRecord): boolean {
+  return Boolean(attempts || snoozes);
+}
+
+/** Only `retry` of a failed job stores this 0. */
+export function isRetried({ attempts }: JobRecord): boolean {
+  return attempts === 0;
+}
+
 /** What a job keeps of anything that was thrown. */
 export function jobErrorOf(thrown: unknown): JobError {
   const field = (name: string): string | undefined => {
@@ -174,8 +184,8 @@ function messageOf(thrown: unknown, causes: number): string {
 }
 
 /** For a job that will run again: there may be millions of those. */
-export function brief({ stack: _, message, ...rest }: JobError): JobError {
-  return { ...rest, message: cut(message, 200) };
+export function brief({ stack: _, message, ...rest }: JobError, lengthMax = 200): JobError {
+  return { ...rest, message: cut(message, lengthMax) };
 }
 
 /** The reason for a job that its worker no longer has. */

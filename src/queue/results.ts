@@ -34,26 +34,17 @@ export function withResult(
   }
 }
 
-/** For a full store, which has no room for the progress either. */
-export function withoutResult(record: JobRecord, refusal: unknown): JobRecord {
-  return { ...without(record, 'result', 'progress'), error: brief(jobErrorOf(refusal)) };
-}
-
-export function isStoreFull(error: unknown): boolean {
-  return isRaftError(error, 'RAFT_OVERLOADED') && error.details['resource'] === 'store';
-}
-
 /**
  * Reads the job, and then watches the keys that change when it ends. After a change it reads the
  * job as it was then, because a short `keepMs` or `failedMax` may have removed it since.
  *
  * `watches`: the ledger without the bounds of the call, which `signal` stands for.
  */
-export async function resultOf<R>(
+export async function endOf(
   { ledger, watches }: { readonly ledger: Ledger; readonly watches: Ledger },
   id: string,
   signal: AbortSignal | undefined,
-): Promise<R> {
+): Promise<StoredJob> {
   using _ = { [Symbol.dispose]: keepAlive() };
   for (let changedAt: number | undefined; ; ) {
     let job: StoredJob | undefined;
@@ -72,9 +63,14 @@ export async function resultOf<R>(
       continue;
     }
     if (job === undefined) throw noJob(id);
-    if (job.state === 'failed' || job.record.error) throw errorOf(job.record.error);
-    return ledger.records.unpack<R>(job.record.result);
+    return job;
   }
+}
+
+/** Of a job that has ended. Throws its error, if it has one. */
+export function resultOf<R>({ records }: Ledger, { state, record, id }: StoredJob): R {
+  if (state === 'failed' || record.error) throw errorOf(id, record.error);
+  return records.unpack<R>(record.result);
 }
 
 /** None if the job has ended. */
@@ -111,10 +107,12 @@ function noJob(id: string): RaftError {
 }
 
 /** A job above a lowered `valueBytesMax` fails without an error. */
-function errorOf(stored: JobError | undefined): Error {
+function errorOf(jobId: string, stored: JobError | undefined): Error {
   const { name, message, code, stack } = stored ?? { name: 'Error', message: 'the job has failed' };
   const plain = Object.assign(new Error(message), code && { code });
   const error =
-    name === 'RaftError' && isRaftError(plain) ? new RaftError(plain.code, message) : plain;
+    name === 'RaftError' && isRaftError(plain)
+      ? new RaftError(plain.code, message, { details: { jobId } })
+      : plain;
   return Object.assign(error, { name }, stack && { stack });
 }

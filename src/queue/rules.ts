@@ -39,6 +39,11 @@ export function isOld({ version }: WorkerRecord): boolean {
   return version === undefined;
 }
 
+/** Whether it draws tickets, and frees a group after the grace of a cancelled job. */
+export function isCurrent({ version = 1 }: WorkerRecord): boolean {
+  return version >= 3;
+}
+
 /** `rule`: as the user has written it. */
 export async function refuseOldWorkers(ledger: Ledger, rule: string): Promise<void> {
   const worker = (await ledger.workers()).find(isOld);

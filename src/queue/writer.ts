@@ -12,13 +12,16 @@ import {
   fencePath,
   groupIn,
   isSuccessor,
+  type NoticeCause,
   nextPath,
   nextSection,
+  noticeMarks,
   noticePath,
+  stoppingPath,
   timePart,
 } from './keys.js';
 import type { Ledger, StoredJob } from './ledger.js';
-import type { JobRecord } from './records.js';
+import { hasBegun, isRetried, type JobRecord } from './records.js';
 
 /** Where a job goes. */
 export interface Target {
@@ -26,6 +29,8 @@ export interface Target {
   readonly record: JobRecord;
   /** It is blocked by the running job with its id, and not by its group. */
   readonly isSuccessor?: boolean;
+  /** Of a waiting job: it sorts as this, and not as its rank. Its record needs an `id`. */
+  readonly order?: string | undefined;
   /** Of a completed job. Default: its `keepMs`. */
   readonly ttlMs?: number;
 }
@@ -39,6 +44,8 @@ export interface Change {
   readonly isCompleted?: boolean;
   /** The job runs, so its worker has to learn of the change. */
   readonly isCancelled?: boolean;
+  /** Its group stays busy until its handler has ended (`groups/grace.ts`). */
+  readonly hasGrace?: boolean;
   /** Default: an active job may have. */
   readonly hasProgress?: boolean;
   /** The caller deletes the key `alone/…` later. */
@@ -77,6 +84,7 @@ export class JobWriter {
   /** Names the deltas and the notice of the commit. */
   #token: string | undefined;
   #noticeKey: string | undefined;
+  #cause: NoticeCause = 'changed';
 
   /** `isConcurrent`: many such commits of one handle may be under way. */
   constructor(ledger: Ledger, writes: Writes, isConcurrent = false) {
@@ -118,12 +126,17 @@ export class JobWriter {
     // A record without an id would leave its `id/` key behind when the job is completed.
     const hasId = to.state === 'failed' || job.record.id !== undefined;
     if (!hasId) this.#erase(`id/${job.id}`);
-    return this.#enter(job.rank, to, hasId);
+    return this.#enter(job.rank, hasId ? to : { state: to.state, record: job.record }, hasId);
   }
 
   /** The next job of the group may start. */
   release(group: string): void {
     this.#erase(`busy/${group}`);
+    this.notice(group);
+  }
+
+  /** The admission has to look at the group. */
+  notice(group: string): void {
     this.#groups.add(group);
   }
 
@@ -145,7 +158,7 @@ export class JobWriter {
       }
     }
     if (this.#groups.size === 0) return;
-    this.#noticeKey ??= `${prefix}${noticePath}${timePart(nowMs())}-${this.#name}`;
+    this.#noticeKey ??= `${prefix}${noticePath}${timePart(nowMs())}${noticeMarks[this.#cause]}${this.#name}`;
     writes.set(this.#noticeKey, records.toValue([...this.#groups]));
   }
 
@@ -168,7 +181,8 @@ export class JobWriter {
     return this.#ledger.prefix + path;
   }
 
-  #depart({ job, to, isCompleted, isCancelled, keepsMark, hasProgress = true }: Change): void {
+  #depart(change: Change): void {
+    const { job, isCompleted, isCancelled, keepsMark, hasProgress = true } = change;
     const { state } = job;
     if (state === 'completed') return;
     this.#count(departureOf(state === 'active' ? 'waiting' : state, isCompleted));
@@ -180,9 +194,17 @@ export class JobWriter {
     }
     if (isSuccessor(job)) this.#erase(nextPath + job.id);
     const group = groupIn(job.rank);
-    if (group === undefined) return;
-    const staysInTurn = to?.state === 'waiting' || to?.state === 'delayed';
-    if (hasTurn(job) && !staysInTurn) this.release(group);
+    if (group !== undefined) this.#departInGroup(group, change);
+  }
+
+  #departInGroup(group: string, { job, to, hasGrace }: Change): void {
+    const { state, section } = job;
+    if (state === 'active' && hasGrace) this.#shared.set(stoppingPath + group, { value: section });
+    else if (hasTurn(job) && !keepsTurn(to)) {
+      this.release(group);
+      if (state === 'active' && to?.state !== 'blocked') this.#cause = 'ended';
+    } else if (isSuccessor(job)) this.notice(group);
+    else if (state === 'failed' && to) this.#cause = 'retried';
     else if (state === 'blocked' && to?.state === 'waiting') {
       this.#shared.set(`busy/${group}`, { value: job.id });
     }
@@ -207,8 +229,13 @@ export class JobWriter {
 
 /** Whether no other job of its group may start. A delayed job has its turn only if it has begun. */
 export function hasTurn({ state, record }: StoredJob): boolean {
-  if (state === 'delayed') return Boolean(record.attempts || record.snoozes);
+  if (state === 'delayed') return hasBegun(record);
   return state === 'waiting' || state === 'active';
+}
+
+/** Whether a job that has the turn of its group still has it there. */
+export function keepsTurn(to: Target | undefined): boolean {
+  return to?.state === 'waiting' || to?.state === 'delayed';
 }
 
 /** Where a job that is due goes if it has no turn yet. */
@@ -227,10 +254,10 @@ export function operationsOf({ job, hasProgress = true }: Change): number {
   return 3 + beside + Number(groupIn(job.rank) !== undefined) + Number(isSuccessor(job));
 }
 
-function pathOf(rank: string, { state, record, isSuccessor }: Target): string {
-  if (state === 'waiting') return `waiting/${rank}`;
+function pathOf(rank: string, { state, record, isSuccessor, order }: Target): string {
+  if (state === 'waiting') return order ? `waiting/${order}/${rank}` : `waiting/${rank}`;
   if (state === 'blocked')
-    return isSuccessor ? `blocked/${nextSection}/${rank}` : blockedPathOf(rank);
+    return isSuccessor ? `blocked/${nextSection}/${rank}` : blockedPathOf(rank, isRetried(record));
   const time = state === 'delayed' ? (record.dueAt ?? record.addedAt) : nowMs();
   return `${state}/${timePart(time)}/${rank}`;
 }

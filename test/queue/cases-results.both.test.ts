@@ -225,3 +225,50 @@ soak(
     t.is(await endOf(queue.result(id)), 1);
   }),
 );
+
+soak(
+  'the timeout of a job names the job, and only the timeout of a wait has an outcome',
+  staged(async (t, { queue, work }) => {
+    const { id } = await queue.add('job', { ...kept, attemptsMax: 1, timeoutMs: 1_000 });
+    await work('a', () => sleep(60_000));
+    const errorAfter = (timeoutMs: number) => queue.result(id, { timeoutMs }).catch((one) => one);
+
+    const [ofWait, ofJob] = [await errorAfter(100), await errorAfter(10_000)];
+
+    t.like(ofWait, { code: 'RAFT_TIMEOUT', details: { outcome: 'rejected', jobId: undefined } });
+    t.like(ofJob, { ...(await queue.job(id)).error, details: { outcome: undefined, jobId: id } });
+  }),
+);
+
+soak(
+  'a loop that awaits its progress waits for ten slow commits, and no more',
+  staged(async (t, { queue, store }) => {
+    const { id } = await queue.add('job', kept);
+    const atomic = store.atomic.bind(store);
+    store.atomic = () => {
+      const write = atomic();
+      const commit = write.commit.bind(write);
+      return Object.assign(write, { commit: (call) => sleep(250).then(() => commit(call)) });
+    };
+    queue.work(async (job) => {
+      const beganAt = Date.now();
+      for (let row = 1; row <= 100; row += 1) await job.progress(row).then(() => sleep(10));
+      return Date.now() - beganAt;
+    });
+
+    t.true((await queue.result(id)) < 4_000);
+    t.is((await queue.job(id)).progress, 100);
+  }),
+);
+
+soak(
+  'a snooze with a fraction of a millisecond is rounded up, and uses no attempt',
+  staged(async (t, { queue, work, runs }) => {
+    const { id } = await queue.add('job');
+
+    await work('a', (job) => job.snooze(60_000.4));
+    await settle();
+
+    t.like(await queue.job(id), { state: 'delayed', attempts: 0, dueAt: runs[0].at + 60_001 });
+  }),
+);

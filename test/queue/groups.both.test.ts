@@ -55,6 +55,8 @@ soak('the jobs of a busy group are listed and changed like others, and cost no r
     );
     t.like(await queue.job(ids[5]), { state: 'waiting', group: 'busy' });
     t.deepEqual([await queue.remove(ids[1]), await queue.cancel(ids[0])], [true, true]);
+    held.open();
+    await sleep(200);
     await queue.resume();
     await sleep(200);
     t.deepEqual(runs.slice(2, 5), [2, 'plain', 3]);

@@ -49,7 +49,7 @@ test('the note of a full store names jobs by their state, with advice', (t) => {
   const expected = {
     failed:
       /^About 100 % .* failed jobs of the queue 'a\/b': .*remove a\/b --all-failed.*failedMax/,
-    completed: /completed jobs .*shorter keepMs/,
+    completed: /completed jobs .*--all-completed.*shorter keepMs/,
     waiting: /waiting jobs .*start workers/,
     blocked: /jobs that wait in groups .*start workers/,
     delayed: /delayed jobs/,

@@ -165,6 +165,7 @@ export const importTable: ImportTable = {
     'api/write-limits',
     'api/write-outcome',
     'protocol/encoding/json-writer',
+    'raft/assert',
     'runtime/promises',
     'runtime/simulated',
     'status/prometheus-text',

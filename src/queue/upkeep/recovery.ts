@@ -6,6 +6,7 @@ import { stateOf } from '../infos.js';
 import { placeOf } from '../keys.js';
 import type { StoredJob } from '../ledger.js';
 import { lost } from '../records.js';
+import { isCurrent } from '../rules.js';
 import type { Tell } from '../worker/attempt.js';
 import { lostJob } from '../worker/job.js';
 import { Task } from '../worker/task.js';
@@ -38,6 +39,7 @@ export class Recovery {
     const index = workers.findIndex(({ name }) => name === presence.name);
     if (index < 0) return presence.lose();
     [turns.index, turns.count] = [index, workers.length];
+    turns.hasPeers = workers.filter(isCurrent).length > 1;
     this.sinceMs = workers.reduce((first, { startedAt }) => Math.min(first, startedAt), Infinity);
     for (const change of this.#inDoubt) {
       this.#inDoubt.delete(change);

@@ -12,22 +12,26 @@ import { nowMs } from '../../feature/ambient.js';
 import { allSettled } from '../../runtime/promises.js';
 import { commitAll, dueStateOf, passed } from '../changes.js';
 import { isDelta } from '../counters.js';
+import { Admission } from '../groups/admission.js';
+import { GracePeriods } from '../groups/grace.js';
+import type { Handover } from '../groups/handover.js';
+import { repairGroups, repairMs } from '../groups/repair.js';
 import * as keys from '../keys.js';
-import type { StoredJob } from '../ledger.js';
 import { presentRevision } from '../observed.js';
 import type { Tell } from '../worker/attempt.js';
 import type { Claims } from '../worker/claims.js';
 import { Task } from '../worker/task.js';
 import { turnMs } from '../worker/turns.js';
-import { Groups } from './groups.js';
 import { Recovery } from './recovery.js';
 import type { UpkeepScope } from './scope.js';
-import { Successors } from './successors.js';
+import type { Successors } from './successors.js';
 import { Timetable } from './timetable.js';
 import { type FailedBounds, Trimming } from './trimming.js';
 
 export interface UpkeepParts extends UpkeepScope {
   readonly claims: Claims;
+  readonly handover: Handover;
+  readonly successors: Successors;
   readonly failed: FailedBounds;
   readonly tell: Tell;
 }
@@ -40,7 +44,9 @@ export class Upkeep {
   readonly #following: Task;
   readonly #promotion: Task;
   readonly #recovery: Recovery;
-  readonly #groups: Groups;
+  readonly #admission: Admission;
+  readonly #repair: Task;
+  readonly #gracePeriods: GracePeriods;
   readonly #successors: Successors;
   readonly #timetable: Timetable;
   readonly #trimming: Trimming;
@@ -55,8 +61,10 @@ export class Upkeep {
     this.#following = new Task(parts.presence, () => this.#follow());
     this.#promotion = new Task(parts.presence, () => this.#promote(1));
     this.#recovery = new Recovery(parts, parts.tell, () => this.#successors.checkAll());
-    this.#groups = new Groups(parts);
-    this.#successors = new Successors(parts);
+    this.#admission = new Admission(parts, parts.successors);
+    this.#repair = new Task(parts.presence, () => repairGroups(parts.ledger));
+    this.#gracePeriods = new GracePeriods(parts);
+    this.#successors = parts.successors;
     this.#timetable = new Timetable(parts, () => this.#recovery.sinceMs);
     this.#trimming = new Trimming(parts, parts.failed);
   }
@@ -67,7 +75,7 @@ export class Upkeep {
     const steps = await allSettled([
       this.#recovery.step(),
       this.#promote(this.#parts.ledger.limits.firstPages),
-      this.#groups.admit(),
+      this.#admission.step(),
     ]);
     const failure = steps.find((step) => step.status === 'rejected');
     if (failure && !signal.aborted) report(failure.reason);
@@ -78,12 +86,7 @@ export class Upkeep {
 
   /** Those whose first step comes before the first claim. */
   get #firstTasks(): Task[] {
-    return [this.#recovery.task, this.#promotion, this.#groups.admission];
-  }
-
-  /** A job of this worker is no longer active. */
-  hearEnd({ id }: StoredJob): void {
-    this.#successors.check(id);
+    return [this.#recovery.task, this.#promotion, this.#admission.task];
   }
 
   /** Looks at everything once, and then at what the watch names. */
@@ -97,14 +100,16 @@ export class Upkeep {
     // A watch also ends if the store is restored. Jobs that have ended may then be active again.
     if (isFirst) claims.wake();
     else claims.invalidate();
-    await Promise.all([this.#timetable.read(), this.#successors.read()]);
+    await Promise.all([this.#timetable.read(), this.#successors.read(), this.#gracePeriods.read()]);
+    this.#successors.revision = since;
     this.#successors.checkAll();
-    const others = [this.#groups.repair, this.#timetable.task, this.#trimming.task];
+    const others = [this.#repair, this.#timetable.task, this.#trimming.task];
     for (const task of isFirst ? others : [...this.#firstTasks, ...others]) task.wake();
     const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/departed/` };
     try {
-      for await (const { changes } of store.watch(range, { since, signal })) {
-        for (const change of changes) this.#hear(change);
+      for await (const { changes, revision } of store.watch(range, { since, signal })) {
+        for (const change of changes) this.#hear(change, changes);
+        this.#successors.revision = revision;
       }
     } catch (error) {
       if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
@@ -112,26 +117,36 @@ export class Upkeep {
     }
   }
 
-  #hear(change: KeyChange): void {
+  #hear(change: KeyChange, commit: readonly KeyChange[]): void {
     const { ledger, claims, presence, turns } = this.#parts;
     const path = ledger.pathOf(change.key);
     const isDeleted = change.type === 'delete';
     if (path.startsWith('meta/entered/waiting')) this.#hearJobs(change);
-    else if (path.startsWith(keys.noticePath)) this.#groups.hearNotice(isDeleted);
+    else if (path.startsWith(keys.noticePath)) {
+      this.#admission.hearNotice(isDeleted);
+      if (isDeleted) this.#parts.handover.handleAdmission();
+    } else if (path.startsWith(keys.stoppingPath)) this.#gracePeriods.handle(change);
+    else if (path === keys.refundPath) claims.handleRefund();
     else if (path.startsWith('meta/entered/delayed')) this.#promotion.wake(turns.waitMs);
     else if (path.startsWith('meta/entered/failed')) this.#trimming.hearFailure();
     else if (path.startsWith(keys.schedulePath)) this.#timetable.hear(change);
     else if (path.startsWith(keys.nextPath)) {
-      this.#successors.hear(path.slice(keys.nextPath.length), isDeleted);
+      this.#successors.hear(change, this.#noticedIn(commit));
     } else if (path === keys.fencePath) claims.hearFence(change.revision);
     else if (change.key === presence.key && isDeleted) presence.lose();
     else if (path.startsWith(keys.workerPath)) {
-      if (isDeleted) this.#groups.hearDeparture();
+      if (isDeleted) this.#admission.hearDeparture();
       this.#recovery.task.wake(turns.waitMs);
     } else if (/^meta\/departed\/(?!failed)/.test(path) && !isDeleted) {
-      this.#groups.hearOldRelease();
+      this.#repair.wake(turns.waitMs + repairMs);
       this.#successors.checkAll();
     }
+  }
+
+  #noticedIn(commit: readonly KeyChange[]): string[] {
+    const { prefix, records } = this.#parts.ledger;
+    const notice = commit.find(({ key }) => key.startsWith(prefix + keys.noticePath));
+    return notice && notice.type !== 'delete' ? records.fromValue(notice.value) : [];
   }
 
   /** The counter gives each job a number, and the numbers go round among the workers. */
@@ -141,7 +156,7 @@ export class Upkeep {
     const { key, version } = change;
     const value = ledger.records.fromValue<number>(change.value);
     const before = version === 1 ? 0 : (this.#entered.get(key) ?? value - 1);
-    // Each delta counts from 0. Its token is as good as a number that goes on.
+    // Each delta counts from 0. The end of its name is the offset, so that the jobs still go round.
     const offset = isDelta(key) ? Number.parseInt(key.slice(-6), 16) : 0;
     if (!isDelta(key)) this.#entered.set(key, value);
     const count = value - before;

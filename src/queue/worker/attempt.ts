@@ -1,16 +1,25 @@
-/** One run of the handler, from its claim to what becomes of the job. */
+/**
+ * One run of the handler, from its claim to what becomes of the job.
+ *
+ *     claimed    it has a slot, and may have to wait for a job that runs alone
+ *     running    the handler has begun
+ *     stopping   its signal has aborted, and its group waits for the handler
+ *     over       the handler no longer counts
+ */
 
 import type { Value } from '../../api/store.js';
 import { RaftError } from '../../errors.js';
-import { after, type Cancel } from '../../feature/ambient.js';
+import { after, afterReal, type Cancel } from '../../feature/ambient.js';
 import { boundsOf } from '../../feature/arguments.js';
 import { callback, checkOption, invalidOption } from '../../options/options.js';
+import { assert } from '../../raft/assert.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
 import { afterFailure, afterSnooze, backoffOf, moved, reserve } from '../changes.js';
+import { graceMs } from '../groups/grace.js';
 import { stateOf } from '../infos.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import { type Ending, noteEnd, noteStart } from '../observed.js';
-import { delayOption } from '../options.js';
+import { snoozeOption } from '../options.js';
 import { isPermanent } from '../permanent-error.js';
 import { type JobRecord, jobErrorOf, without } from '../records.js';
 import { withResult } from '../results.js';
@@ -51,7 +60,9 @@ const ignore = (): void => {};
 
 export class Attempt implements Entrant, JobControls, FinishOwner {
   readonly stored: StoredJob;
-  hasBegun = false;
+  #state: 'claimed' | 'running' | 'stopping' | 'over' = 'claimed';
+  /** Set exactly while it is stopping. */
+  #endGrace: (() => void) | undefined;
   readonly #parts: AttemptParts;
   readonly #job: RunningJob;
   /** These are made when somebody asks for them. The first costs more than all the rest. */
@@ -63,7 +74,6 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   /** The key was gone while `finish` was committing. */
   #isMissed = false;
   #isCancelled = false;
-  #isOver = false;
 
   constructor(stored: StoredJob, parts: AttemptParts) {
     this.stored = stored;
@@ -85,8 +95,18 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     return this.#progress?.isWritten === true;
   }
 
+  get hasBegun(): boolean {
+    return this.#state !== 'claimed';
+  }
+
+  /** It is decided what becomes of the job. */
+  get #isOver(): boolean {
+    return this.#state === 'stopping' || this.#state === 'over';
+  }
+
   begin(): void {
-    this.hasBegun = true;
+    assert(this.#state === 'claimed', 'an attempt begins once');
+    this.#state = 'running';
     void this.#run();
   }
 
@@ -104,8 +124,10 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   /** Somebody else decides about the job now. */
   lose(reason: Error): void {
+    const isCancelled = Object(reason).code === 'RAFT_JOB_CANCELLED';
+    if (this.#parts.presence.signal.aborted) this.#endGrace?.();
     if (this.#isOver || this.#finish?.isDone) return;
-    this.#end(Object(reason).code === 'RAFT_JOB_CANCELLED' ? 'cancelled' : 'lost');
+    this.#end(isCancelled ? 'cancelled' : 'lost', undefined, isCancelled);
     this.#abort(reason);
   }
 
@@ -120,15 +142,16 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   /** For an attempt that has not begun. */
   giveBack(): void {
-    this.#isOver = true;
+    this.#state = 'over';
     this.#parts.onEnd(this, moved(this.stored, 'waiting'));
   }
 
   /** The worker waits no longer. */
   interrupt(reason: Error): void {
+    this.#endGrace?.();
     if (this.#isOver) return;
     if (this.#finish?.isDone) this.#finished(undefined);
-    else this.#fail(reason, 0);
+    else this.#fail(reason, { pauseMs: 0 });
     this.#abort(reason);
   }
 
@@ -166,10 +189,10 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   }
 
   snooze(ms: number): void {
-    checkOption(delayOption, 'snooze', ms);
+    checkOption(snoozeOption, 'snooze', ms);
     this.checkOwned('snooze');
     if (this.#finish?.running || this.#finish?.isDone) throw bothCalled('snooze');
-    this.#snoozeMs = ms;
+    this.#snoozeMs = Math.ceil(ms);
   }
 
   checkOwned(method = 'finish'): void {
@@ -192,7 +215,9 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
       if (this.#finish?.running) await this.#finish.running;
     } catch (error) {
       if (this.#finish?.running) await this.#finish.running.catch(ignore);
-      return this.#fail(error, isPermanent(error) ? Infinity : undefined);
+      return this.#fail(error, isPermanent(error) ? { pauseMs: Infinity } : {});
+    } finally {
+      this.#endGrace?.();
     }
     this.#complete(value);
   }
@@ -212,7 +237,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   #timeOut(timeoutMs: number): void {
     const message = `the job ${this.stored.id} has not ended within ${timeoutMs} ms`;
     const reason = new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } });
-    this.#fail(reason);
+    this.#fail(reason, { hasGrace: true });
     this.#abort(reason);
   }
 
@@ -236,7 +261,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   }
 
   /** `pauseMs`: before the next attempt, if that is not the backoff. */
-  #fail(error: unknown, pauseMs?: number): void {
+  #fail(error: unknown, { pauseMs, hasGrace }: { pauseMs?: number; hasGrace?: boolean }): void {
     if (this.#isOver) return;
     const { tell, report } = this.#parts;
     if (this.#finish?.isDone) {
@@ -249,7 +274,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     const change = afterFailure(stored, record, jobErrorOf(error), pauseMs ?? backoffOf(record));
     const state = change.to && (stateOf(change.to) as WorkerEvents['failed'][2]);
     const onCommit = (): void => tell('failed', this.#job, error, state);
-    this.#end('failed', this.#outcomeOf(change, onCommit, { error }));
+    this.#end('failed', this.#outcomeOf(change, onCommit, { error }), hasGrace);
   }
 
   #outcomeOf({ job, to, isCompleted = false }: Change, onCommit: () => void, exit: Exit): Outcome {
@@ -293,16 +318,32 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     this.#parts.tell('completed', this.#job, value);
   }
 
-  #end(how: Ending, outcome?: Outcome): void {
+  #end(how: Ending, outcome?: Outcome, hasGrace = false): void {
+    const waits = hasGrace && this.#state === 'running' && this.stored.record.group !== undefined;
     this.#stop(how, outcome);
-    this.#parts.onEnd(this, outcome);
+    if (waits) this.#becomeStopping(outcome);
+    else this.#parts.onEnd(this, outcome);
+  }
+
+  #becomeStopping(outcome: Outcome | undefined): void {
+    const end = (): void => {
+      for (const cancel of timers) cancel();
+      this.#state = 'over';
+      this.#endGrace = undefined;
+      // The job may have been cancelled meanwhile, so the commit has to check its key.
+      this.#parts.onEnd(this, outcome && { ...outcome, isOwned: false });
+    };
+    const timers = [after(graceMs, end), afterReal(graceMs, end)];
+    this.#state = 'stopping';
+    this.#endGrace = end;
   }
 
   #stop(how: Ending, outcome?: Outcome): void {
-    this.#isOver = true;
+    assert(!this.#isOver, 'an attempt ends once');
+    if (this.hasBegun) noteEnd(this.#parts.ledger, this.stored, how, outcome);
+    this.#state = 'over';
     this.#cancelTimeout?.();
     this.#progress?.stop();
-    if (this.hasBegun) noteEnd(this.#parts.ledger, this.stored, how, outcome);
   }
 
   #abort(reason: Error): void {

@@ -6,26 +6,17 @@
  * next one from that state, so a step need not finish all that it was woken for.
  */
 
-import type { MoveResult } from '../../api/balsa-store.js';
-import { outcomeSaidBy } from '../../api/write-outcome.js';
-import {
-  type Batch,
-  batchOf,
-  commitAll,
-  isFailure,
-  moved,
-  readReplaced,
-  reserve,
-} from '../changes.js';
+import { moved, readReplaced } from '../changes.js';
+import type { Handover } from '../groups/handover.js';
+import { isOffered } from '../groups/line.js';
 import { fencePath } from '../keys.js';
 import type { Check, Ledger, StoredJob } from '../ledger.js';
-import { observedCommit } from '../observed.js';
-import { headBytes } from '../records.js';
-import { isStoreFull, withoutResult } from '../results.js';
 import { readRules } from '../rules.js';
 import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
+import { Endings } from './endings.js';
+import { Exchange } from './exchange.js';
 import { type Isolation, isolationOf } from './isolation.js';
-import { type Allowance, Limiter } from './limiter.js';
+import { Limiter } from './limits/limiter.js';
 import type { Listeners } from './listeners.js';
 import type { Presence } from './presence.js';
 import type { Slots } from './slots.js';
@@ -39,15 +30,11 @@ export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
   readonly turns: Turns;
   /** From then on, no job starts. */
   readonly closing: AbortSignal;
-  /** The job is no longer active. */
-  readonly onLeave: (job: StoredJob) => void;
+  readonly handover: Handover;
 }
 
-/** On etcd, a claimed job takes two writes of the commit. */
-const operationsOfClaim = 2;
-
-/** The key of a job gets longer by less than this when it is claimed. */
-const claimBytes = 32;
+/** After this time, a worker looks whether the others have claimed the jobs of their tickets. */
+const promisedMs = 100;
 
 /** `drain` gives up on a store that fails so often in a row. */
 const drainFailuresMax = 3;
@@ -60,10 +47,8 @@ export class Claims {
   readonly #limiter: Limiter;
   readonly #isolation: Isolation;
   readonly #slots: Slots;
-  #endings: Outcome[] = [];
-  /** The first so many endings were in a commit whose outcome is unknown. */
-  #sentCount = 0;
-  #serial = 0;
+  readonly #endings: Endings;
+  readonly #exchange: Exchange;
   /**
    * How long a free slot waits before it claims. Above 0, a job was added in the turn of another
    * worker, so a read comes first.
@@ -87,13 +72,18 @@ export class Claims {
   #onDrained: (() => void) | undefined;
 
   constructor(parts: ClaimParts) {
-    const { ledger, presence, slots, turns } = parts;
+    const { ledger, presence, slots } = parts;
     this.#parts = { ...parts, onEnd: (attempt, outcome) => this.#ended(attempt, outcome) };
     this.#ledger = ledger;
     this.#presence = presence;
     this.#slots = slots;
     this.#task = new Task(presence, () => this.#step());
-    this.#limiter = new Limiter(ledger, presence, () => this.wake(turns.claimMs(this.#serial)));
+    this.#limiter = new Limiter(parts, {
+      onRoom: () => this.#wakeInTurn(),
+      onDue: () => this.#task.wake(),
+    });
+    this.#endings = new Endings(ledger, presence, (job) => parts.handover.noteEnd(job));
+    this.#exchange = new Exchange({ ...parts, limiter: this.#limiter, endings: this.#endings });
     this.#isolation = isolationOf(ledger);
     const onFree = (): void => this.#task.wake();
     slots.onFree = onFree;
@@ -119,6 +109,11 @@ export class Claims {
     if (this.#fence === undefined || revision > this.#fence.revision) this.invalidate();
   }
 
+  /** Another worker has given starts back. */
+  handleRefund(): void {
+    if (this.#limiter.isThrottled) this.#wakeInTurn();
+  }
+
   /** For a worker that closes. Resolves when no job runs, and the store knows what has become of each. */
   drain(): Promise<void> {
     for (const attempt of this.#slots.attempts) if (!attempt.hasBegun) attempt.giveBack();
@@ -131,15 +126,23 @@ export class Claims {
   /** The worker counts as dead. What has ended is still written, unless others were faster. */
   async abandon(reason: Error): Promise<void> {
     for (const attempt of this.#slots.attempts) attempt.lose(reason);
-    const endings = this.#endings.splice(0);
-    await commitAll(this.#ledger, endings.map(await readReplaced(this.#ledger, endings)));
+    await this.#endings.abandon();
+  }
+
+  #wakeInTurn(): void {
+    this.wake(this.#parts.turns.claimMs(this.#exchange.serial));
   }
 
   async #step(): Promise<void> {
+    const { handover, closing } = this.#parts;
     try {
       if (this.#isUnsure) await this.#reconcile();
       else if (this.#fence === undefined) await this.#readRules();
-      await this.#exchange();
+      if (handover.stopped.length > 0) await handover.freeStopped();
+      await this.#claim();
+      if (this.#limiter.mustSettle(closing.aborted)) {
+        await this.#limiter.settle(!closing.aborted && !this.#isPaused);
+      }
       this.#failures = 0;
     } catch (error) {
       this.invalidate();
@@ -154,7 +157,8 @@ export class Claims {
 
   /** When the state needs a step. `Infinity`: not before a job ends, or the watch reports one. */
   get #stepInMs(): number {
-    if (this.#isUnsure || this.#endings.length > 0) return 0;
+    if (this.#isUnsure || this.#endings.pending.length > 0) return 0;
+    if (this.#parts.handover.stopped.length > 0) return 0;
     if (this.#free <= 0) return Infinity;
     return this.#share > 0 ? 0 : this.#claimInMs;
   }
@@ -165,110 +169,42 @@ export class Claims {
     return isStopped ? 0 : concurrency - this.#slots.taken;
   }
 
-  async #exchange(): Promise<void> {
+  async #claim(): Promise<void> {
     const { listeners } = this.#parts;
     if (listeners.reacting) await listeners.reacting;
     // Only the turn of another worker delays a step.
     const delayMs = this.#stepInMs;
     if (delayMs > 0 && delayMs !== Infinity) await this.#look();
-    const wanted = this.#wanted;
+    // Each job that ends from here on frees a slot that `wanted` does not count.
+    const endings = this.#endings.next();
+    const free = this.#free;
+    let wanted = this.#wanted;
     this.#hasLostRace = false;
-    if (wanted === 0 && this.#endings.length === 0) return;
+    const endsFirst = wanted > 0 && this.#parts.handover.mustEndFirst(endings);
+    if (endsFirst && (await endsFirst)) wanted = 0;
     // What a share leaves is for the others first.
-    const restMs = wanted < this.#free ? this.#claimInMs : 0;
+    const restMs = wanted < free ? this.#claimInMs : 0;
     if (wanted > 0) [this.#claimInMs, this.#share, this.#hasLeftJob] = [Infinity, 0, false];
-    const isLimited = wanted > 0 && this.#limiter.hasLimits;
-    const allowance = isLimited ? await this.#limiter.allowance(wanted) : undefined;
-    const batch = batchOf(this.#ledger, this.#endings, [this.#presence, this.#fence as Check]);
-    const room = this.#roomIn(batch);
-    const allowed = allowance ? Math.min(allowance.starts, allowance.slots + batch.count) : wanted;
-    const limit = Math.min(allowed, room);
-    if (limit <= 0 && batch.count > 0) await this.#commit(batch);
-    const hasMore = limit > 0 ? await this.#claim(batch, limit, allowance) : allowed > 0;
-    if (hasMore) this.#claimInMs = Math.min(this.#claimInMs, restMs);
+    const result = await this.#exchange.run({
+      endings,
+      wanted,
+      fence: this.#fence as Check,
+      take: (jobs, isUncounted) => this.#take(jobs, isUncounted),
+    });
+    if (result === 'more') this.#claimInMs = Math.min(this.#claimInMs, restMs);
+    else if (result === 'promised') this.#claimInMs = Math.min(this.#claimInMs, promisedMs);
+    else if (result === 'outdated') this.invalidate();
+    else if (result === 'overtaken') {
+      this.#hasLostRace = true;
+      this.#wakeInTurn();
+    }
   }
 
   /** Before its turn, a worker claims only its share, unless it needs a commit anyway. */
   get #wanted(): number {
-    const hasEndings = this.#endings.length > 0;
+    const hasEndings = this.#endings.pending.length > 0;
     if (this.#claimInMs === Infinity || (hasEndings && this.#hasLostRace)) return 0;
     return this.#claimInMs === 0 || hasEndings ? this.#free : Math.min(this.#free, this.#share);
-  }
-
-  /** No key may be written below the prefix of a move, and on etcd a claim sends records, too. */
-  #roomIn({ count, bytes, operationsLeft }: Batch): number {
-    if (bytes > 0) {
-      const { records, limits } = this.#ledger;
-      const endings = this.#endings.slice(0, count);
-      // Claim nothing yet: a `failed` listener may remove the next job, or exit the process.
-      if (this.#parts.listeners.has('failed') && endings.some(isFailure)) return 0;
-      const isWaiting = endings.some(({ to }) => to?.state === 'waiting');
-      if (isWaiting || bytes > Math.min(records.spareBytes, limits.commitBytesMax / 2)) return 0;
-    }
-    return Math.floor(operationsLeft / operationsOfClaim);
-  }
-
-  /**
-   * Resolves to whether jobs are left. Each claim has a prefix of its own, so no key of an active
-   * job is ever used again.
-   */
-  async #claim(batch: Batch, limit: number, allowance?: Allowance): Promise<boolean> {
-    const { prefix } = this.#ledger;
-    const atMs = allowance && this.#limiter.note(batch.write, allowance, limit);
-    const to = `${prefix}${this.#path}${(this.#serial++).toString(36)}/`;
-    batch.write.move({ prefix: `${prefix}waiting/`, limit }, to);
-    const result = await this.#commit(batch, allowance);
-    if (result === undefined) return false;
-    const { moved: entries = [], hasMore = false } = result;
-    const { listeners } = this.#parts;
-    if (listeners.reacting) await listeners.reacting;
-    this.#take(entries.map((entry) => this.#ledger.jobOf(entry)));
-    if (atMs !== undefined) await this.#limiter.correct({ atMs, count: limit }, entries.length);
-    return hasMore;
-  }
-
-  /** Resolves to `undefined` if it has not succeeded. The next step then tries again. */
-  async #commit(
-    { write, count }: Batch,
-    allowance?: Allowance,
-  ): Promise<Partial<MoveResult> | undefined> {
-    const changes = this.#endings;
-    // Results may not take a full store further beyond its limit.
-    const hasResults = changes.slice(0, count).some(({ to }) => to?.record.result);
-    const grownBytes = count * headBytes + this.#parts.concurrency * claimBytes;
-    const reserveBytes = Math.min(reserve.reserveBytes, grownBytes);
-    let result: Partial<MoveResult>;
-    try {
-      const commit = write.commit(hasResults ? { reserveBytes } : reserve);
-      result = await observedCommit(this.#ledger, { changes, count }, commit);
-    } catch (error) {
-      if (outcomeSaidBy(error) !== 'rejected') this.#sentCount = Math.max(this.#sentCount, count);
-      if (hasResults && isStoreFull(error)) this.#dropResults(count, error);
-      throw error;
-    }
-    if (result.succeeded) {
-      for (const ending of this.#endings.splice(0, count)) this.#left(ending);
-      return result;
-    }
-    // The commit checks the limiter's key last, so the last entry belongs to that key.
-    this.#hasLostRace =
-      !!allowance && (result.entries?.at(-1)?.revision ?? 0) !== allowance.revision;
-    if (this.#hasLostRace) this.wake(this.#parts.turns.claimMs(this.#serial));
-    else this.invalidate();
-    return undefined;
-  }
-
-  #dropResults(count: number, error: unknown): void {
-    this.#endings = this.#endings.map((ending, at) => {
-      const { to } = ending;
-      if (at >= count || to?.record.result === undefined) return ending;
-      return { ...ending, to: { ...to, record: withoutResult(to.record, error) } };
-    });
-  }
-
-  #left({ job, onCommit }: Outcome): void {
-    this.#parts.onLeave(job);
-    onCommit?.();
   }
 
   /**
@@ -280,11 +216,9 @@ export class Claims {
     this.#claimInMs = Infinity;
     const { length } = await this.#ledger.paths({ prefix: 'waiting/', limit: 2 });
     this.#hasLeftJob = length === 1 && this.#claimInMs !== Infinity && !this.#hasLeftJob;
-    if (length > 0 && !this.#hasLeftJob) this.#claimInMs = 0;
-  }
-
-  get #path(): string {
-    return `active/${this.#presence.name}/`;
+    if (length === 0 || this.#hasLeftJob) return;
+    const delayMs = (await this.#exchange.isAllPromised(length)) ? promisedMs : 0;
+    this.#claimInMs = Math.min(this.#claimInMs, delayMs);
   }
 
   /** The fence is read first. So it is outdated if the rules are. */
@@ -301,42 +235,51 @@ export class Claims {
     this.#isUnsure = false;
     await this.#presence.renew();
     await this.#readRules();
-    const dropReplaced = await readReplaced(this.#ledger, this.#endings);
+    const dropReplaced = await readReplaced(this.#ledger, this.#endings.pending);
     // A job that finishes during the read is in its result, and must not start again.
     const known = new Set(this.#slots.attempts.map(({ stored }) => stored.key));
-    for (const { job } of this.#endings) known.add(job.key);
-    const jobs = await this.#ledger.jobs({ prefix: this.#path });
+    for (const { job } of this.#endings.pending) known.add(job.key);
+    const jobs = await this.#ledger.jobs({ prefix: this.#exchange.path });
     const owned = new Set(jobs.map(({ key }) => key));
     const missing = this.#slots.attempts.filter(({ stored }) => !owned.has(stored.key));
     await Promise.all(missing.map((attempt) => attempt.missing()));
-    const gone = this.#endings.filter(({ job }) => !owned.has(job.key));
-    const sent = new Set(this.#endings.slice(0, this.#sentCount));
-    this.#endings = this.#endings.filter(({ job }) => owned.has(job.key)).map(dropReplaced);
-    this.#sentCount = 0;
-    for (const { job } of gone) this.#parts.onLeave(job);
-    await Promise.all(gone.map((ending) => ending.onGone?.(sent.has(ending))));
-    await this.#parts.listeners.reacting;
-    this.#take(jobs.filter(({ key }) => !known.has(key)));
+    await this.#endings.keepOnly(owned, dropReplaced);
+    await this.#parts.handover.readStopping();
+    await this.#take(
+      jobs.filter(({ key }) => !known.has(key)),
+      this.#exchange.wasUncounted,
+    );
   }
 
-  #take(jobs: readonly StoredJob[]): void {
-    for (const job of jobs) {
-      if (this.#parts.closing.aborted || this.#presence.signal.aborted) {
-        this.#endings.push(moved(job, 'waiting'));
+  /**
+   * Starts the jobs of a claim, and gives back those that must not begin. Resolves to the number
+   * that it has started. `isUncounted`: the claim has relied on an ample `activeMax`.
+   */
+  async #take(jobs: readonly StoredJob[], isUncounted: boolean): Promise<number> {
+    const { listeners, closing } = this.#parts;
+    const hasRoom = !isUncounted || jobs.length === 0 || (await this.#limiter.isStillAmple());
+    const isPassed = jobs.some(isOffered) ? await this.#parts.handover.passedAmong(jobs) : [];
+    if (listeners.reacting) await listeners.reacting;
+    let count = 0;
+    for (const [at, job] of jobs.entries()) {
+      if (isPassed[at] || !hasRoom || closing.aborted || this.#presence.signal.aborted) {
+        this.#endings.pending.push(moved(job, isPassed[at] ? 'blocked' : 'waiting'));
         continue;
       }
+      count += 1;
       const attempt = new Attempt(job, this.#parts);
       this.#slots.take(attempt);
       this.#isolation.enter(attempt);
     }
+    return count;
   }
 
   #ended(attempt: Attempt, outcome: Outcome | undefined): void {
     this.#isolation.leave(attempt);
-    if (outcome) this.#endings.push(outcome);
-    else this.#parts.onLeave(attempt.stored);
+    if (outcome) this.#endings.pending.push(outcome);
+    else this.#parts.handover.noteEnd(attempt.stored);
     // The commit that makes room under a limit also takes it.
-    if (this.#limiter.hasLimits) this.#claimInMs = 0;
+    if (this.#limiter.isScarce) this.#claimInMs = 0;
     this.#slots.free(attempt);
   }
 }

@@ -4,13 +4,14 @@ import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { Bounds } from '../../api/bounds/call-limit.js';
 import { isRefusedForSize, outcomeSaidBy } from '../../api/write-outcome.js';
 import { nowMs } from '../../feature/ambient.js';
-import { fitted, moved, reserve } from '../changes.js';
+import { commitAll, fitted, isStoreFull, moved, noReserve, reserve } from '../changes.js';
 import { timeIn } from '../keys.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import { observedCall } from '../observed.js';
 import { brief, headBytes, type JobRecord, jobErrorOf, lost } from '../records.js';
-import { isStoreFull, withoutResult, withResult } from '../results.js';
+import { withResult } from '../results.js';
 import { JobWriter, mayBeSpared, type Target } from '../writer.js';
+import { type Detail, lessThan, withoutResult } from './full-store.js';
 import type { FinishCode } from './job.js';
 import { type Presence, takenOver } from './presence.js';
 import { persist } from './task.js';
@@ -46,6 +47,7 @@ export class Finish {
   readonly #owner: FinishOwner;
   #isCommitting = false;
   #isInDoubt = false;
+  #detail: Detail = 'whole';
   /** Where the completed job may be. A commit whose outcome is unknown adds one. */
   readonly #keys = new Set<string>();
 
@@ -61,13 +63,7 @@ export class Finish {
   }
 
   async run<R>(code: FinishCode<R>, bounds: Bounds): Promise<R> {
-    const { keepMs, group } = this.#owner.stored.record;
-    // A full store accepts it if the code adds less than the job has taken.
-    const options = {
-      reserveBytes: keepMs || group ? headBytes + provisional.resultBytes : 0,
-      ...bounds,
-    } as object;
-    const running = observedCall('job.finish', () => this.#transact(code, options)).then(
+    const running = observedCall('job.finish', () => this.#transact(code, bounds)).then(
       (result) => {
         this.isDone = true;
         return result;
@@ -91,19 +87,34 @@ export class Finish {
     for (const key of this.#keys) await persist(this.#presence, () => this.#storeAt(key, value));
   }
 
-  /** A last attempt has one more key to delete. If the code needs that room, the key goes afterwards. */
-  #transact<R>(code: FinishCode<R>, options: { readonly timeoutMs?: number }): Promise<R> {
-    const { store } = this.#ledger;
-    const first = store.transaction((tx) => this.#complete(tx, code), options);
-    if (!mayBeSpared(this.#owner.stored.record)) return first;
-    const endMs = options.timeoutMs && nowMs() + options.timeoutMs;
-    return first.catch(async (error: unknown) => {
-      if (!isRefusedForSize(error)) throw error;
-      const rest = { ...options, ...(endMs && { timeoutMs: Math.max(1, endMs - nowMs()) }) };
-      const result = await store.transaction((tx) => this.#complete(tx, code, true), rest);
-      void this.#owner.mark(false);
-      return result;
-    });
+  /**
+   * It is tried again with less of the queue's own. A last attempt has one more key to delete, which
+   * can go afterwards. A full store keeps less of the job.
+   */
+  async #transact<R>(code: FinishCode<R>, bounds: Bounds): Promise<R> {
+    const { record } = this.#owner.stored;
+    const endMs = bounds.timeoutMs && nowMs() + bounds.timeoutMs;
+    let [keepsMark, rest, refusal] = [false, bounds, undefined as unknown];
+    this.#detail = 'whole';
+    for (;;) {
+      // A full store accepts it if the code adds less than the job has taken.
+      const mayGrow = record.keepMs ? this.#detail !== 'whole' : record.group !== undefined;
+      const options = { reserveBytes: mayGrow ? 2 * headBytes : 0, ...rest } as object;
+      try {
+        const run = (tx: BalsaTransaction): Promise<R> => this.#complete(tx, code, keepsMark);
+        const result = await this.#ledger.store.transaction(run, options);
+        if (keepsMark) void this.#owner.mark(false);
+        if (this.#detail === 'bare') this.#presence.report(refusal);
+        return result;
+      } catch (error) {
+        if (isStoreFull(error) && record.keepMs && this.#detail !== 'bare') {
+          [refusal, this.#isCommitting] = [error, false];
+          this.#detail = await lessThan(this.#detail, this.#ledger, this.#presence);
+        } else if (isRefusedForSize(error) && mayBeSpared(record) && !keepsMark) keepsMark = true;
+        else throw error;
+      }
+      if (endMs) rest = { ...bounds, timeoutMs: Math.max(1, endMs - nowMs()) };
+    }
   }
 
   /** No later claim has the key of this one. So it commits only if nobody has taken the job away. */
@@ -121,13 +132,14 @@ export class Finish {
     writer.change({ job, isCompleted: true, hasProgress, keepsMark });
     writer.flush();
     const value = await code(tx);
-    if (job.record.keepMs) {
+    if (job.record.keepMs && this.#detail !== 'bare') {
       // The code may have given the id to another job.
       const hasId = (await tx.get(`${ledger.prefix}id/${job.id}`)) === undefined;
       const { record, refusal } = withResult(ledger, owner.record, value, provisional.resultBytes);
       const why = 'the worker has died after finish, before it had stored the result';
       const first = refusal ? { ...record, error: brief(jobErrorOf(lost(why))) } : record;
-      const to = this.#fitted(job, { ...first, worker: this.#presence.name });
+      const kept = this.#detail === 'whole' ? first : withoutResult(first);
+      const to = this.#fitted(job, { ...kept, worker: this.#presence.name });
       const ttlMs = Math.max(job.record.keepMs, provisional.ttlMs);
       this.#keys.add(writer.add(job.rank, { ...to, ttlMs }, hasId));
       writer.flush();
@@ -155,12 +167,15 @@ export class Finish {
     };
     const { record, refusal } = withResult(ledger, this.#owner.record, value);
     try {
-      await write(record, { reserveBytes: headBytes });
+      await write(record, noReserve);
       if (refusal) this.#presence.report(refusal);
     } catch (error) {
       if (!isStoreFull(error)) throw error;
-      await write(withoutResult(record, error), reserve);
-      this.#presence.report(error);
+      await write(withoutResult(record), reserve).catch((again: unknown): Promise<unknown> => {
+        if (!isStoreFull(again)) throw again;
+        return pointer.value === path ? commitAll(ledger, [{ job }]) : store.delete(key);
+      });
+      if (value !== undefined) this.#presence.report(error);
     }
   }
 

@@ -10,7 +10,7 @@ import { newToken } from '../../feature/ambient.js';
 import { onAbort } from '../../time/on-abort.js';
 import { reserve } from '../changes.js';
 import { keysVersion, workerPath } from '../keys.js';
-import type { Ledger, StoredJob } from '../ledger.js';
+import type { Ledger, StoredJob, WorkerRecord } from '../ledger.js';
 import { lost } from '../records.js';
 import type { Scope } from './task.js';
 
@@ -23,20 +23,20 @@ export class Presence implements Scope {
   readonly report: Scope['report'];
   readonly #ledger: Ledger;
   readonly #lease: Lease;
-  readonly #startedAt: number;
+  readonly #fields: Pick<WorkerRecord, 'startedAt' | 'concurrency'>;
   readonly #controller = new AbortController();
 
   constructor(
     ledger: Ledger,
     lease: Lease,
-    { report, startedAt }: Pick<Scope, 'report'> & { startedAt: number },
+    { report, ...fields }: Pick<Scope, 'report'> & { startedAt: number; concurrency: number },
   ) {
     this.key = ledger.prefix + workerPath + this.name;
     this.signal = this.#controller.signal;
     this.report = report;
     this.#ledger = ledger;
     this.#lease = lease;
-    this.#startedAt = startedAt;
+    this.#fields = fields;
     setMaxListeners(32, this.signal);
     onAbort(lease.signal, () => this.lose());
   }
@@ -51,7 +51,7 @@ export class Presence implements Scope {
     const { key, signal } = this;
     const value = records.toValue({
       pid: process.pid,
-      startedAt: this.#startedAt,
+      ...this.#fields,
       version: keysVersion,
     });
     for (let revision = this.revision; ; ) {

@@ -1,11 +1,11 @@
 /**
  * The progress of one attempt. It has a key of its own, so the job's data is not written again.
- * A token bucket lets a few calls wait for their commit, and merges the rest.
+ * A token bucket lets a few calls wait for their commit, and merges the rest. Only a pause of the
+ * handler fills the bucket, so a loop waits for no further commit, however slow the store is.
  */
 import type { Value } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
-import { afterReal, type Cancel, nowMs } from '../../feature/ambient.js';
-import { reserve } from '../changes.js';
+import { afterReal, type Cancel, nowMs, pause } from '../../feature/ambient.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import type { Packed } from '../records.js';
 import type { Presence } from './presence.js';
@@ -22,7 +22,13 @@ export interface ProgressParts {
 
 const progressBytesMax = 16_384;
 
-/** So many writes may come at once, and then one in each interval. */
+/** A full store accepts a small value. A large one would take the room that claims need. */
+const reserve = { reserveBytes: 512 } as const;
+
+/** Once in each interval, a loop that awaits nothing else leaves this time to the event loop. */
+const yieldMs = 5;
+
+/** So many calls in a row wait. Each pause of an interval earns one more. */
 const bucket = { tokens: 10, intervalMs: 100 } as const;
 
 /** A write that has failed is repeated after this time: the handler may make no further call. */
@@ -35,7 +41,9 @@ export class Progress {
   isWritten = false;
   readonly #parts: ProgressParts;
   #tokens: number = bucket.tokens;
-  #filledAt = nowMs();
+  /** Since when the handler has neither called nor waited. */
+  #idleAt = nowMs();
+  #flushedAt = 0;
   #later: Cancel | undefined;
   #lastWrite: Promise<void> = Promise.resolve();
   #nextWrite: Promise<void> | undefined;
@@ -50,10 +58,18 @@ export class Progress {
     const bytesMax = Math.min(progressBytesMax, records.bytesMax >> 1);
     this.value = records.pack('progress', value, bytesMax).packed;
     const atMs = nowMs();
-    const gained = Math.max(0, atMs - this.#filledAt) / bucket.intervalMs;
+    const gained = Math.floor(Math.max(0, atMs - this.#idleAt) / bucket.intervalMs);
     this.#tokens = Math.min(bucket.tokens, this.#tokens + gained);
-    this.#filledAt = atMs;
-    if (this.#tokens >= 1) return this.#flush();
+    this.#idleAt = atMs;
+    if (this.#tokens > 0) {
+      this.#tokens -= 1;
+      return this.#awaited(this.#flush());
+    }
+    if (Math.abs(atMs - this.#flushedAt) >= bucket.intervalMs) {
+      const written = new AbortController();
+      void this.#flush().then(() => written.abort());
+      return this.#awaited(pause(yieldMs, written.signal));
+    }
     this.#later ??= afterReal(bucket.intervalMs, () => void this.#flush());
     return undefined;
   }
@@ -63,10 +79,15 @@ export class Progress {
     this.#later = undefined;
   }
 
+  async #awaited(wait: Promise<void>): Promise<void> {
+    await wait;
+    this.#idleAt = nowMs();
+  }
+
   /** One write at a time, so an older value never replaces a newer one. */
   #flush(): Promise<void> {
     this.stop();
-    this.#tokens = Math.max(0, this.#tokens - 1);
+    this.#flushedAt = nowMs();
     this.#nextWrite ??= this.#lastWrite.then(() => {
       this.#nextWrite = undefined;
       this.#lastWrite = this.#write();

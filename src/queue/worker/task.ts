@@ -5,6 +5,7 @@ import { ExponentialBackoff } from '../../time/backoff.js';
 
 /** A long wait checks the wall clock at this interval, because that may jump. It calls no store. */
 const glanceMs = 60_000;
+const dayMs = 86_400_000;
 
 export const pauses = { min: 50, max: 5_000 } as const;
 
@@ -22,6 +23,7 @@ export class Task {
   #isWanted = false;
   #isRunning = false;
   #soon: Cancel | undefined;
+  #deadline: Cancel | undefined;
   #alarms: Cancel[] = [];
 
   constructor(scope: Scope, step: () => Promise<void>) {
@@ -29,6 +31,7 @@ export class Task {
     this.#scope = scope;
     scope.signal.addEventListener('abort', () => {
       this.#soon?.();
+      this.#deadline?.();
       for (const cancel of this.#alarms) cancel();
     });
   }
@@ -54,6 +57,16 @@ export class Task {
     if (leftMs > 0)
       this.#alarms = [after(leftMs, look), afterReal(Math.min(leftMs, glanceMs), look)];
     else this.wake();
+  }
+
+  /** The same, but a clock that is set back meanwhile does not lengthen the wait. */
+  wakeBy(timeMs: number): void {
+    this.wakeAt(timeMs);
+    const leftMs = Math.min(timeMs - nowMs(), dayMs);
+    this.#deadline?.();
+    if (leftMs > 0 && !this.#scope.signal.aborted) {
+      this.#deadline = afterReal(leftMs, () => nowMs() < timeMs && this.wake());
+    }
   }
 
   async #run(): Promise<void> {

@@ -9,6 +9,8 @@ export const turnMs = { claim: 5, upkeep: 25 } as const;
 export class Turns {
   index = 0;
   count = 1;
+  /** Another worker understands tickets. */
+  hasPeers = false;
   readonly #turnsMax: number;
 
   constructor(turnsMax: number) {

@@ -14,10 +14,12 @@ import { timedOut } from '../../time/waiting.js';
 import type { Adder } from '../adder.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
 import { reserve } from '../changes.js';
+import { Handover } from '../groups/handover.js';
 import type { Ledger } from '../ledger.js';
 import { observer, unobserved } from '../observed.js';
 import { jobErrorOf } from '../records.js';
 import type { CloseOptions, Worker } from '../types.js';
+import { Successors } from '../upkeep/successors.js';
 import type { FailedBounds } from '../upkeep/trimming.js';
 import { Upkeep } from '../upkeep/upkeep.js';
 import type { Tell } from './attempt.js';
@@ -81,7 +83,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   }
 
   async #run(): Promise<void> {
-    const { ledger, leaseTtlMs: ttlMs } = this.#parts;
+    const { ledger, concurrency, leaseTtlMs: ttlMs } = this.#parts;
     const { signal } = this.#closing;
     const backoff = new ExponentialBackoff(pauses);
     const report = (error: unknown): void => this.#storeFailed(error);
@@ -94,7 +96,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
       try {
         endTurn = await turnToStart(ledger, signal);
         const lease = await unobserved(() => ledger.store.lease({ ...reserve, ttlMs, signal }));
-        const presence = new Presence(ledger, lease, { report, startedAt });
+        const presence = new Presence(ledger, lease, { report, startedAt, concurrency });
         this.#presence = presence;
         await Promise.race([presence.renew(), aborted(signal, presence.signal)]);
         backoff.reset();
@@ -124,8 +126,10 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     const closing = this.#closing.signal;
     const turns = new Turns(ledger.limits.turnsMax);
     const parts = { ...this.#parts, presence, tell, listeners, turns, slots: this.#slots };
-    const claims = new Claims({ ...parts, closing, report, onLeave: (job) => upkeep.hearEnd(job) });
-    const upkeep: Upkeep = new Upkeep({ ...parts, claims });
+    const successors = new Successors(parts);
+    const handover = new Handover({ ...parts, successors });
+    const claims = new Claims({ ...parts, closing, report, handover });
+    const upkeep = new Upkeep({ ...parts, claims, handover, successors });
     void upkeep.start().then(onStart);
     const isLost = aborted(presence.signal);
     await aborted(presence.signal, closing);

@@ -19,7 +19,11 @@ const ofJobs: Record<StoredJobState, readonly [string, (queue: string) => string
       `remove them with "balsa queue remove ${queue} --all-failed", and keep fewer with the ` +
       'options failedMax, failedBytesMax or failedKeepMs of openQueue',
   ],
-  completed: ['completed jobs', () => 'add jobs with a shorter keepMs'],
+  completed: [
+    'completed jobs',
+    (queue) =>
+      `remove them with "balsa queue remove ${queue} --all-completed", and add jobs with a shorter keepMs`,
+  ],
   waiting: ['waiting jobs', () => 'start workers, or resume a queue that is paused'],
   blocked: ['jobs that wait in groups', () => 'start workers; a group runs one job at a time'],
   delayed: [

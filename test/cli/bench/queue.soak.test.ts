@@ -27,6 +27,7 @@ test.serial('without BullMQ its cells say so, and each figure of the queue is th
       'from add to the handler, p99 / BullMQ / not installed',
       'jobs a second, 4 × 16, with results / plain jobs',
       'jobs a second, 4 × 16, in 100 groups / plain jobs',
+      'jobs a second, 4 × 16, under limits that are not reached / plain jobs',
       'jobs a second, 4 × 16, 300 waiting / 100 waiting',
       'counts(), 300 waiting / 100 waiting',
       'jobs a second, 4 × 16, 300 delayed / 100 waiting',
@@ -41,7 +42,7 @@ test.serial('without BullMQ its cells say so, and each figure of the queue is th
 for (const [part, expected] of Object.entries({
   bullmq: /^(?:(?:jobs a second|commits for a job), 4 × \d+\n){4}(?:from add .*\n){2}$/,
   backlog:
-    /^.* with results\n.* in 100 groups\n(?:.*, 300 (?:waiting|delayed|in a busy group)\n){6}$/,
+    /^.* with results\n.* in 100 groups\n.* not reached\n(?:.*, 300 (?:waiting|delayed|in a busy group)\n){6}$/,
 })) {
   test.serial(`bench queue --only ${part} has those rows alone, also with one node`, async (t) => {
     const words = [...queue.tiny.split(' '), '--only', part, '--nodes', '1', '--json'];

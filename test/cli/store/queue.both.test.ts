@@ -219,6 +219,7 @@ test.serial('a command line of balsa queue that is wrong opens no store', async 
   const run = commandOn(['--data-dir', join(directoryOf(t), 'none')]);
   const cases = [
     [['retry', 'mails'], /the ids are missing; expected either ids or --all-failed/],
+    [['remove', 'mails', '--all-completed', '--all-failed'], /is given beside --all-failed/],
     [['remove', 'mails', 'a', '--all-failed'], /are given beside --all-failed/],
     [['remove', 'mails', 'x'.repeat(257)], /the id is .* 1 to 256 bytes/],
     [['jobs', 'x'.repeat(129)], /the queue is .* 1 to 128 bytes/],
@@ -291,6 +292,30 @@ soak(
     t.like(await mails.counts(), { failed: 1 });
   },
 );
+
+soak('list counts the kept jobs, and --all-completed removes only those', async (t) => {
+  const place = newPlace(t);
+  await using cluster = await place.open();
+  const run = commandOn(['--data-dir', place.dataDir]);
+  const queue = openQueue(cluster, 'q');
+  const keepMs = 3_600_000;
+  await queue.addMany(Array(40).fill(0), { keepMs });
+  await queue.add(0, { id: 'chain', keepMs });
+  const addNext = (tx) => queue.add(1, { id: 'chain', delayMs: keepMs, tx });
+  const worker = queue.work((job) => job.id === 'chain' && job.finish(addNext), {
+    concurrency: 16,
+  });
+  await until(async () => (await queue.metrics()).completedTotal === 41);
+  await worker.close();
+  const listed = async () => JSON.parse((await run('list', '--json')).stdout).queues[0];
+  t.like(await listed(), { kept: 41 });
+
+  t.like(await run('remove', 'q', '--all-completed'), { exitCode: 0, stdout: '41\n' });
+
+  t.like(await listed(), { kept: 0, completedTotal: 41 });
+  t.like(await queue.job('chain'), { state: 'delayed' });
+  t.is(await cluster.count({ prefix: 'balsa-queue/v1/q/id/' }), 1);
+});
 
 soak('pages list each job once, and --all-failed ends although the jobs fail again', async (t) => {
   const place = newPlace(t);

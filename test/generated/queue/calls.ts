@@ -35,7 +35,7 @@ export interface Context {
   /** The latest ids, each with its key. */
   readonly ids: readonly (readonly [id: string, key: string])[];
   /** The ids of the jobs that were failed at the last rest. */
-  readonly failed: readonly (readonly [id: string])[];
+  readonly failed?: readonly (readonly [id: string])[];
   /** The jobs that waited at the last rest. */
   readonly backlog: number;
   /** The open workers of all clients. */
@@ -91,7 +91,10 @@ function jobOptions(dice: Dice) {
     backoffMs: () => dice.pick([0, 20, 20, 60_000]),
     timeoutMs: () => dice.pick([1, 50, 400, 60_000]),
   });
-  const ofLines = isOfLines(dice) && { priority: dice.pick([0, 0, 1]), attemptsMax: dice.pick([1, 2]) };
+  const ofLines = isOfLines(dice) && {
+    priority: dice.pick([0, 0, 1]),
+    attemptsMax: dice.pick([1, 2]),
+  };
   return { ...ofLines, ...plain, ...rules };
 }
 
@@ -160,7 +163,10 @@ function change(member: string, weight: number, more = (_dice: Dice) => ({})): R
 
 function limitsOf(dice: Dice) {
   const active = { activeMax: dice.pick([1, 1, 2, 3, 10]) };
-  const starts = { startsMax: dice.pick([1, 2, 4, 1_000]), windowMs: dice.pick([400, 2_000, 5_000]) };
+  const starts = {
+    startsMax: dice.pick([1, 2, 4, 1_000]),
+    windowMs: dice.pick([400, 2_000, 5_000]),
+  };
   return dice.pick([{}, active, active, active, starts, starts, { ...active, ...starts }]);
 }
 
@@ -247,7 +253,7 @@ export const queueCalls: Table<Context> = {
   'queue.retry': {
     ...change('Queue.retry', 1.5),
     draw(dice, context) {
-      const ids = context.failed.length > 0 && dice.chance(0.6) ? context.failed : context.ids;
+      const ids = context.failed?.length > 0 && dice.chance(0.6) ? context.failed : context.ids;
       return change('Queue.retry', 1).draw(dice, { ...context, ids });
     },
   },

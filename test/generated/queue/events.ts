@@ -17,7 +17,8 @@ function mayBeTaken({ start, stop }: Attempt, { rounds }: History): boolean {
   const count = Math.max(2, rounds.filter(({ endMs }) => endMs > stop?.atMs).length);
   const isCancel = ({ call }: Made) => call.method === 'queue.cancel' && call.args[0] === start.id;
   return (
-    rounds.slice(-count - 1).some((round) => round.calls.some(isCancel)) || rounds.slice(-count).some(mayLose)
+    rounds.slice(-count - 1).some((round) => round.calls.some(isCancel)) ||
+    rounds.slice(-count).some(mayLose)
   );
 }
 
@@ -43,7 +44,7 @@ function faultOfEnd(run: Attempt, history: History): string | false {
       codesOfResults[result] &&
       start.options?.keepMs &&
       !finishing?.next &&
-      !history.calls.some(({ call }) => call.options?.replace);
+      !history.calls.some(({ call }) => call.options?.replace && call.options.id === start.id);
     return (
       isLost &&
       !mayBeTaken(run, history) &&

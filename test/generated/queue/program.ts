@@ -229,9 +229,9 @@ class QueueProgram implements Program {
         if (deadEnd) history.failAt(key, deadEnd);
       }
     }
-    const { isRealTime } = clients;
-    const past = { history, runs: this.#runs, sights: this.#sights, isRealTime };
-    const fault = faultOfRules(past) ?? (clients.isMixed ? undefined : faultOfGroups(past));
+    const { isRealTime, isMixed } = clients;
+    const past = { history, runs: this.#runs, sights: this.#sights, isRealTime, isMixed };
+    const fault = faultOfRules(past) ?? (isMixed ? undefined : faultOfGroups(past));
     if (fault) history.fail(fault.text, fault.atMs);
   }
 

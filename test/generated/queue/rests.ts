@@ -64,7 +64,8 @@ export function orderOf(history: History) {
     return one.priority > other.priority;
   }
   const sentMsOf = (token: string) => adds.get(token)?.made.sentMs;
-  return { isEarlier, isAhead, overlapsClear, sentMsOf };
+  const replaces = (token: string) => adds.get(token)?.made.call.options.replace;
+  return { replaces, isEarlier, isAhead, overlapsClear, sentMsOf };
 }
 
 /** What is wrong with the round that has led from one rest to the next. */

@@ -13,6 +13,8 @@ export interface Past {
   readonly runs: Runs;
   readonly sights: readonly Sight[];
   readonly isRealTime: boolean;
+  /** Workers of 0.5.0 let a replacement or a retried job be overtaken. */
+  readonly isMixed: boolean;
 }
 
 /** A run whose worker has surely had the job from `startMs` to `heldMs`. */
@@ -162,8 +164,11 @@ export function linesOf({ group, overlap } = {}, origin: string): string[] {
  * A job has the turn from its first start until its end, and no later job of its group passes it.
  * Only `retry` brings back a job that has ended.
  */
-function faultOfTurns(holds: readonly Hold[], { history, sights, runs }: Past): Fault | undefined {
-  const { isEarlier } = orderOf(history);
+function faultOfTurns(
+  holds: readonly Hold[],
+  { history, sights, runs, isMixed }: Past,
+): Fault | undefined {
+  const { isEarlier, replaces } = orderOf(history);
   const retries = history.calls.filter(
     (made) =>
       made.call.method === 'queue.retry' &&
@@ -199,8 +204,9 @@ function faultOfTurns(holds: readonly Hold[], { history, sights, runs }: Past): 
         if (!linesOf(job.options, job.origin).includes(line)) return false;
         if (job.startMs <= hold.startMs) return true;
         if (retriesOf(job.id, job.untilMs).length > 0)
-          return line.startsWith('the group') && isRetriedBefore(job, hold);
+          return !isMixed && line.startsWith('the group') && isRetriedBefore(job, hold);
         const hasBegun = held.some((one) => one.token === job.token && one.startMs < hold.startMs);
+        if (isMixed && replaces(job.token)) return hasBegun;
         const isRetried = retriesOf(hold.start.id, hold.startMs).length > 0;
         return hasBegun || (!job.options.delayMs && !isRetried && isEarlier(job.token, token));
       };

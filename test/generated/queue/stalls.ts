@@ -208,7 +208,8 @@ function isBehindAnother(info: JobInfo, { sight, runs, history }: Scene): boolea
     one.attempts > 0 || runs.some(({ start }) => start.token === tokenOf(one));
   const { isEarlier } = orderOf(history);
   const heirs = sight.waiting.filter(
-    (one) => isHeir(one, sight) && one.dueAt <= sight.atMs && !isEarlier(tokenOf(info), tokenOf(one)),
+    (one) =>
+      isHeir(one, sight) && one.dueAt <= sight.atMs && !isEarlier(tokenOf(info), tokenOf(one)),
   );
   const stopping = runs.filter((run) => graceEndOf(run) > sight.nowMs).map(({ start }) => start);
   const turns = [...sight.active, ...sight.delayed.filter(hasBegun), ...heirs, ...stopping];

@@ -11,7 +11,8 @@ const recovery = editOf('upkeep/recovery');
 const changes = editOf('changes');
 const schedules = editOf('schedules');
 const writer = editOf('writer');
-const limiter = editOf('worker/limiter');
+const limiter = editOf('worker/limits/limiter');
+const exchange = editOf('worker/exchange');
 const progress = editOf('worker/progress');
 const committed = '(await write.commit()).succeeded';
 const danger = 'a danger of this design';
@@ -27,13 +28,13 @@ const bugs: readonly Exhibit[] = [
     id: 'claim-not-fenced',
     title: 'a claim that has timed out can still commit after its worker has looked',
     seen: danger,
-    edits: [claims('[this.#presence, this.#fence]', '[this.#fence]')],
+    edits: [exchange('[presence, fence]', '[fence]')],
   },
   {
     id: 'claim-not-reconciled',
     title: 'the jobs of a claim whose answer was lost never start',
     seen: danger,
-    edits: [claims('this.#take(jobs.filter(({ key }) => !known.has(key)));', '')],
+    edits: [claims('jobs.filter(({ key }) => !known.has(key))', '[]')],
   },
   {
     id: 'claim-started-twice',
@@ -119,7 +120,10 @@ const bugs: readonly Exhibit[] = [
     id: 'worker-sleeps-after-failure',
     title: 'a worker whose job fails forgets the jobs that it has heard of in the turn of another',
     seen: 'balsa 0.4.0',
-    edits: [claims('if (isWaiting ||', 'if (true ||'), claims(': allowed > 0;', ': false;')],
+    edits: [
+      exchange('if (isWaiting ||', 'if (true ||'),
+      exchange('return allowed > 0 ?', 'return false ?'),
+    ],
   },
   {
     id: 'attempt-after-the-last',
@@ -143,12 +147,7 @@ const bugs: readonly Exhibit[] = [
     id: 'group-freed-by-retry',
     title: 'the next job of a group starts while the one before it is in its backoff',
     seen: danger,
-    edits: [
-      writer(
-        "staysInTurn = to?.state === 'waiting' || to?.state === 'delayed'",
-        "staysInTurn = to?.state === 'waiting'",
-      ),
-    ],
+    edits: [writer('!keepsTurn(to)', "to?.state !== 'waiting'")],
   },
   {
     id: 'group-not-woken',
@@ -178,7 +177,9 @@ const bugs: readonly Exhibit[] = [
     id: 'window-ends-early',
     title: 'a start leaves the window of `startsMax` after half of its time',
     seen: danger,
-    edits: [limiter('time + windowMs > atMs', 'time + windowMs / 2 > atMs')],
+    edits: [
+      editOf('worker/limits/start-log')('(time) + windowMs > atMs', '(time) + windowMs / 2 > atMs'),
+    ],
   },
   {
     id: 'progress-not-fenced',
@@ -202,8 +203,8 @@ const bugs: readonly Exhibit[] = [
     seen: 'balsa 0.4.0',
     edits: [
       attempt(
-        'this.#outcomeOf(change, onCommit, { error }));',
-        'this.#outcomeOf(change, ignore, { error })); onCommit();',
+        'this.#outcomeOf(change, onCommit, { error }), hasGrace);',
+        'this.#outcomeOf(change, ignore, { error }), hasGrace); onCommit();',
       ),
     ],
   },

@@ -2,7 +2,12 @@
 import { counted } from '../../../format/figures.js';
 import { flag, invalidOption } from '../../../options/options.js';
 import { setting } from '../../../options/setting.js';
-import { type BulkResult, changeFailedJobs, changeJobs } from '../../../queue/bulk.js';
+import {
+  type BulkResult,
+  changeFailedJobs,
+  changeJobs,
+  removeCompletedJobs,
+} from '../../../queue/bulk.js';
 import type { Queue } from '../../../queue/index.js';
 import { printable } from '../../../runtime/printable.js';
 import { type CommandMaker, exitCode } from '../../command.js';
@@ -16,14 +21,39 @@ type Verb = keyof typeof participles;
 
 const idsHelp = 'the jobs; put -- before an id that begins with a dash';
 
-export const retryCommand: CommandMaker = failedJobsCommand('retry', {
+const jobWords = { ...queueWord, '[ids...]': idsHelp };
+
+export const retryCommand: CommandMaker = define({
+  name: 'retry',
   summary: 'make failed or delayed jobs due now',
-  description: 'Makes jobs due now. A failed job gets all its attempts again.',
+  description: descriptionOf(
+    'retry',
+    'Makes jobs due now. A failed job gets all its attempts again.',
+  ),
+  words: jobWords,
+  options: {
+    ...namingFlags,
+    allFailed: setting('retry all jobs that are failed now', flag(false)),
+  },
+  run: (flags, terminal, word: string, idWords: string[]) =>
+    changeChosen({ word, verb: 'retry', flags }, idWords, terminal),
 });
 
-export const removeCommand: CommandMaker = failedJobsCommand('remove', {
+export const removeCommand: CommandMaker = define({
+  name: 'remove',
   summary: 'remove jobs',
-  description: 'Removes jobs in any state, unless a living worker runs them.',
+  description: descriptionOf(
+    'remove',
+    'Removes jobs in any state, unless a living worker runs them.',
+  ),
+  words: jobWords,
+  options: {
+    ...namingFlags,
+    allFailed: setting('remove all jobs that are failed now', flag(false)),
+    allCompleted: setting('remove all completed jobs that are kept now', flag(false)),
+  },
+  run: (flags, terminal, word: string, idWords: string[]) =>
+    changeChosen({ word, verb: 'remove', flags }, idWords, terminal),
 });
 
 export const cancelCommand: CommandMaker = define({
@@ -46,33 +76,31 @@ function descriptionOf(verb: Verb, beginning: string): string {
   );
 }
 
-function failedJobsCommand(
-  verb: 'retry' | 'remove',
-  texts: { summary: string; description: string },
-): CommandMaker {
-  return define({
-    name: verb,
-    summary: texts.summary,
-    description: descriptionOf(verb, texts.description),
-    words: { ...queueWord, '[ids...]': idsHelp },
-    options: {
-      ...namingFlags,
-      allFailed: setting(`${verb} all jobs that are failed now`, flag(false)),
-    },
-    run: async (flags, terminal, word: string, idWords: string[]) => {
-      const ids = idsOf(idWords, flags);
-      // A variable that is not set must not stand for all jobs.
-      if (flags.allFailed === ids.length > 0) {
-        const found = flags.allFailed ? 'are given beside --all-failed' : 'are missing';
-        throw invalidOption('the ids', found, 'either ids or --all-failed');
-      }
-      if (!flags.allFailed) return await changeNamed({ word, verb, flags }, ids, terminal);
-      return await withQueue({ word, use: 'write', flags }, terminal, async ({ name }, store) => {
-        const result = await changeFailedJobs({ store, name }, verb, terminal.signal);
-        // A job that somebody else has changed meanwhile is no failure.
-        return tell({ verb, flags }, { ...result, refused: [] }, terminal);
-      });
-    },
+interface Choice extends Work {
+  readonly verb: 'retry' | 'remove';
+  readonly flags: NamingFlags & { readonly allFailed: boolean; readonly allCompleted?: boolean };
+}
+
+async function changeChosen(work: Choice, idWords: string[], terminal: Terminal): Promise<number> {
+  const { word, verb, flags } = work;
+  const { allFailed, allCompleted = false } = flags;
+  const ids = idsOf(idWords, flags);
+  const expected = `either ids or --all-failed${verb === 'remove' ? ' or --all-completed' : ''}`;
+  if (allFailed && allCompleted) {
+    throw invalidOption('--all-completed', 'is given beside --all-failed', expected);
+  }
+  // A variable that is not set must not stand for all jobs.
+  if ((allFailed || allCompleted) === ids.length > 0) {
+    const beside = `are given beside --all-${allFailed ? 'failed' : 'completed'}`;
+    throw invalidOption('the ids', ids.length > 0 ? beside : 'are missing', expected);
+  }
+  if (ids.length > 0) return await changeNamed(work, ids, terminal);
+  return await withQueue({ word, use: 'write', flags }, terminal, async ({ name }, store) => {
+    const result = await (allFailed
+      ? changeFailedJobs({ store, name }, verb, terminal.signal)
+      : removeCompletedJobs({ store, name }, terminal.signal));
+    // A job that somebody else has changed meanwhile is no failure.
+    return tell(work, { ...result, refused: [] }, terminal);
   });
 }
 

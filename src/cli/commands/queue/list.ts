@@ -38,8 +38,8 @@ export const listCommand: CommandMaker = define({
   summary: 'list the queues, with their counts, workers and limits',
   description:
     'Lists the queues by name: how many jobs are in each state, for how long the oldest due job ' +
-    'has waited, how many jobs were completed, how many workers are alive, and the pause and ' +
-    'the limits.',
+    'has waited, how many completed jobs are kept, how many were completed in all, how many ' +
+    'workers are alive, and the pause and the limits.',
   options: listFlags,
   run: listQueuesOf,
 });
@@ -53,17 +53,28 @@ export async function listQueuesOf(
   const queues = await readQueues(flags, signal, (store) =>
     measure(store, flags.measureMs, signal),
   );
+  const kept = queues.some((queue) => queue.kept > 0) ? ['kept'] : [];
   const rows = queues.map((queue) => [
     wordOfKey(queue.name),
     ...states.map((state) => count(queue[state])),
     queue.oldestDueMs > 0 ? ageText(queue.oldestDueMs) : '',
+    ...kept.map(() => count(queue.kept)),
     count(queue.completedTotal),
     ...(queue.completedPerMinute === undefined ? [] : [count(queue.completedPerMinute)]),
     count(queue.workers),
     [...(queue.isPaused ? ['paused'] : []), ...limitTexts(queue.limits)].join(', '),
   ]);
   const rate = flags.measureMs === undefined ? [] : ['a minute'];
-  const head = ['queue', ...states, 'oldest due', 'completed', ...rate, 'workers', 'limits'];
+  const head = [
+    'queue',
+    ...states,
+    'oldest due',
+    ...kept,
+    'completed',
+    ...rate,
+    'workers',
+    'limits',
+  ];
   const lines = flags.json ? [printable(JSON.stringify({ queues }))] : alignedLines({ head, rows });
   stdout.write(`${lines.join('\n')}\n`);
 }

@@ -1,0 +1,80 @@
+/**
+ * Where a _follower_ waits: a job that gets its turn because the one before it has ended.
+ *
+ * With its own rank, each job of a long group would pass all newer jobs. At the end of the queue,
+ * each would wait for a whole backlog. So it goes behind one other job of its priority, and no two
+ * followers go behind the same. If none is left, it goes to the end, so groups alternate.
+ *
+ *     waiting:   plain 1   A2   plain 2   B2   plain 3   plain 4 …
+ */
+import { moved, passed } from '../changes.js';
+import { placeOf, priorityIn, priorityPart, sortable } from '../keys.js';
+import type { Ledger, StoredJob } from '../ledger.js';
+import type { Change, Target } from '../writer.js';
+
+export class Fairness {
+  readonly #ledger: Ledger;
+  /** By the prefix of a priority. Up to this path, each job has had a follower behind it. */
+  readonly #cursors = new Map<string, string>();
+
+  constructor(ledger: Ledger) {
+    this.#ledger = ledger;
+  }
+
+  /** The last places were not taken. */
+  reset(): void {
+    this.#cursors.clear();
+  }
+
+  /** The changes that make these followers `waiting`. */
+  async place(followers: readonly StoredJob[]): Promise<Change[]> {
+    const byPriority = new Map<string, StoredJob[]>();
+    for (const job of followers) {
+      const priority = priorityPart(priorityIn(job.rank));
+      const jobs = byPriority.get(priority) ?? [];
+      byPriority.set(priority, jobs);
+      jobs.push(job);
+    }
+    if (this.#cursors.size > this.#ledger.limits.pageJobs) this.#cursors.clear();
+    const placed = [...byPriority].map(([priority, jobs]) => this.#placeIn(priority, jobs));
+    return (await Promise.all(placed)).flat();
+  }
+
+  async #placeIn(priority: string, jobs: readonly StoredJob[]): Promise<Change[]> {
+    const ledger = this.#ledger;
+    const prefix = `waiting/${priority}`;
+    const [ranks, others] = await Promise.all([
+      this.#takeRanks(prefix, jobs.length),
+      ledger.paths({ prefix, limit: 1 }),
+    ]);
+    if (others.length === 0) return jobs.map((job) => passed(job, 'waiting'));
+    const position = ranks.length < jobs.length ? await ledger.counters.position() : 0;
+    return jobs.map((job, at) => {
+      const other = ranks[at] ?? `${priority}-${sortable(position)}`;
+      // It passes no job that its own rank would not.
+      const [behind] = ([other, job.rank].sort()[1] as string).split('_');
+      return { job, to: { ...(moved(job, 'waiting').to as Target), order: `${behind}~` } };
+    });
+  }
+
+  /** Of the next jobs that are no followers, and have none behind them. */
+  async #takeRanks(prefix: string, count: number): Promise<string[]> {
+    const { pageJobs, firstPages } = this.#ledger.limits;
+    const ranks: string[] = [];
+    for (let page = 0; page < firstPages && ranks.length < count; page += 1) {
+      const limit = count + (page === 0 ? 1 : pageJobs);
+      const paths = await this.#ledger.paths({ prefix, gt: this.#cursors.get(prefix), limit });
+      for (const [at, path] of paths.slice(0, limit - 1).entries()) {
+        if (ranks.length === count) break;
+        if (!isFollower(path) && !isFollower(paths[at + 1])) ranks.push(placeOf(path).rank);
+        this.#cursors.set(prefix, path);
+      }
+      if (paths.length < limit) break;
+    }
+    return ranks;
+  }
+}
+
+function isFollower(path = ''): boolean {
+  return path.includes('~');
+}

@@ -1,0 +1,106 @@
+/** The ends of attempts that a worker has yet to write, and the commits that write them. */
+import type { MoveResult } from '../../api/balsa-store.js';
+import { outcomeSaidBy } from '../../api/write-outcome.js';
+import {
+  type Batch,
+  commitAll,
+  isStoreFull,
+  noReserve,
+  readReplaced,
+  reserve,
+} from '../changes.js';
+import type { Ledger, StoredJob } from '../ledger.js';
+import { observedCommit } from '../observed.js';
+import type { Outcome } from './attempt.js';
+import { type Detail, lessThan, losesResult, reduced } from './full-store.js';
+import type { Presence } from './presence.js';
+
+export class Endings {
+  /** The oldest first. */
+  pending: Outcome[] = [];
+  readonly #ledger: Ledger;
+  readonly #presence: Presence;
+  readonly #onLeave: (job: StoredJob) => void;
+  /** The keys of the jobs that were in a commit whose outcome is unknown. */
+  readonly #inDoubt = new Set<string>();
+  /** `single`: as `bare`, but with one job a commit, which the store counts as a small call. */
+  #state: Detail | 'single' = 'whole';
+  /** Why the state is not `whole`. */
+  #refusal: unknown;
+
+  /** `onLeave`: the job is no longer active. */
+  constructor(ledger: Ledger, presence: Presence, onLeave: (job: StoredJob) => void) {
+    this.#ledger = ledger;
+    this.#presence = presence;
+    this.#onLeave = onLeave;
+  }
+
+  /** How many jobs the next commit may end, and how many it may claim. */
+  get limit(): number {
+    return this.#state === 'single' ? 1 : Infinity;
+  }
+
+  get #detail(): Detail {
+    return this.#state === 'single' ? 'bare' : this.#state;
+  }
+
+  /** The first pending ones, as the next commit should write them. */
+  next(): Outcome[] {
+    // Those that free room must not wait behind one that needs it.
+    if (this.#state === 'single')
+      this.pending.sort((a, b) => Number(!a.isCompleted) - Number(!b.isCompleted));
+    return this.pending.slice(0, this.limit).map((one) => reduced(one, this.#detail));
+  }
+
+  /** `changes`: from `next`. Resolves to `undefined` if the store is full, and less may fit. */
+  async commit(
+    { write, count, bytes }: Batch,
+    changes: readonly Outcome[],
+  ): Promise<Partial<MoveResult> | undefined> {
+    let result: Partial<MoveResult>;
+    try {
+      const commit = write.commit(this.#state === 'whole' && bytes > 0 ? noReserve : reserve);
+      result = await observedCommit(this.#ledger, { changes, count }, commit);
+    } catch (error) {
+      if (outcomeSaidBy(error) !== 'rejected') {
+        for (const { job } of changes.slice(0, count)) this.#inDoubt.add(job.key);
+      }
+      await this.#reduce(error);
+      return undefined;
+    }
+    if (!result.succeeded) return result;
+    const done = this.pending.splice(0, count);
+    if (done.some((one) => losesResult(one, this.#detail))) this.#presence.report(this.#refusal);
+    this.#state = 'whole';
+    for (const { job, onCommit } of done) {
+      this.#onLeave(job);
+      onCommit?.();
+    }
+    return result;
+  }
+
+  /** Drops those whose job is not among the `owned` keys, and emits their events. */
+  async keepOnly(owned: ReadonlySet<string>, update: (one: Outcome) => Outcome): Promise<void> {
+    const gone = this.pending.filter(({ job }) => !owned.has(job.key));
+    this.pending = this.pending.filter(({ job }) => owned.has(job.key)).map(update);
+    for (const { job } of gone) this.#onLeave(job);
+    const events = gone.map(({ job, onGone }) => onGone?.(this.#inDoubt.has(job.key)));
+    this.#inDoubt.clear();
+    await Promise.all(events);
+  }
+
+  /** For a worker that counts as dead. They are still written, unless others were faster. */
+  async abandon(): Promise<void> {
+    const endings = this.pending.splice(0);
+    await commitAll(this.#ledger, endings.map(await readReplaced(this.#ledger, endings)));
+  }
+
+  /** Throws the error unless a smaller commit may help. */
+  async #reduce(error: unknown): Promise<void> {
+    const state = this.#state;
+    this.#state = 'whole';
+    if (!isStoreFull(error) || state === 'single') throw error;
+    this.#refusal = error;
+    this.#state = state === 'bare' ? 'single' : await lessThan(state, this.#ledger, this.#presence);
+  }
+}

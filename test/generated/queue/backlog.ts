@@ -1,0 +1,168 @@
+/**
+ * A backlog that up to a dozen workers drain: in a full store, under limits, across a step of the
+ * wall clock, and on etcd. The model of single jobs has one clock and counts no costs, so these
+ * seeds have checks of their own.
+ */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { etcdLimits } from '../../../src/etcd/limits.js';
+import { current } from '../../../src/lab/test/ambient/context.js';
+import { Prng } from '../../../src/prng.js';
+import { openQueue } from '../../../src/queue/index.js';
+import { etcdStage } from '../../etcd/simulated/stage.js';
+import { simulateEach } from '../../lab/test/many-seeds.js';
+import { nowMs } from '../agent.js';
+
+const hourMs = 3_600_000;
+const storeBytesMax = 2 ** 18;
+/** What the first part of the reserve has in a small store. */
+const reserveBytes = 2 ** 20;
+
+type Backlog = ReturnType<typeof drawBacklog>;
+
+function drawBacklog(seed: number) {
+  const prng = new Prng(seed).fork('backlog');
+  return {
+    store: prng.pick(['roomy', 'full', 'reserve used', 'etcd']),
+    jobs: 150,
+    workers: prng.pick([1, 3, 12, 12]),
+    concurrency: prng.pick([1, 2, 8]),
+    groups: prng.pick([0, 0, 3, 40]),
+    priorities: prng.pick([1, 1, 3]),
+    limits: {
+      ...prng.pick([{}, {}, { activeMax: 5 }, { activeMax: 20 }, { activeMax: 1_000 }]),
+      ...prng.pick([{}, ...[20, 100, 10_000].map((startsMax) => ({ startsMax, windowMs: 2_000 }))]),
+    },
+    ending: prng.pick(['returns', 'returns', 'finishes', 'throws once']),
+    isKept: prng.chance(0.5),
+    stepMs: prng.pick([0, 0, -hourMs, -50_000, hourMs]),
+    /** Between the starts of two workers. */
+    gapMs: prng.pick([0, 0, 40]),
+  };
+}
+
+/** Throws if a promise is broken. Resolves to the time and the commits that the workers have needed. */
+export async function runBacklog(seed: number, given: Partial<Backlog> = {}) {
+  const plan = { ...drawBacklog(seed), ...given };
+  const options = { seeds: [seed], faults: 'none', shrink: false, size: 1, stepsMax: 5_000_000 };
+  const isFull = /full|reserve/.test(plan.store);
+  let cost: { ms: number; commits: number };
+  await simulateEach({ ...options, sizes: isFull ? { storeBytesMax } : {} }, async (sim) => {
+    const stage =
+      plan.store === 'etcd'
+        ? etcdStage(sim, {}, { limits: etcdLimits })
+        : { store: sim.cluster, run: sim.run };
+    await addJobs(stage.store, plan);
+    if (isFull) await fill(stage.store, plan.store === 'full' ? undefined : reserveBytes);
+    cost = await drain(stage, plan).catch((error) => {
+      throw new Error(`${error.message} with ${JSON.stringify(plan)}`);
+    });
+  });
+  return cost;
+}
+
+async function addJobs(
+  store,
+  { jobs, groups, priorities, limits, isKept }: Backlog,
+): Promise<void> {
+  const queue = openQueue(store, 'q');
+  await queue.setLimits(limits);
+  const optionsOf = (at: number) => ({
+    ...{ backoffMs: 0, priority: (at % 7) % priorities },
+    ...(groups && { group: `${at % groups}` }),
+    ...(isKept && { keepMs: 24 * hourMs }),
+  });
+  await Promise.all(Array.from({ length: jobs }, (_, at) => queue.add(at, optionsOf(at))));
+}
+
+/** With `reserveBytes`, it also uses up the first part of the reserve. */
+export async function fill(store, reserveBytes: number | undefined): Promise<void> {
+  const isStored = (key: string, bytes: number) =>
+    store
+      .atomic()
+      .set(key, 'x'.repeat(bytes))
+      .commit({ reserveBytes })
+      .catch((error) => assert.equal(error.code, 'RAFT_OVERLOADED'));
+  for (const bytes of [60_000, 6_000, 1_100])
+    for (let at = 0; at < 30 && (await isStored(`~${bytes}/${at}`, bytes)); at += 1);
+}
+
+/** The same store, which counts its atomic writes. */
+function counting(store, cost: { commits: number }) {
+  const atomic = () => {
+    const write = store.atomic();
+    const commit = write.commit.bind(write);
+    return Object.assign(write, { commit: (options) => ++cost.commits && commit(options) });
+  };
+  return new Proxy(
+    {},
+    { get: (_, name) => (name === 'atomic' ? atomic : store[name]?.bind(store)) },
+  );
+}
+
+async function drain({ store, run }, plan: Backlog) {
+  const { jobs, concurrency, ending, isKept, stepMs } = plan;
+  const [runs, threads, errors] = [[], [], []];
+  const cost = { ms: 0, commits: 0 };
+  async function handler(job) {
+    const one = { data: job.data, group: job.group, beginMs: nowMs(), endMs: Infinity };
+    if (runs.push(one) === 20) setTimeout(stepClocks, 500);
+    await sleep(20 + 40 * Math.random());
+    if (isKept) void job.progress('x'.repeat(4_000));
+    one.endMs = nowMs();
+    if (ending === 'throws once' && job.attempt === 1) throw new Error('x'.repeat(2_000));
+    if (ending === 'finishes') await job.finish(() => {});
+    return 'x'.repeat(800);
+  }
+  function stepClocks(): void {
+    for (const thread of threads) thread.skewMs = (thread.skewMs ?? 0) + stepMs;
+  }
+  let completed = 0;
+  for (let at = 0; at < plan.workers; at += 1) {
+    await run(`w${at}`, (own) => {
+      threads.push(current());
+      openQueue(counting(own, cost), 'q')
+        .work(handler, { concurrency })
+        .on('completed', () => (completed += 1))
+        .on('error', (error) => error.code !== 'RAFT_OVERLOADED' && errors.push(error.message));
+    });
+    if (plan.gapMs) await sleep(plan.gapMs);
+  }
+  // No start waits for longer than two windows, whatever the clock does.
+  for (const beginMs = nowMs(); completed < jobs; await sleep(50))
+    assert.ok(
+      nowMs() < (runs.at(-1)?.beginMs ?? beginMs) + 6_000,
+      `stalled after ${completed} jobs`,
+    );
+  assert.deepEqual(errors, []);
+  checkRuns(runs, plan);
+  await checkStore(store, plan);
+  return { ...cost, ms: runs.at(-1).endMs - runs[0].beginMs };
+}
+
+function checkRuns(runs, { jobs, ending, limits, stepMs }: Backlog): void {
+  const { activeMax = Infinity, startsMax, windowMs } = limits;
+  assert.equal(runs.length, ending === 'throws once' ? 2 * jobs : jobs);
+  // A window that a step of the clock has cut in two may have the starts of both.
+  const most = stepMs === 0 ? startsMax : 2 * startsMax;
+  for (const [at, { data, group, beginMs }] of runs.entries()) {
+    const before = runs.slice(0, at);
+    const last = group && before.findLast((one) => one.group === group);
+    assert.ok(!last || (last.data <= data && last.endMs <= beginMs), `${data} is out of turn`);
+    assert.ok(
+      before.filter((one) => one.endMs > beginMs).length < activeMax,
+      'activeMax is passed',
+    );
+    assert.ok(!(beginMs - runs[at - most]?.beginMs < windowMs - 3), 'startsMax is passed');
+  }
+}
+
+async function checkStore(store, plan: Backlog): Promise<void> {
+  const queue = openQueue(store, 'q');
+  assert.deepEqual(await queue.counts(), { waiting: 0, delayed: 0, active: 0, failed: 0 });
+  const { jobs } = await queue.jobs('completed', { limit: 1_000 });
+  const results = jobs.filter(({ result }) => result).length;
+  if (plan.store !== 'reserve used') assert.equal(jobs.length, plan.isKept ? plan.jobs : 0);
+  if (/roomy|etcd/.test(plan.store)) assert.equal(results, jobs.length);
+  else assert.ok(results < plan.jobs / 2, `a full store has taken ${results} results`);
+}
