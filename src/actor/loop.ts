@@ -212,9 +212,10 @@ export class Loop {
     let dueMs = never;
     for (const registration of this.#registrations.values())
       dueMs = Math.min(dueMs, this.#dueMs(registration));
-    if (dueMs >= this.#timerMs) return;
+    if (dueMs === this.#timerMs || (dueMs > this.#timerMs && dueMs < never)) return;
     this.#timer?.[Symbol.dispose]();
     this.#timerMs = dueMs;
+    if (dueMs === never) return;
     const { clock } = this.space;
     const delayMs = Math.max(0, dueMs - clock.nowMs());
     this.#timer = clock.setTimer(delayMs, this.#fire, { keepsAlive: false });

@@ -55,7 +55,7 @@ const paused = 2;
 const neither = 0;
 const waiting = 1;
 const quiescent = 2;
-/** It was quiescent when somebody began to wait. */
+/** Somebody has begun to wait since it last asked. */
 const roused = 3;
 
 export function allocateSpace(actorsMax: number): SpaceBuffers {
@@ -150,7 +150,7 @@ export class Space {
   }
 
   /**
-   * Whether anybody waits, or did since this actor became quiescent, or whether one of its peers is
+   * Whether anybody waits, or did since this actor last asked, or whether one of its peers is
    * down or paused.
    */
   isAwaited(id: ActorId, peers: readonly ActorId[]): boolean {
@@ -163,9 +163,13 @@ export class Space {
     return peers.some((peer) => this.incarnation(peer) === 0 || this.isPaused(peer));
   }
 
-  /** Wakes all quiescent actors. */
+  /**
+   * Wakes all quiescent actors. The others must learn of it, too, however short the wait is: a leader
+   * that missed it would fall asleep while its followers expect heartbeats.
+   */
   #rouse(): void {
     for (let id = 0; id < this.actorsMax; id += 1) {
+      Atomics.compareExchange(this.#waits, id, neither, roused);
       if (Atomics.compareExchange(this.#waits, id, quiescent, roused) === quiescent)
         this.remind(id);
     }

@@ -5,30 +5,38 @@
  *     leader     nothing to do ─> `isResting` in each heartbeat ─> all have answered: silence
  *     follower                     timers stand still from here on
  *
- * Only the caller knows whether anybody waits for the cluster, and whether all nodes live. A leader
- * that has had nothing to do for an election timeout says in its heartbeats that it is quiescent.
- * Once everybody has answered one of these, it sends no more.
+ * Only the caller knows whether anybody waits for the cluster, and whether all nodes live. If nobody
+ * has waited or campaigned for an election timeout, a leader with nothing to do says at its next
+ * tick that it is quiescent. So after a write, one heartbeat brings both the commit and that news.
+ * Once everybody has answered such a heartbeat, the leader sends no more.
  *
- * The timers of a quiescent node stand still, so they depose nobody. When somebody waits again,
- * they go on. If the leader has gone by then, the nodes notice it within an election timeout.
- * Leases use real time, and so they end during quiescence.
+ * The timers of a quiescent follower stop where the next heartbeat would be due, so they depose
+ * nobody. When somebody waits, they go on, and the leader sends that heartbeat at once. So a leader
+ * that has gone is noticed no later than if it had sent heartbeats until then.
+ *
+ * No safety depends on this: a timer that stands still only prolongs the promise of a voter. Leases
+ * use real time, and so they end during quiescence.
  */
 import { lastIndex } from './log.js';
-import type { RaftState } from './state.js';
+import type { LeaderState, RaftState } from './state.js';
 
 /** Lets time pass, without doing what is due then. */
 export function elapse(state: RaftState, ticks: number): void {
   const { timers, options } = state;
   timers.leaseNow += ticks;
+  if (ticks === 0) return;
+  const isAsleep = isQuiescent(state);
+  if (isAsleep && state.leadership !== undefined) return;
   // No caller sleeps longer on purpose. More time is a stall, and that must depose nobody.
-  const nowMax = timers.tickedAt + options.heartbeatTicks;
-  if (!isQuiescent(state)) timers.now = Math.min(timers.now + ticks, nowMax);
+  const since = isAsleep ? Math.min(timers.electionResetAt, timers.tickedAt) : timers.tickedAt;
+  timers.now = Math.max(timers.now, Math.min(timers.now + ticks, since + options.heartbeatTicks));
 }
 
 /** After how many ticks something is due here. Infinity: never, because this node is quiescent. */
 export function dueTicks(state: RaftState): number {
   const { timers, options, leadership, commitIndex } = state;
   if (isQuiescent(state)) return Number.POSITIVE_INFINITY;
+  if (leadership !== undefined && isAnnouncementDue(state, leadership)) return 1;
   const { now, heartbeatSentAt, electionResetAt, electionTicks } = timers;
   for (const { commitSent, matchIndex } of leadership?.progress.values() ?? []) {
     // The next tick tells the follower what is committed, unless an append does so first.
@@ -41,32 +49,36 @@ export function dueTicks(state: RaftState): number {
   return Math.min(Math.max(1, dueAt - now), options.heartbeatTicks);
 }
 
-/** Somebody waits, or there is something to do: the timers go on. */
-export function endQuiescence({ timers, leadership }: RaftState): void {
+/** Somebody waits or campaigns, or the members change: the timers go on for an election timeout. */
+export function endQuiescence({ timers, leadership, options }: RaftState): void {
   timers.isLeaderQuiescent = false;
-  if (leadership !== undefined) leadership.busyAt = timers.leaseNow;
+  if (leadership === undefined) return;
+  leadership.busyAt = timers.leaseNow;
+  if (leadership.announcedAt === undefined) return;
+  leadership.announcedAt = undefined;
+  timers.heartbeatSentAt = timers.now - options.heartbeatTicks;
 }
 
-/** Whether this leader tells its followers that it is quiescent. */
-export function announcesQuiescence({ timers, leadership, options }: RaftState): boolean {
-  const busyAt = leadership?.busyAt ?? timers.leaseNow;
-  return timers.leaseNow - busyAt >= options.electionTicksMax;
+/** Whether this leader may be quiescent, and has not said so yet. */
+export function isAnnouncementDue(state: RaftState, leadership: LeaderState): boolean {
+  if (leadership.announcedAt !== undefined) return false;
+  const isCalm = state.timers.leaseNow - leadership.busyAt >= state.options.electionTicksMax;
+  return isCalm && hasNothingToDo(state, leadership);
 }
 
-/** A leader: whether all nodes have all entries and nobody waits for an answer. Others: true. */
-export function hasNothingToDo({ leadership, log, commitIndex, reads }: RaftState): boolean {
-  if (leadership === undefined) return true;
+/** Whether all nodes have stored all entries, and nobody waits for an answer. */
+function hasNothingToDo({ log, commitIndex, reads }: RaftState, leadership: LeaderState): boolean {
   const last = lastIndex(log);
-  const isTold = [...leadership.progress.values()].every(({ matchIndex }) => matchIndex === last);
-  const isAsked = leadership.transferee !== undefined || reads.waiting.length > 0;
-  return isTold && commitIndex === last && !isAsked;
+  if (commitIndex < last || log.stableIndex < last) return false;
+  for (const { matchIndex } of leadership.progress.values()) if (matchIndex < last) return false;
+  return leadership.transferee === undefined && reads.waiting.length === 0;
 }
 
 function isQuiescent(state: RaftState): boolean {
-  const { leadership, leaderId, timers, options } = state;
+  const { leadership, leaderId, timers } = state;
   if (leadership === undefined) return timers.isLeaderQuiescent && leaderId !== undefined;
-  if (!announcesQuiescence(state)) return false;
-  const announcedAt = leadership.busyAt + options.electionTicksMax;
-  const peers = [...leadership.progress.values()];
-  return hasNothingToDo(state) && peers.every(({ ackedSentAt }) => ackedSentAt >= announcedAt);
+  const { announcedAt, progress } = leadership;
+  if (announcedAt === undefined) return false;
+  for (const { ackedSentAt } of progress.values()) if (ackedSentAt < announcedAt) return false;
+  return hasNothingToDo(state, leadership);
 }

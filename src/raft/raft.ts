@@ -10,7 +10,7 @@ import type { MemberChange } from './membership/change.js';
 import { type ChangeOptions, isCaughtUp, proposeChange } from './membership/reconfiguration.js';
 import type { Message, NodeId } from './message.js';
 import { type RaftOptions, resolveOptions } from './options.js';
-import { dueTicks, elapse, endQuiescence, hasNothingToDo } from './quiescence.js';
+import { dueTicks, elapse, endQuiescence } from './quiescence.js';
 import { holdsLease } from './reads/lease.js';
 import { askReadIndex } from './reads/read-index.js';
 import type {
@@ -74,7 +74,7 @@ export class Raft {
     const state = this.#state;
     elapse(state, elapsedTicks);
     state.timers.tickedAt = state.timers.now;
-    if (isAwaited || !hasNothingToDo(state)) endQuiescence(state);
+    if (isAwaited) endQuiescence(state);
     if (state.leadership !== undefined) tickLeader(state, state.leadership);
     else tickElection(state);
   }

@@ -6,7 +6,6 @@ import { headersFrom, type Log, lastIndex, lastNotAbove, type Position, termAt }
 import type { MessageOf, NodeId } from './message.js';
 import { send } from './outbox.js';
 import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } from './progress.js';
-import { announcesQuiescence } from './quiescence.js';
 import { quorumValue } from './quorum.js';
 import { offerSnapshot, resendLostPart, sendSnapshotPart } from './snapshot.js';
 import { hearPeer, type LeaderState, type RaftState } from './state.js';
@@ -23,11 +22,12 @@ export function areAppendsDue(state: RaftState, { progress }: LeaderState): bool
  * Sends every peer what its window allows. Called once per `ready()`, so all proposals of one drain
  * travel in one message.
  */
-export function sendAppends(state: RaftState, { progress }: LeaderState): void {
+export function sendAppends(state: RaftState, leadership: LeaderState): void {
   const { log, options } = state;
-  for (const peer of progress.values()) {
+  for (const peer of leadership.progress.values()) {
     startWithinLog(state, peer);
     while (isSendDue(peer, log, options)) {
+      leadership.announcedAt = undefined;
       if (peer.state === 'snapshot') sendSnapshotPart(state, peer);
       else sendAppend(state, peer);
     }
@@ -70,7 +70,7 @@ export function sendHeartbeat(state: RaftState, peer: Progress): void {
     replicatedByAll: state.replicatedByAll,
     readId: state.reads.question,
     sentAt: state.timers.leaseNow,
-    isResting: announcesQuiescence(state),
+    isResting: state.leadership?.announcedAt !== undefined,
   });
 }
 
@@ -80,7 +80,9 @@ export function handleAppendResponse(
   message: MessageOf<'append-entries-response'>,
 ): void {
   const peer = hearPeer(state, message.from);
-  if (peer === undefined) return;
+  if (peer === undefined || state.leadership === undefined) return;
+  // Also an append that was late or doubled has started the timers of that follower.
+  state.leadership.announcedAt = undefined;
   if (message.success) accept(state, peer, message.matchIndex);
   else backtrack(state, peer, message);
 }

@@ -130,8 +130,10 @@ export interface LeaderState {
   /** Who shall take over; proposals are refused meanwhile. */
   transferee: NodeId | undefined;
   transferStartedAt: number;
-  /** When there was last something to do, on the lease clock. */
+  /** When somebody last waited or campaigned, on the lease clock. */
   busyAt: number;
+  /** Since when its heartbeats say that it is quiescent, on the same clock. An append ends that. */
+  announcedAt: number | undefined;
   /**
    * TimeoutNow went out in this term. It may arrive at any later time and lets its receiver win an
    * election at once, so no lease holds for the rest of the term.

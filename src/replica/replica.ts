@@ -58,6 +58,7 @@ const plainKinds: ReadonlySet<number> = new Set([
   clientFrame.write,
   messageCode['append-entries'],
   messageCode['append-entries-response'],
+  messageCode['heartbeat-response'],
 ]);
 
 export class Replica {
@@ -187,7 +188,7 @@ export class Replica {
   tick(elapsedTicks = 1, options: TickOptions = {}): void {
     this.#raft.elapse(elapsedTicks - this.#lateTicks);
     this.#lateTicks = 0;
-    this.#wakes.wakeAll(this.#raft.commitIndex < this.#raft.lastLogIndex);
+    this.#wakes.beginTick(this.#raft.commitIndex < this.#raft.lastLogIndex);
     this.#passed = options;
     this.#hasChores = true;
   }
@@ -208,10 +209,13 @@ export class Replica {
     const hasChores = this.#hasChores || !this.#hasMail || silences !== undefined;
     this.#hasChores = false;
     this.#hasMail = false;
+    const hasUpkeep = this.#passed !== undefined || (hasChores && this.#upkeep.isLastChance);
     if (hasChores) this.#beginChores(silences);
+    if (hasUpkeep) this.#checkpoint.tick();
     if (this.#isLeader || hasChores) this.#proposer.propose();
     if (hasChores) this.#reads.ask(this.#raft.ticks);
     this.#pump();
+    if (hasChores) this.#wakes.endTick();
     this.#proposals.release();
     this.#space.noteStored();
     const hasEntries = this.#applier.apply();
@@ -222,7 +226,7 @@ export class Replica {
     const hasChanges = this.watches.serve(isBusy);
     if (hasChores) this.#pump();
     if (this.#replies.size > 0) this.#replies.flush();
-    if (this.#passed !== undefined) this.#upkeep.run(this.#applier.lastApplied);
+    if (hasUpkeep) this.#upkeep.run(this.#applier.lastApplied);
     this.#passed = undefined;
     const { stage } = this.#gate;
     const isUnfinished = hasEntries || hasNotes || hasStateWork || hasChanges;
@@ -361,7 +365,6 @@ export class Replica {
     pace.tick(this.#raft, this.#waitsForBudget);
     pace.spend(this.#storage.disk?.free(pace.leftBytes / costOf.freeing) ?? 0, costOf.freeing);
     this.#sender.sendParts();
-    this.#checkpoint.tick();
   }
 
   #receiveFromNode(frame: Frame, from: NodeId): void {

@@ -11,6 +11,8 @@ import type { UsageMonitor } from './usage-monitor.js';
 export class Upkeep {
   /** Whether the node needs a turn at its next tick. */
   isDue = true;
+  /** Whether the last run has left nothing to do. */
+  #wasDone = false;
   readonly #parts: Pick<ReplicaOptions, 'raft' | 'storage'>;
   readonly #usage: UsageMonitor;
 
@@ -19,13 +21,25 @@ export class Upkeep {
     this.#usage = usage;
   }
 
+  /** A follower that falls asleep between two ticks does it at once, because no tick follows. */
+  get isLastChance(): boolean {
+    const { raft } = this.#parts;
+    return raft.role === 'follower' && raft.dueTicks === Number.POSITIVE_INFINITY;
+  }
+
   run(lastApplied: number): void {
     const { raft, storage } = this.#parts;
+    const isCommitting = raft.role === 'leader' && lastApplied < raft.lastLogIndex;
+    // The first write after a pause would wait for it, and the next tick has to do it again anyway.
+    const mayWait = isCommitting && this.#wasDone;
+    this.#wasDone = false;
+    this.isDue = true;
+    if (mayWait) return;
     const hasMore = storage.maintain();
     const mustLook = this.#usage.look();
     // The mark in the log follows the sync, and a leader's warnings follow what it has applied.
     const isSyncing = raft.stableIndex < raft.lastLogIndex;
-    const isCommitting = raft.role === 'leader' && lastApplied < raft.lastLogIndex;
     this.isDue = hasMore || mustLook || isSyncing || isCommitting;
+    this.#wasDone = !this.isDue;
   }
 }

@@ -1,8 +1,8 @@
 /**
  * Which followers a leader wakes. To wake a thread costs more than a small message, and a majority
  * is enough. So between two ticks a small message wakes only the followers that answer first. The
- * others find it at the next tick. On a network with faults all are woken: the first answer may then be
- * an old one from far away.
+ * others find it at the next tick. A turn with a tick wakes all, so a lone write leaves nothing for
+ * later. On a network with faults all are woken: the first answer may be an old one from far away.
  */
 
 import type { ActorId } from '../actor/space.js';
@@ -28,6 +28,7 @@ export class Wakes {
   #quick: readonly ActorId[] = [];
   /** Whether they make a majority, together with the leader. */
   #areEnough = false;
+  #isTick = false;
   readonly #unwoken = new Set<ActorId>();
 
   constructor(parts: WakeParts) {
@@ -47,7 +48,7 @@ export class Wakes {
 
   /** Whether a follower may find this message later. */
   mayWait(message: OutboundMessage, actor: ActorId): boolean {
-    if (this.#wake === undefined || !this.#areEnough) return false;
+    if (this.#isTick || this.#wake === undefined || !this.#areEnough) return false;
     if (this.#quick.includes(actor) || !isSmall(message)) return false;
     if (this.#parts.exchange.hasFaults?.()) return false;
     this.#unwoken.add(actor);
@@ -60,8 +61,15 @@ export class Wakes {
   }
 
   /** A tick has passed. `isLate`: a majority has not answered yet, so others may be quicker. */
-  wakeAll(isLate: boolean): void {
+  beginTick(isLate: boolean): void {
+    this.#isTick = true;
     if (isLate) this.#setQuick([]);
+  }
+
+  /** The messages of that turn are sent. */
+  endTick(): void {
+    this.#isTick = false;
+    if (this.#unwoken.size === 0) return;
     for (const actor of this.#unwoken) this.#wake?.(actor);
     this.#unwoken.clear();
   }

@@ -41,8 +41,8 @@ import { corrupt, segmentPath } from './wal/wal-segment.js';
 
 const mebi = 2 ** 20;
 /**
- * A storage that works looks this often whether its files are still there. It is shorter than any
- * election timeout, so the first write after quiescence always looks.
+ * A storage that works looks this often whether its files are still there. So the first write
+ * after a pause always looks.
  */
 const lookEveryMs = 10;
 /**
@@ -80,6 +80,8 @@ class FileStorage implements Storage {
   readonly #snapshotBytesMax: number;
   readonly #wal: Wal;
   #snapshotBytes = 0;
+  /** A turn asks many times. Absent once the log or the snapshot has changed. */
+  #usage: StorageUsage | undefined;
   /** The length of the log when the newest snapshot was complete. */
   #intervalBytes = Number.POSITIVE_INFINITY;
   #writer: SnapshotFileWriter | undefined;
@@ -136,9 +138,10 @@ class FileStorage implements Storage {
   }
 
   get usage(): StorageUsage {
+    if (this.#usage !== undefined) return this.#usage;
     const { logBytes, logBytesMax, entries, entriesMax, entryBytesMax } = this.log.usage;
-    // Written out: every turn asks, and a spread is slow.
-    return {
+    // Written out: every entry changes it, and a spread is slow.
+    this.#usage = {
       logBytes,
       logBytesMax,
       entries,
@@ -147,6 +150,7 @@ class FileStorage implements Storage {
       snapshotBytes: this.#snapshotBytes,
       snapshotBytesMax: this.#snapshotBytesMax,
     };
+    return this.#usage;
   }
 
   saveHardState(hardState: HardState): void {
@@ -160,6 +164,7 @@ class FileStorage implements Storage {
     this.#assertUsable();
     // Once a removal is committed, the data of the removed node is deleted.
     for (const { kind } of entries) if (kind === 'configuration') this.#mustSync = true;
+    this.#usage = undefined;
     return this.log.append(entries, (entry) =>
       this.#attempt(writingLog, () => this.#wal.append(entry)),
     );
@@ -169,6 +174,7 @@ class FileStorage implements Storage {
     this.#assertUsable();
     const before = this.log.firstIndex;
     this.log.trim(index);
+    this.#usage = undefined;
     if (this.log.firstIndex === before) return;
     this.#attempt(writingLog, () => this.#logBounds({ continues: true }));
     this.#hasGarbage = true;
@@ -235,6 +241,7 @@ class FileStorage implements Storage {
     const continues = this.log.termAt(index) === term;
     this.#intervalBytes = this.log.usage.logBytes;
     this.log.adopt({ index, term });
+    this.#usage = undefined;
     this.#attempt(writingSnapshot, () => this.#logBounds({ continues }));
     // Whoever has deleted most of a store wants its room back.
     const hasShrunk = this.#snapshotBytes > 4 * byteLength + 8 * mebi;

@@ -121,3 +121,30 @@ test('a follower sleeps for at most one heartbeat interval, and a stall counts a
   node.raft.tick(1_000, calm);
   t.is(node.raft.role, 'candidate');
 });
+
+test('a write that nobody has to wait for ends with one round of heartbeats', (t) => {
+  const net = quiescent();
+  net.propose('n1', 'y');
+
+  t.is(pass(net, 1), 4);
+
+  t.deepEqual(dueTicks(net), [Infinity, Infinity, Infinity]);
+  for (const { texts } of net.running) t.deepEqual(texts, ['x', 'y']);
+});
+
+test('a leader that is woken sends its heartbeats at once', (t) => {
+  t.is(pass(quiescent(), 0, true), 4);
+});
+
+test('the sleep of a follower counts as one heartbeat interval of its timeout', (t) => {
+  const node = follower({ electionTicksMin: 10, electionTicksMax: 10, heartbeatTicks: 2 });
+  node.step(heartbeat({ term: 1, isResting: true }));
+  for (let i = 0; i < 10; i += 1) node.raft.tick(1_000, calm);
+
+  node.raft.tick(0);
+  for (let i = 0; i < 7; i += 1) node.raft.tick(1);
+
+  t.is(node.raft.role, 'follower');
+  node.raft.tick(1);
+  t.is(node.raft.role, 'candidate');
+});

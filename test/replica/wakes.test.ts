@@ -35,7 +35,9 @@ test('a small message wakes the followers that make a majority, and the next tic
 
   t.deepEqual(waiting, [3, 5]);
   t.true(wakes.areDue);
-  wakes.wakeAll(false);
+  wakes.beginTick(false);
+  t.false(wakes.mayWait(heartbeat, 3), 'the turn of a tick leaves nothing for the next one');
+  wakes.endTick();
   t.deepEqual(woken, [3, 5]);
   t.false(wakes.areDue);
 });
@@ -45,7 +47,8 @@ test('if a majority is late at a tick, all are woken until some have answered', 
   wakes.answered(2);
   t.true(wakes.mayWait(heartbeat, 3));
 
-  wakes.wakeAll(true);
+  wakes.beginTick(true);
+  wakes.endTick();
 
   t.false(wakes.mayWait(heartbeat, 2));
   t.false(wakes.mayWait(heartbeat, 3));

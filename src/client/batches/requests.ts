@@ -59,6 +59,7 @@ import { isSilent } from './patience.js';
 import { dropAnswered, hasRemainder } from './remainder.js';
 import { Sender, type SenderReport } from './sender.js';
 import { type ClaimSender, settleAhead, settleCall } from './settlement.js';
+import { WaitSignal } from './wait-signal.js';
 
 const passMs = 5;
 /** The same while a shared store has no host. */
@@ -86,6 +87,7 @@ export class Requests {
   readonly #outstanding: Readonly<Record<CallKind, OutstandingBytes>>;
   readonly #actor: ClientActor;
   readonly #failures: FailureBoard | undefined;
+  readonly #wait: WaitSignal;
   readonly #sender: Sender;
   readonly #unsettled = new Set<Batch>();
   readonly #claims: ClaimSender;
@@ -123,6 +125,7 @@ export class Requests {
     this.routing = new Routing(members, actor.space, (node) => actor.link(node) !== undefined);
     this.#codec = codecs[this.limits.codec];
     this.#actor = actor;
+    this.#wait = new WaitSignal(actor);
     this.#failures = failures;
     const prng = new Prng(this.limits.seed).fork(actor.id);
     this.owner = peer?.owner ?? ownerName(run, actor.id, actor.space.incarnation(actor.id));
@@ -228,7 +231,7 @@ export class Requests {
     // The program may keep a closed client, which must not keep rings or buffers.
     this.#reader = new AnswerReader();
     this.pool.clear();
-    this.#actor.space.setWaiting(this.#actor.id, false);
+    this.#wait.end();
   }
 
   /** Acts on what happened while batches were sent. */
@@ -373,13 +376,11 @@ export class Requests {
     }
   }
 
-  /** While calls are pending, the nodes are told that somebody waits. */
   passSoon(): void {
     if ((this.#timer !== undefined && !this.#isDozing) || this.#isClosed) return;
     this.#timer?.[Symbol.dispose]();
     this.#isDozing = false;
     this.#timer = this.clock.setTimer(passMs, this.#pass);
-    this.#actor.space.setWaiting(this.#actor.id, true);
   }
 
   /** Without a host, only a deadline can pass. A new call, or the next host, ends the pause. */
@@ -410,12 +411,13 @@ export class Requests {
     }
     this.background?.review();
     if (this.#pendingCalls > 0 || this.background?.pursue(nowMs)) {
+      this.#wait.pass(this.#unsettled);
       this.#actOn(this.#sender.pumpAll());
       if (this.#hasHost()) this.passSoon();
       else this.#doze(nowMs);
       return;
     }
-    this.#actor.space.setWaiting(this.#actor.id, false);
+    this.#wait.end();
     // Only registrations are left, and no caller waits for them.
     for (const batch of [...this.#unsettled]) this.#fail(batch, undefined);
   };
@@ -471,6 +473,7 @@ export class Requests {
   /** Every batch that gets no answer ends here, so that no reason can claim its own outcome. */
   #fail(batch: Batch, reason: unknown, outcome: FailedOutcome = batch.failedOutcome): void {
     if (batch.isSettled) return;
+    if (batch.delivery.attempts > 0) this.#wait.giveUp();
     this.#retire(batch);
     // Only an error of balsa has `settle`.
     if (outcome === 'unknown' && outcomeSaidBy(reason) !== undefined)

@@ -5,6 +5,7 @@
 import { isMember, isVoter } from '../configuration.js';
 import { append, bytesBetween, lastIndex } from '../log.js';
 import type { MessageOf, NodeId } from '../message.js';
+import { endQuiescence, isAnnouncementDue } from '../quiescence.js';
 import { quorumValue } from '../quorum.js';
 import { confirmReads } from '../reads/read-index.js';
 import type { ProposeResult, TransferResult } from '../ready.js';
@@ -23,7 +24,9 @@ export function tickLeader(state: RaftState, leadership: LeaderState): void {
   if (timers.now - leadership.transferStartedAt >= options.electionTicksMin) {
     leadership.transferee = undefined;
   }
-  const isHeartbeatDue = timers.now - timers.heartbeatSentAt >= options.heartbeatTicks;
+  const announces = isAnnouncementDue(state, leadership);
+  if (announces) leadership.announcedAt = timers.leaseNow;
+  const isHeartbeatDue = announces || timers.now - timers.heartbeatSentAt >= options.heartbeatTicks;
   if (isHeartbeatDue) {
     timers.heartbeatSentAt = timers.now;
     leadership.catchUpIndex = leadership.heartbeatCommitIndex;
@@ -71,6 +74,7 @@ export function transferLeadership(state: RaftState, to: NodeId): TransferResult
   // Asking again for the same target must not extend the time in which proposals are refused.
   if (leadership.transferee === to) return { accepted: true };
   leadership.transferee = to;
+  endQuiescence(state);
   if (!leadership.isLeaving) leadership.transferStartedAt = timers.now;
   const peer = leadership.progress.get(to);
   if (peer !== undefined) {

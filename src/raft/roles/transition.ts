@@ -91,6 +91,7 @@ export function becomeLeader(state: RaftState): void {
     transferee: undefined,
     transferStartedAt: 0,
     busyAt: timers.leaseNow,
+    announcedAt: undefined,
     isLeaseForfeited: false,
     // A joint configuration that is in no entry was given by the caller, who also ends it.
     isChanging:

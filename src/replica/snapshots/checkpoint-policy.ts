@@ -26,14 +26,14 @@ export interface CheckpointFacts {
   readonly mustMeasure: boolean;
   /** See `PartialCheckpoints.isDue`. */
   readonly isPartialDue: boolean;
-  /** Absent in memory. */
+  /** New data is refused for lack of room. */
+  readonly isShortOfDisk: boolean;
+  /** Absent in memory. Its figures are computed when they are read, and most ticks need none. */
   readonly disk: DiskFacts | undefined;
 }
 
 /** As in `DiskUsage`. */
 interface DiskFacts {
-  /** New data is refused for lack of room. */
-  readonly isShort: boolean;
   readonly isScarce: boolean;
   readonly freeBytes: number;
   readonly replacedBytes: number;
@@ -77,13 +77,18 @@ export function isCheckpointDue(facts: CheckpointFacts): boolean {
   const hasShrunk = facts.peakBytes > 4 * nextBytes + shrunkBytesMin;
   // What a snapshot would free must not take most of the room that is left beside it.
   const isWasting = disk.isScarce && disk.replacedBytes > disk.freeBytes;
-  return (disk.isShort || hasShrunk || isWasting) && wouldRelieve(facts);
+  return (facts.isShortOfDisk || hasShrunk || isWasting) && wouldRelieve(facts);
 }
 
 /** Whether a snapshot is shorter than the files that it replaces. */
-export function wouldRelieve({ disk, unsaved, nextBytes }: CheckpointFacts): boolean {
+export function wouldRelieve({
+  disk,
+  isShortOfDisk,
+  unsaved,
+  nextBytes,
+}: CheckpointFacts): boolean {
   if (disk === undefined || unsaved.entries === 0) return false;
-  const gainMin = Math.max(reliefBytesMin, disk.isShort ? nextBytes / 16 : nextBytes);
+  const gainMin = Math.max(reliefBytesMin, isShortOfDisk ? nextBytes / 16 : nextBytes);
   return disk.replacedBytes - nextBytes >= gainMin;
 }
 
@@ -98,7 +103,7 @@ export function isWorthSavingAtClose(facts: CheckpointFacts, isSealed: boolean):
   if (unsaved.bytes >= bytesMin) return true;
   if (disk === undefined) return false;
   const isWasting = disk.neededBytes > (1 + closingShare) * nextBytes + closedSlackBytes;
-  return isWasting || (disk.isShort && wouldRelieve(facts));
+  return isWasting || (facts.isShortOfDisk && wouldRelieve(facts));
 }
 
 /**

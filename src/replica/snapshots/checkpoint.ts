@@ -80,6 +80,9 @@ export class Checkpoint {
 
   /** Ticks until a save that only waits for time. Otherwise an idle node would sleep past it. */
   get dueTicks(): number {
+    // The files that a save has replaced go at a tick, and another save may free more.
+    const reliefTicks = pauseTicks.relief - this.#restedTicks;
+    if (reliefTicks > 0 && this.#parts.storage.disk !== undefined) return reliefTicks;
     return ticksUntilReplaySave(this.#facts) || Number.POSITIVE_INFINITY;
   }
 
@@ -235,13 +238,8 @@ export class Checkpoint {
       hasTransfer: raft.transfer !== undefined,
       mustMeasure: this.#mustMeasure,
       isPartialDue: this.#partials.isDue,
-      disk: disk && {
-        isShort: this.isShortOfDisk,
-        isScarce: disk.isScarce,
-        freeBytes: disk.freeBytes,
-        replacedBytes: disk.replacedBytes,
-        neededBytes: disk.neededBytes,
-      },
+      isShortOfDisk: this.isShortOfDisk,
+      disk,
     };
   }
 

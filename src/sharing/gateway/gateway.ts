@@ -183,7 +183,7 @@ class Gateway implements Behavior, ConnectionOwner {
     if (this.#awaitedUntilMs > 0 && space.clock.nowMs() >= this.#awaitedUntilMs) {
       this.#relay.expire(this.#clock.nowMs());
       this.#awaitedUntilMs = this.#relay.isIdle ? 0 : space.clock.nowMs() + passMs;
-      if (this.#awaitedUntilMs === 0) space.setWaiting(id, false);
+      space.setWaiting(id, this.#awaitedUntilMs > 0);
     }
     for (const connection of this.#blocked.size > 0 ? [...this.#blocked] : []) {
       this.#blocked.delete(connection);
@@ -261,12 +261,11 @@ class Gateway implements Behavior, ConnectionOwner {
     return space.incarnation(id) === incarnation && this.#routing.hasLivingMajority;
   }
 
-  /** While somebody waits, the nodes are not quiescent. */
+  /** If a request is open after `passMs`, the nodes are told that somebody waits. */
   #awaitNodes(): void {
     if (this.#awaitedUntilMs > 0) return;
     const context = this.#context;
     this.#awaitedUntilMs = context.space.clock.nowMs() + passMs;
-    context.space.setWaiting(context.id, true);
     context.wake();
   }
 

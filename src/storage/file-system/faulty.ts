@@ -40,6 +40,8 @@ export class FaultyFileSystem implements FileSystem {
   readonly #stall: (ms: number) => void;
   #faults: DiskFaults = {};
   #prng = new Prng(0);
+  /** Every write of a node comes through here, and most disks never get a fault. */
+  #isSound = true;
   #isFull = false;
   #freeBytes = Number.POSITIVE_INFINITY;
   #silent = 0;
@@ -59,6 +61,7 @@ export class FaultyFileSystem implements FileSystem {
   /** Sets how the disk fails from now on; `{}` repairs it. */
   set faults(faults: DiskFaults) {
     this.#faults = faults;
+    this.#isSound = false;
     this.#prng = new Prng(faults.seed ?? 0);
     this.#isFull = false;
     this.#freeBytes = faults.freeBytes ?? Number.POSITIVE_INFINITY;
@@ -152,7 +155,8 @@ export class FaultyFileSystem implements FileSystem {
         return file.read(target, at);
       },
       write: (bytes, at) => {
-        this.#write(file, bytes, at);
+        if (this.#isSound) file.write(bytes, at);
+        else this.#write(file, bytes, at);
         const length = this.#lengths.get(file.path) ?? 0;
         this.#lengths.set(file.path, Math.max(length, at + bytes.byteLength));
       },
@@ -208,11 +212,13 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   #mayStall(): void {
+    if (this.#isSound) return;
     const { stallChance = 0, stallMs = 0 } = this.#faults;
     if (this.#prng.chance(stallChance)) this.#stall(stallMs);
   }
 
   #mayFail(call: string, path: string): void {
+    if (this.#isSound) return;
     const { errorChance = 0 } = this.#faults;
     if (this.#prng.chance(errorChance)) throw failure('EIO', 'input/output error', call, path);
   }

@@ -337,7 +337,7 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
         entry.index !== index + 1 ||
         !(entry.term >= term)
       ) {
-        throw broken(`entry ${entry.index}, term ${entry.term} after ${index}, term ${term}`);
+        throw outOfOrder(entry, { index, term });
       }
       assertPayload(entry, this.#memory.buffers.entryBytesMax);
       index = entry.index;
@@ -357,4 +357,11 @@ export function assertPayload({ index, byteLength, payload }: Entry, entryBytesM
 
 function broken(message: string): RaftError {
   return new RaftError('RAFT_BROKEN_INVARIANT', message);
+}
+
+/** Apart, because optimized code may turn these numbers into text even if it does not throw. */
+function outOfOrder(entry: Entry, before: Pick<Entry, 'index' | 'term'>): RaftError {
+  return broken(
+    `entry ${entry.index}, term ${entry.term} after ${before.index}, term ${before.term}`,
+  );
 }

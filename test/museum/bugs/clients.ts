@@ -5,6 +5,7 @@ import {
   deposedWithinLease,
   handedOverWithinLease,
   overwritten,
+  replacedInSleep,
   stalledWithinLease,
 } from './pinned.js';
 import { answersWithoutRoom, confirmedLate, replacedUnderWaiters } from './pinned-logs.js';
@@ -102,6 +103,20 @@ export const clients: readonly Exhibit[] = [
         file: 'raft/quiescence.js',
         find: 'timers.leaseNow += ticks;',
         replace: 'timers.leaseNow += Math.min(ticks, options.heartbeatTicks);',
+      },
+    ],
+  },
+  {
+    id: 'lease-quiescent',
+    pitfall: 43,
+    title: 'a lease does not grow old while its leader is quiescent',
+    seen: 'a risk of quiescence',
+    scenario: replacedInSleep,
+    edits: [
+      {
+        file: 'raft/quiescence.js',
+        find: 'timers.leaseNow += ticks;',
+        replace: 'if (!isQuiescent(state)) timers.leaseNow += ticks;',
       },
     ],
   },

@@ -32,7 +32,17 @@ export const deposedWithinLease: Scenario = {
   operations: watched(1_192, 1_500),
 };
 
-/** These reads keep the leader awake, because a quiescent one has no lease. */
+/** The leader falls asleep with a fresh lease, and wakes up when another one has written. */
+export const replacedInSleep: Scenario = {
+  ...base,
+  faults: [
+    { at: 1_000, until: 1_500, fault: { kind: 'pause', nodes: 'leader' } },
+    partition(1_001, 1_800, 'isolate'),
+  ],
+  operations: [...writes({ at: 960, count: 1 }), ...watched(1_480, 1_560)],
+};
+
+/** These reads renew the lease, which a quiescent leader loses. */
 function reads(from: number, to: number): PlannedOperation[] {
   return Array.from({ length: (to - from) / 10 }, (_, place) => {
     return { process: 999, at: from + 10 * place, op: 'get', key: 'x' };

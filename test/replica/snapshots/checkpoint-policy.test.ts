@@ -8,7 +8,6 @@ import {
 
 const mib = 2 ** 20;
 const disk = {
-  isShort: false,
   isScarce: false,
   freeBytes: 2 ** 40,
   replacedBytes: 0,
@@ -28,6 +27,7 @@ const calm: CheckpointFacts = {
   hasTransfer: false,
   mustMeasure: false,
   isPartialDue: false,
+  isShortOfDisk: false,
   disk,
 };
 const after = (mibs: number) => ({ unsaved: { entries: 1, commands: 1, bytes: mibs * mib } });
@@ -72,7 +72,7 @@ const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
   'a machine of unknown size': [{ mustMeasure: true }, true],
   'a state that has shrunk': [{ peakBytes: 100 * mib, disk: wasted }, true],
   'old files on a large disk': [{ disk: wasted }, false],
-  'old files on a full disk': [{ disk: { ...wasted, isShort: true } }, true],
+  'old files on a full disk': [{ disk: wasted, isShortOfDisk: true }, true],
 };
 
 for (const [name, [facts, isDue]] of Object.entries(running)) {

@@ -1,0 +1,152 @@
+/** What a lone write costs, and what happens to a cluster that sleeps between its writes. */
+import test, { type ExecutionContext } from 'ava';
+import type { SimNode } from '../../../src/lab/sim/node.js';
+import { World } from '../../../src/lab/sim/world.js';
+import { base } from '../../museum/plan.js';
+
+/** The default timers. Without pre-vote, each needless timeout raises the term. */
+const options = {
+  ...base.options,
+  heartbeatTicks: 5,
+  electionTicksMin: 15,
+  electionTicksMax: 30,
+  checkpointBytes: 2 ** 17,
+  requestTimeoutMs: 5_000,
+  latencyMs: { minMs: 0.05, maxMs: 0.1 },
+};
+const seeds = [1, 2, 3];
+
+/** A cluster that has fallen asleep after a write. */
+async function asleep(t: ExecutionContext, { seed = 1, size = 3 } = {}) {
+  const nodes = Array.from({ length: size }, (_, at) => `n${at + 1}`);
+  const world = new World({ seed, nodes, clients: 1, options });
+  t.teardown(() => world.discard());
+  const pass = async (ms: number): Promise<void> => {
+    world.stir();
+    await world.settle();
+    await world.runUntil(world.time.nowMs() + ms);
+    t.is(world.violation, undefined);
+  };
+  const [{ store, actor }] = world.clients;
+  for (const node of world.nodes) node.start();
+  for (const ms of [2_003, 30]) {
+    void store.set('k', 'old');
+    await pass(ms);
+  }
+  const leader = world.nodes.find(({ booted }) => booted.raft.role === 'leader');
+  const term = (): number => Math.max(...world.nodes.map(({ booted }) => booted.raft.currentTerm));
+  return { world, store, actor, pass, leader, term };
+}
+
+/** Unlike a pause, this is known to nobody. */
+function stall(node: SimNode, isStalled = true): void {
+  Object.defineProperty(node, 'isStalled', { value: isStalled, configurable: true });
+}
+
+// The call and its answer, and for each follower an append, a heartbeat and their answers.
+for (const [size, turnsMax, messages] of [
+  [1, 1, 2],
+  [3, 10, 10],
+  [5, 18, 18],
+]) {
+  test(`a lone write to ${size} nodes takes ${messages} messages, and at most ${turnsMax} turns`, async (t) => {
+    const { world, store, pass } = await asleep(t, { size });
+    let turns = 0;
+    using _ = world.afterEachTurn(() => {
+      turns += 1;
+    });
+
+    for (const pauseMs of [200, 200, 20, 20, 20, 20, 20, 20, 1_000]) {
+      const before = world.deliveries;
+      turns = 0;
+      void store.set('k', pauseMs);
+      await pass(pauseMs);
+
+      t.is(world.deliveries - before, messages);
+      t.true(turns <= turnsMax, `${turns} turns`);
+    }
+  });
+}
+
+test('a tick after a lone write, each node has applied it and shows its size', async (t) => {
+  const { world, store, pass, leader } = await asleep(t);
+  // The ticks of these nodes fall between those of the leader.
+  for (const node of world.nodes) if (node !== leader) node.clock.jump(7);
+  const shown = ({ booted }: SimNode) => {
+    const { lastApplied, replicatedByAll, storeBytes } = booted.replica.gauges;
+    return { lastApplied, replicatedByAll, storeBytes };
+  };
+
+  for (let key = 0; key < 10; key += 1) {
+    void store.set(`key ${key}`, key);
+    await pass(13);
+
+    for (const node of world.nodes) t.deepEqual(shown(node), shown(leader));
+    await pass(100);
+  }
+});
+
+for (const [how, hurt] of Object.entries({
+  'is paused': ({ leader }) => leader.pause(),
+  'stalls before a call': ({ leader, store }) => {
+    stall(leader);
+    store.set('k', 'new').catch(() => {});
+  },
+  'stalls before a call that gives up at once': ({ leader, store }) => {
+    stall(leader);
+    store.set('k', 'new', { timeoutMs: 2 }).catch(() => {});
+  },
+})) {
+  test(`a sleeping leader that ${how} loses its term within the election timeout`, async (t) => {
+    for (const seed of seeds) {
+      const cluster = await asleep(t, { seed });
+      await cluster.pass(40 * seed);
+      const before = cluster.term();
+
+      hurt(cluster);
+      await cluster.pass(options.electionTicksMax * options.tickMs);
+
+      t.true(cluster.term() > before, `seed ${seed}`);
+    }
+  });
+}
+
+test('a leader that was replaced in its sleep answers no lease read with the old value', async (t) => {
+  for (const seed of seeds) {
+    const { store, pass, leader } = await asleep(t, { seed });
+    t.not(leader.booted.raft.leaseReadIndex(), undefined);
+    stall(leader);
+    const results: unknown[] = [];
+    void store.set('k', 'new').then(({ succeeded }) => results.push(succeeded));
+    // It hears nothing of its successor.
+    leader.booted.raft.step = () => {};
+    await pass(1_500);
+
+    stall(leader, false);
+    void store.get('k', { consistency: 'lease', node: leader.id, timeoutMs: 50 }).then(
+      (value) => results.push(value),
+      ({ code }) => results.push(code),
+    );
+    await pass(100);
+
+    t.deepEqual(results, [true, 'RAFT_TIMEOUT']);
+  }
+});
+
+test('short waits, at any moment around a write, depose nobody', async (t) => {
+  const { world, store, actor, pass, leader, term } = await asleep(t);
+  const { space } = world.wiring;
+  for (const node of world.nodes) if (node !== leader) node.clock.jump(7);
+  const before = term();
+
+  for (let atMs = 0; atMs < 12; atMs += 0.5) {
+    void store.set('k', atMs);
+    await pass(atMs);
+    space.setWaiting(actor, true);
+    await pass(0.3);
+    space.setWaiting(actor, false);
+    await pass(700);
+  }
+
+  t.is(term(), before);
+});
