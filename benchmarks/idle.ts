@@ -1,10 +1,14 @@
-/** How much CPU an idle cluster uses. */
+/** How much CPU a cluster uses at rest, and under a light load. */
 
 import { mebibytes, percent } from '../src/format/figures.js';
+import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
-import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
+import { runJob } from './harness/job-process.js';
+import { coresOfEtcd, coresOfRedis, type Place } from './harness/light-peers.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
+import type { LightLoad } from './jobs/light-load.js';
 
 /** Time until the nodes sleep. */
 const calmMs = 2_000;
@@ -12,28 +16,82 @@ const calmMs = 2_000;
 /** V8 tidies its memory once, some 8 s after the last work: 0.1 s of CPU that is no idle load. */
 const seconds = { ...settings.seconds, default: 60 };
 
+/** Writes a second. */
+const rates = [5, 50];
+const loadSecondsMax = 20;
+
+interface Setup extends settings.Durability {
+  readonly nodes: number;
+  readonly seconds: number;
+}
+
+interface Row {
+  readonly store: string;
+  readonly nodes: number;
+  readonly rate: number;
+  readonly cores: number;
+  readonly rssBytes?: number;
+}
+
 export const idle: Benchmark = benchmark({
   name: 'idle',
-  question: 'How much CPU does an idle cluster use?',
+  question: 'How much CPU does a cluster use at rest, and under a light load?',
   method:
     'Writes one key, waits two seconds, and measures the CPU time of the whole process from then ' +
-    'on, as a share of one core. `memory` is the resident memory of the whole process at the end.',
+    'on, as a share of one core. `memory` is the resident memory of the whole process at the end. ' +
+    'Then each store gets 5 and 50 writes a second, on disk and in fresh processes, for at most ' +
+    '20 s after a warm-up of half that time. The figures of balsa include the caller, and the ' +
+    'others do not. The rows of etcd need Linux and `etcd`. Those of Redis, which has ' +
+    '`appendfsync always`, need `redis-server` and the package ioredis.',
   options: { nodes: settings.nodes, seconds, ...settings.durability },
-  examples: { '3 nodes in memory': '' },
-  tiny: '--seconds 0.1',
-  run: async ({ nodes: size, seconds, ...data }, context) => {
-    using subject = new Subject(data, context);
-    await using cluster = await subject.open({ size });
-    const { disk, signal } = subject;
-    await cluster.set('key', 1);
-    await pause(calmMs, signal);
-    const elapsed = stopwatch();
-    await pause(1_000 * seconds, signal);
-    const { ms, cpuMs } = elapsed();
-    return { cores: cpuMs / ms, rssBytes: process.memoryUsage.rss(), ...(disk && { disk }) };
+  examples: { '3 nodes': '' },
+  tiny: '--seconds 0.1 --nodes 1',
+  run: async (setup, context) => {
+    const rest = await atRest(setup, context);
+    return { ...rest, size: setup.nodes, loads: await underLoads(setup, context) };
   },
+  rows: ({ size, cores, rssBytes, loads }): Row[] => [
+    { store: 'balsa', nodes: size, rate: 0, cores, rssBytes },
+    ...loads,
+  ],
   columns: [
+    { head: 'store', of: ({ store }) => store },
+    { head: 'nodes', of: ({ nodes }) => nodes },
+    { head: 'writes/s', of: ({ rate }) => rate },
     { head: 'CPU', show: (cores) => percent(cores), hasRange: true, of: ({ cores }) => cores },
     { head: 'memory', show: mebibytes, of: ({ rssBytes }) => rssBytes },
   ],
 });
+
+async function atRest({ nodes: size, seconds, ...data }: Setup, context: Context) {
+  using subject = new Subject(data, context);
+  await using cluster = await subject.open({ size });
+  const { disk, signal } = subject;
+  await cluster.set('key', 1);
+  await pause(calmMs, signal);
+  const elapsed = stopwatch();
+  await pause(1_000 * seconds, signal);
+  const { ms, cpuMs } = elapsed();
+  return { cores: cpuMs / ms, rssBytes: process.memoryUsage.rss(), ...(disk && { disk }) };
+}
+
+async function underLoads(setup: Setup, { signal, tell }: Context): Promise<Row[]> {
+  const { syncPolicy } = setup;
+  const ofBalsa = (load: LightLoad, { size, directory: dataDir }: Place): Promise<number> =>
+    runJob('lightLoad', { ...load, size, dataDir, ...(syncPolicy && { syncPolicy }) }, { signal });
+  const stores = [
+    ...Array.from(new Set([setup.nodes, 1]), (nodes) => ({ store: 'balsa', nodes, run: ofBalsa })),
+    { store: 'etcd', nodes: setup.nodes, run: coresOfEtcd },
+    { store: 'Redis', nodes: 1, run: coresOfRedis },
+  ];
+  const cases = rates.flatMap((rate) => stores.map((store) => ({ ...store, rate })));
+  const rows: Row[] = [];
+  for (const [at, { run, ...row }] of cases.entries()) {
+    tell(at / cases.length, `${row.store}, ${row.rate} writes a second`);
+    using directory = new ScratchDirectory(setup.dataDir);
+    const load = { rate: row.rate, seconds: Math.min(setup.seconds, loadSecondsMax) };
+    const cores = await run(load, { size: row.nodes, directory: directory.path, signal });
+    if (cores !== undefined) rows.push({ ...row, cores });
+  }
+  return rows;
+}

@@ -9,6 +9,7 @@ import {
 } from '../src/lab/load/latency.js';
 import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
+import { Floor } from './harness/floor.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';
 import { measureRoundTrip } from './mailbox.js';
@@ -21,6 +22,8 @@ interface Single {
   readonly latencyMicros: LatencyMicros;
   readonly roundTripMicros: number;
   readonly roundTrips: number;
+  /** The median of the floor. Only where each node has its own thread. */
+  readonly floorMicros?: number;
 }
 
 export const single: Benchmark = benchmark({
@@ -30,7 +33,8 @@ export const single: Benchmark = benchmark({
     'Sends a message to another thread and back, again and again: the round trip. Then writes ' +
     'one key again and again to three nodes, one write after the other: in memory, and then on ' +
     'disk. `threads` is the number of threads that the nodes share; with 0 they run on the ' +
-    'thread of the program.',
+    'thread of the program. `floor` is the p50 of bare threads that only wake each other, and on ' +
+    'disk write and sync, as a leader and one follower must.',
   options: { seconds: { ...settings.seconds, default: 2 }, dataDir: settings.dataDir },
   examples: { '3 nodes': '' },
   tiny: '--seconds 0.1',
@@ -43,7 +47,8 @@ export const single: Benchmark = benchmark({
       for (const threads of threadCounts) {
         context.tell(rows.length / (places.length * threadCounts.length), `threads: ${threads}`);
         using subject = new Subject(place, context);
-        rows.push(await measure(subject, { threads, seconds }));
+        const row = await measure(subject, { threads, seconds });
+        rows.push(threads < 3 ? row : { ...row, floorMicros: await floorOf(subject, seconds) });
       }
     }
     const singlesOnDisk = rows.splice(threadCounts.length);
@@ -63,6 +68,7 @@ export const single: Benchmark = benchmark({
       of: ({ latencyMicros }) => latencyMicros.p50,
     },
     { head: 'p99', show: micros, of: ({ latencyMicros }) => latencyMicros.p99 },
+    { head: 'floor', show: micros, of: ({ floorMicros }) => floorMicros },
     { head: 'round trip', show: micros, of: ({ roundTripMicros }) => roundTripMicros },
     { head: 'set / round trip', digits: 2, hasRange: true, of: ({ roundTrips }) => roundTrips },
   ],
@@ -74,18 +80,33 @@ async function measure(
 ): Promise<Single> {
   const { p50: roundTripMicros } = await measureRoundTrip(seconds / 2, subject.signal);
   await using cluster = await subject.open({ threads });
+  const latencyMicros = await timeWrites(() => cluster.set('key', 1), seconds, subject.signal);
+  const roundTrips = latencyMicros.p50 / roundTripMicros;
+  return { threads, latencyMicros, roundTripMicros, roundTrips };
+}
+
+async function floorOf({ path, signal }: Subject, seconds: number): Promise<number> {
+  await using floor = new Floor(path);
+  // The first write waits for the start of the threads.
+  await floor.write();
+  return (await timeWrites(() => floor.write(), seconds / 2, signal)).p50;
+}
+
+async function timeWrites(
+  write: () => Promise<unknown>,
+  seconds: number,
+  signal: AbortSignal,
+): Promise<LatencyMicros> {
   const latencies = emptyLatencies();
   const countFromMs = systemClock.nowMs() + 1_000 * seconds;
   for (let isDone = false; !isDone; ) {
-    subject.signal.throwIfAborted();
+    signal.throwIfAborted();
     const beganMs = systemClock.nowMs();
-    await cluster.set('key', 1);
+    await write();
     const answeredMs = systemClock.nowMs();
     // The first half only warms up the compiler.
     if (answeredMs > countFromMs) countLatency(latencies, answeredMs - beganMs);
     isDone = answeredMs > countFromMs + 1_000 * seconds;
   }
-  const latencyMicros = summarizeLatencies([latencies]);
-  const roundTrips = latencyMicros.p50 / roundTripMicros;
-  return { threads, latencyMicros, roundTripMicros, roundTrips };
+  return summarizeLatencies([latencies]);
 }

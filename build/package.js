@@ -35,7 +35,12 @@ const programs = [
 const lateModules = ['src/cli/chi/batch-run', 'src/cli/chi/session'];
 
 /** Those with files of their own: they use little of it, or measure how long it takes to load. */
-const smallPrograms = ['workers/etcd-channels', 'workers/job', 'workers/mailbox-peer'];
+const smallPrograms = [
+  'workers/bare-node',
+  'workers/etcd-channels',
+  'workers/job',
+  'workers/mailbox-peer',
+];
 
 const adapter = 'comlink/dist/esm/node-adapter.mjs';
 

@@ -8,6 +8,7 @@ import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import { type CallName, type CallsInput, mapMachine, timeCalls } from './calls.js';
 import { assertCount, fill, type KeysInput, openCluster, type PublicEntry } from './keys.js';
+import { lightLoad } from './light-load.js';
 import { type LoadInput, latenciesAtRate, noStore, setsPerSecond } from './loads.js';
 import { timeOpening } from './opening.js';
 import { participate } from './participant.js';
@@ -115,6 +116,7 @@ export interface Jobs {
   readonly calls: typeof calls;
   readonly tail: typeof tail;
   readonly speeds: typeof speeds;
+  readonly lightLoad: typeof lightLoad;
   readonly participate: typeof participate;
 }
 
@@ -128,6 +130,7 @@ const jobs: Jobs = {
   calls,
   tail,
   speeds,
+  lightLoad,
   participate,
 };
 

@@ -33,6 +33,7 @@ interface Redis extends Omit<ScriptingRedis, 'set'> {
   get(key: string): Promise<string>;
   incr(key: string): Promise<number>;
   getBuffer: CallTarget['get'];
+  info(section: string): Promise<string>;
   connect(): Promise<void>;
 }
 
@@ -41,9 +42,14 @@ export interface RedisInput {
   readonly enableAutoPipelining: boolean;
 }
 
-export async function connectRedis(
-  input: RedisInput,
-): Promise<CallTarget & { readonly server: ServerCalls; readonly safe: SafeCalls }> {
+interface RedisTarget extends CallTarget {
+  readonly server: ServerCalls;
+  readonly safe: SafeCalls;
+  /** The CPU time of the server so far. */
+  cpuSeconds(): Promise<number>;
+}
+
+export async function connectRedis(input: RedisInput): Promise<RedisTarget> {
   const ioredis = loadInstalled<{ Redis: new (options: object) => Redis }>('ioredis');
   if (ioredis === undefined) throw new Error('ioredis is not installed');
   // Without a retry, calls fail when the server is gone.
@@ -60,6 +66,10 @@ export async function connectRedis(
     safe,
     set: (key, value) => redis.set(key, value),
     get: (key) => redis.getBuffer(key),
+    cpuSeconds: async () => {
+      const times = (await redis.info('cpu')).matchAll(/^used_cpu_(?:sys|user):(\S+)/gm);
+      return [...times].reduce((sum, [, seconds]) => sum + Number(seconds), 0);
+    },
   };
 }
 

@@ -52,8 +52,9 @@ const oneSet = excerptOf(single, {
   question: 'How long does a single write take?',
   method:
     'Writes one key, and awaits each write before the next. `threads` is the number of threads ' +
-    'that the three nodes share. The default is 3. With 0 they run on the thread of the program.',
-  columns: ['data', 'threads', ['set, p50', 'p50'], 'p99'],
+    'that the three nodes share. The default is 3. With 0 they run on the thread of the program. ' +
+    '`floor` is the p50 of bare threads that only wake each other, and on disk write and sync.',
+  columns: ['data', 'threads', ['set, p50', 'p50'], 'p99', 'floor'],
 });
 
 const reads = excerptOf(verbs, {
@@ -124,9 +125,12 @@ const firstWrite = excerptOf(start, {
 });
 
 const atRest = excerptOf(idle, {
-  method: '`CPU` is a share of one core. `memory` is the resident memory of the whole process.',
-  examples: { '3 nodes': '--seconds 2' },
-  columns: ['CPU', 'memory'],
+  method:
+    '`CPU` is a share of one core. `memory` is the resident memory of the whole process. ' +
+    'The writes go to fresh processes, which sync each of them. The figures of balsa include the ' +
+    'caller, and the others do not.',
+  examples: { '3 nodes': '--seconds 4' },
+  columns: ['store', 'nodes', 'writes/s', 'CPU', 'memory'],
 });
 
 const besideRedis = excerptOf(processes, {

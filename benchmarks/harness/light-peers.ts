@@ -1,0 +1,42 @@
+/** The share of a core that etcd and Redis use under a light load, without their caller. */
+import { join } from 'node:path';
+import { openEtcdStore } from '../../src/etcd/store.js';
+import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
+import { value } from '../jobs/keys.js';
+import { coresUnder, type LightLoad } from '../jobs/light-load.js';
+import { connectRedis } from '../jobs/targets.js';
+import { cpuSecondsOf } from './etcd/etcd-load.js';
+import { EtcdMembers, etcdVersion } from './etcd/etcd-members.js';
+import { isRedisInstalled, startRedis } from './redis-server.js';
+
+export interface Place {
+  readonly size: number;
+  readonly directory: string;
+  readonly signal: AbortSignal;
+}
+
+/** `undefined` without etcd, or where the system does not tell its CPU time. */
+export async function coresOfEtcd(load: LightLoad, place: Place): Promise<number | undefined> {
+  if ((await etcdVersion()) === undefined) return undefined;
+  await using members = await EtcdMembers.start(place);
+  const cpuSeconds = (): number => cpuSecondsOf(members);
+  if (Number.isNaN(cpuSeconds())) return undefined;
+  await using store = await openEtcdStore(`etcd://${members.addresses.join()}`, { codec: 'bytes' });
+  const signal = AbortSignal.any([place.signal, members.signal]);
+  return await coresUnder({ set: (key) => store.set(key, value), cpuSeconds }, load, signal);
+}
+
+/** `undefined` without Redis or ioredis. */
+export async function coresOfRedis(
+  load: LightLoad,
+  { directory, signal }: Place,
+): Promise<number | undefined> {
+  if (!(await isRedisInstalled())) return undefined;
+  // The path of a socket must be short, whatever `--data-dir` is.
+  using sockets = new ScratchDirectory();
+  const socket = join(sockets.path, 'redis');
+  await using _server = await startRedis({ directory, socket }, signal);
+  const { set, cpuSeconds } = await connectRedis({ path: socket, enableAutoPipelining: false });
+  const bytes = Buffer.from(value);
+  return await coresUnder({ set: (key) => set(key, bytes), cpuSeconds }, load, signal);
+}

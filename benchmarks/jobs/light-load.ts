@@ -1,0 +1,62 @@
+/** The CPU that a few writes a second cost, when each is awaited before the next. */
+import { pause, stopwatch } from '../../src/lab/measure/stopwatch.js';
+import type { SyncPolicy } from '../../src/storage/file-storage-options.js';
+import { systemClock } from '../../src/time/clock.js';
+import { type PublicEntry, patience, value } from './keys.js';
+
+export interface LightLoad {
+  /** Writes a second. */
+  readonly rate: number;
+  /** The time that is measured. A warm-up of half that length comes first. */
+  readonly seconds: number;
+}
+
+interface LoadedStore {
+  set(key: string): Promise<unknown>;
+  /** Its CPU time so far. */
+  cpuSeconds(): number | Promise<number>;
+}
+
+const keys = 500;
+
+/** The share of one core that the store uses under this load. */
+export async function coresUnder(
+  store: LoadedStore,
+  { rate, seconds }: LightLoad,
+  signal: AbortSignal,
+): Promise<number> {
+  let made = 0;
+  const write = async (forSeconds: number): Promise<void> => {
+    const beganMs = systemClock.nowMs();
+    for (let count = 1; count <= Math.ceil(rate * forSeconds); count += 1) {
+      made += 1;
+      await store.set(`key${made % keys}`);
+      await pause(Math.max(0, beganMs + (1_000 * count) / rate - systemClock.nowMs()), signal);
+    }
+  };
+  await write(seconds / 2);
+  const before = await store.cpuSeconds();
+  const elapsed = stopwatch();
+  await write(seconds);
+  return (1_000 * ((await store.cpuSeconds()) - before)) / elapsed().ms;
+}
+
+interface LightLoadInput extends LightLoad {
+  readonly size: number;
+  readonly dataDir: string;
+  readonly syncPolicy?: SyncPolicy;
+}
+
+/** The job: a store on disk, together with its caller. */
+export async function lightLoad(
+  balsa: PublicEntry,
+  { rate, seconds, ...options }: LightLoadInput,
+): Promise<number> {
+  await using cluster = await balsa.createCluster({ ...patience, ...options });
+  const elapsed = stopwatch();
+  const store: LoadedStore = {
+    set: (key) => cluster.set(key, value),
+    cpuSeconds: () => elapsed().cpuMs / 1_000,
+  };
+  return await coresUnder(store, { rate, seconds }, new AbortController().signal);
+}
