@@ -62,6 +62,7 @@ test('every example that is a file has a test that runs it', (t) => {
     'mistake.mjs', // lab/test/tutorial.soak.test.ts runs these three.
     'orders.test.mjs',
     'participant.js', // An example of its page starts it.
+    'pay.test.mjs', // lab/test/machines/ runs it.
     'payments.mjs',
     'payments.test.mjs',
     'server.mjs',
