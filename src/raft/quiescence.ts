@@ -10,7 +10,7 @@
  * tick that it is quiescent. So after a write, one heartbeat brings both the commit and that news.
  * Once everybody has answered such a heartbeat, the leader sends no more.
  *
- * The timers of a quiescent follower stop where the next heartbeat would be due, so they depose
+ * The timers of a quiescent follower stop just before the next heartbeat is due, so they depose
  * nobody. When somebody waits, they go on, and the leader sends that heartbeat at once. So a leader
  * that has gone is noticed no later than if it had sent heartbeats until then.
  *
@@ -28,7 +28,8 @@ export function elapse(state: RaftState, ticks: number): void {
   const isAsleep = isQuiescent(state);
   if (isAsleep && state.leadership !== undefined) return;
   // No caller sleeps longer on purpose. More time is a stall, and that must depose nobody.
-  const since = isAsleep ? Math.min(timers.electionResetAt, timers.tickedAt) : timers.tickedAt;
+  // A sleeper wakes within a tick, and that one will count in full.
+  const since = isAsleep ? Math.min(timers.electionResetAt - 1, timers.tickedAt) : timers.tickedAt;
   timers.now = Math.max(timers.now, Math.min(timers.now + ticks, since + options.heartbeatTicks));
 }
 
