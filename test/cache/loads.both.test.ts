@@ -232,3 +232,16 @@ test.serial('an entry that lacks a tag of the call is a miss', async (t) => {
 
   t.deepEqual(values, [0, 1, 2, 2, 2]);
 });
+
+test.serial('a toJSON that belongs to no class is named when it is lost', async (t) => {
+  const store = await storeOf(t);
+  const [{ emitWarning }, codes] = [process, []];
+  t.teardown(() => Object.assign(process, { emitWarning }));
+  process.emitWarning = (_, { code }) => codes.push(code);
+  const toJSON = () => 'public';
+
+  await cacheOf(store).set('inherited', Object.create({ toJSON }));
+  await cacheOf(store).set('hidden', [Object.defineProperty({}, 'toJSON', { value: toJSON })]);
+
+  t.deepEqual(codes, ['BALSA_CACHE_CLASS_LOST', 'BALSA_CACHE_CLASS_LOST']);
+});

@@ -1,5 +1,5 @@
 /** A user's value as text or bytes, and back. This does not depend on the codec of the store. */
-import { isMap, isSet, isUint8Array } from 'node:util/types';
+import { isDate, isMap, isSet, isUint8Array } from 'node:util/types';
 import type { Value } from '../../api/store.js';
 import { isRaftError, orNothing } from '../../errors.js';
 import { bufferOf } from '../../protocol/bytes.js';
@@ -58,13 +58,14 @@ export function copyOf({ kind, payload }: Packed): Value {
   return unpack(kind, typeof payload === 'string' ? payload : Buffer.from(payload));
 }
 
-/** The name of a class within a value that a copy of the value lacks. */
+/** The name of a class within a value that a copy of the value lacks, or whose `toJSON` it lacks. */
 export function lostClassIn(value: Value): string | undefined {
   const all = new Set<unknown>(Buffer.isBuffer(value) ? [] : [value]);
   for (const one of all) {
     if (typeof one !== 'object' || one === null) continue;
     const name = String(Object.getPrototypeOf(one)?.constructor?.name ?? 'Object');
     if (!keptClasses.test(name)) return name;
+    if ('toJSON' in one && typeof one.toJSON === 'function' && !isDate(one)) return name;
     if (ArrayBuffer.isView(one)) continue;
     for (const part of isMap(one) || isSet(one) ? one : Object.values(one)) all.add(part);
   }
