@@ -92,3 +92,24 @@ test.serial('writers that all see the same free room do not all take it @slow', 
     t.true((await storedBytes(cluster)) <= 10_000);
   });
 });
+
+test.serial('an entry that gets an unused tag during a sweep outlasts it @slow', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const open = (store) => openCache(store, 'c', { bytesMax: 25_000 });
+    let isStored = false;
+    async function* entries(range) {
+      yield* cluster.entries(range);
+      if (range.gt && !isStored) isStored = await other.set('new', 1, { tags: ['t'] });
+    }
+    const get = (_, name) => (name === 'entries' ? entries : cluster[name]?.bind(cluster));
+    const [other, cache] = [open(cluster), open(new Proxy({}, { get }))];
+    await other.set('old', 1, { tags: ['t'] });
+
+    for (let at = 0; (await other.stats()).evictions === 0; at += 1) {
+      await cache.set(`${at}`, 'x'.repeat(500));
+      await sleep(100);
+    }
+
+    t.deepEqual([await cache.get('old'), await cache.get('new')], [undefined, 1]);
+  });
+});

@@ -4,8 +4,10 @@
  */
 import assert from 'node:assert';
 import type { Atomic, ExpiryOptions } from '../../api/store.js';
+import { Ledger } from '../format/ledger.js';
 import { payloadOf, recordOf, type StoredRecord } from '../format/record.js';
 import { type CacheSpace, requestBytesOf } from '../format/space.js';
+import { isSweeping } from '../room/sweep.js';
 import type { Step } from './steps.js';
 
 /** The steps of one call. */
@@ -24,6 +26,8 @@ interface Slot {
   revision?: number;
   write?: ExpiryOptions | 'delete';
   isChecked?: true;
+  /** A tag that the running sweep may delete, unless it is written again. */
+  isAtRisk?: boolean;
 }
 
 export class Batch<T extends Task> {
@@ -35,6 +39,7 @@ export class Batch<T extends Task> {
   readonly #space: CacheSpace;
   readonly #bytesMax: number;
   readonly #slots = new Map<string, Slot>();
+  readonly #tags = new Set<string>();
   #requestBytes = 0;
 
   constructor(space: CacheSpace, capacity: number) {
@@ -54,6 +59,7 @@ export class Batch<T extends Task> {
       this.#requestBytes += step.bytes + requestBytesOf(step.key);
       if (step.condition) this.#slots.set(step.key, { revision: 0 });
       else if (!this.#slots.has(step.key)) this.#slots.set(step.key, {});
+      if (step.kind === 'tag') this.#tags.add(step.key);
       this.tasks.set(task, task.done + at + 1);
     }
     return true;
@@ -63,15 +69,17 @@ export class Batch<T extends Task> {
   async read(): Promise<number> {
     const [space, slots] = [this.#space, [...this.#slots]];
     const plain = slots.filter(([, slot]) => slot.revision === undefined);
-    const [epoch, records] = await Promise.all([
-      space.versioned(space.keys.epoch),
+    const [head, records] = await Promise.all([
+      this.#tags.size > 0 ? Ledger.read(space) : space.versioned(space.keys.epoch),
       space.records(plain.map(([key]) => key)),
       ...slots
         .filter(([, slot]) => slot.revision !== undefined)
         .map(async ([key, slot]) => Object.assign(slot, await space.versioned(key))),
     ]);
     for (const [at, [, slot]] of plain.entries()) slot.record = records[at];
-    return epoch.revision;
+    if (!(head instanceof Ledger)) return head.revision;
+    if (isSweeping(head)) await Promise.all([...this.#tags].map((key) => this.#readTag(key, head)));
+    return head.epoch;
   }
 
   /** After `read`. `epoch` is that of its room. `undefined` if there is nothing to write. */
@@ -96,6 +104,12 @@ export class Batch<T extends Task> {
     return write;
   }
 
+  async #readTag(key: string, { epoch }: Ledger): Promise<void> {
+    if (this.#slots.get(key)?.record === undefined) return;
+    const tag = await this.#space.versioned(key);
+    this.#slots.set(key, { ...tag, isAtRisk: tag.revision < epoch });
+  }
+
   /** One check is that of the epoch. */
   #fits(steps: readonly Step[]): boolean {
     const { traits, batchBytesMax } = this.#space;
@@ -111,11 +125,12 @@ export class Batch<T extends Task> {
     const { record } = slot;
     task.isRefused = step.condition?.(record) === false;
     if (step.kind === 'tag') step.token = payloadOf(record ?? recordOf(step.content())) as string;
-    if (task.isRefused || (step.kind === 'tag' && record !== undefined)) return;
+    const tag = step.kind === 'tag' ? record : undefined;
+    if (task.isRefused || (tag && (slot.write || !slot.isAtRisk))) return;
     // An earlier step of this commit makes the check needless.
     if ((step.condition || step.kind === 'tag') && slot.write === undefined) slot.isChecked = true;
     task.replaced = record;
-    slot.record = step.kind === 'remove' ? undefined : recordOf(step.content());
+    slot.record = step.kind === 'remove' ? undefined : (tag ?? recordOf(step.content()));
     slot.write = step.kind === 'remove' ? 'delete' : (step.expiry ?? {});
     this.spentBytes += step.bytes;
   }

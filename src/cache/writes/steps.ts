@@ -27,7 +27,7 @@ export interface RemoveStep extends KeyStep {
   readonly kind: 'remove';
 }
 
-/** Writes a record. A `tag` does so only if its key has none, and learns its token. */
+/** Writes a record. A `tag` keeps the one that its key has, and learns its token. */
 export interface PutStep extends KeyStep {
   readonly kind: 'put' | 'tag' | 'pin';
   /** Asked when the commit is made, because links need the results of earlier steps. */
