@@ -92,3 +92,50 @@ soak('the jobs of a dead worker are taken over without the first part of the res
     },
   ),
 );
+
+for (const priority of [0, 1]) {
+  soak(`a group of priority ${priority} does not wait for a newer backlog in a full store`, (t) =>
+    simulateEach(
+      { seeds: [1], faults: 'none', shrink: false, size: 1, sizes: { storeBytesMax: 2 ** 16 } },
+      async (sim) => {
+        const queue = openQueue(sim.cluster, 'q');
+        await queue.addMany([...'GGG'], { group: 'g', priority });
+        await queue.addMany([...'.'.repeat(100)]);
+        await fill(sim.cluster, 2 ** 20);
+        let ran = '';
+
+        queue.work(({ data }) => sleep(100).then(() => (ran += data)));
+        await sleep(2_000);
+
+        t.regex(ran, priority ? /^GGG\./ : /^G\.{1,2}G\.{1,2}G\./);
+      },
+    ),
+  );
+}
+
+soak('a worker whose failed jobs have used up the reserve gives advice that works', (t) =>
+  simulateEach(
+    { seeds: [1], faults: 'none', shrink: false, size: 1, sizes: { storeBytesMax: 2 ** 16 } },
+    async (sim) => {
+      const queue = openQueue(sim.cluster, 'q');
+      await queue.addMany(upTo(25), { attemptsMax: 1 });
+      await fill(sim.cluster, 2 ** 20);
+      // Small calls take the second part, too, except for 4 kB.
+      const take = (at: number) =>
+        sim.cluster.atomic().set(`small/${at}`, 'x'.repeat(900)).commit({ reserveBytes: 1_024 });
+      await Promise.allSettled(upTo(150).map(take));
+      for (const at of upTo(4)) await sim.cluster.delete(`small/${at}`);
+      const messages = [];
+      queue
+        .work(() => Promise.reject(new Error('no mail server')), { concurrency: 4 })
+        .on('error', ({ message }) => messages.push(message));
+      await sleep(1_000);
+      t.regex(messages[0], /--all-failed/);
+
+      for (const { id } of (await queue.jobs('failed')).jobs) await queue.remove(id);
+      await sleep(3_000);
+
+      t.like(await queue.counts(), { waiting: 0, active: 0 });
+    },
+  ),
+);

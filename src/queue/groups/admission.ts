@@ -35,7 +35,7 @@ import { hasLostOffer, headsOf, nextIn } from './line.js';
 /** The others wait so long for a sign of the one that leads. A step may take a while under load. */
 const patienceMs = 200;
 
-/** An offer takes room. So a full store gets offers only up to so many waiting jobs, and more later. */
+/** An offer takes room. So a full store gets offers only among the first waiting jobs, and more later. */
 const full = { waiting: 64, againMs: 250 } as const;
 
 /** A page of notices. */
@@ -51,7 +51,8 @@ interface Notices {
 /** `listed`: it leads if it is the first in the list of workers. Else its last commit has decided. */
 type Role = 'listed' | 'leader' | 'standby';
 
-type Outcome = 'won' | 'lost' | 'full';
+/** In a full store, the notices stay. `reserved`: its reserve has taken all offers. `full`: not all. */
+type Outcome = 'won' | 'lost' | 'reserved' | 'full';
 
 export class Admission {
   readonly task: Task;
@@ -121,6 +122,7 @@ export class Admission {
     }
     const hasWon = outcome === 'won';
     if (!hasWon) this.#fairness.reset();
+    if (outcome === 'reserved') return this.task.wake(this.#waitMs);
     if (outcome === 'full') return this.task.wake(this.#waitMs + full.againMs);
     if (hasWon && keys.length > 0) {
       await keys.reduce((write, key) => write.delete(key), ledger.store.atomic()).commit(reserve);
@@ -139,9 +141,9 @@ export class Admission {
     } catch (error) {
       if (!isStoreFull(error)) throw error;
     }
-    const { length } = await ledger.paths({ prefix: 'waiting/', limit: full.waiting });
-    const some = changes.slice(done, done + full.waiting - length);
-    return (await commitAll(ledger, some)) ? 'full' : 'lost';
+    const some = await soonestAmong(ledger, changes.slice(done));
+    if (!(await commitAll(ledger, some))) return 'lost';
+    return done + some.length === changes.length ? 'reserved' : 'full';
   }
 
   /** For as many of these groups as fill a commit. It takes them off the list. */
@@ -171,6 +173,17 @@ export class Admission {
     if (hasLostOffer(job, await nextIn(ledger, group)))
       await commitAll(ledger, [moved(job, 'blocked')]);
   }
+}
+
+/** The offers for a full store. Earlier offers count even if they are passed, which bounds them. */
+async function soonestAmong(ledger: Ledger, offers: readonly Change[]): Promise<Change[]> {
+  const first = await ledger.paths({ prefix: 'waiting/', limit: full.waiting });
+  const pathOf = ({ job, to }: Change): string => `waiting/${to?.order ?? job.rank}`;
+  const countBefore = (path: string): number =>
+    first.filter((other) => other < path || groupIn(other) !== undefined).length;
+  return [...offers]
+    .sort((a, b) => (pathOf(a) < pathOf(b) ? -1 : 1))
+    .filter((offer, at) => at + countBefore(pathOf(offer)) < full.waiting);
 }
 
 export async function freeAmong(ledger: Ledger, groups: readonly string[]): Promise<string[]> {

@@ -1,6 +1,7 @@
 /** The ends of attempts that a worker has yet to write, and the commits that write them. */
 import type { MoveResult } from '../../api/balsa-store.js';
 import { outcomeSaidBy } from '../../api/write-outcome.js';
+import type { RaftError } from '../../errors.js';
 import {
   type Batch,
   commitAll,
@@ -12,7 +13,7 @@ import {
 import type { Ledger, StoredJob } from '../ledger.js';
 import { observedCommit } from '../observed.js';
 import type { Outcome } from './attempt.js';
-import { type Detail, lessThan, losesResult, reduced } from './full-store.js';
+import { type Detail, lessThan, losesResult, reduced, withAdvice } from './full-store.js';
 import type { Presence } from './presence.js';
 
 export class Endings {
@@ -99,7 +100,8 @@ export class Endings {
   async #reduce(error: unknown): Promise<void> {
     const state = this.#state;
     this.#state = 'whole';
-    if (!isStoreFull(error) || state === 'single') throw error;
+    if (!isStoreFull(error)) throw error;
+    if (state === 'single') throw await withAdvice(error as RaftError, this.#ledger);
     this.#refusal = error;
     this.#state = state === 'bare' ? 'single' : await lessThan(state, this.#ledger, this.#presence);
   }

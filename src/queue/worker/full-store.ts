@@ -7,6 +7,7 @@
  *
  * So kept jobs never take the second part of the reserve, which leases and claims need.
  */
+import { RaftError } from '../../errors.js';
 import { isStoreFull, reserve } from '../changes.js';
 import type { Ledger } from '../ledger.js';
 import { brief, type JobRecord, without } from '../records.js';
@@ -44,6 +45,15 @@ export async function lessThan(
   }
   await store.atomic().delete(key).commit(reserve);
   return 'short';
+}
+
+/** The store names only what takes much of its room. Far fewer failed jobs can use up its reserve. */
+export async function withAdvice(refusal: RaftError, ledger: Ledger): Promise<RaftError> {
+  if ((await ledger.paths({ prefix: 'failed/', limit: 1 })).length === 0) return refusal;
+  const why = `The reserve is used up too, and the queue ${JSON.stringify(ledger.name)} has failed jobs`;
+  const advice = 'remove them with "balsa queue remove NAME --all-failed", or lower failedMax';
+  const { code, message, details } = refusal;
+  return new RaftError(code, `${message}. ${why}: ${advice}`, { details, cause: refusal });
 }
 
 /** Of a completed job. */
