@@ -4,13 +4,19 @@ import { seedsOf } from '../seeds.js';
 import { sized } from '../soak.js';
 import { faults, programs } from './programs.js';
 
+/** ava gives up if no test ends for some minutes. */
+const seedsPerTest = 25;
+
 for (const [title, program] of Object.entries(programs)) {
   const seeds = seedsOf('queue', {
     quick: 1,
     full: title.includes('schedule') ? 500 : 2_000,
     first: 6,
   });
-  sized(title, async (t) => {
-    t.is((await simulateEach({ seeds, faults }, program)).seeds, seeds.length);
-  });
+  for (let at = 0; at < seeds.length; at += seedsPerTest) {
+    const some = seeds.slice(at, at + seedsPerTest);
+    sized(at === 0 ? title : `${title} (after ${at} seeds)`, async (t) => {
+      t.is((await simulateEach({ seeds: some, faults }, program)).seeds, some.length);
+    });
+  }
 }
