@@ -40,6 +40,8 @@ export const smallCacheLimits: SmallValues<CacheLimits> = {
   notesMax: [0, 1, 3],
   waitingBytesMax: [3_000, 20_000],
   conflictsMax: [2, 8],
+  pageRecords: [1, 3],
+  poolRecords: [1, 4],
 };
 
 /** `openQueue` with the limits that `prng` draws. It forks `prng`, and draws nothing from it. */

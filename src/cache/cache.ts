@@ -4,6 +4,7 @@ import type { BalsaStore, BalsaTransaction } from '../api/balsa-store.js';
 import type { Call } from '../api/bounds/bounded-call.js';
 import { type Bounds, CallLimit } from '../api/bounds/call-limit.js';
 import type { Value } from '../api/store.js';
+import { orNothing } from '../errors.js';
 import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../feature/arguments.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
 import type { Ledger } from './format/ledger.js';
@@ -32,6 +33,9 @@ import { entryBytesMaxOf, fits, removal, type Step, tagSteps, valueSteps } from 
 import { Writer, type Written } from './writes/writer.js';
 
 const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', 'stats'];
+
+/** A loaded value that is too large to cache is still packed, so that each caller gets a copy. */
+const copyBytesMax = 2 ** 28;
 
 const unlimited = new CallLimit(undefined);
 
@@ -65,7 +69,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const room = new Room({ space, bound, hits: notes.hits, onLedger, onError });
     const waiting = { bytes: 0 };
     const [reader, writer] = [new Reader(space, notes), new Writer(space, room, waiting)];
-    const pack = (value: Value): Packed | undefined => this.#pack(value);
+    const pack = (value: Value): Packed | undefined =>
+      this.#pack(value) ?? orNothing(() => this.#pack(value, copyBytesMax));
     this.#parts = { space, notes, bound, room, reader, writer, options, onError, pack };
     this.#writer = new Writer(space, room, waiting);
     this.#space = space;
@@ -197,8 +202,8 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     for (const key of keys) tx.delete(key);
   }
 
-  #pack(value: Value): Packed | undefined {
-    const packed = pack(value, entryBytesMaxOf(this.#parts.bound.bytesMax));
+  #pack(value: Value, bytesMax = entryBytesMaxOf(this.#parts.bound.bytesMax)): Packed | undefined {
+    const packed = pack(value, bytesMax);
     const lost = packed?.kind === 'v' && this.#mayWarn ? lostClassIn(value) : undefined;
     if (lost === undefined) return packed;
     this.#mayWarn = false;

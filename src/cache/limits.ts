@@ -9,6 +9,10 @@ export interface CacheLimits {
   readonly waitingBytesMax: number;
   /** Commits in a row that may fail because of other processes. */
   readonly conflictsMax: number;
+  /** A sweep reads or deletes so many records in one step. */
+  readonly pageRecords: number;
+  /** It remembers so many of the oldest records. To evict more, it needs a second pass. */
+  readonly poolRecords: number;
 }
 
 export const cacheLimits: CacheLimits = {
@@ -16,4 +20,6 @@ export const cacheLimits: CacheLimits = {
   notesMax: 32_768,
   waitingBytesMax: 192 * 2 ** 20,
   conflictsMax: 200,
+  pageRecords: 1_000,
+  poolRecords: 50_000,
 };

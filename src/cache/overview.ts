@@ -4,10 +4,11 @@ import { namesBelow } from '../feature/names.js';
 import { traitsOf } from '../feature/traits.js';
 import { CacheKeys, rootPrefix } from './format/keys.js';
 import { Ledger, ledgerBytes, type State } from './format/ledger.js';
+import { isExpired } from './format/record.js';
 import { CacheSpace } from './format/space.js';
 import { cacheLimits } from './limits.js';
 import type { Notes } from './notes.js';
-import { scanRecords } from './room/census.js';
+import { pagesOf } from './room/records.js';
 import type { CacheStats } from './types.js';
 
 /** Its `bytesMax` is that of the handle that was opened last, or 0 before the first write. */
@@ -45,9 +46,11 @@ export async function statsOf(
   let bytes = kind === 'none' ? 0 : ledgerBytes(space);
   if (paidBytes > countedBytes) bytes = Math.min(bytes + paidBytes, state.bytesMax);
   else {
-    await scanRecords(space, store, (item) => {
-      if (!item.isExpired) bytes += item.bytes;
-    });
+    for await (const page of pagesOf(space, ['', '~'], store)) {
+      for (const one of page) {
+        if (one.key[space.keys.prefix.length] !== 'e' || !isExpired(one.record)) bytes += one.bytes;
+      }
+    }
   }
   const entries = await store.count({ prefix: `${space.keys.prefix}e` });
   const [bytesMax, hitRatio] = [bound?.in(state) ?? state.bytesMax, hits && hits / (hits + misses)];

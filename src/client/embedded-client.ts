@@ -28,6 +28,7 @@ import { lostPlace, rejectSoon, stopped, tryGet } from '../api/refusal.js';
 import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
+import type { StoreSize } from '../memory/size-board.js';
 import { anyList, checkOption, type Option, whole } from '../options/options.js';
 import { op } from '../protocol/command.js';
 import { outcome } from '../protocol/outcome.js';
@@ -72,6 +73,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   readonly #holdings: Holdings;
   readonly #calendar: CalendarWatch | undefined;
   readonly #keepAlive: ClientSetup['keepAlive'];
+  readonly #size: ClientSetup['size'];
   #closing: Promise<void> | undefined;
 
   /** If `origin` is a client, this is a handle to it. Closing the handle leaves the other open. */
@@ -82,6 +84,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     this.id = isHandle ? origin.id : (origin.id ?? clientName(origin.actor.id, origin.members));
     this.owner = core.owner;
     this.#core = core;
+    this.#size = isHandle ? origin.#size : origin.size;
     this.#keepAlive = isHandle ? undefined : origin.keepAlive;
     this.#encoder = new CommandEncoder(core.engine, core.ttlSlackMs);
     this.#messages = new MessageReads(core, (call, instead) =>
@@ -118,6 +121,11 @@ export class EmbeddedClient extends StoreMethods implements Client {
 
   get leaderId(): string | undefined {
     return this.#core.requests.routing.leaderId;
+  }
+
+  /** @internal How full the store is, for a client that has no `status`. */
+  storeSize(): StoreSize | undefined {
+    return this.isClosed ? undefined : this.#size?.read();
   }
 
   // ── reads ──

@@ -3,6 +3,7 @@
 import { type GuestPort, openGuest } from '../actor/guest.js';
 import { isRaftError, RaftError } from '../errors.js';
 import { MemberTable } from '../memory/member-table.js';
+import { SizeBoard } from '../memory/size-board.js';
 import { flag, type Option, type OptionTable } from '../options/options.js';
 import { calendarMs, limitClock, sleep } from '../time/clock.js';
 import { joinBudget, type SharedBudget } from './batches/call-board.js';
@@ -26,6 +27,8 @@ export interface ClientPort extends Pick<ClientSetup, 'machines' | 'run'> {
   readonly options?: ClientOptions;
   /** @internal Under a memory limit: what the calls in flight of all clients may take. */
   readonly budget?: SharedBudget | undefined;
+  /** @internal The memory of the `SizeBoard`. */
+  readonly storeSize?: SharedArrayBuffer;
   /** @internal See `PortOptions`. */
   readonly memoryReads?: boolean;
 }
@@ -92,6 +95,7 @@ async function openOnce(
       options: { ...options, ...(retry !== undefined && { retry }) },
       budget: budget && joinBudget(budget, context),
       keepAlive,
+      size: new SizeBoard(clientPort.storeSize),
       stores: clientPort.memoryReads === false ? undefined : (feed ?? fixed),
       machines,
       run,

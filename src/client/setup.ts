@@ -2,6 +2,7 @@
 
 import type { CallBudget } from '../api/call-budget.js';
 import type { MemberTable } from '../memory/member-table.js';
+import type { SizeBoard } from '../memory/size-board.js';
 import type { Refable } from '../runtime/keep-alive.js';
 import type { Memories, StoreReader } from '../store/reader.js';
 import type { Clock } from '../time/clock.js';
@@ -40,6 +41,8 @@ export interface ClientSetup {
   readonly whenTickEnds?: (callback: () => void) => void;
   /** Which nodes are down for good. Default: none. */
   readonly failures?: FailureBoard;
+  /** @internal Where the leader shows how full the store is. */
+  readonly size?: SizeBoard;
   /** Where the nodes keep their keys. Default: out of reach, so all reads need a message. */
   readonly stores?: Memories | undefined;
   /** Without `stores`: where a watch begins. Default: the newest revision that it has seen. */

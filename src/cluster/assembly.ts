@@ -406,11 +406,12 @@ export class Assembly implements AsyncDisposable {
   openPort(given: PortOptions = {}): ClientPort {
     const { memoryReads, resendMs } = checkOptions(portOptions, given);
     this.assertOpen();
-    const { table, failures } = this.members;
+    const { table, failures, storeSize } = this.members;
     return {
       guest: this.supervisor.openPort(table.actors),
       members: table.memory,
       failures,
+      storeSize,
       machines: Object.keys(this.options.machines),
       run: this.options.newClusterId,
       budget: this.#budget,

@@ -13,6 +13,7 @@ import {
   type MemberTable,
   publishMembership,
 } from '../memory/member-table.js';
+import { allocateSize } from '../memory/size-board.js';
 import { describe, invalidValue, unknownNode } from '../options/options.js';
 import type { NodeId } from '../raft/index.js';
 import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.js';
@@ -52,6 +53,8 @@ export class ClusterMembers {
   readonly shortages: SharedArrayBuffer = new SharedArrayBuffer(4 * slotsMax);
   /** Which nodes are down for good, as `FailureBoard` reads it: a row for each slot. */
   readonly failures: SharedArrayBuffer = allocateFailures(slotsMax);
+  /** The memory of the `SizeBoard`. */
+  readonly storeSize: SharedArrayBuffer = allocateSize();
   /** Change it through this class, so that the table follows. */
   readonly list: MemberList;
   /** Nodes whose threads are being ended, because they are no members any longer. */

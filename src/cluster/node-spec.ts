@@ -111,6 +111,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
     founders: members.list.founders,
     members: members.table.memory,
     gauges: node.gaugeMemory,
+    storeSize: members.storeSize,
     shortages: members.shortages,
     seed: options.seed,
     isOneProcess: true,

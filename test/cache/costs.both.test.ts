@@ -3,7 +3,9 @@ import assert from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { writtenBytes } from '../../benchmarks/jobs/cache-writes.js';
 import { openCache } from '../../src/cache/index.js';
+import { connect, openStore } from '../../src/index.js';
 import { holdCalendar, hourMs } from '../adapters/stores.js';
+import { directoryOf } from '../directory.js';
 import { soak, test } from '../soak.js';
 import { until } from '../until.js';
 import {
@@ -99,6 +101,28 @@ test.serial('caches that nobody opens give room back, or the error says how @slo
   await until(() => store.status().nodes[0].storeFreeBytes > 10_000);
   await t.notThrowsAsync(store.set('login', 'x'.repeat(5_000)));
 });
+
+const clients = {
+  'connect()': async (t, options) => connect(await (await storeOf(t, options)).port()),
+  async 'a guest of a shared store'(t, options) {
+    const shared = { ...options, size: 1, shared: true, dataDir: directoryOf(t) };
+    const host = await openStore(shared);
+    t.teardown(() => host.close());
+    return openStore(shared);
+  },
+};
+
+for (const [name, open] of Object.entries(clients)) {
+  soak(`an idle cache gives room back through ${name}`, async (t) => {
+    const store = await open(t, { storeBytesMax: 200_000 });
+    t.teardown(() => store.close());
+    await setAll(cacheOf(store), keysOf('k', 110));
+
+    await store.set('order', 'x'.repeat(70_000));
+
+    await t.notThrowsAsync(until(async () => (await storedBytes(store)) < 100_000));
+  });
+}
 
 test.serial('no entry is evicted for the tags of expired ones @slow', async (t) => {
   const pass = holdCalendar(t);

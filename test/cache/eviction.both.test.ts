@@ -149,7 +149,8 @@ test.serial('in a full store, removals work and loads are not cached', async (t)
   const errors = [];
   // As on etcd, the cache cannot see that the store fills up.
   const blind = new Proxy(store, {
-    get: (_, name) => (name === 'status' ? undefined : store[name].bind(store)),
+    get: (_, name) =>
+      ['status', 'storeSize'].includes(name) ? undefined : store[name].bind(store),
   });
   const cache = cacheOf(blind, mebibyte, { onError: ({ code }) => errors.push(code) });
   await setAll(cache, ['a', 'b', 'c'], 10, { tags: ['t'] });

@@ -245,3 +245,18 @@ test.serial('a toJSON that belongs to no class is named when it is lost', async 
 
   t.deepEqual(codes, ['BALSA_CACHE_CLASS_LOST', 'BALSA_CACHE_CLASS_LOST']);
 });
+
+test.serial('each caller gets a plain copy of a value that is too large to cache', async (t) => {
+  const cache = cacheOf(await storeOf(t), 4_000);
+  const text = 'x'.repeat(5_000);
+  class Page {
+    text = text;
+  }
+
+  for (const [value, copy = value] of [[new Page(), { text }], [{ text }], [Buffer.from(text)]]) {
+    const [one, other] = await Promise.all([1, 2].map(() => cache.getOrLoad('k', () => value)));
+
+    t.deepEqual([one, other, await cache.get('k')], [copy, copy, undefined]);
+    t.not(one, other);
+  }
+});

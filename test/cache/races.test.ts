@@ -99,7 +99,8 @@ test.serial('an entry that gets an unused tag during a sweep outlasts it @slow',
     let isStored = false;
     async function* entries(range) {
       yield* cluster.entries(range);
-      if (range.gt && !isStored) isStored = await other.set('new', 1, { tags: ['t'] });
+      if (range.gt?.endsWith('/e') && !isStored)
+        isStored = await other.set('new', 1, { tags: ['t'] });
     }
     const get = (_, name) => (name === 'entries' ? entries : cluster[name]?.bind(cluster));
     const [other, cache] = [open(cluster), open(new Proxy({}, { get }))];

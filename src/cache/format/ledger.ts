@@ -23,16 +23,19 @@ const stateFields = [
   'evictions',
   'usedAt',
 ] as const;
-const sweepFields = ['freed', 'aliveAt', 'sharedAt', 'evictions'] as const;
+const sweepFields = ['freed', 'aliveAt', 'sharedAt', 'evictions', 'keptBytes'] as const;
 const sweepDigits = 11;
 /** Of the four values together. */
-const valueBytes = 180;
+const valueBytes = 191;
 /** The counter starts here, so that it always has 16 digits. */
 const origin = 1e15;
 
 /** `bytesMax` is that of the handle that was opened at `openedAt`, and last used at `usedAt`. */
 export type State = Record<(typeof stateFields)[number], number>;
-/** `aliveAt`: the last heartbeat of a running sweep, or 0. For `sharedAt`, see `version-1.ts`. */
+/**
+ * `aliveAt`: the last heartbeat of a running sweep, or 0. `keptBytes`: what the last sweep has counted
+ * and not deleted. For `sharedAt`, see `version-1.ts`.
+ */
 export type SweepState = Record<(typeof sweepFields)[number], number>;
 
 /** One reading of the keys. */

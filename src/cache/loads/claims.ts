@@ -9,7 +9,15 @@ import type { CheckedEntry } from '../options.js';
 import type { Claim } from '../reader.js';
 import type { Bound } from '../room/bound.js';
 import type { Room } from '../room/room.js';
-import { type Condition, claimStep, fits, removal, tagSteps, valueSteps } from '../writes/steps.js';
+import {
+  type Condition,
+  claimStep,
+  entryBytesMaxOf,
+  fits,
+  removal,
+  tagSteps,
+  valueSteps,
+} from '../writes/steps.js';
 import type { Writer } from '../writes/writer.js';
 import { ClaimLease, type LeaseUse } from './claim-lease.js';
 
@@ -79,7 +87,8 @@ export class Claims {
     const { space, bound } = this.#parts;
     const [key, ttlMs] = [space.keys.entry(wanted.key), wanted.ttlMs];
     const target = { key, ttlMs, tags: () => claim.tags, condition: isClaim(claim.token) };
-    const steps = packed && valueSteps(space, target, packed);
+    const mayFit = packed && packed.payload.length <= entryBytesMaxOf(bound.bytesMax);
+    const steps = mayFit && valueSteps(space, target, packed);
     if (!steps || !fits(space, steps, bound.bytesMax)) return await this.release(wanted, claim);
     try {
       await this.#parts.writer.write(steps);

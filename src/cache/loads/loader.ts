@@ -25,7 +25,7 @@ import {
 import { StoreWaits } from './store-waits.js';
 import { Timeouts } from './timeouts.js';
 
-/** One call. */
+/** One call of `getOrLoad`. */
 export interface Request extends Wanted {
   readonly load: (key: string) => Value;
 }
@@ -48,14 +48,14 @@ interface Run {
  * Which loads of others a call still waits for. It only moves down this list.
  *
  *     patient   any load
- *     let down  one of this handle: a load elsewhere has ended, and left no value
- *     late      one that this handle has begun since the call: `loadWaitMs` has passed
- *     alone     none: it has passed twice
+ *     let down  only a load of this handle, because a load elsewhere has ended without a value
+ *     late      only a load that this handle began after the call, because `loadWaitMs` has passed
+ *     alone     no load, because `loadWaitMs` has passed twice
  */
 const states = ['patient', 'let down', 'late', 'alone'] as const;
 
 interface Waiter {
-  /** That of the latest run when it began. */
+  /** The serial number of the latest run when the call began. */
   readonly serial: number;
   state: (typeof states)[number];
   wake: () => void;
@@ -123,7 +123,7 @@ export class Loader {
     }
   }
 
-  /** This and the next one resolve to `undefined` when it is time to look at the key again. */
+  /** Resolves to `undefined` if the caller must read the key again. So does `#afterClaim`. */
   #afterMiss(
     request: Request,
     miss: Miss | undefined,
@@ -141,7 +141,7 @@ export class Loader {
   async #afterClaim(request: Request, claim: Claim, waiter: Waiter): Promise<Loaded | undefined> {
     const [run, { state }] = [this.#runs.get(claim.token), waiter];
     if (run && state !== 'alone' && (state !== 'late' || run.serial > waiter.serial)) {
-      // It has seen the claim, so it stays with the load even if that is invalidated.
+      // The caller has seen the claim, so it may take the result even after an invalidation.
       const poll = this.#poll(request.key, claim);
       const filled = poll.then((end) =>
         end === 'filled' ? this.find(request.key, request.tags) : undefined,
@@ -161,7 +161,7 @@ export class Loader {
   /** Without `miss`, the store has not answered. Callers share an attempt until its load begins. */
   async #attempt(request: Request, miss: Miss | undefined): Promise<Loaded | undefined> {
     const { key } = request;
-    // The waits that one tick has ended share the load.
+    // The pause lets all calls that time out in the same tick share one load.
     const claim = await (miss ? this.#claim(request, miss) : pause(0));
     const running = this.#unclaimed.get(key);
     // A full store refuses at once. Without this wait, each caller would start a load of its own.
@@ -252,7 +252,7 @@ function advance(waiter: Waiter, state: Waiter['state']): void {
   waiter.state = state;
 }
 
-/** What a hit would give. The call that has loaded keeps its own value if that is just the same. */
+/** A copy, as from a hit. The call that ran the load keeps the original, if a copy would be equal. */
 function valueFor(caller: Request, { request, value, packed }: Loaded): Value {
   return packed && (request !== caller || packed.kind === 'v') ? copyOf(packed) : value;
 }

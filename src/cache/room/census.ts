@@ -1,154 +1,204 @@
 /**
- * Reads all records of a cache, and chooses which to delete. It relies on no earlier count, so it
- * finds all room again, whatever has freed it: a TTL, a transaction, or the end of a process.
+ * One pass over the records of a cache, a page at a time. It relies on no earlier count, so it finds
+ * all room again, whatever has freed it: a TTL, a transaction, or the end of a process.
+ *
+ * It remembers hits and the users of tags in tables of a fixed size. A collision there only keeps a
+ * record longer, and each epoch has other collisions.
  */
-import type { BalsaStore } from '../../api/balsa-store.js';
-import { isRaftError } from '../../errors.js';
 import { accessDigits, accessOf, numberAt } from '../format/keys.js';
-import { isExpired, type Links, linksOf, payloadOf, type StoredRecord } from '../format/record.js';
+import { headerBytes, isExpired, type Links, linksOf, payloadOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
-
-export interface Item {
-  readonly key: string;
-  readonly revision: number;
-  readonly bytes: number;
-  /** The first letter of its path. */
-  readonly letter: string;
-  readonly links: Links;
-  readonly isExpired: boolean;
-}
-
-/** A tag or a chunk. It goes with the last record that needs it. */
-interface Part {
-  readonly item: Item;
-  readonly token: unknown;
-  users: number;
-}
+import { type Candidate, Pool } from './pool.js';
+import { bytesOf, chunkTokensOf, type Item, pagesOf, requestsOf, type Scanned } from './records.js';
 
 /** An entry that so many reports name ages so many times more slowly. So it outlasts a crawler. */
 const slowdowns = [1, 2.5, 3] as const;
-/** Ages that differ by less than a hundredth are equal, which saves a sort. */
-const ranksPerDoubling = 64;
-const reportsShare = 1 / 16;
-
-/** In the order of their keys. A long scan may go on at a later revision. */
-export async function scanRecords(
-  space: CacheSpace,
-  store: BalsaStore,
-  visit: (item: Item, record: StoredRecord) => void,
-): Promise<void> {
-  const { prefix } = space.keys;
-  for (let gt = prefix; ; ) {
-    try {
-      for await (const { key, value, revision } of store.entries({ prefix, gt })) {
-        gt = key;
-        const letter = key.charAt(prefix.length);
-        if (letter === 's') continue;
-        const record = space.fromValue(value) as StoredRecord;
-        const links = 'ce'.includes(letter) ? linksOf(record) : {};
-        const bytes = space.costOfRecord(key, record);
-        const hasEnded = letter === 'e' && isExpired(record);
-        visit({ key, revision, bytes, letter, links, isExpired: hasEnded }, record);
-      }
-      return;
-    } catch (error) {
-      if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
-    }
-  }
-}
+const reportsShare = 1 / 20;
+const tableBits = { min: 12, max: 22 } as const;
+const none: readonly never[] = [];
 
 export class Census {
   /** Of the records from before the epoch. Grants of the epoch pay for the others. */
   bytes = 0;
+  /** All that it has read. */
+  readonly read = { records: 0, bytes: 0 };
+  readonly pool: Pool;
+  /** The sweep empties this list. */
+  readonly garbage: Item[] = [];
   readonly #space: CacheSpace;
   readonly #epoch: number;
-  readonly #accesses = new Map<number, { revision: number; count: number }>();
-  readonly #reports: Item[] = [];
-  readonly #parts = new Map<string, Part>();
-  /** The highest rank is evicted first. */
-  readonly #ranks: Item[][] = [];
+  readonly #capacity: number;
+  readonly #bits: number;
+  /** For each key, four times the age of its last report, plus the count of its reports up to 2. */
+  readonly #accesses: Uint32Array;
+  readonly #tagUsers: Uint32Array;
+  #isComplete = false;
 
   /** `hits`: the keys that this handle has read, and not reported yet. */
-  constructor(space: CacheSpace, epoch: number, hits: Iterable<string>) {
+  constructor(
+    space: CacheSpace,
+    { epoch, capacity, hits }: { epoch: number; capacity: number; hits: Iterable<string> },
+  ) {
     this.#space = space;
     this.#epoch = epoch;
+    this.#capacity = capacity;
+    this.pool = new Pool(space.limits.poolRecords);
+    const bits = Math.ceil(Math.log2(capacity / 16));
+    this.#bits = Math.max(tableBits.min, Math.min(tableBits.max, bits));
+    this.#accesses = new Uint32Array(2 ** this.#bits);
+    this.#tagUsers = new Uint32Array(2 ** this.#bits);
     for (const key of hits) this.#access(accessOf(key), epoch);
   }
 
-  /** The keys of reports come before those of entries. */
-  add(item: Item, record: StoredRecord): void {
-    const { key, letter, links, revision } = item;
-    const isDirectory = 'opx'.includes(letter);
-    if (revision < this.#epoch || isDirectory) this.bytes += item.bytes;
-    if (letter === 'a') {
-      const text = payloadOf(record) as string;
-      for (let at = 0; at < text.length; at += accessDigits) {
-        this.#access(numberAt(text, at, accessDigits), revision);
+  /** Yields after each page, and after each large value. */
+  async *scan(): AsyncGenerator<void> {
+    const space = this.#space;
+    // Pins are read before entries, so a value that is being written shows one of the two.
+    const [tokens] = await Promise.all([chunkTokensOf(space), this.#addReports()]);
+    for await (const page of pagesOf(space, ['e', '~'])) {
+      const links = page.map((one) => (this.#letterOf(one) === 'e' ? linksOf(one.record) : {}));
+      const tags = await this.#tokensOfTags(links);
+      for (const [at, one] of page.entries()) {
+        const own = links[at] as Links;
+        const token = own.chunks?.token;
+        const chunks = token && tokens.delete(token) ? await this.#chunksOf(token) : none;
+        this.#add(one, own, chunks, tags);
+        if (token) yield;
       }
-      this.#reports.push(item);
-      this.#rank(item, (this.#epoch - revision) / slowdowns[2]);
-    } else if (letter === 't' || (letter === 'c' && !links.chunks)) {
-      this.#parts.set(key, { item, token: letter === 't' && payloadOf(record), users: 0 });
-    } else if (!isDirectory) {
-      const read = this.#accesses.get(accessOf(key));
-      const age = this.#epoch - Math.max(revision, read?.revision ?? 0);
-      this.#rank(item, links.claim ? 0 : age / (slowdowns[read?.count ?? 0] ?? slowdowns[2]));
+      yield;
+    }
+    for (const [token, isPinned] of tokens) {
+      const [first, ...chunks] = await this.#chunksOf(token);
+      if (first && isPinned) this.#offer(first, this.#epoch - first.revision, chunks);
+      else if (first) this.garbage.push(first, ...chunks);
+      yield;
+    }
+    this.#isComplete = true;
+  }
+
+  /** The oldest records of so many bytes, up to a page. After the scan, with their unused tags. */
+  async victims(bytes: number, rankMin: number): Promise<Item[]> {
+    const space = this.#space;
+    const [victims, tagKeys]: [Item[], string[]] = [[], []];
+    for (
+      let left = bytes;
+      left > 0 && victims.length + tagKeys.length < space.limits.pageRecords;
+    ) {
+      const victim = this.pool.take(rankMin);
+      if (victim === undefined) break;
+      victims.push(victim, ...victim.chunks);
+      left -= victim.bytes + bytesOf(victim.chunks);
+      for (const [path, token] of victim.tags ?? none) {
+        if (this.#addUsers(path, -1) > 0 || !this.#isComplete) continue;
+        tagKeys.push(space.keys.prefix + path);
+        left -= space.costOf(space.keys.prefix + path, token) + headerBytes;
+      }
+    }
+    const addTag = async (key: string): Promise<void> => {
+      const { record, revision } = await space.versioned(key);
+      if (record === undefined || revision > this.#epoch) return;
+      victims.push({ key, revision, bytes: space.costOfRecord(key, record) });
+    };
+    await Promise.all(tagKeys.map(addTag));
+    return victims;
+  }
+
+  #add(one: Scanned, links: Links, chunks: readonly Item[], tags: Map<string, unknown>): void {
+    const { key, revision, bytes, record } = one;
+    const [letter, isOld] = [this.#letterOf(one), this.#count(one)];
+    if ('opx'.includes(letter)) {
+      // No grant pays for the directory of version 1.
+      if (!isOld) this.bytes += bytes;
+    } else if (letter === 't') {
+      // A writer may be about to use a tag again, so it stays while there is room.
+      const isUnused = this.#addUsers(this.#space.keys.pathOf(key), 0) === 0;
+      if (isOld && isUnused) this.#offer(one, 2 * this.#epoch);
+    } else if (isExpired(record) || links.tags?.some(([path, token]) => tags.get(path) !== token)) {
+      if (isOld) this.garbage.push({ key, revision, bytes }, ...chunks);
+    } else {
+      for (const [path] of links.tags ?? none) this.#addUsers(path, 1);
+      if (isOld) this.#offer(one, links.claim ? 0 : this.#ageOf(one), chunks, links.tags);
     }
   }
 
-  /** What to delete, so that at most so many bytes stay. Garbage goes before all that is valid. */
-  choose(targetBytes: number): { readonly garbage: Item[]; readonly victims: Item[] } {
-    const [garbage, victims, valid]: [Item[], Item[], Item[]] = [[], [], []];
-    let excess = this.bytes - targetBytes;
-    const drop = (item: Item, list: Item[]): void => {
-      if (item.revision > this.#epoch) return;
-      list.push(item);
-      excess -= item.bytes;
-    };
-    const surplus = this.#reportsBeyond(reportsShare * targetBytes);
-    for (const item of this.#ranks.reverse().flat()) {
-      if (surplus.has(item) || !this.#isValid(item)) drop(item, garbage);
-      else {
-        for (const part of this.#partsOf(item)) if (part) part.users += 1;
-        if (item.revision < this.#epoch) valid.push(item);
+  async #addReports(): Promise<void> {
+    const reports: Item[] = [];
+    for await (const page of pagesOf(this.#space, ['a', 'b'])) {
+      for (const { record, ...report } of page) {
+        const text = payloadOf(record) as string;
+        for (let at = 0; at < text.length; at += accessDigits) {
+          this.#access(numberAt(text, at, accessDigits), report.revision);
+        }
+        if (this.#count(report)) reports.push(report);
       }
     }
-    for (const { item, users } of this.#parts.values()) {
-      // A writer may be about to use a tag again, so it stays while there is room.
-      if (users === 0 && (excess > 0 || item.letter === 'c')) drop(item, garbage);
+    let left = reportsShare * this.#capacity;
+    for (const report of reports.sort((one, other) => other.revision - one.revision)) {
+      if (left > 0) this.#offer(report, (this.#epoch - report.revision) / slowdowns[2]);
+      else this.garbage.push(report);
+      left -= report.bytes;
     }
-    for (const item of valid) {
-      if (excess <= 0) break;
-      drop(item, victims);
-      for (const part of this.#partsOf(item))
-        if (part && --part.users === 0) drop(part.item, victims);
+  }
+
+  /** Counts the pin and the chunks of a value, and resolves to those from before the epoch. */
+  async #chunksOf(token: string): Promise<Item[]> {
+    const chunks: Item[] = [];
+    for await (const page of pagesOf(this.#space, [`c/${token}`, `c/${token}.`])) {
+      for (const { record: _, ...chunk } of page) if (this.#count(chunk)) chunks.push(chunk);
     }
-    return { garbage, victims };
+    return chunks;
+  }
+
+  /** By path. A token never comes back, so an entry that has another one is garbage for good. */
+  async #tokensOfTags(links: readonly Links[]): Promise<Map<string, unknown>> {
+    const [space, tokens] = [this.#space, new Map<string, unknown>()];
+    const keyOf = (path: string): string => space.keys.prefix + path;
+    for (const { tags = none } of links) for (const [path] of tags) tokens.set(path, undefined);
+    for (const paths of requestsOf(space, [...tokens.keys()], keyOf)) {
+      const records = await space.records(paths.map(keyOf));
+      for (const [at, path] of paths.entries())
+        tokens.set(path, records[at] && payloadOf(records[at]));
+    }
+    return tokens;
+  }
+
+  /** True if the record is from before the epoch. A sweep deletes no other. */
+  #count({ revision, bytes }: Item): boolean {
+    this.read.records += 1;
+    this.read.bytes += bytes;
+    if (revision < this.#epoch) this.bytes += bytes;
+    return revision < this.#epoch;
+  }
+
+  #offer(item: Item, age: number, chunks: readonly Item[] = none, tags?: Candidate['tags']): void {
+    this.pool.add({ key: item.key, revision: item.revision, bytes: item.bytes, chunks, tags }, age);
+  }
+
+  #ageOf({ key, revision }: Item): number {
+    const [age, access] = [this.#epoch - revision, this.#accesses[this.#slotOf(accessOf(key))]];
+    return access ? Math.min(age, access >>> 2) / (slowdowns[access & 3] ?? 1) : age;
   }
 
   #access(hash: number, revision: number): void {
-    const { count = 0, revision: last = 0 } = this.#accesses.get(hash) ?? {};
-    this.#accesses.set(hash, { revision: Math.max(last, revision), count: count + 1 });
+    const slot = this.#slotOf(hash);
+    const earlier = this.#accesses[slot];
+    const age = Math.min(Math.max(0, this.#epoch - revision), (earlier || -1) >>> 2);
+    this.#accesses[slot] = 4 * age + (earlier ? 2 : 1);
   }
 
-  #rank(item: Item, age: number): void {
-    const rank = Math.round(ranksPerDoubling * Math.log2(1 + Math.max(0, age)));
-    this.#ranks[rank] ??= [];
-    this.#ranks[rank].push(item);
+  /** Returns how many valid entries have the tag. */
+  #addUsers(path: string, count: number): number {
+    const slot = this.#slotOf(accessOf(path));
+    this.#tagUsers[slot] = (this.#tagUsers[slot] ?? 0) + count;
+    return this.#tagUsers[slot];
   }
 
-  #reportsBeyond(bytesMax: number): Set<Item> {
-    const reports = this.#reports.sort((one, other) => one.revision - other.revision);
-    for (let left = bytesMax; left > 0; ) left -= reports.pop()?.bytes ?? left;
-    return new Set(reports);
+  /** Multiply-shift hashing. */
+  #slotOf(hash: number): number {
+    return Math.imul(hash, Math.imul(2 * this.#epoch + 1, 0x9e3779b1)) >>> (32 - this.#bits);
   }
 
-  #isValid(item: Item): boolean {
-    const parts = this.#partsOf(item);
-    return !item.isExpired && !item.links.tags?.some(([, token], at) => parts[at]?.token !== token);
-  }
-
-  #partsOf({ links }: Item): (Part | undefined)[] {
-    return this.#space.linkedKeys(links).map((key) => this.#parts.get(key));
+  #letterOf({ key }: Item): string {
+    return key.charAt(this.#space.keys.prefix.length);
   }
 }

@@ -4,14 +4,15 @@
  */
 import type { ExpiryOptions } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
+import { type Usage, usageOf } from '../../feature/usage.js';
 import { Ledger, ledgerBytes, type State } from '../format/ledger.js';
 import { recordOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { hasOldPages, isShared } from '../format/version-1.js';
 import { backOff, pause } from '../pauses.js';
 import type { Bound } from './bound.js';
-import { shareOf, type Usage, usageOf } from './store-share.js';
-import { isSweeping, Sweep, silenceMs, watermarks } from './sweep.js';
+import { shareOf } from './store-share.js';
+import { dueBytesOf, isSweeping, Sweep, silenceMs, watermarks } from './sweep.js';
 
 export interface RoomParts {
   readonly space: CacheSpace;
@@ -43,9 +44,14 @@ export class Room {
     this.capacity = parts.bound.bytesMax;
   }
 
+  /** Whether `take` needs no request. */
+  has(bytes: number): boolean {
+    return this.#grant.bytes >= bytes;
+  }
+
   /** Resolves to the epoch in which it has the room. `undefined` if `entryBytes` are too many. */
   async take(bytes: number, entryBytes: number): Promise<number | undefined> {
-    while (this.#grant.bytes < bytes) {
+    while (!this.has(bytes)) {
       if (this.#refilling) await this.#refilling;
       else {
         this.#refilling = this.#refill(bytes, entryBytes).finally(() => {
@@ -77,10 +83,10 @@ export class Room {
     ];
     const [bytes, view] = [space.costOfRecord(key, record), await this.#look()];
     const { kind, epoch, paidBytes, sweep } = view.ledger;
-    const spareMax = ((1 + watermarks.high) / 2) * this.#capacityIn(view);
+    const spareMax = watermarks.urgent * this.#capacityIn(view);
     if (kind !== 'whole' || paidBytes + bytes > spareMax) return false;
     const write = () => space.store.atomic().check({ key: space.keys.epoch, revision: epoch });
-    if (epoch === this.#grant.epoch && this.#grant.bytes >= bytes) this.#grant.bytes -= bytes;
+    if (epoch === this.#grant.epoch && this.has(bytes)) this.#grant.bytes -= bytes;
     else {
       // A plain `increment` would create the counter again after a `clear`.
       await write().increment(space.keys.taken, bytes).commit();
@@ -134,7 +140,7 @@ export class Room {
       const usual = Math.min(this.#spentBytes / 2, capacity / 64, space.limits.grantBytesMax);
       const wanted = Math.max(bytes, Math.floor(usual));
       const isDue =
-        ledger.paidBytes + wanted > watermarks.high * capacity ||
+        ledger.paidBytes + wanted > dueBytesOf(ledger, capacity) ||
         (view.hasOldPages && !isShared(ledger));
       const sweep = new Sweep(space, ledger, view);
       const isFree = !this.#sweeping && (isStuck || !isSweeping(ledger));
@@ -164,13 +170,13 @@ export class Room {
       silentMs < silenceMs;
       ms = Math.min(1.1 * ms + 0.2, 50)
     ) {
-      await (this.#sweeping ?? pause(ms));
+      await (this.#sweeping ? Promise.race([this.#sweeping, pause(ms)]) : pause(ms));
       const ledger = await Ledger.read(space);
       if (ledger.epoch !== epoch) return 'ended';
       if (ledger.sweep.freed >= freed) return 'granted';
       if (ledger.sweep.aliveAt === 0) return 'ended';
       const revision = ledger.revisionOf(space.keys.sweep);
-      [silentMs, seen] = [revision === seen ? silentMs + ms : 0, revision];
+      [silentMs, seen] = [revision === seen && !this.#sweeping ? silentMs + ms : 0, revision];
     }
     return 'stuck';
   }

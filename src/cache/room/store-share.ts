@@ -2,20 +2,12 @@
 import type { BalsaStore } from '../../api/balsa-store.js';
 import { isRaftError } from '../../errors.js';
 import { afterInBackground } from '../../feature/ambient.js';
+import { type Usage, usageOf } from '../../feature/usage.js';
 import { Ledger, ledgerBytes } from '../format/ledger.js';
 import type { CacheSpace } from '../format/space.js';
 import { hasOldPages } from '../format/version-1.js';
 import { cacheNamesFrom, spaceOf } from '../overview.js';
 import { isSweeping, Sweep } from './sweep.js';
-
-export interface Usage {
-  readonly storeBytes: number;
-  readonly storeFreeBytes: number;
-}
-
-interface StatusSource {
-  status?(): Promise<{ leaderId?: string; nodes?: readonly (Usage & { id: string })[] }>;
-}
 
 const lookMs = { growing: 100, idle: 1_000 } as const;
 const guarded = new WeakSet<object>();
@@ -23,18 +15,6 @@ const guarded = new WeakSet<object>();
 /** What caches may take that now have at most so many bytes. */
 export function shareOf({ storeBytes, storeFreeBytes }: Usage, bytes: number): number {
   return 0.75 * (Math.min(bytes, storeBytes) + storeFreeBytes);
-}
-
-/** `undefined` if the store does not tell, as on etcd. It wakes no node. */
-export async function usageOf(store: BalsaStore): Promise<Usage | undefined> {
-  try {
-    const status = await (store as StatusSource).status?.();
-    const leader = status?.nodes?.find(({ id }) => id === status.leaderId);
-    return leader?.storeFreeBytes === undefined ? undefined : leader;
-  } catch {
-    // The other reads report a store that does not answer.
-    return undefined;
-  }
 }
 
 /** From now on, all caches of the store give room back. It keeps no store or thread alive. */

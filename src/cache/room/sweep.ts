@@ -1,17 +1,21 @@
 /**
- * A sweep frees room: it begins an epoch, counts the older records, deletes some, and raises `freed`.
+ * A sweep frees room: it begins an epoch, counts the older records, and deletes some. It raises
+ * `freed` as it deletes, and at the end of its scan by all that it has not found.
  *
  * No older record can appear after the epoch has begun, so its count stays true for ever. A sweep
  * may therefore die at any step, or run beside another one. The heartbeat only saves double work.
  */
 import { afterInBackground, nowMs } from '../../feature/ambient.js';
 import { Ledger, type SweepState } from '../format/ledger.js';
-import { type CacheSpace, requestBytesOf } from '../format/space.js';
+import type { CacheSpace } from '../format/space.js';
 import { replaceDirectory } from '../format/version-1.js';
-import { Census, type Item, scanRecords } from './census.js';
+import { Census } from './census.js';
+import { bytesOf, deleteUnchanged, type Item, pageBytes } from './records.js';
 
 /** Shares of the capacity. A sweep begins early, so that writers have room while it runs. */
-export const watermarks = { high: 0.94, low: 0.82 } as const;
+export const watermarks = { urgent: 0.97, high: 0.94, low: 0.82 } as const;
+/** Before the end of its scan, it evicts only after so many pages, and this share of what it has read. */
+const early = { pages: 8, share: 1 / 3 } as const;
 /** A writer that waits takes over after pauses of so long without a heartbeat. */
 export const silenceMs = 400;
 /** All others go by the wall clock, which has to allow for a slow store and for skew. */
@@ -21,17 +25,29 @@ export function isSweeping({ sweep }: Ledger): boolean {
   return sweep.aliveAt > 0 && Math.abs(nowMs() - sweep.aliveAt) < deadMs;
 }
 
+/** Above so many paid bytes, a sweep is due. A long scan begins sooner, to end before the room does. */
+export function dueBytesOf({ sweep }: Ledger, capacity: number): number {
+  const headroom = capacity > early.pages * pageBytes ? (capacity - sweep.keptBytes) / 3 : 0;
+  return Math.min(watermarks.high * capacity, capacity - headroom);
+}
+
 export class Sweep {
   /** 0 until it has begun. */
   epoch = 0;
   readonly #space: CacheSpace;
   readonly #ledger: Ledger;
   readonly #hasOldPages: boolean;
+  /** The most that the records from before the epoch still take. */
+  #keptBytes: number;
+  #isCounted = false;
+  /** Not stored yet. */
+  #evictions = 0;
 
   constructor(space: CacheSpace, ledger: Ledger, { hasOldPages }: { hasOldPages: boolean }) {
     this.#space = space;
     this.#ledger = ledger;
     this.#hasOldPages = hasOldPages;
+    this.#keptBytes = ledger.paidBytes;
   }
 
   /** Ends all grants. False if another sweep came first. */
@@ -48,31 +64,83 @@ export class Sweep {
 
   /** `capacityOf` gets the bytes that the records take. */
   async run(capacityOf: (bytes: number) => number, hits: Iterable<string> = []): Promise<void> {
-    const [space, { taken }] = [this.#space, this.#ledger];
+    const [space, { taken, paidBytes }] = [this.#space, this.#ledger];
     const stopHeartbeat = this.#startHeartbeat();
-    let [freed, evictions] = [0, 0];
     try {
       if (this.#hasOldPages) await replaceDirectory(space);
-      const census = new Census(space, this.epoch, hits);
-      await scanRecords(space, space.store, (item, record) => census.add(item, record));
+      const setup = { epoch: this.epoch, capacity: capacityOf(paidBytes), hits: [...hits] };
+      const census = new Census(space, setup);
+      for await (const _ of this.#scan(census, setup.capacity));
+      this.#keptBytes += census.bytes - paidBytes;
+      this.#isCounted = true;
       const wantedBytes = (await Ledger.read(space)).taken - taken;
       const [capacity, { low, high }] = [capacityOf(census.bytes), watermarks];
       // Without room to spare, the next sweep would end the grants of those who wait for this one.
       const spareBytes = Math.min(wantedBytes, (high - low) * capacity);
       const targetBytes = Math.min(low * capacity, high * capacity - wantedBytes - spareBytes);
-      const { garbage, victims } = census.choose(targetBytes);
-      const items = garbage.concat(victims);
-      await deleteUnchanged(space, items);
-      freed = items.reduce((sum, { bytes }) => sum + bytes, taken - census.bytes);
-      evictions = victims.filter(({ letter }) => letter === 'e').length;
+      await this.#shrink(census, targetBytes, census.pool.droppedRank);
+      if (this.#keptBytes <= targetBytes || census.pool.droppedRank === 0) return;
+      // The pool was too small, but its histogram tells from which age on records have to go.
+      const rank = census.pool.rankFor(this.#keptBytes - targetBytes);
+      const second = new Census(space, setup);
+      for await (const _ of this.#scan(second, capacity)) {
+        if (await this.#shrink(second, targetBytes, rank + 1)) await this.#store();
+        if (this.#keptBytes <= targetBytes) return;
+      }
+      await this.#shrink(second, targetBytes, 0);
     } finally {
       await stopHeartbeat();
-      await this.#update((sweep) => ({
-        freed: this.#hasOldPages && freed > 0 ? freed : Math.max(sweep.freed, freed),
-        evictions: sweep.evictions + evictions,
-        aliveAt: 0,
-      }));
+      await this.#store({ aliveAt: 0, keptBytes: Math.max(0, this.#keptBytes) });
     }
+  }
+
+  /** Deletes garbage as it goes. If writers run out of room, it evicts the oldest records so far. */
+  async *#scan(census: Census, capacity: number): AsyncGenerator<void> {
+    const [space, { read }, startBytes] = [this.#space, census, this.#keptBytes];
+    for await (const _ of census.scan()) {
+      yield;
+      const pages = Math.max(read.records / space.limits.pageRecords, read.bytes / pageBytes);
+      if (pages < early.pages) continue;
+      const wantedBytes = (await Ledger.read(space)).taken - this.#ledger.taken;
+      const targetBytes = Math.max(
+        watermarks.urgent * capacity - wantedBytes,
+        startBytes - early.share * read.bytes,
+      );
+      // After the bound has fallen far, only the count can tell how much must go.
+      const isWithinReach = (1 - early.share) * startBytes < capacity;
+      if (await this.#shrink(census, isWithinReach ? targetBytes : Infinity, 0))
+        await this.#store();
+    }
+  }
+
+  /** Deletes the garbage, and evicts down to the target. False if there was nothing to delete. */
+  async #shrink(census: Census, targetBytes: number, rankMin: number): Promise<boolean> {
+    const space = this.#space;
+    const isEntry = ({ key }: Item): boolean => key[space.keys.prefix.length] === 'e';
+    for (let hasDeleted = false; ; hasDeleted = true) {
+      const garbage = census.garbage.splice(0);
+      const victims = await census.victims(
+        this.#keptBytes - bytesOf(garbage) - targetBytes,
+        rankMin,
+      );
+      const items = garbage.concat(victims);
+      if (items.length === 0) return hasDeleted;
+      if (hasDeleted) await this.#store();
+      await deleteUnchanged(space, items);
+      this.#keptBytes -= bytesOf(items);
+      this.#evictions += victims.filter(isEntry).length;
+    }
+  }
+
+  /** Gives the freed room to the writers. Only the records of version 1 can make `freed` fall. */
+  async #store(change?: Partial<SweepState>): Promise<void> {
+    const [freed, evictions] = [this.#ledger.taken - Math.max(0, this.#keptBytes), this.#evictions];
+    this.#evictions = 0;
+    await this.#update((sweep) => ({
+      freed: this.#hasOldPages && this.#isCounted ? freed : Math.max(sweep.freed, freed),
+      evictions: sweep.evictions + evictions,
+      ...change,
+    }));
   }
 
   /** Returns what stops it. */
@@ -98,22 +166,6 @@ export class Sweep {
       if (ledger.createdAt !== this.#ledger.createdAt) return;
       const write = ledger.withSweep(change(ledger.sweep));
       if ((await write.commit({ reserveBytes: 0 })).succeeded) return;
-    }
-  }
-}
-
-/** A key that has changed has lost the counted record, too, and keeps its new one. */
-async function deleteUnchanged(space: CacheSpace, items: readonly Item[]): Promise<void> {
-  const longest = items.reduce((most, { key }) => Math.max(most, 2 * requestBytesOf(key)), 1);
-  const count = Math.min(space.traits.operationsMax, Math.ceil(space.batchBytesMax / 2 / longest));
-  for (let start = 0; start < items.length; start += count) {
-    for (let left = items.slice(start, start + count); left.length > 0; ) {
-      const write = space.store.atomic();
-      for (const { key, revision } of left) write.check({ key, revision }).delete(key);
-      const { succeeded, entries } = await write.commit();
-      if (succeeded) break;
-      const now = entries ?? (await Promise.all(left.map(({ key }) => space.store.entry(key))));
-      left = left.filter(({ revision }, at) => now[at]?.revision === revision);
     }
   }
 }

@@ -1,9 +1,10 @@
 /**
- * A line of writes, which happen in the order of their calls. One commit is under way at a time, and
- * the calls that come meanwhile share the next one.
+ * A queue of writes. One commit is under way at a time, and the calls that come meanwhile share the
+ * next commit. Calls keep their order, except that a removal passes writes of other keys that wait
+ * for room.
  *
- *     idle <──> gathering ──> preparing (room, reads) ──> committing
- *                   ^──────────────┴──────────────────────────┘
+ *     idle <──> gathering ──> preparing (room, reads) <──> committing
+ *                   ^──────────────┴───────────────────────────┘
  */
 
 import assert from 'node:assert';
@@ -18,15 +19,15 @@ import { Batch, type Task } from './batch.js';
 import { removal, type Step } from './steps.js';
 
 export type Written = Pick<Task, 'isRefused' | 'replaced'> & {
-  /** The cache has no room for it. If the call had no condition, its key has been removed. */
+  /** The cache has no room for the value. If the call had no condition, its key has been removed. */
   readonly isTooLarge: boolean;
 };
 
 interface Call extends Task {
-  /** None for `clear`, which is a commit of its own. */
+  /** Empty for `clear`, which is a commit of its own. */
   steps: readonly Step[];
   isTooLarge: boolean;
-  /** Of its records. */
+  /** The size of its records. */
   readonly bytes: number;
   /** Throws if its caller waits no longer. Then its remaining steps are left out. */
   readonly check: (() => void) | undefined;
@@ -38,7 +39,7 @@ const successors = {
   idle: ['gathering'],
   gathering: ['idle', 'preparing'],
   preparing: ['committing', 'gathering'],
-  committing: ['gathering'],
+  committing: ['gathering', 'preparing'],
 };
 
 /** What a waiting call takes beside its records. */
@@ -51,6 +52,9 @@ export class Writer {
   readonly #room: Room;
   readonly #waiting: { bytes: number };
   readonly #calls = new Set<Call>();
+  /** The calls that need no room. */
+  readonly #removals = new Set<Call>();
+  #onRemoval: (() => void) | undefined;
   #state: keyof typeof successors = 'idle';
 
   /** The writers of a handle share `waiting`. */
@@ -63,7 +67,7 @@ export class Writer {
   write(steps: readonly Step[], check?: () => void): Promise<Written> {
     return new Promise((resolve, reject) => {
       const bytes = steps.reduce((sum, step) => sum + step.bytes, 0);
-      // Calls that only remove have room when the others have none.
+      // Removals have a higher limit, so a burst of writes cannot block an invalidation.
       const bytesMax = (bytes > 0 ? 1 : 2) * this.#space.limits.waitingBytesMax;
       if (this.#waiting.bytes + callBytes + bytes > bytesMax) {
         const advice = 'await some of them before you make more';
@@ -71,7 +75,12 @@ export class Writer {
       }
       this.#waiting.bytes += callBytes + bytes;
       const results = { done: 0, isRefused: false, replaced: undefined, isTooLarge: false };
-      this.#calls.add({ steps, bytes, check, resolve, reject, ...results });
+      const call = { steps, bytes, check, resolve, reject, ...results };
+      this.#calls.add(call);
+      if (bytes === 0) {
+        this.#removals.add(call);
+        this.#onRemoval?.();
+      }
       if (this.#state === 'idle') void this.#run();
     });
   }
@@ -93,7 +102,7 @@ export class Writer {
       this.#enter('gathering');
       // The callers that the last commit has answered may call again, and join this batch.
       for (let turn = 0; turn < 4; turn += 1) await undefined;
-      const batch = this.#gather();
+      const batch = this.#gather(this.#calls);
       const [first] = this.#calls;
       if (first === undefined) return this.#enter('idle');
       this.#enter('preparing');
@@ -103,14 +112,14 @@ export class Writer {
         await backOff(this.#space, conflicts);
       } catch (error) {
         conflicts = 0;
-        this.#fail(error, batch);
+        this.#fail(error, batch, this.#calls);
       }
     }
   }
 
-  #gather(): Batch<Call> {
+  #gather(calls: Iterable<Call>): Batch<Call> {
     const batch = new Batch<Call>(this.#space, this.#room.capacity);
-    for (const call of this.#calls) {
+    for (const call of calls) {
       try {
         call.check?.();
         if (call.steps.length === 0 || !batch.add(call)) break;
@@ -125,10 +134,13 @@ export class Writer {
     const [room, { neededBytes, tasks }] = [this.#room, batch];
     const [first] = tasks.keys();
     assert(first, 'a batch takes at least one step');
-    const epoch = await room.take(neededBytes, first.isTooLarge ? 0 : first.bytes);
+    const [isAlone, hasRoom] = [tasks.size === 1, room.has(neededBytes)];
+    const taking = room.take(neededBytes, first.isTooLarge ? 0 : first.bytes);
+    if (!hasRoom) await this.#removeDuring(taking, batch);
+    const epoch = await taking;
     if (epoch === undefined) {
       // The capacity has fallen, so the next batch is smaller.
-      if (tasks.size === 1) refuse(first);
+      if (isAlone) refuse(first);
       return 'no room';
     }
     if ((await batch.read()) !== epoch && neededBytes > 0) {
@@ -147,6 +159,38 @@ export class Writer {
       this.#end(call).resolve(this.#withoutLeftovers(call));
     }
     return 'done';
+  }
+
+  /** Commits removals while a batch waits for its room. */
+  async #removeDuring(taking: Promise<unknown>, waiting: Batch<Call>): Promise<void> {
+    let isTaken = false;
+    const onTaken = (): void => {
+      isTaken = true;
+      this.#onRemoval?.();
+    };
+    taking.then(onTaken, onTaken);
+    while (!isTaken) {
+      const batch = this.#gather(this.#passingRemovals());
+      if (batch.tasks.size === 0) {
+        await new Promise<void>((resolve) => {
+          this.#onRemoval = resolve;
+        });
+        continue;
+      }
+      await this.#commit(batch).catch((error) => this.#fail(error, batch, batch.tasks.keys()));
+      if (this.#state === 'committing') this.#enter('preparing');
+    }
+    for (const call of waiting.tasks.keys()) if (!this.#calls.has(call)) waiting.tasks.delete(call);
+  }
+
+  /** The removals that share no key with an earlier call that has to wait. */
+  *#passingRemovals(): Generator<Call> {
+    const free = new Set([...this.#removals].flatMap(({ steps }) => steps.map(({ key }) => key)));
+    for (const call of this.#calls) {
+      if (free.size === 0) return;
+      if (call.bytes === 0 && call.steps.every(({ key }) => free.has(key))) yield call;
+      else for (const { key } of call.steps) free.delete(key);
+    }
   }
 
   async #clear(call: Call): Promise<'done'> {
@@ -175,8 +219,8 @@ export class Writer {
   }
 
   /** A full store still takes removals, and an ended lease concerns only its claims. */
-  #fail(error: unknown, { tasks }: Batch<Call>): void {
-    const waiting = [...this.#calls];
+  #fail(error: unknown, { tasks }: Batch<Call>, calls: Iterable<Call>): void {
+    const waiting = [...calls];
     const concerned = waiting.filter((call) => call.steps.some((step) => isAbout(error, step)));
     const unsent = failureOf(error, 'rejected');
     for (const call of concerned.length > 0 ? concerned : waiting) {
@@ -187,6 +231,7 @@ export class Writer {
 
   #end(call: Call): Call {
     assert(this.#calls.delete(call), 'a call ends once');
+    this.#removals.delete(call);
     this.#waiting.bytes -= callBytes + call.bytes;
     return call;
   }

@@ -12,6 +12,7 @@ import { supervisorId } from '../../actor/space.js';
 import { isRaftError } from '../../errors.js';
 import { collector } from '../../memory/collection.js';
 import { MemberTable } from '../../memory/member-table.js';
+import { SizeBoard } from '../../memory/size-board.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import type { MemberChange, RaftMembership, Ready } from '../../raft/index.js';
 import type { MachineNames } from '../../storage/descriptions.js';
@@ -59,6 +60,8 @@ export interface NodeRecord extends ReplicaRecord, StorageRecord {
   /** The memory of the `MemberTable`. */
   readonly members: SharedArrayBuffer;
   readonly gauges: SharedArrayBuffer;
+  /** The memory of the `SizeBoard`. */
+  readonly storeSize?: SharedArrayBuffer;
   /** The cluster is new, and this node is the one that campaigns at once. */
   readonly isFirst?: boolean;
   /** Where an input log of each incarnation goes. Default: none is made. */
@@ -154,6 +157,7 @@ class Node implements Behavior {
   readonly #names: MachineNames;
   readonly #booted: LoggedReplica;
   readonly #board: GaugeBoard;
+  readonly #size: SizeBoard;
   readonly #time: Timekeeper;
   readonly #timeline: RevisionTimeline | undefined;
   readonly #opened: OpenedStorage;
@@ -185,6 +189,7 @@ class Node implements Behavior {
       throw error;
     }
     this.#board = new GaugeBoard(gauges, members);
+    this.#size = new SizeBoard(context.data.storeSize);
     // Until now the gauges show the previous incarnation, which may have led.
     this.#board.write(this.#booted.replica.gauges);
     const { replica, startedAtMs: sinceMs } = this.#booted;
@@ -247,6 +252,7 @@ class Node implements Behavior {
     this.#booted.inputLog?.turn(time, this.#booted);
     const { gauges } = this.#booted.replica;
     this.#board.write(gauges);
+    if (gauges.role === 'leader') this.#size.write(gauges);
     if (beganMs) this.#latency.note(gauges, { beganMs, endedMs: systemClock.nowMs() });
     return time.hasMore;
   }
