@@ -123,6 +123,7 @@ export const importTable: ImportTable = {
     'api/write-limits',
     'api/write-outcome',
     'cache',
+    'feature/usage',
     'protocol/encoding/json-writer',
     'protocol/encoding/refusal',
     'runtime/promises',

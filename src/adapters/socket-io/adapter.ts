@@ -2,7 +2,7 @@
  * The adapter of one namespace of socket.io.
  *
  * The base class acts on the messages of other servers. Its methods that send are replaced: they
- * would let local clients wait for the store, and count the servers before a request has its place.
+ * would let local clients wait for the store, and count the servers before the store has the request.
  */
 import type { BroadcastOptions, ClusterMessage, ClusterResponse, Room } from 'socket.io-adapter';
 import { nextTick, systemClock } from '../../time/clock.js';
@@ -46,8 +46,8 @@ export class StoreAdapter extends ClusterAdapter {
   }
 
   /**
-   * Each new socket joins its own room. One that was in a later middleware when the close began is
-   * disconnected as the others were, while the messages of its handlers can still be sent.
+   * socket.io calls this for each new socket. A socket can still connect during the close, if it was
+   * waiting in a middleware. It is disconnected at once, so that its handlers can still send messages.
    */
   override addAll(id: string, rooms: Set<Room>): Promise<void> | void {
     if (this.#member.isClosing && this.#nsp.adapter === this) {

@@ -12,6 +12,7 @@ import { joinParts, partsOf } from './frames.js';
 import type { ParserOwner } from './messages.js';
 import { decodeFields, encodeMessage, type Fields, type Head } from './messages.js';
 import type { CheckedOptions } from './options.js';
+import { Orphans } from './orphans.js';
 import { Presence } from './presence.js';
 import { Reader } from './reader.js';
 import { Request, type RequestHandler } from './request.js';
@@ -176,6 +177,7 @@ export class Member {
         writer,
         new Presence(scope, reader),
         new Watchdog(scope, reader, writer),
+        new Orphans(scope, reader),
         new Allowance(scope, reader, writer),
       ];
       await Promise.all(tasks.map((task) => task.run(opened)));

@@ -1,7 +1,6 @@
 /**
- * The key of one server. It tells the others that they must wait for its answers, and how far it
- * has read. The key ends with its lease, so a dead server is soon missed. `watchdog.ts`
- * deletes the key of one that hangs.
+ * The key of one server. It tells the other servers to wait for this server's answers, and how far this
+ * server has read. If a server dies, its key ends with its lease. If it hangs, `watchdog.ts` deletes the key.
  */
 import type { Lease } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
@@ -57,7 +56,7 @@ export class Presence {
     const write = store.atomic().set(keys.server(id), jsonToValue(record, codec), expiry);
     try {
       const { revision } = await write.commit({ reserveBytes, signal });
-      // With a limit, because a store that was replaced may never reach this revision.
+      // The wait has a timeout, because a store that was replaced may never reach this revision.
       await this.#scope.until(() => (reader.revision ?? 0) >= revision, leaseTtlMs);
     } catch (error) {
       if (!isRaftError(error, 'RAFT_LEASE_ENDED')) throw error;

@@ -23,6 +23,8 @@ export interface ServerState extends ServerRecord {
   readonly joinedAt: number;
   /** Of its key. */
   readonly revision: number;
+  /** When this server read that write, on its monotonic clock. */
+  readonly seenMs: number;
 }
 
 interface Sender {
@@ -50,6 +52,10 @@ export class Reader {
   revision: number | undefined;
   /** Of all frames so far. */
   bytesRead = 0;
+  /** The revision of the newest frame that it has read. */
+  frameRevision = 0;
+  /** By sender: its newest frame, while the store has that. */
+  readonly newestFrames: Map<string, { serial: number; revision: number }> = new Map();
   readonly #scope: Scope;
   readonly #listener: Listener;
   readonly #senders = new Map<string, Sender>();
@@ -141,6 +147,7 @@ export class Reader {
     const { id, serial } = name;
     if (change.type === 'delete') {
       if (serial === undefined) this.#remove(id);
+      else if (this.newestFrames.get(id)?.serial === serial) this.newestFrames.delete(id);
       return;
     }
     try {
@@ -153,13 +160,15 @@ export class Reader {
       const { createRevision: joinedAt, revision } = change;
       // A scan brings unchanged keys, too. They are no sign of life.
       const isKnown = this.servers.get(id)?.revision === revision;
-      if (!isKnown) this.servers.set(id, { read, sent, joinedAt, revision });
+      if (!isKnown)
+        this.servers.set(id, { read, sent, joinedAt, revision, seenMs: systemClock.nowMs() });
     } catch (error) {
       this.#scope.reportCause('has skipped a key', error, 'RAFT_VALUE_UNREADABLE');
     }
   }
 
   #readFrame(id: string, serial: number, { value, revision }: StoreEntry): void {
+    this.newestFrames.set(id, { serial, revision });
     // A new server skips the frames that were sent before its start.
     if (this.revision === undefined) {
       this.#skipTo(id, serial);
@@ -167,6 +176,7 @@ export class Reader {
     }
     const frame = valueToFrame(value);
     this.bytesRead += frame.length;
+    this.frameRevision = revision;
     const sender = this.#skipTo(id, serial - 1);
     if (serial <= sender.serial) return;
     sender.serial = serial;

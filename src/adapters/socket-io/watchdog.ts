@@ -1,11 +1,11 @@
 /**
  * Leaves out the servers that hang. Their leases stay, because their processes are alive.
  *
- * Every server confirms every frame by writing its key. So a server whose key does not change gets
- * pings, which are frames without a message. If it confirms none, its key is deleted. It writes the
- * key again when it wakes.
+ * Every server confirms every frame by writing its key. A server that owes a confirmation gets pings,
+ * which are frames without a message. If it confirms none, its key is deleted. It writes the key again
+ * when it wakes. Idle servers owe nothing, so they let the store sleep.
  *
- * Silence is counted in ticks, and a tick waits for its ping. So nobody is blamed for the time in
+ * The delay is counted in ticks, and a tick waits for its ping. So nobody is blamed for the time in
  * which this server or the store stands still.
  */
 import { infoOf } from '../../api/write-limits.js';
@@ -17,11 +17,10 @@ import type { Writer } from './writer.js';
 
 const tickMs = 1_000;
 
-/**
- * A server is pinged, and then left out, after so many ticks of silence. One ping serves all, so the
- * server with the lowest id goes first.
- */
-const silentTicks = { firstPing: 4, ping: 5, leaveOut: 10 } as const;
+/** After so many ticks without a confirmation. A request with the default timeout outlasts them. */
+const lateTicks = { ping: 1, leaveOut: 4 } as const;
+/** A server is never left out sooner after its last write. */
+const silenceMs = 10_000;
 
 export class Watchdog {
   readonly #scope: Scope;
@@ -41,25 +40,27 @@ export class Watchdog {
     // On etcd, a process that hangs loses its lease.
     if (infoOf(opened.store)?.engine === 'etcd') return;
     const scope = this.#scope;
-    while (await scope.until(() => this.#reader.hasOthers)) {
+    while (await scope.until(() => this.#lateServers().length > 0)) {
       await Promise.all([this.#tick(opened), sleep(systemClock, tickMs, { signal: scope.signal })]);
     }
   }
 
+  #lateServers(): [string, ServerState][] {
+    const { servers, frameRevision } = this.#reader;
+    return [...servers].filter(([id, { read }]) => id !== this.#scope.id && read < frameRevision);
+  }
+
   async #tick({ store }: OpenedStore): Promise<void> {
-    const { id: ownId, keys, signal } = this.#scope;
-    const isFirst = [...this.#reader.servers.keys()].every((id) => ownId <= id);
-    const pingTicks = isFirst ? silentTicks.firstPing : silentTicks.ping;
+    const { keys, signal } = this.#scope;
     let needsPing = false;
-    for (const [id, state] of [...this.#reader.servers]) {
-      if (id === ownId) continue;
+    for (const [id, state] of this.#lateServers()) {
       const ticks = this.#ticks.get(state) ?? 0;
-      if (ticks >= silentTicks.leaveOut) {
+      if (ticks >= lateTicks.leaveOut && systemClock.nowMs() >= state.seenMs + silenceMs) {
         const [key, { revision }] = [keys.server(id), state];
         await this.#scope.retry('leave out a server that hangs', async () => {
           await store.atomic().check({ key, revision }).delete(key).commit({ signal });
         });
-      } else needsPing ||= ticks >= pingTicks;
+      } else needsPing ||= ticks >= lateTicks.ping;
       this.#ticks.set(state, ticks + 1);
     }
     if (needsPing) await this.#writer.ping();

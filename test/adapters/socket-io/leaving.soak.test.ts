@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { io as dial } from 'socket.io-client';
 import { RaftError, type Store } from '../../../src/index.js';
@@ -37,6 +37,7 @@ test('a server that hangs is left out and rejoins, while idle ones stay', async 
   const c = await laggingSite(t, store);
 
   c.hold();
+  a.io.to('nobody').emit('unconfirmed');
 
   await until(async () => (await joinsIn(store)).length === 2);
   t.true(performance.now() - startMs >= 10_000);
@@ -84,15 +85,31 @@ test('messages arrive through a full store without history', async (t) => {
   }
 });
 
-test('a server leaves the first ping to one with a lower id, and then steps in', async (t) => {
+test('idle servers write nothing, and the next request leaves out a server that hangs', async (t) => {
   const store = await storeOf(t);
-  await siteOf(t, store);
-  const startMs = performance.now();
+  const [a, b] = await Promise.all([siteOf(t, store), laggingSite(t, store)]);
+  const revisionNow = async () => (await store.atomic().commit()).revision;
+  const revision = await revisionNow();
 
-  await store.set('socket.io/default/v1/server/0', { read: 0, sent: 0 });
-  await until(async () => (await frameBytesIn(store)) > 0);
+  b.hold();
+  await sleep(7_000);
 
-  t.true(performance.now() - startMs >= 4_900);
+  t.is(await revisionNow(), revision);
+  t.is((await a.io.timeout(30_000).fetchSockets()).length, 1);
+});
+
+test('the frames of an ended server are deleted when the others have read them', async (t) => {
+  const store = await storeOf(t);
+  const [a, b] = await Promise.all([siteOf(t, withoutTtl(store)), laggingSite(t, store)]);
+  b.hold();
+  a.io.emit('last');
+  await a.io.close();
+  t.true((await frameBytesIn(store)) > 0);
+
+  b.release();
+
+  await until(async () => (await frameBytesIn(store)) === 0);
+  t.deepEqual(await heard(b.io, [b]), [[['last']]]);
 });
 
 for (const codec of ['balsa', 'json']) {
