@@ -133,7 +133,7 @@ export const cacheCalls: Table<Context> = {
       const options = dice.some({
         ttlMs: () => ttlMs(dice),
         timeoutMs: () => dice.pick([5, 5_000, 12_000]),
-        storeWaitMs: () => dice.pick([2, 20, 1_000, 4_000]),
+        storeWaitMs: () => dice.pick([2, 20, 500, 4_000]),
         loadWaitMs: () => dice.pick([10, 200, 2_000]),
       });
       return {

@@ -33,6 +33,11 @@ export class Directory {
     return this.#keys.size === 0;
   }
 
+  /** It changes while a sweep runs. */
+  get sweep(): string | undefined {
+    return this.#keys.get('state-sweep')?.text;
+  }
+
   get entryCount(): number {
     return [...this.#keys.keys()].filter((path) => path.startsWith('e')).length;
   }

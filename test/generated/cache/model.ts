@@ -15,6 +15,8 @@ export interface Facts {
   readonly valueBytesMax: number;
   /** From then on, the cache may have been short of room. */
   readonly crowdedMs: number;
+  /** By the serial of a value: until when the observer has seen it at its key. */
+  readonly keptUntilMs: ReadonlyMap<number, number>;
   /** From then on, the store may have lowered the bound. */
   readonly filledMs: number;
 }
@@ -167,11 +169,19 @@ class Model {
     return this.#fits(made) && this.#isCalm(made, sinceMs, made.outcome.endMs);
   }
 
-  /** For a call that has found no entry. A cache that was never short of room loses nothing. */
+  /** For a call that has found no entry. Only a cache that is short of room may evict one. */
   #loss(read: Made, untilMs: number): string | undefined {
-    if (untilMs >= this.#facts.crowdedMs) return undefined;
+    const { crowdedMs, keptUntilMs, clients } = this.#facts;
+    // The observer hears of an eviction a little later.
+    const heardMs = untilMs + overheadMs;
+    const isPrompt =
+      !clients.isRealTime && !clients.hasSmallLimits && this.#isCalm(read, untilMs, heardMs);
+    const isKept = ({ made }: Source) =>
+      untilMs < crowdedMs || (isPrompt && keptUntilMs.get(made.call.args[1].serial) > heardMs);
     const isLost = (source: Source) =>
-      source.made.outcome?.endMs < beginOf(read) && this.#holds(source, read, untilMs);
+      source.made.outcome?.endMs < beginOf(read) &&
+      isKept(source) &&
+      this.#holds(source, read, untilMs);
     const lost = this.#sources.of(read.call.args[0]).find(isLost);
     return lost && `it has missed the value of ${lineOf(lost.made)}`;
   }
@@ -179,7 +189,8 @@ class Model {
   #needlessLoad(read: Made): string | undefined {
     const sources = this.#sources.of(read.call.args[0]);
     const own = sources.find(({ made }) => made === read);
-    if (own === undefined || own.beginMs >= this.#facts.crowdedMs) return undefined;
+    if (own === undefined) return undefined;
+    if (own.beginMs >= this.#facts.crowdedMs) return this.#loss(read, own.beginMs);
     const isFirst = (source: Source) =>
       source.isLoad && source.beginMs <= own.beginMs && this.#holds(source, read, own.beginMs);
     const first = !own.isSecond && this.#fits(read) && sources.find(isFirst);

@@ -20,6 +20,11 @@ const idleLeaseMs = 1_000;
 /** The bound of the newest handle holds for so long after its use. */
 const heldMs = 5_000;
 
+/** A shorter `storeWaitMs` may end within the commits of one step, or within the sweeps for its room. */
+const stepMs = { roomy: 100, crowded: 1_000 };
+
+const isWrite = ({ call }: Made) => /^cache\.(?:set|getOrLoad)$/.test(call.method);
+
 export const cacheProgram = Object.assign((run: Run): Program => new CacheProgram(run), {
   drawStore: (prng: Prng): StoreSetup => ({
     codec: prng.pick(['balsa', 'balsa', 'json', 'bytes']),
@@ -38,6 +43,9 @@ class CacheProgram implements Program {
   /** The clients of the loads that run, by their serial, and of the open leases, by their id. */
   readonly #loads = new Map<number, string>();
   readonly #leases = new Map<string, string>();
+  /** By the serial of a value without chunks: until when the observer has seen it at its key. */
+  readonly #keptUntilMs = new Map<number, number>();
+  readonly #serialAt = new Map<string, number>();
   #store: { codec: string; valueBytesMax: number };
   #directory: Directory;
   /** `undefined` once a compaction has overtaken it. */
@@ -49,6 +57,7 @@ class CacheProgram implements Program {
   #isMixed = false;
   #flaw: { what: string; atMs: number } | undefined;
   #isFull = false;
+  #hasTinyPages = false;
   #filledMs = Infinity;
   #isEnding = false;
   /** The steps that the race has left, and the round of its last one. */
@@ -79,7 +88,11 @@ class CacheProgram implements Program {
     if (type === 'lease') this.#leases.set(id, name);
     if (type === 'lease ended') this.#leases.delete(id);
     if (handle !== this.#watch) return;
-    if (type === 'ended') this.#watch = undefined;
+    if (type === 'ended') {
+      this.#watch = undefined;
+      for (const serial of this.#serialAt.values()) this.#keptUntilMs.delete(serial);
+      this.#serialAt.clear();
+    }
     if (type !== 'changes') return;
     // The values are large, and a failure has better things to show.
     this.#run.history.events.pop();
@@ -106,12 +119,24 @@ class CacheProgram implements Program {
     );
   }
 
-  /** The writes of a handle happen in the order of their calls, and so do those of its loads. */
+  /**
+   * A sweep, a `clear` and a large value each take several commits, so a line of them takes long.
+   * With tiny pages, so does a single sweep.
+   */
   placeOf({ call }: Made): string {
+    const { history, clients } = this.#run;
+    const isLong = (made: Made) =>
+      made.sentMs >= history.round.beginMs &&
+      (made.call.method === 'cache.clear' ||
+        (isWrite(made) && costOf(made) > this.#store.valueBytesMax / 2));
+    const mayBeLong =
+      clients.hasSmallLimits || this.#crowdedMs() < Infinity || history.calls.some(isLong);
+    if (call.method === 'cache.get' || !mayBeLong) return '';
     const isLoad = ({ method }: Call) => method === 'cache.getOrLoad';
     const isAhead = ({ call: other }: Made) =>
       other.handle === call.handle && isLoad(other) === isLoad(call) && other.serial < call.serial;
-    return `, behind ${this.#run.history.pending.filter(isAhead).length} calls of its handle`;
+    const sweep = this.#hasTinyPages ? `, and the sweep ${this.#directory.sweep}` : '';
+    return `, behind ${history.pending.filter(isAhead).length} calls of its handle${sweep}`;
   }
 
   async stalls(): Promise<string[]> {
@@ -131,7 +156,8 @@ class CacheProgram implements Program {
     for (const { type, handle: id, atMs, code, message } of history.events) {
       if (type !== 'error' || atMs < history.round.beginMs) continue;
       const handle = this.#handles.get(id);
-      const mayTimeOut = handle.storeWaitMs < 1_000;
+      const mayTimeOut =
+        handle.storeWaitMs < stepMs[this.#crowdedMs() <= atMs ? 'crowded' : 'roomy'];
       if (code === 'RAFT_TIMEOUT' ? mayTimeOut : this.#mayOverload(handle)) continue;
       history.fail(`onError was called without a reason: ${message}`);
     }
@@ -170,14 +196,28 @@ class CacheProgram implements Program {
     const { history, clients } = this.#run;
     const [handles, filledMs] = [this.#handles, this.#filledMs];
     const { storeBytesMax = Infinity } = clients;
-    let room = Math.min(storeBytesMax / 2, ...[...handles.values()].map((one) => one.bytesMax)) / 3;
-    const crowding = history.calls.find((made) => {
-      if (/^cache\.(?:set|getOrLoad)$/.test(made.call.method)) room -= costOf(made);
+    const crowdedMs = this.#crowdedMs();
+    const facts = {
+      history,
+      clients,
+      handles,
+      crowdedMs,
+      keptUntilMs: this.#keptUntilMs,
+      ...this.#store,
+    };
+    verifyCalls({ ...facts, filledMs: storeBytesMax < Infinity ? crowdedMs : filledMs });
+  }
+
+  /** From then on, the cache may have been short of room. */
+  #crowdedMs(): number {
+    const { storeBytesMax = Infinity } = this.#run.clients;
+    let room =
+      Math.min(storeBytesMax / 2, ...[...this.#handles.values()].map((one) => one.bytesMax)) / 3;
+    const crowding = this.#run.history.calls.find((made) => {
+      if (isWrite(made)) room -= costOf(made);
       return room < 0;
     });
-    const crowdedMs = Math.min(filledMs, crowding?.sentMs ?? Infinity);
-    const facts = { history, clients, handles, crowdedMs, ...this.#store };
-    verifyCalls({ ...facts, filledMs: storeBytesMax < Infinity ? crowdedMs : filledMs });
+    return Math.min(this.#filledMs, crowding?.sentMs ?? Infinity);
   }
 
   /** A claim that could not be removed ends with its lease, after the other loads of its handle. */
@@ -242,12 +282,18 @@ class CacheProgram implements Program {
   }
 
   #open(name: string, drawn: Call): Call {
-    const { dice } = this.#run;
+    const { dice, clients } = this.#run;
     const limits = drawLimits(dice.fork('limits'), cacheLimits, smallCacheLimits);
-    const small = Object.entries(limits).filter(([limit, max]) => max !== cacheLimits[limit]);
+    // Tiny pages slow down all handles, so the seeds that check times do without them.
+    const isOfPages = (limit: string) => limit.endsWith('Records');
+    const mayBeSlow = clients.hasSmallLimits || clients.isRealTime;
+    const small = Object.entries(limits).filter(
+      ([limit, max]) => max !== cacheLimits[limit] && (mayBeSlow || !isOfPages(limit)),
+    );
     // Only `onError` tells the model what tiny limits have refused.
     const isSmall = small.length > 0 && drawn.options.onError && dice.chance(0.8);
     const call = isSmall ? { ...drawn, args: [...drawn.args, Object.fromEntries(small)] } : drawn;
+    this.#hasTinyPages ||= isSmall && small.some(([limit]) => isOfPages(limit));
     const handle = handleOf(call);
     this.#current.set(name, call.handle);
     this.#handles.set(call.handle, handle);
@@ -278,7 +324,8 @@ class CacheProgram implements Program {
   #apply(revision: number, changes): void {
     const flaws = [];
     for (const change of changes.filter(({ key }) => !key.startsWith(ownPrefix))) {
-      if (change.key.startsWith(prefix)) this.#noteRecord(this.#directory.apply(change));
+      if (change.key.startsWith(prefix))
+        this.#noteRecord(change.key, this.#directory.apply(change));
       else flaws.push(`${shown(change.key)} is no key of the cache, and has changed`);
     }
     const { bytes, isEmpty } = this.#directory;
@@ -291,8 +338,15 @@ class CacheProgram implements Program {
   }
 
   /** From the first value that the newest handle stores, its bound holds for all. */
-  #noteRecord(text: string | undefined): void {
-    const call = this.#writes.get(Number(/v(\d+)~/.exec(text?.slice(0, 400))?.[1]));
+  #noteRecord(key: string, text: string | undefined): void {
+    const serial = Number(/v(\d+)~/.exec(text?.slice(0, 400))?.[1]);
+    const call = this.#writes.get(serial);
+    if (this.#serialAt.has(key)) this.#keptUntilMs.set(this.#serialAt.get(key), nowMs());
+    this.#serialAt.delete(key);
+    if (call && key.startsWith(`${prefix}e`)) {
+      this.#serialAt.set(key, serial);
+      this.#keptUntilMs.set(serial, Infinity);
+    }
     const handle = this.#handles.get(call?.handle);
     if (handle === undefined || handle.bytesMax >= this.#bytesMax) return;
     const opens = this.#run.history.calls.filter((made) => made.call.method === 'openCache');
