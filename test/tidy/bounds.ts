@@ -11,6 +11,7 @@ export const database =
 /** What a user can meet, with words of its line in docs/operations/limits*.md. It is a promise. */
 export const promised = {
   'api/call-queue waitingMax': 'calls in flight with `retry`',
+  'cache/cache copyBytesMax': 'a loaded value that is copied',
   'cache/options tagsMax': 'the tags of an entry',
   'client/batches/batcher waitingMax': 'calls in flight with `retry`',
   'client/core operationsMax': 'checks, and writes, of one commit',
