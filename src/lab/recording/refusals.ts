@@ -2,11 +2,13 @@
 import type { VoteRefusal } from '../../raft/index.js';
 import type { RefusalEvent } from './recording.js';
 
-const reasons: Readonly<Record<VoteRefusal['reason'], string>> = {
-  'old-term': 'it has already reached or passed that term',
-  'old-log': 'its own log is more up to date',
-  'has-voted': 'it has already voted in that term',
-  'has-leader': 'it still knows of a leader',
+const reasons: Readonly<
+  Record<VoteRefusal['reason'], (voter: string, candidate: string) => string>
+> = {
+  'old-term': (voter) => `${voter} is in that term or a later one`,
+  'old-log': (_, candidate) => `${candidate}'s log is behind`,
+  'has-voted': (voter) => `${voter} has already voted`,
+  'has-leader': (voter) => `${voter} still knows of a leader`,
 };
 
 /** The refusals that came after the one with the count `told`. */
@@ -19,7 +21,7 @@ export function refusalEvents(
     .filter(({ count }) => count > told)
     .map(({ candidate, term, kind, reason }) => {
       const vote = kind === 'pre-vote' ? kind : 'vote';
-      const text = `${id} refuses ${candidate} its ${vote} for term ${term}: ${reasons[reason]}`;
+      const text = `${id} refuses ${candidate} a ${vote} in term ${term}: ${reasons[reason](id, candidate)}`;
       return { kind: 'refusal', id, text };
     });
 }

@@ -187,5 +187,5 @@ test.serial('slow motion shows the timers, and a refused vote has its reason @sl
   const slowness = 1 + (3 * 500) / (300 - cluster.options.heartbeatMs);
   const timeoutMs = Math.round((span.to - span.from) / slowness);
   t.true(timeoutMs >= 300 && timeoutMs <= 600, `${timeoutMs}`);
-  t.regex(text, /^n\d refuses n\d its (pre-)?vote for term \d+: it/);
+  t.regex(text, /^n\d refuses n\d a (pre-)?vote in term \d+: n\d/);
 });
