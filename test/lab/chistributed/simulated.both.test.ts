@@ -132,7 +132,20 @@ logs
 logs -n d`);
 
   t.regex(text, new RegExp(`^${leader}: leader in term 1\n  index 1, term 1: new term$`, 'm'));
-  t.regex(text, /term 1: set x\n {2}index \d+, term 1: set y \(not committed\)\n/);
+  t.regex(text, /term 1: set x\n {2}index \d+, term 1: set y \(not committed here\)\n/);
   for (const line of [`${one}: down`, `${other}: paused`, 'No such node: d'])
     t.true(text.includes(line));
+});
+
+test('crash and pause can name the leader', async (t) => {
+  const { text } = await run(`${startAll}leader
+crash -n leader
+crash -n leader
+leader --wait
+pause -n leader
+logs`);
+
+  const [first, second] = Array.from(text.matchAll(/Leader: (\w)/g), ([, id]) => id);
+  for (const line of [`${first}: down`, 'No node leads', `${second}: paused`])
+    t.true(text.includes(line), line);
 });

@@ -18,7 +18,7 @@ async function linesOf({ cluster }: Run, id: string): Promise<string[]> {
     return [`${id}: ${node?.state ?? 'down'}`];
   const { first, entries } = await cluster.log(id, { entriesMax });
   const rows = entries.map(({ term, text }, at) => {
-    const mark = first + at > node.commitIndex ? ' (not committed)' : '';
+    const mark = first + at > node.commitIndex ? ' (not committed here)' : '';
     return `  index ${first + at}, term ${term}: ${printable(text)}${mark}`;
   });
   return [`${id}: ${node.role} in term ${node.currentTerm}`, ...rows];

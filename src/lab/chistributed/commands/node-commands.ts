@@ -49,7 +49,7 @@ async function toRunning(
   options: ParsedOptions,
   act: (cluster: ScriptCluster, ids: readonly string[]) => unknown,
 ): Promise<ChiNode | undefined> {
-  const node = run.nodeOf(options);
+  const node = nodeOrLeader(run, options);
   if (node === undefined) return undefined;
   if (!run.isAlive(node.id)) {
     run.printer.refusal(`Node ${node.id} is not running`);
@@ -57,6 +57,15 @@ async function toRunning(
   }
   await act(await run.open(), [node.id]);
   return node;
+}
+
+/** `-n leader` names the node that leads, unless a node has that name. */
+function nodeOrLeader(run: Run, options: ParsedOptions): ChiNode | undefined {
+  const name = options.texts.get('node_id');
+  if (name !== 'leader' || run.nodes.has(name)) return run.nodeOf(options);
+  const leader = leaderOf(run);
+  if (leader === undefined) run.printer.refusal('No node leads; run leader --wait first');
+  return leader && run.nodes.get(leader.id);
 }
 
 /** Sets the states of a start. Resolves, never rejects, when the node is up or dead. */
