@@ -1,7 +1,9 @@
+import { execFileSync } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import { balsaHere } from './in-process.js';
 
-test('each step of figure 8 shows the logs that its sentence speaks of', async (t) => {
+test('each step of figure 8 shows its logs, with the terms of the paper', async (t) => {
   const { stdout, exitCode } = await balsaHere(['explain', 'figure-8']);
 
   const logs = stdout
@@ -12,11 +14,11 @@ test('each step of figure 8 shows the logs that its sentence speaks of', async (
   t.deepEqual(
     logs.map((ofStep) => ofStep.slice(0, 5)),
     [
-      ['1 | 1', '1 | 1', '1 |', '1 |', '1 |'],
-      ['1 | 1', '1 | 1', '1 |', '1 |', '1 | 2'],
-      ['| 1 1 3', '1 | 1 3', '1 | 1', '1 |', '1 | 2'],
-      Array(5).fill('1 2 4 |'),
-      ['1 1 3 |', '1 1 3 |', '1 1 3 |', '1 |', '1 | 2'],
+      ['1 | 2', '1 | 2', '1 |', '1 |', '1 |'],
+      ['1 | 2', '1 | 2', '1 |', '1 |', '1 | 3'],
+      ['| 1 2 4', '1 | 2 4', '1 | 2', '1 |', '1 | 3'],
+      Array(5).fill('1 3 5 |'),
+      ['1 2 4 |', '1 2 4 |', '1 2 4 |', '1 |', '1 | 3'],
     ],
   );
   t.notRegex(stdout, /AppendEntries/);
@@ -36,4 +38,33 @@ test('another name is refused with the list', async (t) => {
 
   t.deepEqual([stdout, exitCode], ['', 2]);
   t.regex(stderr, /RAFT_INVALID_OPTION.*split-vote/);
+});
+
+test('a refused vote has its reason, also without the messages', async (t) => {
+  const { stdout } = await balsaHere(['explain', 'figure-8']);
+
+  t.regex(stdout, /n2 refuses n5 a vote in term 3: n5's log is behind/);
+  t.regex(stdout, /n3 refuses n1 a vote in term 3: n3 has already voted/);
+});
+
+test('the legend explains a configuration entry where there is one', async (t) => {
+  t.regex((await balsaHere(['explain', 'voter-replaced'])).stdout, /A c marks/);
+  t.notRegex((await balsaHere(['explain', 'figure-8'])).stdout, /A c marks/);
+});
+
+function stepThrough(input: string): string {
+  const main = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
+  const terminal = 'data:text/javascript,process.stdin.isTTY=process.stdout.isTTY=true';
+  const words = ['--import', terminal, main, 'explain', 'figure-8'];
+  return execFileSync(process.execPath, words, { input, encoding: 'utf8', timeout: 60_000 });
+}
+
+test('in a terminal, b goes back and q quits @slow', (t) => {
+  const shown = stepThrough('b\n\n\nb\nq\n\n').match(/\([a-e]\)(?= n)/g);
+
+  t.deepEqual(shown, ['(a)', '(b)', '(a)']);
+});
+
+test('the end of the input leaves the shell a new line @slow', (t) => {
+  t.true(stepThrough('').endsWith('\n'));
 });

@@ -3,16 +3,22 @@ import { Conversation } from './harness/conversation.js';
 import { basic, scenario } from './harness/scenario.js';
 
 scenario('first-election', {}, (c) => {
-  c.tell('Three nodes start. The timer of n1 fires first; it asks before it campaigns.');
+  c.tell(
+    'Three nodes start. The election timer of n1 fires first. Before n1 raises its',
+    'term, it asks whether it could win (PreVote, dissertation 9.6).',
+  );
   c.act('ten ticks pass', () => c.net.tick(10));
-  c.tell('The noop of the term is committed; the next tick tells the followers so.');
+  c.tell(
+    'n1 has committed the empty entry that begins its term. At the next tick, it',
+    'tells the followers so.',
+  );
   c.act('a tick passes', () => c.net.tick());
   c.logs();
 });
 
 scenario('two-proposals-in-one-message', {}, (c) => {
   c.actQuietly('n1 is elected', () => c.net.tick(11));
-  c.tell('Two commands come in before the node takes its batch: they share one AppendEntries.');
+  c.tell('Two commands arrive before n1 sends anything, so they share one AppendEntries.');
   c.act('a and b are proposed at n1', () => {
     const { raft } = c.net.node('n1');
     raft.propose(new TextEncoder().encode('a'));
@@ -26,11 +32,17 @@ scenario('two-proposals-in-one-message', {}, (c) => {
 
 scenario('pre-vote-after-partition', {}, (c) => {
   c.actQuietly('n1 is elected', () => c.net.tick(11));
-  c.tell('n3 is cut off for three election timeouts. It asks in vain, and its term stays.');
+  c.tell(
+    'n3 is cut off for thirty ticks. Nobody answers its PreVote, so it does not',
+    'raise its term.',
+  );
   c.net.isolate('n3');
   c.actQuietly('thirty ticks pass', () => c.net.tick(30));
   c.logs();
-  c.tell('Back again it is still asking; the others hear their leader and refuse.');
+  c.tell(
+    'n3 is back, and sends another PreVote. The others still hear their leader, and',
+    'refuse. So n3 does not depose n1.',
+  );
   c.act('the partition heals, n3 asks once more', () => {
     c.net.heal();
     c.net.at('n3', (node) => node.campaign());
@@ -78,8 +90,8 @@ const figure7: Record<string, number[]> = {
   n7: [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
 };
 
-/** Each message has one entry. Otherwise that of term 3 would travel with that of term 1. */
-const figure8 = { ...basic, size: 5, appendBytesMax: 1 };
+/** Each message has one entry. Otherwise that of term 4 would travel with that of term 2. */
+const figure8 = { ...basic, size: 5, inflightEntriesMax: 1 };
 
 /** Its first campaign is for a term in which the others have voted. */
 function restartAndCampaignTwice({ net }: Conversation, id: string): void {
@@ -92,27 +104,28 @@ function restartAndCampaignTwice({ net }: Conversation, id: string): void {
 function playFigure8UpToC(c: Conversation): void {
   const { net } = c;
   c.tell(
-    'Figure 8 of the Raft paper: why a leader may not commit an entry of an earlier term by',
-    'counting its copies (§5.4.2). The terms from (a) on are one lower than in the paper.',
-    'At first n1 leads term 1, and all five nodes have one committed entry.',
+    'Figure 8 of the Raft paper: why a leader may not commit an entry of an earlier',
+    'term by counting its copies (§5.4.2). n1 to n5 are S1 to S5 of the paper.',
+    'Each leader begins its term with an empty entry (§8). Here these entries stand',
+    'for the writes of the figure. At first, all nodes have one committed entry.',
   );
-  c.prepare('n1 is elected', () => {
-    net.elect('n1');
+  c.prepare('n2 is elected', () => {
+    net.elect('n2');
     net.tick();
   });
   c.logs();
   c.tell(
-    '(a) n1 takes a write as entry 2/1, which reaches only n2.',
+    '(a) n1 wins term 2. Its entry 2/2 reaches only n2.',
     'Two of five are no majority, so the entry is not committed.',
   );
-  c.act('a write is proposed at n1; its messages to n3, n4 and n5 are lost', () => {
+  c.act('n1 campaigns; its entries for n3, n4 and n5 are lost', () => {
     net.drop = ({ kind, to }) => kind === 'append-entries' && to !== 'n2';
-    net.propose('n1', 'write');
+    net.elect('n1');
   });
   c.logs();
   c.tell(
-    '(b) n1 crashes. n5 wins term 2, and puts another entry at index 2.',
-    'n2 refuses its vote, because its log is longer. But the votes of n3 and n4 are enough.',
+    '(b) n1 crashes. n5 wins term 3, and puts another entry at index 2.',
+    'n2 has a newer log, and refuses its vote. But n3, n4 and n5 are a majority.',
   );
   c.act('n1 crashes, n5 campaigns; all its entries are lost', () => {
     net.node('n1').crash();
@@ -121,11 +134,13 @@ function playFigure8UpToC(c: Conversation): void {
   });
   c.logs();
   c.tell(
-    '(c) n5 crashes. n1 wins term 3, and copies 2/1 to n3. Now a majority has that entry.',
-    'Still n1 does not commit it, because it is of an earlier term. The next step shows why.',
-    'The restart has also cost n1 its commit index, which is not saved.',
+    '(c) n5 crashes. n1 wins term 4, and copies 2/2 to n3. Now a majority has that',
+    'entry. Still n1 does not commit it, because it is of an earlier term. The next',
+    'step shows why.',
+    'Unlike in the paper, n2 also gets 3/4: its answer tells n1 that n2 has 2/2.',
+    'The | of n1 has moved back, because a restart forgets the commit index.',
   );
-  c.act('n5 crashes, n1 restarts and campaigns twice; n4 is cut off, and n3 after 2/1', () => {
+  c.act('n5 crashes, n1 restarts and campaigns twice; n4 is cut off, n3 gets only 2/2', () => {
     net.node('n5').crash();
     net.drop = ({ to }) => to === 'n4' || (to === 'n3' && net.node(to).log.length > 1);
     restartAndCampaignTwice(c, 'n1');
@@ -136,8 +151,10 @@ function playFigure8UpToC(c: Conversation): void {
 scenario('figure-8', figure8, (c) => {
   playFigure8UpToC(c);
   c.tell(
-    '(d) n1 crashes. n5 wins term 4: its log ends with a later term than those of n3 and n4.',
-    'Its entry 2/2 replaces 2/1 on all nodes. If n1 had acknowledged that write, it would be lost.',
+    '(d) n1 crashes. n5 wins term 5: its log ends with a later term than those of n3',
+    'and n4. Its entry 2/3 replaces 2/2 on all nodes. If n1 had committed 2/2, a',
+    'committed entry would now be lost.',
+    'Unlike in the paper, n2 refuses its vote, and n5 goes on to commit 3/5.',
   );
   c.act('n1 crashes, n5 restarts and campaigns twice; then n1 restarts', () => {
     c.net.node('n1').crash();
@@ -152,8 +169,8 @@ scenario('figure-8', figure8, (c) => {
   const other = new Conversation(figure8);
   const { net } = other;
   other.tell(
-    '(e) The other ending, instead of (d). n1 gets 3/3, an entry of its own term, to a majority.',
-    'That commits 3/3, and 2/1 with it.',
+    '(e) The other ending, instead of (d). n1 copies 3/4, an entry of its own term,',
+    'to a majority. That commits 3/4, and 2/2 with it.',
   );
   other.prepare('all up to (c) happens again', () => playFigure8UpToC(other));
   other.act('n1 reaches n3 again', () => {
@@ -162,8 +179,8 @@ scenario('figure-8', figure8, (c) => {
   });
   other.logs();
   other.tell(
-    'Now n5 cannot win, even if n1 crashes. It needs n2 or n3, whose logs end with a later term.',
-    'So every later leader has 2/1.',
+    'Now n5 cannot win, even if n1 crashes. It needs n2 or n3, whose logs end with a',
+    'later term. So every later leader has 2/2.',
   );
   other.act('n1 crashes, n5 restarts and campaigns twice', () => {
     net.node('n1').crash();
@@ -216,7 +233,7 @@ scenario('deposed-leader-rejoins', {}, (c) => {
     net.tick();
   });
   c.logs();
-  c.tell('n1 comes back as a follower, and its tail goes.');
+  c.tell('n1 comes back as a follower. The entries of n2 replace its uncommitted ones.');
   net.heal();
   c.act('three ticks pass', () => net.tick(3));
   c.logs();
@@ -234,7 +251,8 @@ scenario(
       for (const text of ['a', 'b', 'c', 'd']) net.propose('n1', text);
     });
     c.tell(
-      'An answered heartbeat lets one empty append through, and that finds out what is missing.',
+      'When n2 answers a heartbeat, n1 sends one empty AppendEntries. n2 refuses it,',
+      'and so n1 learns which entries to send again.',
     );
     net.heal();
     c.act('two ticks pass', () => net.tick(2));

@@ -11,8 +11,10 @@ import type { Output, Terminal } from '../terminal/terminal.js';
 const legend = {
   logs:
     '2/1 is the entry with index 2 and term 1. A log shows the term of each entry.\n' +
-    'Its node knows that those before | are committed.\n',
+    'The node knows that the entries before | are committed.\n',
+  members: 'A c marks an entry with a configuration, which lists the members.\n',
   messages: 'A message with -> arrives, and one with x> is lost. Its term is in parentheses.\n',
+  noMessages: 'With --messages, you also see what the nodes send each other.\n',
 } as const;
 
 export const explainCommand: CommandMaker = define({
@@ -35,7 +37,10 @@ Examples:
     else {
       const lines = readFileSync(new URL(`${name}.txt`, folder), 'utf8').split(/\r?\n/);
       const shown = messages ? lines : lines.filter((line) => !/^ {2}\S+ [-x]> /.test(line));
-      terminal.stdout.write(legend.logs + (messages ? legend.messages : ''));
+      const members = shown.some((line) => /\dc\b/.test(line)) ? legend.members : '';
+      terminal.stdout.write(
+        legend.logs + members + (messages ? legend.messages : legend.noMessages),
+      );
       await showSteps(
         shown
           .join('\n')
@@ -52,12 +57,17 @@ async function showSteps(steps: readonly string[], { stdout, signal }: Terminal)
   const input = isPerson ? createInterface({ input: process.stdin, signal }) : undefined;
   const typed = input?.[Symbol.asyncIterator]();
   try {
-    for (const [at, step] of steps.entries()) {
-      if (typed !== undefined && at > 0) {
-        stdout.write(stdout.colours.dim(`\nEnter shows step ${at + 1} of ${steps.length}. `));
-        if ((await typed.next()).done) return;
-      }
-      stdout.write(`\n${emphasized(step, stdout)}\n`);
+    let at = 0;
+    while (at < steps.length) {
+      stdout.write(`\n${emphasized(steps[at] ?? '', stdout)}\n`);
+      at += 1;
+      if (typed === undefined || at === steps.length) continue;
+      const prompt = `Enter shows step ${at + 1} of ${steps.length}. Or type b (back) or q (quit): `;
+      stdout.write(`\n${stdout.colours.dim(prompt)}`);
+      const { done, value } = await typed.next();
+      if (done) stdout.write('\n');
+      if (done || /^\s*q/i.test(value)) return;
+      if (/^\s*b/i.test(value)) at = Math.max(0, at - 2);
     }
   } finally {
     input?.close();

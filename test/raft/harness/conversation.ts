@@ -4,6 +4,7 @@
  * A transcript is meant to be read. Arrows are messages when they arrive (`x>` when they are lost),
  * other lines tell what a node has become or decided. `docs/transcripts/README.md` has the notation.
  */
+import { refusalEvents } from '../../../src/lab/recording/refusals.js';
 import type {
   Configuration,
   EntryHeader,
@@ -20,6 +21,8 @@ export class Conversation {
   readonly lines: string[] = [];
   #isQuiet = false;
   readonly #commits: Map<NodeId, number> = new Map();
+  /** The count of the last refused vote that was written down. */
+  readonly #refusals: WeakMap<TestNode['raft'], number> = new WeakMap();
   /** The leader of each term so far. */
   readonly #leaders: Map<number, NodeId> = new Map();
 
@@ -125,6 +128,7 @@ export class Conversation {
       const under = role === 'follower' ? ` of ${leaderId ?? 'nobody'}` : '';
       this.#line(`${id} is ${role}${under} in term ${currentTerm}`);
     }
+    this.#noteRefusals(node);
     for (const { isLast, snapshotIndex: index, snapshotTerm: term } of ready.snapshotParts) {
       if (isLast) this.#line(`${id} installs snapshot ${positionOf({ index, term })}`);
     }
@@ -136,6 +140,13 @@ export class Conversation {
       this.#line(`${id} may serve read ${readId} at ${index}`);
     }
     for (const readId of ready.readsAborted) this.#line(`${id} aborts read ${readId}`);
+  }
+
+  #noteRefusals({ id, raft }: TestNode): void {
+    const { refusals } = raft.election;
+    const told = this.#refusals.get(raft) ?? 0;
+    for (const { text } of refusalEvents(id, refusals, told)) this.#line(text);
+    this.#refusals.set(raft, refusals.at(-1)?.count ?? 0);
   }
 
   #noteCommit(id: NodeId, { commitIndex }: Ready): void {
