@@ -302,3 +302,13 @@ withBrowser('the demonstration finds a crashed leader by an election timer', asy
   // A node that is told of the crash skips the pre-vote.
   await t.notThrowsAsync(page.locator('.node[data-condition="pre-candidate"]').first().waitFor());
 });
+
+withBrowser('the help, which fills a phone, has a button that closes it', async (t) => {
+  const page = await openCommand(t, []);
+  await page.setViewportSize({ width: 360, height: 740 });
+  await press(page, 'Help');
+
+  await page.locator('#words').getByRole('button', { name: 'Close' }).click();
+
+  t.false(await page.locator('#words').isVisible());
+});

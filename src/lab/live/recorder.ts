@@ -17,6 +17,7 @@ import type { NodeStatus } from '../../status/status.js';
 import { systemClock, type Timer } from '../../time/clock.js';
 import { membersEvent } from '../recording/members.js';
 import type {
+  ElectionEvent,
   LogEvent,
   MembersEvent,
   NodeEvent,
@@ -67,6 +68,8 @@ class Recorder implements Disposable {
   #faults: ReadonlyMap<string, FaultInForce> = new Map();
   /** The ends of the logs for which a node is being asked. */
   readonly #asked = new Map<string, string>();
+  /** Steps of elections that the status does not show yet. */
+  readonly #steps: ElectionEvent[] = [];
   #nodes: readonly string[] = [];
   #fresh: RecordedEvent[] = [];
   #toldAt = 0;
@@ -134,11 +137,19 @@ class Recorder implements Disposable {
       this[Symbol.dispose]();
       return;
     }
-    this.#see();
     const step = electionSteps.get(event.kind);
-    if (step === undefined || !('term' in event)) return;
-    const { nodeId: id, term, at } = event;
-    this.#fresh.push({ kind: 'election', at: at - this.#startedMs, id, term, step });
+    if (step !== undefined && 'term' in event) {
+      this.#steps.push({ kind: 'election', id: event.nodeId, term: event.term, step });
+    }
+    this.#see();
+  }
+
+  /** A step gets the time of the first status that shows it, so a jump to the step shows it, too. */
+  #seeSteps(at: number, { nodes }: SeenStatus): void {
+    for (const step of this.#steps.splice(0)) {
+      if (nodes.some((node) => isBefore(node, step))) this.#steps.push(step);
+      else this.#fresh.push({ at, ...step });
+    }
   }
 
   #see(): void {
@@ -148,6 +159,7 @@ class Recorder implements Disposable {
     const { hopMs } = this.#cluster;
     this.#tellIfNew('pace', at, { kind: 'pace', hopMs });
     for (const node of status.nodes) this.#tellIfNew(`node ${node.id}`, at, eventOf(node));
+    this.#seeSteps(at, status);
     const { absence } = this.#cluster;
     const faults = absence ? absenceOf(absence) : faultsOf(this.#cluster.faults, status);
     for (const [fault, event] of this.#faults) {
@@ -259,6 +271,13 @@ const electionSteps = new Map<ClusterEvent['kind'], 'campaigned' | 'won' | 'step
   ['leader-elected', 'won'],
   ['leader-stepped-down', 'stepped down'],
 ]);
+
+/** A node reports a step of an election before it updates its gauges. */
+function isBefore(node: NodeStatus, { id, term, step }: ElectionEvent): boolean {
+  if (node.id !== id || node.state !== 'running') return false;
+  if (node.currentTerm !== term) return node.currentTerm < term;
+  return step !== 'campaigned' && node.role === (step === 'won' ? 'candidate' : 'leader');
+}
 
 function eventOf(node: NodeStatus): NodeEvent {
   const { id, state, currentTerm: term, votedFor = null } = node;

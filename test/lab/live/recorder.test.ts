@@ -4,6 +4,7 @@ import test from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { recordCluster } from '../../../src/lab/live/recorder.js';
 import type { FaultEvent } from '../../../src/lab/recording/recording.js';
+import { Projector } from '../../../src/lab/recording/scene.js';
 import { directoryOf } from '../../directory.js';
 import { until } from '../../until.js';
 import { steadyCluster } from './steady-cluster.js';
@@ -188,4 +189,19 @@ test.serial('slow motion shows the timers, and a refused vote has its reason @sl
   const timeoutMs = Math.round((span.to - span.from) / slowness);
   t.true(timeoutMs >= 300 && timeoutMs <= 600, `${timeoutMs}`);
   t.regex(text, /^n\d refuses n\d a (pre-)?vote in term \d+: n\d/);
+});
+
+test.serial('the moment of a won election shows its winner as the leader @slow', async (t) => {
+  await using cluster = await steadyCluster({ size: 3 });
+  const leader = await cluster.waitForLeader();
+  const next = cluster.nodes.find((id) => id !== leader);
+  const viewer = new Viewer();
+  using _recording = recordCluster(cluster, { onEvents: viewer.watch });
+
+  await cluster.transferLeadership(next);
+  const { at } = await viewer.finds('election', ({ id, step }) => id === next && step === 'won');
+
+  const projector = new Projector();
+  projector.add(viewer.events);
+  t.is(projector.sceneAt(at).nodes.get(next).role, 'leader');
 });
