@@ -19,6 +19,8 @@ export interface SeedCounts {
   readonly full: number;
   /** So many seeds, chosen by the checksum, are in every run of CI. Default 0. */
   readonly fresh?: number;
+  /** So many seeds are in the soak. At most the default, which is a twentieth of `full`. */
+  readonly rotating?: number;
   /** The first of the fixed seeds. Default 1. */
   readonly first?: number;
 }
@@ -39,7 +41,7 @@ function seedsFrom(first: number, count: number): number[] {
 
 /** `turn` is the rotation. Each has seeds of its own, which are above the fixed ones. */
 export function chooseSeeds(
-  { quick, full, fresh = 0, first = 1 }: SeedCounts,
+  { quick, full, fresh = 0, rotating = shareOf(full), first = 1 }: SeedCounts,
   run: { readonly depth: Depth; readonly turn: () => number; readonly failed: readonly number[] },
 ): number[] {
   if (run.depth === 'quick') return seedsFrom(first, quick);
@@ -47,7 +49,7 @@ export function chooseSeeds(
   const seeds = [...run.failed, ...seedsFrom(first, quick)];
   if (run.depth === 'full') seeds.push(...seedsFrom(first, full));
   const firstOfTurn = (): number => 100_000 * (1 + (run.turn() % 40_000));
-  if (run.depth === 'rotating') seeds.push(...seedsFrom(firstOfTurn(), shareOf(full)));
+  if (run.depth === 'rotating') seeds.push(...seedsFrom(firstOfTurn(), rotating));
   // These follow the seeds of the soak, which the same run of CI may have too.
   if (run.depth === 'failed') seeds.push(...seedsFrom(firstOfTurn() + shareOf(full), fresh));
   return [...new Set(seeds)];

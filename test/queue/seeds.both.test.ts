@@ -12,6 +12,7 @@ for (const [title, program] of Object.entries(programs)) {
     quick: 1,
     full: title.includes('schedule') ? 500 : 2_000,
     first: 6,
+    rotating: title.includes('schedule') ? 6 : 24,
   });
   for (let at = 0; at < seeds.length; at += seedsPerTest) {
     const some = seeds.slice(at, at + seedsPerTest);

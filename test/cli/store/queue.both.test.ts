@@ -370,11 +370,14 @@ soak('no name, id, error or data acts on the terminal, and --quoted reads them b
   t.is((await run('remove', '--quoted', word, word)).stdout, '1\n');
 });
 
-for (const codec of ['balsa', 'json', 'bytes'] as const) {
+for (const [at, codec] of (['balsa', 'json', 'bytes'] as const).entries()) {
   soak(`the installed command works on a closed directory with the codec ${codec}`, async (t) => {
     const place = await closedPlace(t, fill, { codec });
+    // A process is dear. Each codec starts one for another third of the commands.
+    let step = 0;
+    const program = (words: string[]) => (step++ % 3 === at ? balsa : balsaHere)(words);
 
-    await tour(t, commandOn(['--data-dir', place.dataDir], balsa));
+    await tour(t, commandOn(['--data-dir', place.dataDir], program));
 
     await using cluster = await place.open();
     await checkTour(t, cluster);
