@@ -11,6 +11,7 @@ import { allSettled } from '../runtime/promises.js';
 import { onAbort } from '../time/on-abort.js';
 import { Room } from './changes.js';
 import { addWithin } from './edits.js';
+import { raiseHints } from './groups/hints.js';
 import { generatedId, nextPath, pathsOf, rankOf, suffixOf } from './keys.js';
 import type { Ledger, WorkerRecord } from './ledger.js';
 import type { JobRecord, SizedBody } from './records.js';
@@ -122,6 +123,13 @@ export class Adder {
     return position;
   }
 
+  /** Call it before the commit of these jobs. */
+  async hint(jobs: readonly NewJob[]): Promise<void> {
+    const ofGroups = jobs.filter(({ body }) => body.group !== undefined);
+    const priority = ofGroups.reduce((top, job) => Math.max(top, job.priority), 0);
+    await raiseHints(this.#ledger, { priority });
+  }
+
   #suffixOf(group: string | undefined): string {
     if (group === undefined) return '';
     if (group !== this.#lastGroup.group) this.#lastGroup = { group, suffix: suffixOf(group) };
@@ -138,6 +146,7 @@ export class Adder {
     const id = jobs[0]?.fields.id;
     checkOwn(this.#ledger.traits, tx, 'openQueue');
     const position = await this.positionFor(jobs[0] && ruleOf(jobs[0]));
+    if (this.#hasRules) await this.hint(jobs);
     // The caller has heard that nothing was added, and may go on with its transaction.
     signal?.throwIfAborted();
     const add = (writer: JobWriter): AddResult[] =>
@@ -235,6 +244,7 @@ export class Adder {
           sight = await this.#look();
         }
         calls = this.#takeCalls(read, sight);
+        if (this.#hasRules) await this.hint(calls.flatMap(({ jobs }) => jobs.slice(0, 1)));
         while (calls.length > 0) calls = await this.#commit(calls, sight.position);
       } catch (error) {
         for (const { reject } of calls) reject(error);

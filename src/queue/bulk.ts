@@ -1,9 +1,11 @@
 /** Retries, removes or cancels many jobs, for the dashboard and `balsa queue`. */
+
 import type { BalsaStore } from '../api/balsa-store.js';
 import { isRaftError } from '../errors.js';
 import { traitsOf } from '../feature/traits.js';
 import { reserve, retried } from './changes.js';
 import { edit } from './edits.js';
+
 import { Ledger, type StoredJob } from './ledger.js';
 
 /** So many jobs are changed at the same time. */
@@ -51,13 +53,15 @@ export function removeCompletedJobs(
   signal: AbortSignal,
 ): Promise<BulkResult<unknown>> {
   const ledger = new Ledger(store, name, traitsOf(store));
-  const remove = async (job: StoredJob): Promise<boolean> => {
-    const pointer = await ledger.read<string>(`id/${job.id}`);
-    const write = store.atomic().check(job).delete(job.key);
-    if (pointer.value === ledger.pathOf(job.key)) write.check(pointer).delete(pointer.key);
-    return (await write.commit(reserve)).succeeded;
-  };
-  return changeEach(endedJobs(ledger, 'completed'), remove, signal);
+  return changeEach(endedJobs(ledger, 'completed'), (job) => removeCompleted(ledger, job), signal);
+}
+
+/** Resolves to false if the job has changed since it was read. */
+export async function removeCompleted(ledger: Ledger, job: StoredJob): Promise<boolean> {
+  const pointer = await ledger.read<string>(`id/${job.id}`);
+  const write = ledger.store.atomic().check(job).delete(job.key);
+  if (pointer.value === ledger.pathOf(job.key)) write.check(pointer).delete(pointer.key);
+  return (await write.commit(reserve)).succeeded;
 }
 
 /** After an error or an abort, no further batch begins. */

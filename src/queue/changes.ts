@@ -25,7 +25,9 @@ import {
 const otherOperations = 8;
 
 /** A job gains little on its way, so a full store lets it go on. New jobs get no reserve. */
-export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 20 };
+export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 19 };
+/** For bytes that stay. It asks for too much to get the last part, which leases and claims need. */
+export const lastingReserve: typeof reserve = { reserveBytes: 2 ** 20 };
 
 /** A full store accepts such a commit only if it does not grow by it. */
 export const noReserve: typeof reserve = { reserveBytes: 0 };

@@ -2,11 +2,13 @@
  * Changes the jobs of one id: it reads them, lets the caller decide, and commits if they are still
  * the same. It works by itself, or within a transaction of the user.
  */
+
 import type { BalsaAtomic, BalsaTransaction } from '../api/balsa-store.js';
 import { optionalRead } from '../api/optional-read.js';
 import type { Value } from '../api/store.js';
 import { checkOwn } from '../feature/arguments.js';
 import { fitted, reserve, writeChange } from './changes.js';
+import { hintAt } from './groups/hints.js';
 import { nextPath, pathsOf } from './keys.js';
 import type { Ledger, StoredJob } from './ledger.js';
 import { observedCommit } from './observed.js';
@@ -45,6 +47,7 @@ export async function edit(ledger: Ledger, id: string, decide: Decide): Promise<
       continue;
     }
     const { changes, add } = decided;
+    await hintAt(ledger, changes);
     const write = ledger.store.atomic<BalsaAtomic>();
     const writer = new JobWriter(ledger, write, true);
     for (const one of [...checks, job, successor]) if (one) write.check(one);
@@ -100,6 +103,7 @@ function writeWithin(
   const run = async (): Promise<boolean> => {
     const decided = await decide();
     if (decided === undefined) return false;
+    await hintAt(ledger, decided.changes);
     signal?.throwIfAborted();
     const writer = JobWriter.within(tx, ledger);
     for (const change of decided.changes) writer.change(fitted(ledger, change).change);

@@ -15,6 +15,7 @@
  *     alone/WORKER/CLAIM/RANK       │
  *     cancelled/WORKER/CLAIM/RANK   ┘
  *     starts                        the latest claims of a queue with limits
+ *     hints                         whether groups have urgent or late jobs
  *     ticket/WORKER                 how many jobs it is about to claim, on etcd
  *     probe/TOKEN                   asks a full store whether its reserve has room
  *     meta/DIRECTION/STATE-SHARD    counters                                 ┐
@@ -69,6 +70,11 @@ export function prefixOf(name: string): string {
 /** The pause and the limits are outside of the prefix, so `clear` leaves them. */
 export function rulesKeyOf(name: string): string {
   return `balsa-queue/rules/${name}`;
+}
+
+/** A copy of the key `starts` that outlasts `clear`, as its limit does. 0.5.0 knows only the original. */
+export function startsCopyOf(name: string): string {
+  return `balsa-queue/starts/${name}`;
 }
 
 /** Where a job stands in line. `position`: how many jobs had entered the queue before. */

@@ -51,7 +51,7 @@ export interface WorkerRecord {
   readonly concurrency?: number;
 }
 
-type Origin = Partial<Pick<Ledger, 'limits' | 'records' | 'counters'>> & {
+type Origin = Partial<Pick<Ledger, 'limits' | 'records' | 'counters' | 'unbound'>> & {
   /** All reads see the store as it was then. */
   readonly revision?: number;
 };
@@ -64,6 +64,8 @@ export class Ledger {
   readonly records: Records;
   readonly prefix: string;
   readonly counters: Counters;
+  /** The view that belongs to no call. */
+  readonly unbound: Ledger;
   /** The last arguments of each read. */
   readonly #past: [] | [{ readonly revision: number }];
 
@@ -76,6 +78,7 @@ export class Ledger {
     this.records = origin?.records ?? new Records(traits);
     this.prefix = prefixOf(name);
     this.counters = origin?.counters ?? new Counters(this);
+    this.unbound = origin?.unbound ?? this;
     this.#past = origin?.revision === undefined ? [] : [{ revision: origin.revision }];
   }
 

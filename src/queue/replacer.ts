@@ -69,6 +69,7 @@ export class Replacer {
   #decide(next: NewJob): Decide {
     return async ({ job, successor }) => {
       const position = await this.#adder.positionFor('replace');
+      await this.#adder.hint([next]);
       const replaces = job?.state === 'active' ? job.rank : undefined;
       return {
         changes: removalsOf(successor, replaces ? undefined : job),

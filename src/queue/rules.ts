@@ -4,10 +4,11 @@
  * A change also writes the fence. Each commit of a worker checks that key, so no claim commits
  * under rules that no longer hold.
  */
+
 import { RaftError } from '../errors.js';
 import type { WorkLimits } from './balsa-queue.js';
 import { reserve } from './changes.js';
-import { fencePath, rulesKeyOf } from './keys.js';
+import { fencePath, rulesKeyOf, startsCopyOf } from './keys.js';
 import type { Ledger, WorkerRecord } from './ledger.js';
 
 export interface Rules extends WorkLimits {
@@ -29,6 +30,7 @@ export async function changeRules(ledger: Ledger, change: (rules: Rules) => Rule
       .atomic()
       .check(check)
       .set(prefix + fencePath, records.toValue(''));
+    if (rules.startsMax && !next.startsMax) write.delete(startsCopyOf(ledger.name));
     if (Object.keys(next).length === 0) write.delete(check.key);
     else write.set(check.key, records.toValue(next));
     if ((await write.commit(reserve)).succeeded) return;

@@ -129,8 +129,9 @@ export class JobWriter {
     return this.#enter(job.rank, hasId ? to : { state: to.state, record: job.record }, hasId);
   }
 
-  /** The next job of the group may start. */
-  release(group: string): void {
+  /** The next job of the group may start. `isFollower`: it lets another job go first. */
+  release(group: string, { isFollower }: { isFollower: boolean }): void {
+    if (isFollower) this.#cause = 'ended';
     this.#erase(`busy/${group}`);
     this.notice(group);
   }
@@ -201,8 +202,8 @@ export class JobWriter {
     const { state, section } = job;
     if (state === 'active' && hasGrace) this.#shared.set(stoppingPath + group, { value: section });
     else if (hasTurn(job) && !keepsTurn(to)) {
-      this.release(group);
-      if (state === 'active' && to?.state !== 'blocked') this.#cause = 'ended';
+      const path = this.#ledger.pathOf(job.key);
+      this.release(group, { isFollower: state !== 'waiting' || path.includes('~') });
     } else if (isSuccessor(job)) this.notice(group);
     else if (state === 'failed' && to) this.#cause = 'retried';
     else if (state === 'blocked' && to?.state === 'waiting') {

@@ -45,12 +45,19 @@ export function costOfKeys(
   return keyBytes * (keys.size + keys.leased.size / 2);
 }
 
-/** The reserve of a store that is full at this size. Only small calls get more than `commonBytes`. */
-export function reserveOf(fullBytes: number): { commonBytes: number; totalBytes: number } {
+/** Where each part of the reserve ends, in a store that is full at this size (`commands/reserve.ts`). */
+export function reserveOf(
+  fullBytes: number,
+): Record<'commonBytes' | 'smallBytes' | 'totalBytes', number> {
   const partBytes = Math.floor(fullBytes / 64);
   // The largest `reserveBytes` fits into the reserve of any store.
   const commonBytes = Math.max(mebi, partBytes);
-  return { commonBytes, totalBytes: commonBytes + Math.max(mebi / 8, partBytes) };
+  const restBytes = Math.max(mebi / 8, partBytes);
+  return {
+    commonBytes,
+    smallBytes: commonBytes + Math.floor(restBytes / 2),
+    totalBytes: commonBytes + restBytes,
+  };
 }
 
 /** The bytes of a full store whose reserve is used up. */

@@ -112,30 +112,3 @@ for (const priority of [0, 1]) {
     ),
   );
 }
-
-soak('a worker whose failed jobs have used up the reserve gives advice that works', (t) =>
-  simulateEach(
-    { seeds: [1], faults: 'none', shrink: false, size: 1, sizes: { storeBytesMax: 2 ** 16 } },
-    async (sim) => {
-      const queue = openQueue(sim.cluster, 'q');
-      await queue.addMany(upTo(25), { attemptsMax: 1 });
-      await fill(sim.cluster, 2 ** 20);
-      // Small calls take the second part, too, except for 4 kB.
-      const take = (at: number) =>
-        sim.cluster.atomic().set(`small/${at}`, 'x'.repeat(900)).commit({ reserveBytes: 1_024 });
-      await Promise.allSettled(upTo(150).map(take));
-      for (const at of upTo(4)) await sim.cluster.delete(`small/${at}`);
-      const messages = [];
-      queue
-        .work(() => Promise.reject(new Error('no mail server')), { concurrency: 4 })
-        .on('error', ({ message }) => messages.push(message));
-      await sleep(1_000);
-      t.regex(messages[0], /--all-failed/);
-
-      for (const { id } of (await queue.jobs('failed')).jobs) await queue.remove(id);
-      await sleep(3_000);
-
-      t.like(await queue.counts(), { waiting: 0, active: 0 });
-    },
-  ),
-);

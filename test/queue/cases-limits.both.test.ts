@@ -1,5 +1,7 @@
 /** `activeMax` and `startsMax`, in the cases that other queues test or have got wrong. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { listQueues } from '../../src/queue/index.js';
 import { soak } from '../soak.js';
 import { densestOf, hourMs, peakOf, settle, staged, upTo } from './cases.js';
 import { none, untilAbort } from './helpers.js';
@@ -198,5 +200,26 @@ soak(
     await settle();
 
     t.is(runs.length, 6);
+  }),
+);
+
+soak(
+  'clear begins no new window of the rate limit',
+  staged(async (t, { queue, store, work, ran }) => {
+    await queue.setLimits({ startsMax: 2, windowMs: 20_000 });
+    await queue.addMany([1, 2]);
+    const worker = queue.work(() => {});
+    await settle();
+    await worker.close();
+
+    await queue.clear();
+
+    t.deepEqual(await listQueues(store), []);
+    await queue.addMany([3, 4]);
+    await work('a');
+    await settle();
+    t.deepEqual(ran(), []);
+    await sleep(20_000);
+    t.deepEqual(ran(), [3, 4]);
   }),
 );

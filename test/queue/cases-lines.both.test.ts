@@ -178,3 +178,28 @@ soak(
     t.deepEqual([peakOf(runs), runs.length], [4, 20]);
   }),
 );
+
+for (const [plain, priority] of [
+  [0, 1],
+  [-1, 0],
+]) {
+  for (const how of ['alone', 'in a transaction', 'as a replacement']) {
+    soak(
+      `no job passes one of priority ${priority} that was just added to an idle group ${how}`,
+      staged(async (t, { queue, store, work, ran, drained }) => {
+        const options = { group, priority, ...(how === 'as a replacement' && replacing) };
+        const add = (tx?) => queue.add('U', { ...options, tx });
+        await queue.addMany([...'+..+..'], { priority: plain });
+
+        await work(
+          'a',
+          ({ data }) =>
+            data === '+' && (how === 'in a transaction' ? store.transaction(add) : add()),
+        );
+        await drained();
+
+        t.is(ran().join(''), '+U..+U..');
+      }),
+    );
+  }
+}

@@ -87,3 +87,15 @@ test('a worker that finds more jobs than the one that has just come claims at on
 
     t.deepEqual(spy.calls, ['keys', 'atomic', 'run old', 'atomic', 'run new', 'atomic']);
   }));
+
+test('a claim does not read the line of each of its groups @slow', (t) =>
+  virtually(async ({ store, queue }) => {
+    await Promise.all(Array.from({ length: 64 }, (_, at) => queue.add(at, { group: `${at}` })));
+    const spy = noting(store);
+
+    spy.queue.work(() => {}, { concurrency: 32 });
+    await sleep(2_000);
+
+    t.like(await queue.metrics(), { completedTotal: 64 });
+    t.true(spy.calls.filter((name) => name === 'keys').length < 32);
+  }));

@@ -80,6 +80,7 @@ export const fixed = {
     'storage/snapshot/piece-file metadataBytesMax',
     'storage/wal/wal-record typeMax',
     'store/commands/move-command keyBytesMax',
+    'store/commands/reserve askedBytesMax',
     'store/commands/revision-skip targetMax',
     'store/keys/key-table slotBitsMax',
     'store/leases/lease-table leaseIdMax',

@@ -12,6 +12,7 @@
  * Two workers that admit the same jobs make each other's commits fail. So one worker _leads_.
  * That is the first in the list of workers. If it stalls, the worker that does its work leads.
  */
+
 import { assert } from '../../raft/assert.js';
 import {
   type Batch,
@@ -30,6 +31,7 @@ import type { Successors } from '../upkeep/successors.js';
 import { Task } from '../worker/task.js';
 import type { Change } from '../writer.js';
 import { Fairness } from './fairness.js';
+import { raiseHints, topPriorityOf } from './hints.js';
 import { hasLostOffer, headsOf, nextIn } from './line.js';
 
 /** The others wait so long for a sign of the one that leads. A step may take a while under load. */
@@ -154,6 +156,8 @@ export class Admission {
       this.#successors,
       groups.splice(0, Math.ceil(0.8 * ledger.limits.pageJobs)),
     );
+    // A schedule stores no hint, and neither does 0.5.0.
+    await raiseHints(ledger, { priority: topPriorityOf(heads) });
     const follows = (job: StoredJob): boolean => ended.has(job.section) && !isRetried(job.record);
     const [followers, first] = [heads.filter(follows), heads.filter((job) => !follows(job))];
     const offers = [

@@ -1,10 +1,11 @@
 /**
- * What a worker does between the end of a job and its next claim, if another job waits for that end.
+ * What a worker does before a claim, if a job of a group or a successor is about to get its turn.
  *
  * That job becomes `waiting` only in a later commit. So if the claim would take a job of a lower
  * priority, it first waits for the admission. It decides nothing itself.
  */
-import { afterInBackground, pause } from '../../feature/ambient.js';
+
+import { pause } from '../../feature/ambient.js';
 import { groupIn, placeOf, priorityIn, priorityPart } from '../keys.js';
 import type { StoredJob } from '../ledger.js';
 import type { UpkeepScope } from '../upkeep/scope.js';
@@ -13,6 +14,7 @@ import type { Slots } from '../worker/slots.js';
 import { type Change, keepsTurn } from '../writer.js';
 import { freeAmong, readNotices } from './admission.js';
 import { readStopping, type Stopping } from './grace.js';
+import { type Hints, noHints, readHints } from './hints.js';
 import { hasLostOffer, isOffered, nextIn } from './line.js';
 import { freeIfEnded } from './repair.js';
 
@@ -25,19 +27,18 @@ export interface HandoverParts extends UpkeepScope {
 /** A claim looks so often whether the admission is done, and waits at most so long each time. */
 const wait = { looks: 10, ms: 100 } as const;
 
-/** A job that ends within this time needs no second read of its line. */
-const freshMs = 20;
-
 export class Handover {
   readonly #parts: HandoverParts;
-  /** The groups that this worker has freed since its last claim. */
-  readonly #groups = new Set<string>();
+  #hints: Hints = noHints;
+  /** A notice was written since the last claim. */
+  #hasNews = false;
+  /** Its last job had a negative priority, so a group can be urgent without a hint. */
+  #isLow = false;
   /** The ids of its jobs that have ended since then, and have a successor. */
   readonly #ids = new Set<string>();
   /** The groups of its cancelled jobs. */
   #stopping: Stopping[] = [];
-  /** By group: the path of its next job, as the last claim has just read it. */
-  #next = new Map<string, string>();
+
   #waiting: AbortController | undefined;
 
   constructor(parts: HandoverParts) {
@@ -46,7 +47,8 @@ export class Handover {
 
   /** Whether a claim has to call `settle` first. */
   get isOpen(): boolean {
-    return this.#groups.size + this.#ids.size > 0;
+    // The watch may report an urgent job later than its `add` resolves.
+    return this.#hasNews || this.#isLow || this.#hints.priority > 0 || this.#ids.size > 0;
   }
 
   /** The groups that wait for a handler which has ended. */
@@ -57,6 +59,10 @@ export class Handover {
     );
   }
 
+  async readHints(): Promise<void> {
+    this.#hints = await readHints(this.#parts.ledger);
+  }
+
   async readStopping(): Promise<void> {
     const { ledger, presence } = this.#parts;
     this.#stopping = (await readStopping(ledger)).filter(({ worker }) => worker === presence.name);
@@ -65,42 +71,38 @@ export class Handover {
   async freeStopped(): Promise<void> {
     const { stopped } = this;
     await Promise.all(stopped.map((mark) => freeIfEnded(this.#parts.ledger, mark.group, mark)));
-    for (const { group } of stopped) this.#groups.add(group);
+    this.#hasNews = true;
     this.#stopping = this.#stopping.filter((mark) => !stopped.includes(mark));
   }
 
   /** For each job of a claim: whether another job has got before it in its line. */
   async passedAmong(jobs: readonly StoredJob[]): Promise<boolean[]> {
-    const paths = new Map<string, string>();
+    if (!this.#hints.hasLateJobs) return [];
     const reads = jobs.map(async (job) => {
       const group = groupIn(job.rank) as string;
       const next = isOffered(job) ? await nextIn(this.#parts.ledger, group) : undefined;
-      if (next !== undefined) paths.set(group, next);
       return hasLostOffer(job, next);
     });
-    const arePassed = await Promise.all(reads);
-    this.#next = paths;
-    afterInBackground(freshMs, () => paths.clear());
-    return arePassed;
+    return await Promise.all(reads);
+  }
+
+  noteClaim(jobs: readonly StoredJob[]): void {
+    const last = jobs.at(-1);
+    if (last) this.#isLow = priorityIn(last.rank) < 0;
   }
 
   /** The job is no longer active. */
   noteEnd({ id, rank }: StoredJob): void {
     const { successors } = this.#parts;
-    const group = groupIn(rank);
-    if (group !== undefined) this.#groups.add(group);
+    if (groupIn(rank) !== undefined) this.#hasNews = true;
     if (successors.has(id)) this.#ids.add(id);
     successors.check(id);
   }
 
-  /** The commit that has ended this job has also filled its slot. */
-  forget({ rank }: StoredJob): void {
-    this.#groups.delete(groupIn(rank) ?? '');
-  }
-
-  /** A step of the admission has ended. */
-  handleAdmission(): void {
-    this.#waiting?.abort();
+  /** A step of the admission ends by deleting its notices. */
+  hearNotice(isDeleted: boolean): void {
+    if (isDeleted) this.#waiting?.abort();
+    else this.#hasNews = true;
   }
 
   /** Whether these endings must commit without a claim. Plain jobs need no promise. */
@@ -108,18 +110,19 @@ export class Handover {
     if (endings.some(({ job }) => this.#parts.successors.has(job.id))) return true;
     const last = endings.filter(({ job, to }) => job.record.group !== undefined && !keepsTurn(to));
     const groups = last.map(({ job }) => groupIn(job.rank) as string);
-    return groups.length > 0 && this.#urgentAmong(groups).then(({ length }) => length > 0);
+    return groups.length > 0 && this.#hasUrgent(groups);
   }
 
-  /** `isShared`: the claim takes room under `activeMax` that any worker may have left. */
-  async settle(isShared: boolean): Promise<void> {
+  /** Waits until the urgent groups in the notices have their offers. */
+  async settle(): Promise<void> {
     const { ledger, successors } = this.#parts;
-    const [ids, own] = [[...this.#ids], [...this.#groups]];
+    const ids = [...this.#ids];
     this.#ids.clear();
-    this.#groups.clear();
+    this.#hasNews = false;
     await Promise.all(ids.map((id) => successors.replace(id)));
-    const others = isShared ? (await readNotices(ledger, true)).ended : [];
-    let groups = await this.#urgentAmong([...new Set([...own, ...others])]);
+    if (!this.#isLow && !(await this.#mayBePassed(this.#hints.priority))) return;
+    const noticed = [...(await readNotices(ledger, true)).groups];
+    let groups = await this.#urgentAmong(await freeAmong(ledger, noticed));
     for (let look = 0; groups.length > 0 && look < wait.looks; look += 1) {
       this.#waiting = new AbortController();
       const [free, notices] = await Promise.all([
@@ -131,11 +134,16 @@ export class Handover {
     }
   }
 
+  async #hasUrgent(groups: readonly string[]): Promise<boolean> {
+    if (!(await this.#mayBePassed(this.#hints.priority))) return false;
+    return (await this.#urgentAmong(groups)).length > 0;
+  }
+
   /** Those whose next job has a higher priority than a job that the next claims may take. */
   async #urgentAmong(groups: readonly string[]): Promise<string[]> {
     const answers = new Map<number, Promise<boolean>>();
     const reads = groups.map(async (group) => {
-      const next = this.#next.get(group) ?? (await nextIn(this.#parts.ledger, group));
+      const next = await nextIn(this.#parts.ledger, group);
       if (next === undefined) return [];
       const priority = priorityIn(placeOf(next).rank);
       if (!answers.has(priority)) answers.set(priority, this.#mayBePassed(priority));

@@ -19,8 +19,9 @@ import { keepsId } from '../succession.js';
 import type { Successors } from '../upkeep/successors.js';
 
 /**
- * The first job of each of these lines, unless that is a successor. One that becomes an ordinary
- * job between the two reads is missed, and then takes the offer away.
+ * The first job of each of these lines. A line that begins with a successor is left out. If a
+ * successor becomes an ordinary job between the two reads, the job behind it gets the offer. The
+ * worker that claims that job then puts it back.
  */
 export async function headsOf(
   ledger: Ledger,

@@ -44,7 +44,7 @@ export async function freeIfEnded(ledger: Ledger, group: string, mark?: Check): 
   if (mark) write.check(mark).delete(mark.key);
   if (!isTaken) {
     const writer = new JobWriter(ledger, write.check(busy));
-    writer.release(group);
+    writer.release(group, { isFollower: true });
     writer.flush();
   }
   await write.commit(reserve);

@@ -15,6 +15,7 @@ import { isDelta } from '../counters.js';
 import { Admission } from '../groups/admission.js';
 import { GracePeriods } from '../groups/grace.js';
 import type { Handover } from '../groups/handover.js';
+import { hintAt } from '../groups/hints.js';
 import { repairGroups, repairMs } from '../groups/repair.js';
 import * as keys from '../keys.js';
 import { presentRevision } from '../observed.js';
@@ -124,7 +125,7 @@ export class Upkeep {
     if (path.startsWith('meta/entered/waiting')) this.#hearJobs(change);
     else if (path.startsWith(keys.noticePath)) {
       this.#admission.hearNotice(isDeleted);
-      if (isDeleted) this.#parts.handover.handleAdmission();
+      this.#parts.handover.hearNotice(isDeleted);
     } else if (path.startsWith(keys.stoppingPath)) this.#gracePeriods.handle(change);
     else if (path === keys.refundPath) claims.handleRefund();
     else if (path.startsWith('meta/entered/delayed')) this.#promotion.wake(turns.waitMs);
@@ -179,10 +180,9 @@ export class Upkeep {
       const lt = `delayed/${keys.timePart(nowMs() + 1)}`;
       const jobs = await ledger.jobs({ prefix: 'delayed/', lt, limit: ledger.limits.pageJobs });
       presence.signal.throwIfAborted();
-      const hasWon = await commitAll(
-        ledger,
-        jobs.map((job) => passed(job, dueStateOf(job))),
-      );
+      const changes = jobs.map((job) => passed(job, dueStateOf(job)));
+      await hintAt(ledger, changes);
+      const hasWon = await commitAll(ledger, changes);
       if (!hasWon) return task.wake(turns.againMs(false));
     }
     task.wake();

@@ -15,6 +15,7 @@ import { readRules } from '../rules.js';
 import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
 import { Endings } from './endings.js';
 import { Exchange } from './exchange.js';
+import { begunAmong } from './full-store.js';
 import { type Isolation, isolationOf } from './isolation.js';
 import { Limiter } from './limits/limiter.js';
 import type { Listeners } from './listeners.js';
@@ -38,12 +39,15 @@ const promisedMs = 100;
 
 /** `drain` gives up on a store that fails so often in a row. */
 const drainFailuresMax = 3;
+/** With so many parked endings, a worker begins no new job. It tries them again at this interval. */
+const parking = { jobs: 32, againMs: 500 } as const;
 
 export class Claims {
   readonly #parts: AttemptParts & ClaimParts;
   readonly #ledger: Ledger;
   readonly #presence: Presence;
   readonly #task: Task;
+  readonly #unparking: Task;
   readonly #limiter: Limiter;
   readonly #isolation: Isolation;
   readonly #slots: Slots;
@@ -78,6 +82,10 @@ export class Claims {
     this.#presence = presence;
     this.#slots = slots;
     this.#task = new Task(presence, () => this.#step());
+    this.#unparking = new Task(presence, async () => {
+      this.#endings.unpark();
+      this.wake();
+    });
     this.#limiter = new Limiter(parts, {
       onRoom: () => this.#wakeInTurn(),
       onDue: () => this.#task.wake(),
@@ -116,6 +124,7 @@ export class Claims {
 
   /** For a worker that closes. Resolves when no job runs, and the store knows what has become of each. */
   drain(): Promise<void> {
+    this.#endings.becomeClosing();
     for (const attempt of this.#slots.attempts) if (!attempt.hasBegun) attempt.giveBack();
     return new Promise((resolve) => {
       this.#onDrained = resolve;
@@ -140,6 +149,7 @@ export class Claims {
       else if (this.#fence === undefined) await this.#readRules();
       if (handover.stopped.length > 0) await handover.freeStopped();
       await this.#claim();
+      if (this.#endings.parked.length > 0) this.#unparking.wake(parking.againMs);
       if (this.#limiter.mustSettle(closing.aborted)) {
         await this.#limiter.settle(!closing.aborted && !this.#isPaused);
       }
@@ -185,6 +195,8 @@ export class Claims {
     // What a share leaves is for the others first.
     const restMs = wanted < free ? this.#claimInMs : 0;
     if (wanted > 0) [this.#claimInMs, this.#share, this.#hasLeftJob] = [Infinity, 0, false];
+    if (wanted > 0 && this.#endings.parked.length >= parking.jobs)
+      wanted = await begunAmong(this.#ledger, wanted);
     const result = await this.#exchange.run({
       endings,
       wanted,
@@ -224,7 +236,7 @@ export class Claims {
   /** The fence is read first. So it is outdated if the rules are. */
   async #readRules(): Promise<void> {
     const { key, revision } = await this.#ledger.read(fencePath);
-    const rules = await readRules(this.#ledger);
+    const [rules] = await Promise.all([readRules(this.#ledger), this.#parts.handover.readHints()]);
     this.#fence = { key, revision };
     this.#isPaused = rules.isPaused === true;
     this.#limiter.setRules(rules);
@@ -233,6 +245,7 @@ export class Claims {
   /** Makes sure that no earlier claim can still commit, and then believes the store. */
   async #reconcile(): Promise<void> {
     this.#isUnsure = false;
+    this.#endings.unpark();
     await this.#presence.renew();
     await this.#readRules();
     const dropReplaced = await readReplaced(this.#ledger, this.#endings.pending);
@@ -257,6 +270,7 @@ export class Claims {
    */
   async #take(jobs: readonly StoredJob[], isUncounted: boolean): Promise<number> {
     const { listeners, closing } = this.#parts;
+    this.#parts.handover.noteClaim(jobs);
     const hasRoom = !isUncounted || jobs.length === 0 || (await this.#limiter.isStillAmple());
     const isPassed = jobs.some(isOffered) ? await this.#parts.handover.passedAmong(jobs) : [];
     if (listeners.reacting) await listeners.reacting;

@@ -1,11 +1,12 @@
 /** The ends of attempts that a worker has yet to write, and the commits that write them. */
+
 import type { MoveResult } from '../../api/balsa-store.js';
 import { outcomeSaidBy } from '../../api/write-outcome.js';
-import type { RaftError } from '../../errors.js';
 import {
   type Batch,
   commitAll,
   isStoreFull,
+  lastingReserve,
   noReserve,
   readReplaced,
   reserve,
@@ -13,12 +14,17 @@ import {
 import type { Ledger, StoredJob } from '../ledger.js';
 import { observedCommit } from '../observed.js';
 import type { Outcome } from './attempt.js';
-import { type Detail, lessThan, losesResult, reduced, withAdvice } from './full-store.js';
+import { evict } from './eviction.js';
+import { type Detail, grows, lessThan, losesResult, reduced } from './full-store.js';
 import type { Presence } from './presence.js';
 
 export class Endings {
   /** The oldest first. */
   pending: Outcome[] = [];
+  /** The reserve has no room for these. Their jobs stay active, and take no slot. */
+  parked: Outcome[] = [];
+  /** The worker closes, so it parks nothing. */
+  #isClosing = false;
   readonly #ledger: Ledger;
   readonly #presence: Presence;
   readonly #onLeave: (job: StoredJob) => void;
@@ -26,6 +32,8 @@ export class Endings {
   readonly #inDoubt = new Set<string>();
   /** `single`: as `bare`, but with one job a commit, which the store counts as a small call. */
   #state: Detail | 'single' = 'whole';
+  /** The state stays `single` for all jobs of the commit that was refused. */
+  #singlesLeft = 0;
   /** Why the state is not `whole`. */
   #refusal: unknown;
 
@@ -48,8 +56,7 @@ export class Endings {
   /** The first pending ones, as the next commit should write them. */
   next(): Outcome[] {
     // Those that free room must not wait behind one that needs it.
-    if (this.#state === 'single')
-      this.pending.sort((a, b) => Number(!a.isCompleted) - Number(!b.isCompleted));
+    if (this.#state === 'single') this.pending.sort((a, b) => needOf(a) - needOf(b));
     return this.pending.slice(0, this.limit).map((one) => reduced(one, this.#detail));
   }
 
@@ -60,7 +67,9 @@ export class Endings {
   ): Promise<Partial<MoveResult> | undefined> {
     let result: Partial<MoveResult>;
     try {
-      const commit = write.commit(this.#state === 'whole' && bytes > 0 ? noReserve : reserve);
+      const isLasting = bytes > 0 && !this.#isClosing && changes.slice(0, count).some(grows);
+      const share = isLasting ? lastingReserve : reserve;
+      const commit = write.commit(this.#state === 'whole' && bytes > 0 ? noReserve : share);
       result = await observedCommit(this.#ledger, { changes, count }, commit);
     } catch (error) {
       if (outcomeSaidBy(error) !== 'rejected') {
@@ -72,7 +81,7 @@ export class Endings {
     if (!result.succeeded) return result;
     const done = this.pending.splice(0, count);
     if (done.some((one) => losesResult(one, this.#detail))) this.#presence.report(this.#refusal);
-    this.#state = 'whole';
+    if (this.#state !== 'single' || --this.#singlesLeft <= 0) this.#state = 'whole';
     for (const { job, onCommit } of done) {
       this.#onLeave(job);
       onCommit?.();
@@ -80,8 +89,19 @@ export class Endings {
     return result;
   }
 
+  /** The next commits try the parked ones again. */
+  unpark(): void {
+    this.pending.push(...this.parked.splice(0));
+  }
+
+  becomeClosing(): void {
+    this.#isClosing = true;
+    this.unpark();
+  }
+
   /** Drops those whose job is not among the `owned` keys, and emits their events. */
   async keepOnly(owned: ReadonlySet<string>, update: (one: Outcome) => Outcome): Promise<void> {
+    this.#state = 'whole';
     const gone = this.pending.filter(({ job }) => !owned.has(job.key));
     this.pending = this.pending.filter(({ job }) => owned.has(job.key)).map(update);
     for (const { job } of gone) this.#onLeave(job);
@@ -92,6 +112,7 @@ export class Endings {
 
   /** For a worker that counts as dead. They are still written, unless others were faster. */
   async abandon(): Promise<void> {
+    this.unpark();
     const endings = this.pending.splice(0);
     await commitAll(this.#ledger, endings.map(await readReplaced(this.#ledger, endings)));
   }
@@ -101,8 +122,24 @@ export class Endings {
     const state = this.#state;
     this.#state = 'whole';
     if (!isStoreFull(error)) throw error;
-    if (state === 'single') throw await withAdvice(error as RaftError, this.#ledger);
     this.#refusal = error;
-    this.#state = state === 'bare' ? 'single' : await lessThan(state, this.#ledger, this.#presence);
+    if (state === 'single') return this.#park(error);
+    const [ledger, presence] = [this.#ledger, this.#presence];
+    const next = state === 'bare' ? state : await lessThan(state, ledger, presence);
+    const { length } = this.pending.filter((one) => grows(one) || one.to?.state === 'failed');
+    const hasEvicted = next === 'bare' && length > 0 && (await evict(ledger, presence, length));
+    this.#state = state === 'bare' && !hasEvicted ? 'single' : next;
+    this.#singlesLeft = this.pending.length;
   }
+
+  #park(refusal: unknown): void {
+    if (this.#isClosing || !this.pending.some(grows)) throw refusal;
+    if (this.parked.length === 0) this.#presence.report(refusal);
+    this.parked.push(...this.pending.filter(grows));
+    this.pending = this.pending.filter((one) => !grows(one));
+  }
+}
+
+function needOf(outcome: Outcome): number {
+  return outcome.isCompleted ? 0 : 1 + Number(grows(outcome));
 }

@@ -67,15 +67,19 @@ export class Exchange {
     const { endings, wanted, fence } = request;
     if (wanted === 0 && endings.length === 0 && !this.#tickets.isHeld) return 'none';
     const { length: pending } = this.#parts.endings.pending;
-    if (wanted > 0 && handover.isOpen) await handover.settle(false);
+    // These count as active in the store, but do not run.
+    const { length: parked } = this.#parts.endings.parked;
+    if (wanted > 0 && handover.isOpen) await handover.settle();
     const allowance =
       wanted > 0 && limiter.hasLimits
         ? await limiter.allowance({ wanted, ending: pending })
         : undefined;
-    if (allowance?.starts && limiter.isScarce && allowance.slots > 0) await handover.settle(true);
+    if (allowance?.starts && limiter.isScarce && allowance.slots > 0) await handover.settle();
     const fences = [presence, fence];
     const batch = batchOf(ledger, endings, { fences, isConcurrent: this.#isContended });
-    const allowed = allowance ? Math.min(allowance.starts, allowance.slots + batch.count) : wanted;
+    const allowed = allowance
+      ? Math.min(allowance.starts, allowance.slots + batch.count + parked)
+      : wanted;
     // A limit is ample only as long as no worker has more active jobs than slots.
     const free = limiter.isAmple ? wanted - (pending - batch.count) : wanted;
     const limit = Math.min(allowed, free, this.#roomIn(batch, endings));
@@ -110,7 +114,7 @@ export class Exchange {
     { endings, take }: Request,
     { batch, limit, booking }: { batch: Batch; limit: number; booking: Booking | undefined },
   ): Promise<Result> {
-    const { ledger, limiter, handover } = this.#parts;
+    const { ledger, limiter } = this.#parts;
     const to = `${ledger.prefix}${this.path}${(this.serial++).toString(36)}/`;
     this.wasUncounted = limiter.isAmple && limit > batch.count;
     let share: Share | undefined;
@@ -122,7 +126,7 @@ export class Exchange {
       else batch.write.move({ prefix: `${ledger.prefix}waiting/`, limit }, to);
       result = await this.#commit(batch, endings);
       if (!result?.succeeded) return this.#failureOf(result, share, booking?.guard);
-      for (const { job } of endings.slice(0, batch.count)) handover.forget(job);
+
       const { revision = 0, moved = [] } = result;
       const entries = share?.entries.map((entry) => ({ ...entry, revision })) ?? moved;
       count = await take(

@@ -3,14 +3,14 @@
  *
  *     whole   everything, but only if the store has room, or does not grow by it
  *     short   no result, no progress, a brief error; only from the first part of the reserve
- *     bare    a completed job is not kept, and an error has a few words
+ *     bare    a completed job is not kept, and a further retry gets no longer error
  *
  * So kept jobs never take the second part of the reserve, which leases and claims need.
  */
-import { RaftError } from '../../errors.js';
+
 import { isStoreFull, reserve } from '../changes.js';
 import type { Ledger } from '../ledger.js';
-import { brief, type JobRecord, without } from '../records.js';
+import { brief, hasBegun, type JobRecord, without } from '../records.js';
 import type { JobError } from '../types.js';
 import type { Change } from '../writer.js';
 import type { Presence } from './presence.js';
@@ -26,7 +26,7 @@ const noRoom: JobError = {
 
 /** With its key, such a value is too large for the second part of the reserve. */
 const probeBytes = 1_000;
-const bareLength = 40;
+const messageLength = 80;
 
 /** What to try after a refusal. A short record would also get the second part, so a probe asks. */
 export async function lessThan(
@@ -47,13 +47,20 @@ export async function lessThan(
   return 'short';
 }
 
-/** The store names only what takes much of its room. Far fewer failed jobs can use up its reserve. */
-export async function withAdvice(refusal: RaftError, ledger: Ledger): Promise<RaftError> {
-  if ((await ledger.paths({ prefix: 'failed/', limit: 1 })).length === 0) return refusal;
-  const why = `The reserve is used up too, and the queue ${JSON.stringify(ledger.name)} has failed jobs`;
-  const advice = 'remove them with "balsa queue remove NAME --all-failed", or lower failedMax';
-  const { code, message, details } = refusal;
-  return new RaftError(code, `${message}. ${why}: ${advice}`, { details, cause: refusal });
+/** A job's first failure or snooze gives it more fields, and a key for its id. Later ones add little. */
+export function grows({ job, to }: Change): boolean {
+  return to !== undefined && !hasBegun(job.record) && hasBegun(to.record);
+}
+
+/** How many jobs to claim, if only jobs that have begun can make room. Others may be in their way. */
+export async function begunAmong(ledger: Ledger, wanted: number): Promise<number> {
+  let [begun, isFirst] = [0, true];
+  for await (const entry of ledger.entries({ prefix: 'waiting/', limit: ledger.limits.pageJobs })) {
+    if (hasBegun(ledger.jobOf(entry).record)) begun += 1;
+    else isFirst = false;
+    if (begun >= (isFirst ? wanted : 1)) break;
+  }
+  return begun;
 }
 
 /** Of a completed job. */
@@ -69,9 +76,11 @@ export function reduced<C extends Change>(change: C, detail: Detail): C {
     const kept = detail === 'short' ? { ...to, record: withoutResult(to.record) } : undefined;
     return { ...change, to: kept };
   }
+  const isCapped = detail === 'bare' && to.state !== 'failed' && hasBegun(change.job.record);
+  const before = isCapped ? (change.job.record.error?.message.length ?? 0) : Infinity;
   const error =
-    to.record.error && brief(to.record.error, detail === 'bare' ? bareLength : undefined);
-  const record = { ...without(to.record, 'progress'), ...(error && { error }) };
+    before > 0 && to.record.error && brief(to.record.error, Math.min(before, messageLength));
+  const record = { ...without(to.record, 'progress', 'error'), ...(error && { error }) };
   return { ...change, to: { ...to, record } };
 }
 

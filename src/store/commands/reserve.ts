@@ -4,7 +4,7 @@
  *
  * All such calls share one reserve:
  *
- *     the data of a full store │ for any call │ for small calls only │
+ *     the data of a full store │ for any call │ for small calls │ for small calls that ask for little │
  *                         reserveStart
  *
  * The reserve starts at the size that the store had when it became full. So a store that opens far
@@ -34,6 +34,8 @@ export interface Growth {
 const overdraft = 1 / 32;
 /** A call is small if it keeps to one of these. The second lets a worker claim many jobs. */
 const small = { bytes: 1_024, bytesPerWrite: 64 } as const;
+/** A call that asks for more never gets the last part. Queues of all releases store failures so. */
+const askedBytesMax = 2 ** 19;
 const leaseGrowth: Growth = { bytes: leaseBytes, keys: 0, writes: 0 };
 
 /** Keeps `reserveStart` up to date. It is called before each batch. */
@@ -48,7 +50,7 @@ export function trackReserve(state: State, batch: BatchReader): void {
 
 /** Whether a lease, or a place in the line of a lock, gets the reserve that it asks for. */
 export function admitLease(state: State, command: BatchReader): boolean {
-  return !(command.argument(2) >= leaseBytes) || takeReserve(state, leaseGrowth);
+  return !(command.argument(2) >= leaseBytes) || takeReserve(state, leaseGrowth, leaseBytes);
 }
 
 /** Whether a commit for which the store has no room is done nevertheless. */
@@ -57,16 +59,17 @@ export function admitCommit(state: State, growth: Growth, reserveBytes: number):
   const { bytes, keys } = growth;
   const hasBytes = bytes <= 0 || records.countedBytes + bytes <= (1 + overdraft) * stateBytesMax;
   const hasKeys = keys <= 0 || records.size + keys <= Math.ceil((1 + overdraft) * keysMax);
-  return bytes <= reserveBytes && hasBytes && hasKeys && takeReserve(state, growth);
+  return bytes <= reserveBytes && hasBytes && hasKeys && takeReserve(state, growth, reserveBytes);
 }
 
-function takeReserve(state: State, { bytes, writes }: Growth): boolean {
+function takeReserve(state: State, { bytes, writes }: Growth, askedBytes: number): boolean {
   const { contents } = state;
   if (!isShared(state) || bytes <= roomOf(contents)) return true;
   const start = startOf(contents);
-  const { commonBytes, totalBytes } = reserveOf(start);
+  const { commonBytes, smallBytes, totalBytes } = reserveOf(start);
+  const mostBytes = askedBytes > askedBytesMax ? smallBytes : totalBytes;
   const isSmall = bytes <= Math.max(small.bytes, small.bytesPerWrite * writes);
-  if (sizeOf(contents) + bytes > start + (isSmall ? totalBytes : commonBytes)) return false;
+  if (sizeOf(contents) + bytes > start + (isSmall ? mostBytes : commonBytes)) return false;
   contents.reserveStart = start;
   return true;
 }

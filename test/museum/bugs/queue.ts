@@ -165,7 +165,7 @@ const bugs: readonly Exhibit[] = [
     id: 'limit-not-fenced',
     title: 'two workers count the same room under a limit, and both take it',
     seen: danger,
-    edits: [limiter('write.check({ key, revision }).set(', 'write.set(')],
+    edits: [editOf('worker/limits/start-log')('write.check({ key, revision }).set(', 'write.set(')],
   },
   {
     id: 'room-not-noticed',

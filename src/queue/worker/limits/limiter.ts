@@ -148,8 +148,7 @@ export class Limiter {
     assert(reading !== undefined, 'a guarded claim has read its key');
     const { key, revision, starts } = reading;
     const noted = rate && ([nowMs() + slackMsOf(rate), count] as const);
-    const next = noted ? this.#log.merged([...starts, noted]) : starts;
-    write.check({ key, revision }).set(key, this.#ledger.records.toValue(next));
+    this.#log.set(write, reading, noted ? [...starts, noted] : starts);
     return { isPrepaid, guard: { key, revision }, ...(noted && { noted }) };
   }
 

@@ -1,7 +1,9 @@
 /** The key `starts`: when the latest jobs of a queue with a rate limit have started. */
+
+import type { BalsaAtomic } from '../../../api/balsa-store.js';
 import { nowMs } from '../../../feature/ambient.js';
 import { reserve } from '../../changes.js';
-import { refundPath } from '../../keys.js';
+import { refundPath, startsCopyOf } from '../../keys.js';
 import type { Check, Ledger } from '../../ledger.js';
 
 /** So many jobs have started up to this time, or may do so. */
@@ -33,8 +35,18 @@ export class StartLog {
   }
 
   async read(rate: Rate | undefined): Promise<Reading> {
+    const { store, records, name } = this.#ledger;
     const { value, ...check } = await this.#ledger.read<Start[]>('starts');
-    return { ...check, starts: this.#inWindow(value, rate) };
+    const copy = rate && !value ? await store.get(startsCopyOf(name)) : undefined;
+    return { ...check, starts: this.#inWindow(copy ? records.fromValue(copy) : value, rate) };
+  }
+
+  /** Lets a commit replace the starts that were read. */
+  set(write: BalsaAtomic, { key, revision }: Check, starts: readonly Start[]): void {
+    const { records, name } = this.#ledger;
+    const value = records.toValue(this.#merged(starts));
+    write.check({ key, revision }).set(key, value);
+    if (starts.length > 0) write.set(startsCopyOf(name), value);
   }
 
   /**
@@ -48,11 +60,11 @@ export class StartLog {
   ): Promise<void> {
     const { store, records, prefix } = this.#ledger;
     for (let reading = known ?? (await this.read(rate)); ; ) {
-      const { key, revision } = reading;
+      const { key } = reading;
       const next = change(reading.starts);
       if (next === undefined) return;
-      const write = store.atomic().check({ key, revision });
-      write.set(key, records.toValue(this.merged(next.starts)));
+      const write = store.atomic<BalsaAtomic>();
+      this.set(write, reading, next.starts);
       if (next.isRefund) write.set(prefix + refundPath, records.toValue(''));
       const { succeeded, entries: [entry] = [] } = await write.commit(reserve);
       // Without the key, the queue was cleared.
@@ -74,7 +86,7 @@ export class StartLog {
   }
 
   /** A merged entry has the later time, so it errs on the side of fewer starts. */
-  merged(starts: readonly Start[]): Start[] {
+  #merged(starts: readonly Start[]): Start[] {
     const next = starts.filter(([, count]) => count > 0).sort(byTime);
     while (next.length > this.#ledger.limits.startTimesMax) {
       // Its weight keeps a large entry from being moved on again and again.

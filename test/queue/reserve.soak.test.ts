@@ -1,0 +1,100 @@
+/** Jobs that fail, retry or snooze in a full store whose reserve they would outgrow. Under virtual time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { openQueue } from '../../src/queue/index.js';
+import { fill } from '../generated/queue/backlog.js';
+import { simulateEach } from '../lab/test/many-seeds.js';
+import { kept, upTo } from './cases.js';
+
+const sizes = { storeBytesMax: 2 ** 19 };
+const count = 260;
+const fail = () => Promise.reject(new Error('no mail server '.repeat(20)));
+const failOnce = (job) => job.attempt === 1 && fail();
+
+/** About 30 kB of the first part of the reserve are left. A long name makes each key large. */
+function inFullStore(options, run) {
+  return simulateEach(
+    { seeds: [1], faults: 'none', shrink: false, size: 1, sizes },
+    async ({ cluster }) => {
+      const queue = openQueue(cluster, '/'.repeat(128));
+      await queue.addMany(
+        upTo(20).map(() => 'kept'),
+        kept,
+      );
+      await queue.addMany(upTo(count), options);
+      await cluster.set('room', 'x'.repeat(30_000));
+      await fill(cluster, 2 ** 20);
+      await cluster.delete('room');
+      await run(queue, cluster);
+    },
+  );
+}
+
+const snoozed = new Set();
+const mixes = {
+  'fail for good': [fail, { attemptsMax: 1 }, { runs: count, failedTotal: count }],
+  'fail twice': [fail, { attemptsMax: 2 }, { runs: 2 * count, failedTotal: count }],
+
+  'fail once under activeMax': [
+    failOnce,
+    {},
+    { runs: 2 * count, failedTotal: 0 },
+    { activeMax: 16 },
+  ],
+  'snooze, and then fail': [
+    (job) => (snoozed.has(job.id) ? fail() : snoozed.add(job.id) && job.snooze(3_000)),
+    { attemptsMax: 1 },
+    { runs: 2 * count, failedTotal: count },
+  ],
+};
+
+for (const [title, [handler, options, expected, limits = {}]] of Object.entries(mixes)) {
+  test.serial(`a full store drains, and keeps room for leases, if all jobs ${title}`, (t) =>
+    inFullStore({ backoffMs: 3_000, ...options }, async (queue, store) => {
+      const removed = { completed: 0, failed: 0 };
+      let runs = 0;
+      await queue.setLimits(limits);
+
+      const worker = queue.work(
+        (job) => (job.data === 'kept' ? undefined : ++runs && handler(job)),
+        { concurrency: 32 },
+      );
+      worker.on('error', ({ message }) => {
+        const [, jobs, state] = /removed (\d+) of its oldest (\w+)/.exec(message) ?? [];
+        if (state) removed[state] += Number(jobs);
+      });
+      for (const _ of upTo(7)) {
+        await sleep(3_000);
+        await queue.pause();
+        await (await store.lease({ reserveBytes: 128 })).close();
+        await queue.resume();
+      }
+
+      const failed = expected.failedTotal - removed.failed;
+      t.like(
+        { ...(await queue.metrics()), runs },
+        { waiting: 0, delayed: 0, active: 0, failed, ...expected },
+      );
+      t.is(removed.completed, 20);
+      t.true(failed >= Math.min(10, expected.failedTotal), `${failed}`);
+    }),
+  );
+}
+
+test.serial('the commits of a worker of 0.5.0 leave room for a pause and a newer worker', (t) =>
+  inFullStore({}, async (queue, store) => {
+    const keep = (at: number) =>
+      store
+        .atomic()
+        .set(`old/${at}`, 'x'.repeat(at < 300 ? 900 : 0))
+        .commit({ reserveBytes: 2 ** 20 });
+    await Promise.allSettled(upTo(340).map(keep));
+
+    await queue.pause();
+    await queue.resume();
+    queue.work(() => {}, { concurrency: 32 }).on('error', () => {});
+    await sleep(5_000);
+
+    t.like(await queue.metrics(), { completedTotal: count + 20 });
+  }),
+);
