@@ -20,7 +20,7 @@ export interface Ending {
   readonly finish?: { readonly options: object; readonly throws?: true; readonly next?: Data };
   /** It works for so long after `finish`. */
   readonly lingerMs?: number;
-  /** So many calls of `job.progress` come first. It awaits none. */
+  /** So many calls of `job.progress` come first. It awaits them if they are two. */
   readonly progress?: number;
   readonly throws: boolean;
   /** What it throws is a `PermanentError`. */

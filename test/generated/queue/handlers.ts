@@ -50,16 +50,18 @@ async function finish(client: Client, job, run: string, { options, throws, next 
 }
 
 /** Returns a function that calls `job.progress` so often in a row. The values count up from 1. */
-function reporter(client: Client, job, run: string): (count: number) => void {
+function reporter(client: Client, job, run: string): (count: number) => Promise<void> {
   let last = 0;
   return (count) => {
+    let answered: Promise<void>;
     for (let left = job.progress ? count : 0; left > 0; left -= 1) {
       const serial = ++last;
       client.emit('progress', run, { serial, isLate: job.signal.aborted });
-      void outcomeOf(client, {}, () => job.progress(`${run}#${serial}`)).then((outcome) =>
+      answered = outcomeOf(client, {}, () => job.progress(`${run}#${serial}`)).then((outcome) =>
         client.emit('progressed', run, { serial, outcome }),
       );
     }
+    return answered;
   };
 }
 
@@ -92,7 +94,8 @@ async function handle(client: Client, job, worker: string, run: string): Promise
         });
   handles.delete(run);
   // A handler that has lost its job calls `progress` and `finish` all the same.
-  progress(ending.progress ?? 0);
+  const reported = progress(ending.progress ?? 0);
+  if (ending.progress === 2) await reported;
   const isFinished = !ending.finish || (await finish(client, job, run, ending.finish));
   if (ending.finish && ending.lingerMs)
     await new Promise((end) => setTimeout(end, ending.lingerMs));

@@ -1,4 +1,5 @@
 /** Random calls of a queue, with its workers, handlers and schedules. */
+
 import { type Event, nowMs } from '../agent.js';
 import { observer } from '../clients.js';
 import type { Call } from '../dice.js';
@@ -6,6 +7,7 @@ import type { Made } from '../history.js';
 import type { Program, Run } from '../rounds.js';
 import { deadEndOf, type Moment } from '../search.js';
 import { type Context, has, openCalls, paddingMax, queueCalls, states, statesOf } from './calls.js';
+import { Commits } from './commits.js';
 import { faultOfCrash, faultOfRound } from './events.js';
 import { faultOfGroups, graceEndOf } from './groups.js';
 import { identityOf, markPrefix } from './handlers.js';
@@ -41,6 +43,7 @@ class QueueProgram implements Program {
   readonly #opened = new Set<string>();
   #sight: Sight | undefined;
   #marks: object | undefined;
+  #commits: Commits | undefined;
   #fault: string | undefined;
 
   constructor(run: Run) {
@@ -51,6 +54,7 @@ class QueueProgram implements Program {
 
   async begin(): Promise<void> {
     await this.#run.look('openQueue');
+    if (!this.#run.clients.isRealTime) this.#commits = new Commits(this.#run);
   }
 
   draw(name: string): Call | undefined {
@@ -155,7 +159,7 @@ class QueueProgram implements Program {
 
   async stalls(): Promise<string[]> {
     const {
-      clients: { isEtcd, isMixed, openQueue },
+      clients: { isEtcd, openQueue },
       history,
     } = this.#run;
     if (this.#upgrade.isBroken()) return [];
@@ -180,8 +184,8 @@ class QueueProgram implements Program {
       storedAt,
       options,
       isEtcd,
-      isMixed,
-      hasSmallLimits: openQueue !== undefined,
+      hasOldWorked: this.#upgrade.hasOldWorked,
+      mergedStarts: openQueue && this.#commits?.startsAfter(sight.atMs - sight.limits.windowMs),
     });
     const unanswered = runs.filter((run) => this.#awaitsAnswer(run));
     if (stalls.length === 0)
@@ -198,6 +202,7 @@ class QueueProgram implements Program {
       if (!run.finishing && run.start.atMs < sight.nowMs) run.restMs = sight.nowMs;
     const fault =
       this.#fault ??
+      this.#commits?.fault ??
       faultOf(history, [this.#sights.at(-1), sight], seen) ??
       faultOfRound(history, this.#runs) ??
       (clients.isRealTime ? undefined : faultOfCrash(history, this.#runs, sight));
@@ -207,6 +212,7 @@ class QueueProgram implements Program {
   }
 
   async verify(): Promise<void> {
+    this.#commits?.close();
     const { history, clients } = this.#run;
     if (this.#upgrade.isBroken()) return;
     this.#marks ??= await this.#readMarks();

@@ -1,6 +1,6 @@
 /**
  * What makes a job wait for others: a pause, the limits, its group, and a schedule that skips.
- * Nobody sees a claim, so each check takes the times that are kindest to the queue.
+ * The time of a claim is not known exactly, so each check takes the one that is kindest to the queue.
  */
 import { isDeepStrictEqual as isSame } from 'node:util';
 import { type History, lineOf, type Made, shown, timesOf } from '../history.js';
@@ -47,9 +47,7 @@ export function faultOfRules(past: Past): Fault | undefined {
   const wrong = pause.wrongRead('queue.isPaused') ?? limits.wrongRead('queue.limits');
   if (wrong) return { text: `the model cannot explain ${lineOf(wrong)}`, atMs: wrong.sentMs };
   return (
-    faultOfActiveMax(holds, limits) ??
-    faultOfStartsMax(holds, limits, past.history) ??
-    faultOfTurns(holds, past)
+    faultOfActiveMax(holds, limits) ?? faultOfStartsMax(holds, limits) ?? faultOfTurns(holds, past)
   );
 }
 
@@ -135,16 +133,15 @@ function faultOfActiveMax(holds: readonly Hold[], limits: Setting): Fault | unde
   }
 }
 
-/** Nothing says whether `setLimits` and `clear` begin a new window. */
-function faultOfStartsMax(holds: readonly Hold[], limits: Setting, { calls }: History) {
-  const clears = calls.filter(({ call }) => call.method === 'queue.clear').map(timesOf);
+/** Across `setLimits`, the starts keep to the highest number and the shortest window. */
+function faultOfStartsMax(holds: readonly Hold[], limits: Setting) {
   for (const [at, { startMs }] of holds.entries()) {
     const { startsMax, windowMs } = limits.within(startMs, startMs)[0].value;
     if (startsMax === undefined || at < startsMax) continue;
     const started = holds.slice(at - startsMax, at + 1);
     const fromMs = Math.min(...started.map(({ claimMs }) => claimMs));
-    const isCleared = clears.some(({ beginMs, endMs }) => beginMs <= startMs && endMs >= fromMs);
-    if (isCleared || limits.within(fromMs, startMs).length > 1) continue;
+    const isLooser = ({ value }) => !(value.startsMax <= startsMax && value.windowMs >= windowMs);
+    if (limits.within(fromMs, startMs).some(isLooser)) continue;
     if (startMs - fromMs + roundingMs < windowMs)
       return {
         text: `${shown({ startsMax, windowMs })} is exceeded: ${started.map(nameOf).join(', ')}`,

@@ -21,9 +21,10 @@ export interface Scene {
   readonly storedAt: ReadonlyMap<string, number>;
   readonly options: QueueOptions;
   readonly isEtcd: boolean;
-  readonly hasSmallLimits: boolean;
-  /** An earlier release counts no totals, and does not know the rules. */
-  readonly isMixed: boolean;
+  /** With tiny bounds: the starts that the queue counts in the present window. */
+  readonly mergedStarts: number | undefined;
+  /** A worker of 0.4.0 does not count the jobs that it completes. */
+  readonly hasOldWorked: boolean;
 }
 
 /** A job that runs alone holds the other starts of its client back for so long, at first. */
@@ -31,6 +32,8 @@ const aloneMs = 15_000;
 
 /** A job whose worker dies between `finish` and the end of the handler stays at least so long. */
 const finishedMs = 60_000;
+/** etcd has a shortest TTL, and counts in whole seconds. */
+const etcdLateMs = 3_000;
 
 const attemptOf = (info: JobInfo) => `${tokenOf(info)} after ${info.attempts} attempts`;
 
@@ -79,18 +82,21 @@ function* ofJobs({ sight, history, runs, isEtcd }: Scene) {
       .roundsAt({ sinceMs, untilMs: event?.atMs ?? Infinity })
       .some(({ hasFaults }) => hasFaults);
   // Each new leader of etcd restarts a TTL.
-  for (const info of isEtcd ? [] : completed) {
+  const hurt = isEtcd && history.rounds.findLast(({ hasFaults }) => hasFaults);
+  const restartAt = hurt ? hurt.endMs - history.dateToNowMs : 0;
+  for (const info of completed) {
     const finishes = runs.filter(
       ({ start, finishing }) => start.token === tokenOf(info) && finishing,
     );
     const keepMs = Math.max(info.data.options.keepMs, finishes.some(mayHaveDied) ? finishedMs : 0);
-    if (info.completedAt + keepMs < atMs) yield `${tokenOf(info)} outlasts its keepMs`;
+    if (Math.max(info.completedAt, restartAt) + keepMs + (isEtcd ? etcdLateMs : 0) < atMs)
+      yield `${tokenOf(info)} outlasts its keepMs`;
   }
   for (const made of history.pending.filter(({ call }) => call.method === 'queue.result'))
     if (!pending.some(({ id }) => id === made.call.args[0])) yield `no answer to ${lineOf(made)}`;
 }
 
-function* ofMetrics({ sight, history, runs, storedAt, isMixed }: Scene) {
+function* ofMetrics({ sight, history, runs, storedAt, hasOldWorked }: Scene) {
   const { counts, waiting, delayed, atMs, nowMs, endMs } = sight;
   if (counts.oldestDueMs === undefined) return;
   // A job may count from its call of `add`, or only from the commit of that.
@@ -105,7 +111,11 @@ function* ofMetrics({ sight, history, runs, storedAt, isMixed }: Scene) {
   const most = Math.max(0, atMs + endMs - nowMs + roundingMs - firstAt);
   if (!(counts.oldestDueMs >= least && counts.oldestDueMs <= most))
     yield `oldestDueMs is not the age of the job that is due at ${firstAt}`;
-  for (const [name, [least, most]] of isMixed ? [] : Object.entries(totalsOf(history, runs)))
+  const totals = totalsOf(history, runs);
+  if (hasOldWorked) totals.completedTotal[0] = 0;
+  // Its event `failed` does not say whether the job has failed for good.
+  if (hasOldWorked) totals.failedTotal[1] = Infinity;
+  for (const [name, [least, most]] of Object.entries(totals))
     if (!(counts[name] >= least && counts[name] <= most))
       yield `${name} is ${counts[name]}, and not within ${least} and ${most}`;
 }
@@ -189,7 +199,7 @@ function* ofClaims(scene: Scene) {
     yield `${attemptOf(info)} waits beside ${free.handle}`;
 }
 
-function isLimited({ sight, runs, history, hasSmallLimits }: Scene): boolean {
+function isLimited({ sight, runs, history, mergedStarts }: Scene): boolean {
   const { activeMax = Infinity, startsMax, windowMs } = sight.limits;
   if (sight.isPaused || sight.active.length >= activeMax) return true;
   const sinceMs = sight.nowMs - windowMs;
@@ -199,7 +209,7 @@ function isLimited({ sight, runs, history, hasSmallLimits }: Scene): boolean {
   const starts = runs.filter(({ start }) => start.atMs > sinceMs);
   const count = starts.length + history.calls.filter(mayHaveClaimed).length;
   // With few times in its log, the queue counts earlier starts at the time of a later one.
-  return count >= startsMax || (hasSmallLimits && count > 0);
+  return count >= startsMax || (mergedStarts >= startsMax && count > 0);
 }
 
 /** A job holds its group up while it runs or cleans up, between its attempts, and as an earlier heir. */

@@ -1,4 +1,4 @@
-/** Calls beside processes of 0.4.0, as "Beside workers of 0.4.0" in the guide has them. */
+/** Calls beside processes of 0.4.0, as "Beside workers of 0.4.0" in docs/upgrading.md has them. */
 import type { Call } from '../dice.js';
 import { lineOf, type Made } from '../history.js';
 import type { Run } from '../rounds.js';
@@ -21,7 +21,7 @@ export class Upgrade {
   readonly #run: Run;
   /** The open ones of all releases. One that has started a job has the time of that as `ranMs`. */
   readonly #workers: ReadonlyMap<string, object>;
-  #hasOldWorked = false;
+  hasOldWorked = false;
 
   constructor(run: Run, workers: ReadonlyMap<string, object>) {
     this.#run = run;
@@ -43,18 +43,18 @@ export class Upgrade {
       if (call.args[0] === 'completed' || call.options?.state === 'completed') return false;
       const isAllowed =
         !history.calls.some(isTaken) || /^queue\.add|^job\.end|close$/.test(call.method);
-      this.#hasOldWorked ||= isAllowed && call.method === 'queue.work';
+      this.hasOldWorked ||= isAllowed && call.method === 'queue.work';
       return isAllowed;
     }
     if (!isRule(call)) return true;
     // In most seeds the old workers come first, and meet the rules.
-    if (!this.#hasOldWorked) return dice.taste('rules first', [0, 0, 1]) === 1;
+    if (!this.hasOldWorked) return dice.taste('rules first', [0, 0, 1]) === 1;
     return this.#oldWorkers.every(({ beginMs }) => beginMs < history.rounds.at(-2)?.beginMs);
   }
 
   mayRefuse({ call, outcome }: Made): boolean {
     const isOfRule = hasRule(call.options) || isRule(call) || call.method === 'queue.cancel';
-    return this.#hasOldWorked && isOfRule && outcome.kind === 'rejected';
+    return this.hasOldWorked && isOfRule && outcome.kind === 'rejected';
   }
 
   /**

@@ -1,0 +1,163 @@
+/**
+ * Follows the commits of the store under virtual time. So it sees each claim, with the rules and
+ * the jobs of that revision, whatever calls and faults the round has.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { traitsOf } from '../../../src/feature/traits.js';
+import {
+  groupIn,
+  placeOf,
+  prefixOf,
+  priorityIn,
+  rulesKeyOf,
+  startsCopyOf,
+} from '../../../src/queue/keys.js';
+import { Records } from '../../../src/queue/records.js';
+import { nowMs } from '../agent.js';
+import type { Run } from '../rounds.js';
+import { identityOf, queueName } from './handlers.js';
+import { orderOf } from './rests.js';
+
+const prefix = prefixOf(queueName);
+const range = { prefix: 'balsa-queue/' };
+
+export class Commits {
+  /** The first thing that was wrong. */
+  fault: string | undefined;
+  readonly #run: Run;
+  readonly #records: Records;
+  readonly #entries = new Map();
+  /** By group: the revision of the last change of its line or its turn. */
+  readonly #changedAt = new Map<string, number>();
+  /** By worker: the revision of its last claim. */
+  readonly #claimedAt = new Map<string, number>();
+  /** The jobs of the last three claims. */
+  #row = [];
+  readonly #ended = new AbortController();
+
+  constructor(run: Run) {
+    this.#run = run;
+    this.#records = new Records(traitsOf(run.clients.store));
+    void this.#follow();
+  }
+
+  close(): void {
+    this.#ended.abort();
+  }
+
+  /** How many starts the queue has noted for later than this time of `Date`. */
+  startsAfter(ms: number): number {
+    const starts = this.#valueOf(startsCopyOf(queueName)) ?? [];
+    return starts.reduce((sum, [atMs, count]) => sum + (atMs > ms ? count : 0), 0);
+  }
+
+  /** A compaction ends a watch that is behind. The next one begins with a read. */
+  async #follow(): Promise<void> {
+    const { store } = this.#run.clients;
+    for (const { signal } = this.#ended; !signal.aborted; await sleep(100)) {
+      try {
+        const { revision } = await store.atomic().commit();
+        for (const map of [this.#entries, this.#claimedAt]) map.clear();
+        this.#row = [];
+        for await (const one of store.entries(range, { revision })) this.#entries.set(one.key, one);
+        for await (const commit of store.watch(range, { since: revision, signal }))
+          this.#apply(commit);
+      } catch (error) {
+        if (!signal.aborted && !/^RAFT_/.test(error.code)) this.fault ??= error.stack;
+      }
+    }
+  }
+
+  #apply({ changes, revision }): void {
+    for (const change of changes) {
+      if (change.type === 'delete') this.#entries.delete(change.key);
+      else this.#entries.set(change.key, { ...change, revision });
+      const [, group] = /\/(?:busy\/|blocked\/.*_)([\da-f]{16})$/.exec(change.key) ?? [];
+      if (group) this.#changedAt.set(group, revision);
+    }
+    const claimed = this.#jobsIn('active/').filter((job) => job.revision === revision);
+    for (const job of claimed) {
+      this.#row = [...this.#row.slice(-2), job];
+      const fault = this.#ofRules() || this.#ofOrder(job) || this.#ofUrgency(job);
+      if (fault) this.fault ??= `${job.token} was claimed at ${nowMs()} ${fault}`;
+    }
+    if (claimed.length > 0) this.#claimedAt.set(claimed[0].section, revision);
+  }
+
+  #ofRules() {
+    return this.#valueOf(rulesKeyOf(queueName))?.isPaused && 'in a pause';
+  }
+
+  /** The tickets of other workers on etcd may cover earlier jobs. */
+  #ofOrder(job) {
+    const { clients, history } = this.#run;
+    if (clients.isEtcd && this.#keysIn('meta/worker/').length > 1) return;
+    const { isAhead } = orderOf(history);
+    // On etcd, a claim reads its jobs before it commits.
+    const readAt = clients.isEtcd ? this.#claimedAt.get(job.section) : Infinity;
+    const waiting = this.#jobsIn('waiting/').filter((one) => one.revision <= readAt);
+    const first = waiting.find((one) =>
+      one.group ? one.priority > job.priority : isAhead(one, job),
+    );
+    return first ? `before ${first.token}` : this.#ofFairness(job, waiting);
+  }
+
+  #ofFairness({ group, priority }, waiting) {
+    const row = this.#row.filter(
+      (one) => one.group === group && one.priority === priority && !one.isLate,
+    );
+    if (!group || new Set(row.map(({ token }) => token)).size < 3) return;
+    const passed = waiting.find(
+      (one) => !one.group && one.priority === priority && one.revision < row[0].revision,
+    );
+    return passed && `as the third of its group in a row, while ${passed.token} waits`;
+  }
+
+  /** A worker has prepared this claim after its last one, so it knows what was stored by then. */
+  #ofUrgency({ section, priority }) {
+    if (this.#run.history.round.hasFaults) return;
+    const blocked = this.#jobsIn('blocked/');
+    const urgent = blocked.find(
+      (one) =>
+        one.priority > priority &&
+        this.#changedAt.get(one.group) <= this.#claimedAt.get(section) &&
+        !this.#entries.has(`${prefix}busy/${one.group}`) &&
+        one === blocked.find(({ group }) => group === one.group) &&
+        !blocked.some((heir) => heir.section === 'next' && heir.group === one.group),
+    );
+    return urgent && `before the urgent ${urgent.token}, whose group is free`;
+  }
+
+  #valueOf(key: string) {
+    const entry = this.#entries.get(key);
+    return entry && this.#records.fromValue(entry.value);
+  }
+
+  #keysIn(path: string): string[] {
+    return [...this.#entries.keys()].filter((key) => key.startsWith(prefix + path)).sort();
+  }
+
+  #jobsIn(path: string) {
+    return this.#keysIn(path).map((key) => {
+      const entry = this.#entries.get(key);
+      entry.job ??= this.#jobOf(entry);
+      return entry.job;
+    });
+  }
+
+  #jobOf({ key, revision }) {
+    const { rank, section } = placeOf(key.slice(prefix.length));
+    const record = this.#valueOf(key);
+    const { token } = identityOf({ ...record, data: this.#records.unpack(record.data) });
+    // A delayed or retried job keeps its original place.
+    const isLate = record.dueAt !== undefined;
+    return {
+      token,
+      section,
+      revision,
+      isLate,
+      group: groupIn(rank),
+      priority: priorityIn(rank),
+    };
+  }
+}
