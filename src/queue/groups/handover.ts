@@ -135,7 +135,10 @@ export class Handover {
   }
 
   async #hasUrgent(groups: readonly string[]): Promise<boolean> {
+    // This read also answers for the notices, so `settle` need not repeat it.
+    this.#hasNews = false;
     if (!(await this.#mayBePassed(this.#hints.priority))) return false;
+    this.#hasNews = true;
     return (await this.#urgentAmong(groups)).length > 0;
   }
 
