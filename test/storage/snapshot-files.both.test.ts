@@ -1,4 +1,5 @@
 /** Snapshot files that are not what they were: cut off, damaged, or of somebody else. */
+import { mock } from 'node:test';
 import test from 'ava';
 import fc from 'fast-check';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
@@ -84,6 +85,20 @@ test('a snapshot with a bit flipped anywhere is not believed (pitfall 38)', (t) 
     return beginning(flipped) === (isChecked(at) ? '20 with 20' : '30 with 30');
   });
   t.notThrows(() => fc.assert(property, { numRuns: times(200, 1_000) }));
+});
+
+test('snapshots leave no long buffers to the garbage collector', (t) => {
+  const storage = open(write());
+  const allocate = mock.method(Buffer, 'allocUnsafeSlow');
+  for (const index of [35, 40]) saveSnapshot(storage, { index, term: 1, bytes: Buffer.alloc(60) });
+  const lengths = allocate.mock.calls.map((call) => call.arguments[0]);
+  allocate.mock.restore();
+
+  t.is(storage.log.snapshotIndex, 40);
+  t.deepEqual(
+    lengths.filter((length) => length > 2 ** 16),
+    [],
+  );
 });
 
 test('many small parts of a piece read the file once', (t) => {

@@ -44,14 +44,18 @@ export interface FilePaths {
   readonly partPath: string;
 }
 
-/** Writes a file from beginning to end, and its header last. */
+/**
+ * Writes a file from beginning to end, and its header last. It has no buffer: that would outlive the
+ * young generation, and those of many snapshots would pile up until a full garbage collection.
+ */
 export class PieceWriter implements Disposable {
   readonly #fs: FileSystem;
   readonly #paths: FilePaths;
   readonly #head: PieceFileHead;
   readonly #file: OpenFile;
-  readonly #piece = Buffer.allocUnsafeSlow(pieceBytes + crcBytes);
+  /** The length and the checksum of the present piece so far. */
   #filled = 0;
+  #crc = 0;
   #at: number;
   #byteLength = 0;
   #isAbandoned = false;
@@ -81,17 +85,21 @@ export class PieceWriter implements Disposable {
     let taken = 0;
     while (taken < bytes.byteLength) {
       const count = Math.min(bytes.byteLength - taken, pieceBytes - this.#filled);
-      this.#piece.set(bytes.subarray(taken, taken + count), this.#filled);
+      const part = bytes.subarray(taken, taken + count);
+      this.#file.write(part, this.#at + this.#filled);
+      this.#crc = crc32(part, this.#crc);
       this.#filled += count;
       taken += count;
-      if (this.#filled === pieceBytes) this.#flush();
+      if (this.#filled < pieceBytes) continue;
+      this.#endPiece();
+      this.#file.sync();
     }
     this.#byteLength += bytes.byteLength;
   }
 
   /** Gives the file its name, and replaces an older one; complete and durable on return. */
   finish(): void {
-    this.#flush();
+    if (this.#filled > 0) this.#endPiece();
     this.#writeHead();
     this.#file.sync();
     this[Symbol.dispose]();
@@ -126,14 +134,13 @@ export class PieceWriter implements Disposable {
     this.#file.write(metadata, headerBytes);
   }
 
-  #flush(): void {
-    if (this.#filled === 0) return;
-    this.#piece.writeUInt32LE(crc32(this.#piece.subarray(0, this.#filled)), this.#filled);
-    this.#piece.writeUInt32LE(0, this.#filled + 4);
-    this.#file.write(this.#piece.subarray(0, this.#filled + crcBytes), this.#at);
+  #endPiece(): void {
+    const end = Buffer.alloc(crcBytes);
+    end.writeUInt32LE(this.#crc);
+    this.#file.write(end, this.#at + this.#filled);
     this.#at += this.#filled + crcBytes;
     this.#filled = 0;
-    this.#file.sync();
+    this.#crc = 0;
   }
 }
 
