@@ -82,8 +82,8 @@ class FileStorage implements Storage {
   #snapshotBytes = 0;
   /** A turn asks many times. Absent once the log or the snapshot has changed. */
   #usage: StorageUsage | undefined;
-  /** The length of the log when the newest snapshot was complete. */
-  #intervalBytes = Number.POSITIVE_INFINITY;
+  /** The length of the log when the newest snapshot was complete. At first a guess. */
+  #intervalBytes = mebi;
   #writer: SnapshotFileWriter | undefined;
   /**
    * The log on disk is kept after this index, in case the newest snapshot turns out to be damaged.
