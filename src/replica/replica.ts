@@ -188,7 +188,7 @@ export class Replica {
   tick(elapsedTicks = 1, options: TickOptions = {}): void {
     this.#raft.elapse(elapsedTicks - this.#lateTicks);
     this.#lateTicks = 0;
-    this.#wakes.beginTick(this.#raft.commitIndex < this.#raft.lastLogIndex);
+    this.#wakes.beginTick();
     this.#passed = options;
     this.#hasChores = true;
   }
@@ -215,7 +215,6 @@ export class Replica {
     if (this.#isLeader || hasChores) this.#proposer.propose();
     if (hasChores) this.#reads.ask(this.#raft.ticks);
     this.#pump();
-    if (hasChores) this.#wakes.endTick();
     this.#proposals.release();
     this.#space.noteStored();
     const hasEntries = this.#applier.apply();
@@ -226,6 +225,7 @@ export class Replica {
     const hasChanges = this.watches.serve(isBusy);
     if (hasChores) this.#pump();
     if (this.#replies.size > 0) this.#replies.flush();
+    this.#wakes.endTurn();
     if (hasUpkeep) this.#upkeep.run(this.#applier.lastApplied);
     this.#passed = undefined;
     const { stage } = this.#gate;

@@ -1,8 +1,9 @@
 /**
  * Which followers a leader wakes. To wake a thread costs more than a small message, and a majority
- * is enough. So between two ticks a small message wakes only the followers that answer first. The
- * others find it at the next tick. A turn with a tick wakes all, so a lone write leaves nothing for
- * later. On a network with faults all are woken: the first answer may be an old one from far away.
+ * is enough. So a small message wakes only the followers that answer first, and the others find it
+ * at the next tick. After a pause they are woken as soon as all is committed: a lone write does not
+ * compete with them for the CPU, and leaves nothing for later. On a network with faults all are
+ * woken, because the first answer may be an old one from far away.
  */
 
 import type { ActorId } from '../actor/space.js';
@@ -16,7 +17,7 @@ const smallBytes = 2 ** 16;
 
 interface WakeParts {
   readonly exchange: Pick<Exchange, 'wake' | 'hasFaults'>;
-  readonly raft: Pick<Raft, 'configuration'>;
+  readonly raft: Pick<Raft, 'configuration' | 'commitIndex' | 'lastLogIndex'>;
   readonly members: MemberTable;
   readonly self: Member;
 }
@@ -28,7 +29,8 @@ export class Wakes {
   #quick: readonly ActorId[] = [];
   /** Whether they make a majority, together with the leader. */
   #areEnough = false;
-  #isTick = false;
+  /** When the others are woken. */
+  #due: 'next-tick' | 'commit' | 'this-turn' = 'next-tick';
   readonly #unwoken = new Set<ActorId>();
 
   constructor(parts: WakeParts) {
@@ -48,7 +50,7 @@ export class Wakes {
 
   /** Whether a follower may find this message later. */
   mayWait(message: OutboundMessage, actor: ActorId): boolean {
-    if (this.#isTick || this.#wake === undefined || !this.#areEnough) return false;
+    if (this.#wake === undefined || !this.#areEnough) return false;
     if (this.#quick.includes(actor) || !isSmall(message)) return false;
     if (this.#parts.exchange.hasFaults?.()) return false;
     this.#unwoken.add(actor);
@@ -60,18 +62,24 @@ export class Wakes {
     this.#setQuick([]);
   }
 
-  /** A tick has passed. `isLate`: a majority has not answered yet, so others may be quicker. */
-  beginTick(isLate: boolean): void {
-    this.#isTick = true;
-    if (isLate) this.#setQuick([]);
+  /** A tick has passed. If a majority has not answered yet, others may be quicker. */
+  beginTick(): void {
+    this.#due = this.areDue ? 'this-turn' : 'commit';
+    if (this.#isCommitting) this.#setQuick([]);
   }
 
-  /** The messages of that turn are sent. */
-  endTick(): void {
-    this.#isTick = false;
+  /** The messages of a turn are sent. */
+  endTurn(): void {
+    if (this.#due === 'next-tick' || (this.#due === 'commit' && this.#isCommitting)) return;
+    this.#due = 'next-tick';
     if (this.#unwoken.size === 0) return;
     for (const actor of this.#unwoken) this.#wake?.(actor);
     this.#unwoken.clear();
+  }
+
+  get #isCommitting(): boolean {
+    const { raft } = this.#parts;
+    return raft.commitIndex < raft.lastLogIndex;
   }
 
   #setQuick(quick: readonly ActorId[]): void {

@@ -7,10 +7,7 @@ const heartbeat = { kind: 'heartbeat' } as OutboundMessage;
 const append = (byteLength: number) =>
   ({ kind: 'append-entries', entries: [{ byteLength }] }) as unknown as OutboundMessage;
 
-function wakesOf(
-  nodes: number,
-  hasFaults = () => false,
-): { readonly wakes: Wakes; readonly woken: number[] } {
+function wakesOf(nodes: number, hasFaults = () => false) {
   const woken: number[] = [];
   const exchange = {
     channel: () => undefined,
@@ -22,8 +19,8 @@ function wakesOf(
   const self = { id: 'n1', actor: 1 };
   const all = Array.from({ length: nodes }, (_, at) => ({ id: `n${at + 1}`, actor: at + 1 }));
   const members = createMemberTable(all);
-  const raft = { configuration: members.configuration };
-  return { wakes: new Wakes({ exchange, raft, members, self }), woken };
+  const raft = { configuration: members.configuration, commitIndex: 0, lastLogIndex: 0 };
+  return { wakes: new Wakes({ exchange, raft, members, self }), woken, raft };
 }
 
 test('a small message wakes the followers that make a majority, and the next tick the others', (t) => {
@@ -35,20 +32,37 @@ test('a small message wakes the followers that make a majority, and the next tic
 
   t.deepEqual(waiting, [3, 5]);
   t.true(wakes.areDue);
-  wakes.beginTick(false);
-  t.false(wakes.mayWait(heartbeat, 3), 'the turn of a tick leaves nothing for the next one');
-  wakes.endTick();
+  wakes.endTurn();
+  t.deepEqual(woken, []);
+  wakes.beginTick();
+  wakes.endTurn();
   t.deepEqual(woken, [3, 5]);
   t.false(wakes.areDue);
 });
 
+test('a write after a pause wakes the others when it is committed, and not before', (t) => {
+  const { wakes, woken, raft } = wakesOf(3);
+  wakes.answered(2);
+
+  wakes.beginTick();
+  raft.lastLogIndex = 1;
+  t.true(wakes.mayWait(append(100), 3));
+  wakes.endTurn();
+  t.deepEqual(woken, []);
+
+  raft.commitIndex = 1;
+  wakes.endTurn();
+  t.deepEqual(woken, [3]);
+});
+
 test('if a majority is late at a tick, all are woken until some have answered', (t) => {
-  const { wakes } = wakesOf(3);
+  const { wakes, raft } = wakesOf(3);
   wakes.answered(2);
   t.true(wakes.mayWait(heartbeat, 3));
 
-  wakes.beginTick(true);
-  wakes.endTick();
+  raft.lastLogIndex = 1;
+  wakes.beginTick();
+  wakes.endTurn();
 
   t.false(wakes.mayWait(heartbeat, 2));
   t.false(wakes.mayWait(heartbeat, 3));
