@@ -69,8 +69,8 @@ export function allocateSpace(actorsMax: number): SpaceBuffers {
     homes,
     // The last word counts the changes that somebody may wait for.
     pauses: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
-    // The last word counts who waits.
-    waits: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
+    // The last two words count who waits, and hold `quietMs`.
+    waits: new SharedArrayBuffer((actorsMax + 2) * wordBytes),
     clock: allocateClock(),
     silences: allocateSilences(actorsMax),
   };
@@ -130,6 +130,16 @@ export class Space {
     if (isWaiting === (before === waiting)) return;
     addFenced(this.#waits, this.actorsMax, isWaiting ? 1 : -1);
     if (isWaiting) this.#rouse();
+  }
+
+  /** @internal How long a call may be open before its actor must say that it waits. */
+  quietMs(): number {
+    return Atomics.load(this.#waits, this.actorsMax + 1);
+  }
+
+  /** @internal */
+  setQuietMs(ms: number): void {
+    Atomics.store(this.#waits, this.actorsMax + 1, ms);
   }
 
   /** @internal The supervisor of a cluster waits while its network has a fault. */

@@ -7,7 +7,10 @@ import type { ActorId, Space } from '../actor/space.js';
 /** What a client needs from the actor that it lives in. */
 export interface ClientActor {
   readonly id: ActorId;
-  readonly space: Pick<Space, 'incarnation' | 'setWaiting'> & { readonly silences?: Silences };
+  readonly space: Pick<Space, 'incarnation' | 'setWaiting'> & {
+    readonly silences?: Silences;
+    quietMs?(): number;
+  };
   readonly mailbox: Pick<Mailbox, 'drain' | 'release'>;
   link(peer: ActorId): ClientLink | undefined;
 }

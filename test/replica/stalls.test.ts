@@ -11,7 +11,7 @@ function stall({ space, members }: Fleet, self: FleetNode): void {
   const { mailbox, replica } = self;
   let nowMs = 0;
   const clock = { nowMs: () => nowMs };
-  const time = new Timekeeper({ replica, clock, tickMs: 1, space, self, members });
+  const time = new Timekeeper({ raft: {}, replica, clock, tickMs: 1, space, self, members });
   time.turn(() => {
     nowMs += stallMs;
     mailbox.drain((frame) => replica.receive(frame, time.readClock()));

@@ -380,6 +380,7 @@ export class Requests {
     if ((this.#timer !== undefined && !this.#isDozing) || this.#isClosed) return;
     this.#timer?.[Symbol.dispose]();
     this.#isDozing = false;
+    this.#wait.begin();
     this.#timer = this.clock.setTimer(passMs, this.#pass);
   }
 
@@ -411,7 +412,7 @@ export class Requests {
     }
     this.background?.review();
     if (this.#pendingCalls > 0 || this.background?.pursue(nowMs)) {
-      this.#wait.pass(this.#unsettled);
+      this.#wait.pass(this.#unsettled, passMs);
       this.#actOn(this.#sender.pumpAll());
       if (this.#hasHost()) this.passSoon();
       else this.#doze(nowMs);

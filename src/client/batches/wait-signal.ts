@@ -5,36 +5,42 @@
  */
 import type { ClientActor } from '../client-actor.js';
 
-/** 20 ms. A quiescent follower has counted a heartbeat interval in advance, which makes up for them. */
-const quietPasses = 4;
-
 export class WaitSignal {
   readonly #actor: ClientActor;
   #oldest: object | undefined;
-  #passes = 0;
+  #openMs = 0;
 
   constructor(actor: ClientActor) {
     this.#actor = actor;
   }
 
+  /** Work is open, and a pass will follow. With the shortest heartbeats, that would be too late. */
+  begin(): void {
+    if (this.#isOverdue) this.#tell(true);
+  }
+
   /** A pass has left work open. `batches` has the oldest first, and is empty if only a watch waits. */
-  pass([oldest]: Iterable<object>): void {
-    this.#passes = oldest === this.#oldest ? this.#passes + 1 : 1;
+  pass([oldest]: Iterable<object>, passMs: number): void {
+    this.#openMs = oldest === this.#oldest ? this.#openMs + passMs : passMs;
     this.#oldest = oldest;
-    this.#tell(this.#passes >= quietPasses);
+    this.#tell(this.#isOverdue);
   }
 
   /** A batch has got no answer. Calls that give up early must not hide a stalled leader. */
   giveUp(): void {
     this.#tell(true);
-    this.#tell(this.#passes >= quietPasses);
+    this.#tell(this.#isOverdue);
   }
 
   /** Nothing is open. */
   end(): void {
     this.#oldest = undefined;
-    this.#passes = 0;
+    this.#openMs = 0;
     this.#tell(false);
+  }
+
+  get #isOverdue(): boolean {
+    return this.#openMs >= (this.#actor.space.quietMs?.() ?? 0);
   }
 
   #tell(isWaiting: boolean): void {

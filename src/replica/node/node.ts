@@ -197,6 +197,7 @@ class Node implements Behavior {
     this.#exports = new NodeExports(context, replica);
     context.messenger.onReceive((delivered) => answerCall(this.control, delivered));
     this.#time = new Timekeeper({
+      raft: context.data.raft,
       replica,
       clock: space.clock,
       tickMs,

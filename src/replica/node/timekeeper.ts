@@ -8,10 +8,15 @@
 import type { ClientSilence } from '../../actor/silences.js';
 import type { Space } from '../../actor/space.js';
 import type { Member, MemberTable } from '../../memory/member-table.js';
+import type { RaftOptions } from '../../raft/index.js';
 import type { Clock } from '../../time/clock.js';
 import type { Replica } from '../replica.js';
 
+/** A healthy cluster answers within this time. */
+const usualQuietMs = 20;
+
 export interface TimekeeperOptions {
+  readonly raft: Pick<RaftOptions, 'heartbeatTicks'>;
   readonly replica: Replica;
   readonly clock: Pick<Clock, 'nowMs'>;
   /** The unit of the core's timers, in ms. */
@@ -40,7 +45,9 @@ export class Timekeeper {
   readonly #ticks: TickCounter;
 
   constructor(options: TimekeeperOptions) {
-    const { clock, tickMs } = options;
+    const { clock, tickMs, space, raft } = options;
+    // A quiescent follower has counted so much in advance, so it may hear that much later of a call.
+    space.setQuietMs(Math.min(usualQuietMs, ((raft.heartbeatTicks ?? 1) - 1) * tickMs));
     this.#options = options;
     this.#ticks = new TickCounter(tickMs, options.sinceMs ?? clock.nowMs());
   }

@@ -261,11 +261,11 @@ class Gateway implements Behavior, ConnectionOwner {
     return space.incarnation(id) === incarnation && this.#routing.hasLivingMajority;
   }
 
-  /** If a request is open after `passMs`, the nodes are told that somebody waits. */
+  /** If a request is open after `quietMs`, the nodes are told that somebody waits. */
   #awaitNodes(): void {
     if (this.#awaitedUntilMs > 0) return;
     const context = this.#context;
-    this.#awaitedUntilMs = context.space.clock.nowMs() + passMs;
+    this.#awaitedUntilMs = context.space.clock.nowMs() + Math.max(1, context.space.quietMs());
     context.wake();
   }
 

@@ -78,6 +78,7 @@ export class RoamingActor implements ClientActor {
       const own = this.#local ? this.#local.space.incarnation(actor) : this.#incarnations[actor];
       return own ? this.#epoch + own : 0;
     },
+    quietMs: () => this.#local?.space.quietMs?.() ?? 0,
     setWaiting: (_, isWaiting) => {
       this.#isWaiting = isWaiting;
       this.#local?.space.setWaiting(this.#local.id, isWaiting);

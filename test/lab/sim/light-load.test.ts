@@ -17,9 +17,9 @@ const options = {
 const seeds = [1, 2, 3];
 
 /** A cluster that has fallen asleep after a write. */
-async function asleep(t: ExecutionContext, { seed = 1, size = 3 } = {}) {
+async function asleep(t: ExecutionContext, { seed = 1, size = 3, timers = {} } = {}) {
   const nodes = Array.from({ length: size }, (_, at) => `n${at + 1}`);
-  const world = new World({ seed, nodes, clients: 1, options });
+  const world = new World({ seed, nodes, clients: 1, options: { ...options, ...timers } });
   t.teardown(() => world.discard());
   const pass = async (ms: number): Promise<void> => {
     world.stir();
@@ -107,6 +107,23 @@ for (const [how, hurt] of Object.entries({
       await cluster.pass(options.electionTicksMax * options.tickMs);
 
       t.true(cluster.term() > before, `seed ${seed}`);
+    }
+  });
+}
+
+for (const heartbeatTicks of [1, 2, 3]) {
+  test(`with a heartbeat of ${heartbeatTicks} ticks, a stalled sleeper loses its term a tick after the timeout at the latest`, async (t) => {
+    const timers = { heartbeatTicks, electionTicksMin: 6, electionTicksMax: 7 };
+    for (const seed of seeds) {
+      const { store, pass, leader, term } = await asleep(t, { seed, timers });
+      await pass(103 * seed);
+      const before = term();
+
+      stall(leader);
+      store.set('k', 'new').catch(() => {});
+      await pass((timers.electionTicksMin + 1) * options.tickMs);
+
+      t.true(term() > before, `seed ${seed}`);
     }
   });
 }

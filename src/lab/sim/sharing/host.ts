@@ -112,6 +112,7 @@ export class SimulatedHost implements Hosted {
     const space = {
       clock: world.time,
       incarnation: shared.incarnation.bind(shared),
+      quietMs: shared.quietMs.bind(shared),
       setWaiting: shared.setWaiting.bind(shared),
     };
     const context = { ...actor, space, incarnation, wake, messenger, data: this.#record };
