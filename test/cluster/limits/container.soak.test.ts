@@ -9,6 +9,9 @@ import { hangMs } from '../../hang.js';
 const test = process.platform === 'linux' ? ava.serial : ava.serial.skip;
 const program = fileURLToPath(new URL('./fixtures/container.js', import.meta.url));
 const limit = 512;
+// V8 sizes its young generation by the real memory, which the mock does not reach. This is the most
+// that it takes in a container of 2 GiB. Without a limit, Node.js 26 takes twice as much.
+const heapFlag = '--max-semi-space-size=16';
 const cases = [
   ['three nodes on disk', { isOnDisk: true, valueBytes: 1_024 }, 40 * 1_024],
   ['one node on disk', { isOnDisk: true, valueBytes: 1_024, size: 1 }, 160 * 1_024],
@@ -22,7 +25,11 @@ for (const [name, { isOnDisk, ...options }, keysMin] of cases) {
     t.timeout(5 * hangMs);
     const all = { limit, ...options, ...(isOnDisk && { dataDir: directoryOf(t) }) };
 
-    const { stdout } = await promisify(execFile)(process.execPath, [program, JSON.stringify(all)]);
+    const { stdout } = await promisify(execFile)(process.execPath, [
+      heapFlag,
+      program,
+      JSON.stringify(all),
+    ]);
 
     const { keys, peak } = JSON.parse(stdout);
     t.log(stdout.trim());
