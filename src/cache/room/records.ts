@@ -27,7 +27,9 @@ export async function* pagesOf(
   let [page, bytesOfPage]: [Scanned[], number] = [[], 0];
   for (let gt = prefix + from; ; ) {
     try {
-      for await (const { key, value, revision } of store.entries({ gt, lt: prefix + to })) {
+      // `simulate` knows the calls of a cache by the prefix.
+      const range = { prefix, gt, lt: prefix + to };
+      for await (const { key, value, revision } of store.entries(range)) {
         gt = key;
         if (key[prefix.length] === state[prefix.length]) continue;
         const record = space.fromValue(value) as StoredRecord;
