@@ -80,6 +80,8 @@ export class Sweep {
       const targetBytes = Math.min(low * capacity, high * capacity - wantedBytes - spareBytes);
       await this.#shrink(census, targetBytes, census.pool.droppedRank);
       if (this.#keptBytes <= targetBytes || census.pool.droppedRank === 0) return;
+      // In a flood, a second pass would read many new records that only the next sweep may evict.
+      if (wantedBytes > (1 - high) * capacity && this.#keptBytes + wantedBytes <= capacity) return;
       // The pool was too small, but its histogram tells from which age on records have to go.
       const rank = census.pool.rankFor(this.#keptBytes - targetBytes);
       const second = new Census(space, setup);
