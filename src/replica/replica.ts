@@ -203,6 +203,11 @@ export class Replica {
     return this.#isLeader ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
   }
 
+  /** Whether the timers of the core stand still. */
+  get isQuiescent(): boolean {
+    return this.#raft.dueTicks === Number.POSITIVE_INFINITY;
+  }
+
   /** Does what is due after `tick` and the last drain. True if there is more to do at once. */
   flush(silences?: readonly ClientSilence[]): boolean {
     const { machine } = this.#options;

@@ -92,8 +92,10 @@ export class Timekeeper {
   dueMs(): number {
     const { replica, space, self, members } = this.#options;
     const { dueTicks } = replica;
-    if (dueTicks < Number.POSITIVE_INFINITY) return this.#ticks.dueMs(dueTicks);
-    return space.mayQuiesce(self.actor, members.actors) ? dueTicks : this.#ticks.dueMs(1);
+    // Also a node that sleeps until a deadline of its own, such as a TTL, must be woken by a wait.
+    const isAsleep = dueTicks > 1 && replica.isQuiescent;
+    const isAwaited = isAsleep && !space.mayQuiesce(self.actor, members.actors);
+    return this.#ticks.dueMs(isAwaited ? 1 : dueTicks);
   }
 }
 
