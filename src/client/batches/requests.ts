@@ -380,7 +380,7 @@ export class Requests {
     if ((this.#timer !== undefined && !this.#isDozing) || this.#isClosed) return;
     this.#timer?.[Symbol.dispose]();
     this.#isDozing = false;
-    this.#wait.begin();
+    this.#wait.begin(this.clock.nowMs());
     this.#timer = this.clock.setTimer(passMs, this.#pass);
   }
 
@@ -412,7 +412,7 @@ export class Requests {
     }
     this.background?.review();
     if (this.#pendingCalls > 0 || this.background?.pursue(nowMs)) {
-      this.#wait.pass(this.#unsettled, passMs);
+      this.#wait.pass(this.#unsettled, nowMs);
       this.#actOn(this.#sender.pumpAll());
       if (this.#hasHost()) this.passSoon();
       else this.#doze(nowMs);

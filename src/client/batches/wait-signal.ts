@@ -9,18 +9,23 @@ export class WaitSignal {
   readonly #actor: ClientActor;
   #oldest: object | undefined;
   #openMs = 0;
+  /** Up to when `#openMs` is counted. On a busy thread, a pass comes late. */
+  #countedMs: number | undefined;
 
   constructor(actor: ClientActor) {
     this.#actor = actor;
   }
 
   /** Work is open, and a pass will follow. With the shortest heartbeats, that would be too late. */
-  begin(): void {
+  begin(nowMs: number): void {
+    this.#countedMs ??= nowMs;
     if (this.#isOverdue) this.#tell(true);
   }
 
   /** A pass has left work open. `batches` has the oldest first, and is empty if only a watch waits. */
-  pass([oldest]: Iterable<object>, passMs: number): void {
+  pass([oldest]: Iterable<object>, nowMs: number): void {
+    const passMs = Math.round(nowMs - (this.#countedMs ?? nowMs));
+    this.#countedMs = nowMs;
     this.#openMs = oldest === this.#oldest ? this.#openMs + passMs : passMs;
     this.#oldest = oldest;
     this.#tell(this.#isOverdue);
@@ -36,6 +41,7 @@ export class WaitSignal {
   end(): void {
     this.#oldest = undefined;
     this.#openMs = 0;
+    this.#countedMs = undefined;
     this.#tell(false);
   }
 

@@ -114,8 +114,8 @@ class Gateway implements Behavior, ConnectionOwner {
   readonly #toldActors = new Set<ActorId>();
   #lastNumber = 0;
   #sinceSum = 0;
-  /** Until when the nodes are told that somebody waits. 0: they are not. */
-  #awaitedUntilMs = 0;
+  /** When the open requests are looked at next. 0: none is open. */
+  #passAtMs = 0;
 
   constructor(context: ActorContext<GatewayRecord>, folder: SocketFolder, guard?: PipeGuard) {
     const { data, space, incarnation } = context;
@@ -174,17 +174,13 @@ class Gateway implements Behavior, ConnectionOwner {
   }
 
   turn(): boolean {
-    const { mailbox, messenger, space, id } = this.#context;
+    const { mailbox, messenger, space } = this.#context;
     this.#tellChanges();
     mailbox.drain(this.#receive);
     mailbox.release();
     messenger.flush();
     this.#links.flush();
-    if (this.#awaitedUntilMs > 0 && space.clock.nowMs() >= this.#awaitedUntilMs) {
-      this.#relay.expire(this.#clock.nowMs());
-      this.#awaitedUntilMs = this.#relay.isIdle ? 0 : space.clock.nowMs() + passMs;
-      space.setWaiting(id, this.#awaitedUntilMs > 0);
-    }
+    if (this.#passAtMs > 0 && space.clock.nowMs() >= this.#passAtMs) this.#reportWait();
     for (const connection of this.#blocked.size > 0 ? [...this.#blocked] : []) {
       this.#blocked.delete(connection);
       connection.read();
@@ -194,7 +190,7 @@ class Gateway implements Behavior, ConnectionOwner {
   }
 
   dueMs(): number {
-    return this.#awaitedUntilMs || Number.POSITIVE_INFINITY;
+    return this.#passAtMs || Number.POSITIVE_INFINITY;
   }
 
   /** The clients look for the next host at once. */
@@ -261,11 +257,21 @@ class Gateway implements Behavior, ConnectionOwner {
     return space.incarnation(id) === incarnation && this.#routing.hasLivingMajority;
   }
 
+  #reportWait(): void {
+    const { space, id } = this.#context;
+    this.#relay.expire(this.#clock.nowMs());
+    const { openMs } = this.#relay;
+    const leftMs = Math.round(space.quietMs() - (openMs ?? 0));
+    const isOpen = openMs !== undefined;
+    this.#passAtMs = isOpen ? space.clock.nowMs() + (leftMs > 0 ? leftMs : passMs) : 0;
+    space.setWaiting(id, isOpen && leftMs <= 0);
+  }
+
   /** If a request is open after `quietMs`, the nodes are told that somebody waits. */
   #awaitNodes(): void {
-    if (this.#awaitedUntilMs > 0) return;
+    if (this.#passAtMs > 0) return;
     const context = this.#context;
-    this.#awaitedUntilMs = context.space.clock.nowMs() + Math.max(1, context.space.quietMs());
+    this.#passAtMs = context.space.clock.nowMs() + Math.max(1, context.space.quietMs());
     context.wake();
   }
 

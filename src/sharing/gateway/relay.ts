@@ -53,8 +53,10 @@ export class Relay {
     this.#clock = clock;
   }
 
-  get isIdle(): boolean {
-    return this.#pending.size === 0;
+  /** How long the oldest open request has had no answer. Absent if none is open. */
+  get openMs(): number | undefined {
+    const [oldest] = this.#pending.values();
+    return oldest && this.#clock.nowMs() - oldest.sinceMs;
   }
 
   /** Passes on a `write`, `read` or `watch`. False if it has to wait for room. */

@@ -1,6 +1,8 @@
 /** What a lone write costs, and what happens to a cluster that sleeps between its writes. */
 import test, { type ExecutionContext } from 'ava';
 import type { SimNode } from '../../../src/lab/sim/node.js';
+import { hostActors } from '../../../src/lab/sim/sharing/host.js';
+import { SharingMachine } from '../../../src/lab/sim/sharing/machine.js';
 import { World } from '../../../src/lab/sim/world.js';
 import { base } from '../../museum/plan.js';
 
@@ -166,4 +168,70 @@ test('short waits, at any moment around a write, depose nobody', async (t) => {
   }
 
   t.is(term(), before);
+});
+
+test('a leader that sleeps until a key expires is woken with its followers', async (t) => {
+  const { world, store, pass, leader, term } = await asleep(t);
+  void store.set('session', 1, { ttlMs: 60_000 });
+  await pass(100);
+  const before = term();
+
+  for (const follower of world.nodes.filter((node) => node !== leader)) {
+    follower.pause();
+    await pass(500);
+    follower.resume();
+    await pass(500);
+  }
+
+  t.is(term(), before);
+});
+
+test('a thread that is too busy for its timers says at the first one that its call waits', async (t) => {
+  const { world, store, actor, pass, leader } = await asleep(t);
+  const setTimer = world.time.setTimer.bind(world.time);
+  world.time.setTimer = (ms, callback) => setTimer(ms === 5 ? 100 : ms, callback);
+
+  stall(leader);
+  store.set('k', 'new').catch(() => {});
+  await pass(99);
+  t.false(world.wiring.space.isWaiting(actor));
+  await pass(2);
+
+  t.true(world.wiring.space.isWaiting(actor));
+});
+
+test('the calls of another process count as waiting only when one has been open for 20 ms @slow', async (t) => {
+  const slow = { ...options, latencyMs: { minMs: 2, maxMs: 2 } };
+  const clients = { clients: 0, clientsMax: hostActors.length };
+  const world = new World({ seed: 1, nodes: ['n1'], options: slow, ...clients });
+  t.teardown(() => world.discard());
+  const machine = new SharingMachine(world);
+  const pass = async (ms: number): Promise<void> => {
+    world.stir();
+    await world.settle();
+    let isDue = false;
+    world.time.setTimer(ms, () => {
+      isDue = true;
+    });
+    await world.runWhile(() => {
+      world.stir();
+      return !isDue;
+    });
+  };
+  const stores = [];
+  for (const role of ['program', 'reader'] as const) {
+    const member = { process: machine.kernel.spawn(), role, isSick: false };
+    void machine.open(member).then(({ store }) => stores.push(store));
+    await pass(2_000);
+  }
+  const waitsAfter = async (ms: number): Promise<boolean> => {
+    stores[1].set('k', ms).catch(() => {});
+    await pass(ms);
+    return world.wiring.space.isWaiting(hostActors[0]);
+  };
+
+  for (let call = 0; call < 30; call += 1) t.false(await waitsAfter(3));
+  stall(world.nodes[0]);
+
+  t.true(await waitsAfter(23));
 });
