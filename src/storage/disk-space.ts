@@ -221,7 +221,9 @@ export class DiskSpace implements DiskUsage {
     const snapshotBytes = this.#owner.snapshotBytes();
     const bytes = Math.max(segmentBytes.closed, 2 * logBytes, snapshotBytes);
     const isShort = logBytes + snapshotBytes < segmentBytes.most;
-    return isShort ? Math.min(bytes, segmentBytes.first) : bytes;
+    // Before the first snapshot, a full disk has no older files to give up for it, only the spare.
+    const shortBytes = snapshotBytes === 0 ? segmentBytes.most / 2 : segmentBytes.first;
+    return isShort ? Math.min(bytes, shortBytes) : bytes;
   }
 
   /** A small store with few writes would fill it with entries that a start only has to check. */

@@ -95,6 +95,23 @@ test.serial('a disk that others have filled serves deletes, and gets room back',
   t.true(bytesIn(join(dataDir, 'n1')) < before / 2);
 });
 
+test.serial(
+  'a store without a snapshot can keep half of its data when others fill the disk',
+  async (t) => {
+    const options = { ...patient, dataDir: directoryOf(t), size: 1, threads: 0 };
+    await using cluster = await createCluster(options);
+    for (let at = 0; at < 100; at += 1)
+      await cluster.set(`${at < 50 ? 'kept' : 'file'}/${at}`, value);
+    await cluster.disk('n1', { freeBytes: 0 });
+    await fill(cluster);
+
+    await cluster.delete({ prefix: 'file/' });
+    await cluster.set('again', value);
+
+    t.is(await cluster.count({}), 51);
+  },
+);
+
 test.serial('refused writes take no room, however many come', async (t) => {
   await using cluster = await createCluster({ ...patient, dataDir: directoryOf(t), threads: 0 });
   await cluster.disk(cluster.nodes, { freeBytes: 0 });
