@@ -148,3 +148,19 @@ test('the sleep of a follower counts as a tick less than a heartbeat interval of
   node.raft.tick(1);
   t.is(node.raft.role, 'candidate');
 });
+
+test('a late copy of an append wakes a follower, and the leader sends it to sleep again', (t) => {
+  const net = quiescent();
+  const appends = [];
+  net.onArrival = (message) => {
+    if (message.kind === 'append-entries') appends.push(message);
+  };
+  net.propose('n1', 'y');
+  pass(net, 1);
+
+  net.node(appends[0].to).step(appends[0]);
+  net.settle();
+  pass(net, 1);
+
+  t.deepEqual(dueTicks(net), [Infinity, Infinity, Infinity]);
+});

@@ -87,3 +87,17 @@ test('on a network with faults everybody is woken, so a distant follower hides n
   hasFaults = false;
   t.true(wakes.mayWait(append(100), 3));
 });
+
+test('if the quick follower stalls in a lone write, the next tick wakes the other', (t) => {
+  const { wakes, woken, raft } = wakesOf(3);
+  wakes.answered(2);
+  wakes.beginTick();
+  raft.lastLogIndex = 1;
+  wakes.mayWait(append(100), 3);
+  wakes.endTurn();
+
+  wakes.beginTick();
+  wakes.endTurn();
+
+  t.deepEqual(woken, [3]);
+});

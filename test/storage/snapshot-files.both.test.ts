@@ -154,3 +154,19 @@ for (const end of ['closed', 'killed'] as const) {
     t.true(most <= 2, `${most} snapshots`);
   });
 }
+
+test('each full piece of a snapshot is synced at once, wherever its parts end', (t) => {
+  const fileSystem = new SimulatedDisk();
+  const storage = openFileStorage({ ...options, snapshotBytesMax: 2 ** 22, fileSystem });
+  const sync = mock.fn();
+  const openFile = fileSystem.open.bind(fileSystem);
+  fileSystem.open = (...args) => ({ ...openFile(...args), sync });
+  const sink = storage.beginSnapshot({ index: 1, term: 1 });
+  const parts = [1, 2, 3].map((byte) => Buffer.alloc(400_000, byte));
+
+  for (const part of parts) sink.write(part);
+
+  t.is(sync.mock.callCount(), 1);
+  sink.finish();
+  t.true(Buffer.concat(parts).equals(loadSnapshot(storage).bytes));
+});

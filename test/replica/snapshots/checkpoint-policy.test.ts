@@ -50,6 +50,7 @@ const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
   'that log in memory': [{ ...small, disk: undefined }, false],
   'that log and a stated checkpointBytes': [{ ...small, boundsReplay: false }, false],
   'that log and a state of half its size': [{ ...small, nextBytes: 4 * mib }, false],
+  'that log and a last snapshot of half its size': [{ ...small, lastBytes: 4 * mib }, false],
   'that log in a few large entries': [{ ...small, ...after(8) }, false],
   'many small entries': [{ unsaved: { entries: 2 ** 16, commands: 2 ** 16, bytes: mib } }, true],
   'a tiny state and 1,000 single writes': [{ ...tiny, ...writes(1_000, 1_000) }, false],
