@@ -1,20 +1,25 @@
 /** A sweep of a cache that is far larger than its pages and its pool. */
 import test from 'ava';
 import { StoreCache } from '../../src/cache/cache.js';
+import { Ledger } from '../../src/cache/format/ledger.js';
 import { cacheLimits } from '../../src/cache/limits.js';
+import { spaceOf } from '../../src/cache/overview.js';
+import { isSweeping } from '../../src/cache/room/sweep.js';
 import { until } from '../until.js';
-import { hitsOf, keysOf, setAll, storedBytes, storeOf } from './helpers.js';
+import { cacheOf, hitsOf, keysOf, setAll, storedBytes, storeOf } from './helpers.js';
 
 const bytesMax = 500_000;
 const limits = { ...cacheLimits, pageRecords: 10, poolRecords: 40 };
 const orders = { rising: (at) => `${1_000 + at}`, falling: (at) => `${9_000 - at}` };
 
-/** A cache of 900 entries, just before its first sweep. Scans stop after `scans.allowed` records. */
-async function nearlyFull(t, keyOf = orders.rising) {
+/** With 900 entries, it is just before its first sweep. Scans stop after `scans.allowed` records. */
+async function filled(t, keyOf = orders.rising, count = 900) {
   const store = await storeOf(t);
-  const scans = { read: 0, allowed: Infinity };
-  t.teardown(() => Object.assign(scans, { allowed: Infinity }));
+  const scans = { read: 0, passes: 0, allowed: Infinity, isHanging: false };
+  t.teardown(() => Object.assign(scans, { allowed: Infinity, isHanging: false }));
   async function* entries(range) {
+    if (range.gt?.endsWith('/e')) scans.passes += 1;
+    if (scans.isHanging) await until(() => !scans.isHanging);
     for await (const entry of store.entries(range)) {
       if (range.gt && ++scans.read > scans.allowed) await until(() => scans.read <= scans.allowed);
       yield entry;
@@ -22,14 +27,14 @@ async function nearlyFull(t, keyOf = orders.rising) {
   }
   const get = (_, name) => (name === 'entries' ? entries : store[name]?.bind(store));
   const cache = new StoreCache(new Proxy({}, { get }), 'c', { bytesMax }, limits);
-  const keys = Array.from({ length: 900 }, (_, at) => keyOf(at));
-  for (let at = 0; at < 900; at += 20) await setAll(cache, keys.slice(at, at + 20), 420);
+  const keys = Array.from({ length: count }, (_, at) => keyOf(at));
+  for (let at = 0; at < count; at += 20) await setAll(cache, keys.slice(at, at + 20), 420);
   return { store, cache, keys, scans };
 }
 
 for (const [order, keyOf] of Object.entries(orders)) {
   test(`a writer gets room before a sixth of the cache is read (${order} keys) @slow`, async (t) => {
-    const { store, cache, scans } = await nearlyFull(t, keyOf);
+    const { store, cache, scans } = await filled(t, keyOf);
     scans.allowed = 150;
 
     t.true(await cache.set('large', 'x'.repeat(55_000), { timeoutMs: 20_000 }));
@@ -38,7 +43,7 @@ for (const [order, keyOf] of Object.entries(orders)) {
   });
 
   test(`a sweep evicts the oldest entries, also beyond its pool (${order} keys) @slow`, async (t) => {
-    const { cache, keys } = await nearlyFull(t, keyOf);
+    const { cache, keys } = await filled(t, keyOf);
 
     for (const key of keysOf('k', 4)) await setAll(cache, [key], 4_500).then(() => cache.stats());
 
@@ -51,7 +56,7 @@ for (const [order, keyOf] of Object.entries(orders)) {
 }
 
 test('removals pass a set that waits for room, unless they concern it @slow', async (t) => {
-  const { cache, keys, scans } = await nearlyFull(t);
+  const { cache, keys, scans } = await filled(t);
   const options = { timeoutMs: 20_000 };
   scans.allowed = 0;
 
@@ -63,4 +68,35 @@ test('removals pass a set that waits for room, unless they concern it @slow', as
 
   t.deepEqual(await Promise.all([...sets, ...behind]), [[true], [true], undefined, true]);
   t.is(await hitsOf(cache, keysOf('k', 2)), 0);
+});
+
+test('overwrites evict nothing from a cache that is mostly empty @slow', async (t) => {
+  const { cache, keys } = await filled(t, orders.rising, 250);
+
+  for (let turn = 0; turn < 20; turn += 1) await setAll(cache, ['large'], 60_000);
+
+  t.is(await hitsOf(cache, keys), keys.length);
+});
+
+test('a sweep that wakes after a takeover makes no room for later writes @slow', async (t) => {
+  const { store, cache, keys, scans } = await filled(t, orders.rising, 50);
+  const other = cacheOf(store, bytesMax);
+  scans.allowed = 0;
+  while (scans.read === 0) await setAll(cache, ['k'], 5_000);
+  scans.isHanging = true;
+
+  for (let turn = 0; turn < 20; turn += 1) await setAll(other, ['k'], 30_000);
+  Object.assign(scans, { allowed: Infinity, isHanging: false });
+  await cache.stats();
+
+  t.is(await hitsOf(cache, keys), keys.length);
+});
+
+test('in a flood, a sweep ends without a second pass @slow', async (t) => {
+  const { store, cache, scans } = await filled(t, orders.falling);
+
+  await setAll(cache, ['0'], 55_000);
+  await until(async () => !isSweeping(await Ledger.read(spaceOf(store, 'c'))));
+
+  t.is(scans.passes, 1);
 });

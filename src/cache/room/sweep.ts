@@ -64,7 +64,7 @@ export class Sweep {
 
   /** `capacityOf` gets the bytes that the records take. */
   async run(capacityOf: (bytes: number) => number, hits: Iterable<string> = []): Promise<void> {
-    const [space, { taken, paidBytes }] = [this.#space, this.#ledger];
+    const [space, { paidBytes }] = [this.#space, this.#ledger];
     const stopHeartbeat = this.#startHeartbeat();
     try {
       if (this.#hasOldPages) await replaceDirectory(space);
@@ -73,7 +73,7 @@ export class Sweep {
       for await (const _ of this.#scan(census, setup.capacity));
       this.#keptBytes += census.bytes - paidBytes;
       this.#isCounted = true;
-      const wantedBytes = (await Ledger.read(space)).taken - taken;
+      const wantedBytes = await this.#wantedBytes();
       const [capacity, { low, high }] = [capacityOf(census.bytes), watermarks];
       // Without room to spare, the next sweep would end the grants of those who wait for this one.
       const spareBytes = Math.min(wantedBytes, (high - low) * capacity);
@@ -99,20 +99,33 @@ export class Sweep {
   /** Deletes garbage as it goes. If writers run out of room, it evicts the oldest records so far. */
   async *#scan(census: Census, capacity: number): AsyncGenerator<void> {
     const [space, { read }, startBytes] = [this.#space, census, this.#keptBytes];
+    // After the bound has fallen far, only the count can tell how much must go.
+    const isWithinReach = (1 - early.share) * startBytes < capacity;
+    let records: number | undefined;
+    // Overwrites fill the ledger, too. To count the keys is far cheaper than to read them.
+    const seemsHalfFull = async (): Promise<boolean> => {
+      if (this.#ledger.sweep.keptBytes > capacity / 2) return true;
+      // A long count may outlast the history of the store.
+      records ??= await space.store.count({ prefix: space.keys.prefix }).catch(() => Infinity);
+      return records * (read.bytes / read.records) > capacity / 2;
+    };
     for await (const _ of census.scan()) {
       yield;
       const pages = Math.max(read.records / space.limits.pageRecords, read.bytes / pageBytes);
       if (pages < early.pages) continue;
-      const wantedBytes = (await Ledger.read(space)).taken - this.#ledger.taken;
       const targetBytes = Math.max(
-        watermarks.urgent * capacity - wantedBytes,
+        watermarks.urgent * capacity - (await this.#wantedBytes()),
         startBytes - early.share * read.bytes,
       );
-      // After the bound has fallen far, only the count can tell how much must go.
-      const isWithinReach = (1 - early.share) * startBytes < capacity;
-      if (await this.#shrink(census, isWithinReach ? targetBytes : Infinity, 0))
-        await this.#store();
+      const mayEvict = isWithinReach && (await seemsHalfFull());
+      if (await this.#shrink(census, mayEvict ? targetBytes : Infinity, 0)) await this.#store();
     }
+  }
+
+  /** The grants of its epoch. After a takeover, the next sweep provides for them. */
+  async #wantedBytes(): Promise<number> {
+    const { epoch, taken } = await Ledger.read(this.#space);
+    return epoch === this.epoch ? taken - this.#ledger.taken : 0;
   }
 
   /** Deletes the garbage, and evicts down to the target. False if there was nothing to delete. */
