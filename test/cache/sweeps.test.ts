@@ -1,9 +1,10 @@
 /** A sweep of a cache that is far larger than its pages and its pool. */
 import test from 'ava';
 import { StoreCache } from '../../src/cache/cache.js';
-import { Ledger } from '../../src/cache/format/ledger.js';
+import { Ledger, ledgerBytes } from '../../src/cache/format/ledger.js';
 import { cacheLimits } from '../../src/cache/limits.js';
 import { spaceOf } from '../../src/cache/overview.js';
+import { Census } from '../../src/cache/room/census.js';
 import { isSweeping } from '../../src/cache/room/sweep.js';
 import { until } from '../until.js';
 import { cacheOf, hitsOf, keysOf, setAll, storedBytes, storeOf } from './helpers.js';
@@ -11,6 +12,11 @@ import { cacheOf, hitsOf, keysOf, setAll, storedBytes, storeOf } from './helpers
 const bytesMax = 500_000;
 const limits = { ...cacheLimits, pageRecords: 10, poolRecords: 40 };
 const orders = { rising: (at) => `${1_000 + at}`, falling: (at) => `${9_000 - at}` };
+
+function withEntries(store, entries) {
+  const get = (_, name) => (name === 'entries' ? entries : store[name]?.bind(store));
+  return new Proxy({}, { get });
+}
 
 /** With 900 entries, it is just before its first sweep. Scans stop after `scans.allowed` records. */
 async function filled(t, keyOf = orders.rising, count = 900) {
@@ -25,8 +31,7 @@ async function filled(t, keyOf = orders.rising, count = 900) {
       yield entry;
     }
   }
-  const get = (_, name) => (name === 'entries' ? entries : store[name]?.bind(store));
-  const cache = new StoreCache(new Proxy({}, { get }), 'c', { bytesMax }, limits);
+  const cache = new StoreCache(withEntries(store, entries), 'c', { bytesMax }, limits);
   const keys = Array.from({ length: count }, (_, at) => keyOf(at));
   for (let at = 0; at < count; at += 20) await setAll(cache, keys.slice(at, at + 20), 420);
   return { store, cache, keys, scans };
@@ -100,3 +105,21 @@ test('in a flood, a sweep ends without a second pass @slow', async (t) => {
 
   t.is(scans.passes, 1);
 });
+
+for (const codec of ['balsa', 'json', 'bytes']) {
+  test(`a sweep counts chunks exactly, and reads only those of a damaged value (${codec}) @slow`, async (t) => {
+    const store = await storeOf(t, { codec, valueBytesMax: 4_096 });
+    const [cache, read] = [cacheOf(store), []];
+    await setAll(cache, keysOf('k', 3), 10_000);
+    for await (const key of store.keys({ prefix: 'balsa-cache/v1/c/c/', limit: 1 }))
+      await store.delete(key);
+    const entries = (range) => read.push(range.gt) && store.entries(range);
+    const space = spaceOf(withEntries(store, entries), 'c');
+    const census = new Census(space, { epoch: 1_000, capacity: bytesMax, hits: [] });
+
+    for await (const _ of census.scan());
+
+    t.is(census.bytes + ledgerBytes(space), (await cache.stats()).bytes);
+    t.is(read.filter((gt) => gt.includes('/c/c/')).length, 1);
+  });
+}

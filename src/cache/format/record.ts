@@ -24,6 +24,8 @@ export interface Links {
   readonly tags?: readonly TagLink[];
   /** The value is in chunks with this token. `pages` has a number for each chunk. */
   readonly chunks?: { readonly token: string; readonly pages: readonly number[] };
+  /** What the chunks cost together. Version 1 does not tell. */
+  readonly bytes?: number;
   /** Names a claim. */
   readonly claim?: string;
 }

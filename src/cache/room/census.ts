@@ -50,7 +50,7 @@ export class Census {
     for (const key of hits) this.#access(accessOf(key), epoch);
   }
 
-  /** Yields after each page, and after each large value. */
+  /** Yields after each page, and after each large value that does not tell its size. */
   async *scan(): AsyncGenerator<void> {
     const space = this.#space;
     // Pins are read before entries, so a value that is being written shows one of the two.
@@ -60,16 +60,14 @@ export class Census {
       const tags = await this.#tokensOfTags(links);
       for (const [at, one] of page.entries()) {
         const own = links[at] as Links;
-        const token = own.chunks?.token;
-        const chunks = token && tokens.delete(token) ? await this.#chunksOf(token) : none;
-        this.#add(one, own, chunks, tags);
-        if (token) yield;
+        this.#add(one, own, own.chunks ? await this.#linkedChunks(one, own, tokens) : none, tags);
+        if (own.chunks && !own.bytes) yield;
       }
       yield;
     }
-    for (const [token, isPinned] of tokens) {
+    for (const [token, count] of tokens) {
       const [first, ...chunks] = await this.#chunksOf(token);
-      if (first && isPinned) this.#offer(first, this.#epoch - first.revision, chunks);
+      if (first && count === Infinity) this.#offer(first, this.#epoch - first.revision, chunks);
       else if (first) this.garbage.push(first, ...chunks);
       yield;
     }
@@ -138,6 +136,18 @@ export class Census {
       else this.garbage.push(report);
       left -= report.bytes;
     }
+  }
+
+  /** Chunks are older than their entry. If all are there, an old entry saves reading them. */
+  async #linkedChunks(entry: Item, links: Links, tokens: Map<string, number>): Promise<Item[]> {
+    const { chunks, bytes } = links;
+    const isWhole = chunks && tokens.get(chunks.token) === chunks.pages.length;
+    if (!chunks || !tokens.delete(chunks.token)) return [];
+    if (!bytes || !isWhole || entry.revision > this.#epoch)
+      return await this.#chunksOf(chunks.token);
+    this.bytes += bytes;
+    const keys = this.#space.linkedKeys({ chunks });
+    return keys.map((key, at) => ({ key, revision: 0, bytes: at === 0 ? bytes : 0 }));
   }
 
   /** Counts the pin and the chunks of a value, and resolves to those from before the epoch. */

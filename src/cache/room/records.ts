@@ -7,6 +7,7 @@ import { type CacheSpace, requestBytesOf } from '../format/space.js';
 /** What a sweep needs to delete a record, and to free its room. */
 export interface Item {
   readonly key: string;
+  /** 0 for a chunk that was not read. No chunk is written twice, so its delete needs no check. */
   readonly revision: number;
   readonly bytes: number;
 }
@@ -48,14 +49,14 @@ export async function* pagesOf(
   }
 }
 
-/** The tokens of all large values, and whether each has a pin. It reads no chunk. */
-export async function chunkTokensOf({ store, keys }: CacheSpace): Promise<Map<string, boolean>> {
-  const [prefix, tokens] = [`${keys.prefix}c/`, new Map<string, boolean>()];
+/** The tokens of all large values, with the number of their chunks, or `Infinity` if they have a pin. */
+export async function chunkTokensOf({ store, keys }: CacheSpace): Promise<Map<string, number>> {
+  const [prefix, tokens] = [`${keys.prefix}c/`, new Map<string, number>()];
   for (let gt = prefix; ; ) {
     try {
       for await (gt of store.keys({ prefix, gt })) {
         const token = gt.slice(prefix.length, gt.lastIndexOf('-'));
-        if (!tokens.has(token)) tokens.set(token, gt.endsWith('-'));
+        tokens.set(token, gt.endsWith('-') ? Infinity : (tokens.get(token) ?? 0) + 1);
       }
       return tokens;
     } catch (error) {
@@ -69,11 +70,14 @@ export async function deleteUnchanged(space: CacheSpace, items: readonly Item[])
   for (let left of requestsOf(space, items, ({ key }) => key)) {
     while (left.length > 0) {
       const write = space.store.atomic();
-      for (const { key, revision } of left) write.check({ key, revision }).delete(key);
+      const checked = left.filter(({ revision }) => revision > 0);
+      for (const { key, revision } of checked) write.check({ key, revision });
+      for (const { key } of left) write.delete(key);
       const { succeeded, entries } = await write.commit();
       if (succeeded) break;
-      const now = entries ?? (await Promise.all(left.map(({ key }) => space.store.entry(key))));
-      left = left.filter(({ revision }, at) => now[at]?.revision === revision);
+      const now = entries ?? (await Promise.all(checked.map(({ key }) => space.store.entry(key))));
+      const changed = new Set(checked.filter(({ revision }, at) => now[at]?.revision !== revision));
+      left = left.filter((item) => !changed.has(item));
     }
   }
 }

@@ -7,6 +7,7 @@ import {
   type Content,
   headerBytes,
   type Links,
+  recordOf,
   type StoredRecord,
   type TagLink,
 } from '../format/record.js';
@@ -89,8 +90,12 @@ export function valueSteps(space: CacheSpace, target: Target, packed: Packed): P
   const expiresAt = ttlMs === undefined ? 0 : Math.floor(nowMs()) + ttlMs;
   const expiry = ttlMs === undefined ? undefined : { ttlMs };
   const contentOf =
-    (kind: Content['kind'], payload: Packed['payload'], chunks?: Links['chunks']) =>
-    (): Content => ({ kind, expiresAt, links: linksOf(tags(), chunks), payload });
+    (kind: Content['kind'], payload: Packed['payload'], large?: Links) => (): Content => ({
+      kind,
+      expiresAt,
+      links: linksOf(tags(), large),
+      payload,
+    });
   const entry = (content: () => Content): PutStep =>
     putStep(space, { kind: 'put', key, content, expiry, condition });
   const whole = entry(contentOf(packed.kind, packed.payload));
@@ -101,15 +106,18 @@ export function valueSteps(space: CacheSpace, target: Target, packed: Packed): P
     return putStep(space, { kind: 'put', key: space.keys.chunk(token, at), content, expiry });
   });
   const chunks = { token, pages: parts.map(() => 0) };
+  const costOf = ({ key, content }: PutStep): number =>
+    space.costOfRecord(key, space.fromValue(space.toValue(recordOf(content()))) as StoredRecord);
+  const bytes = parts.reduce((sum, part) => sum + costOf(part), 0);
   const pin = {
     key: space.keys.chunk(token, ''),
-    content: contentOf('c', '', chunks),
+    content: contentOf('c', '', { chunks }),
     expiry: pinExpiry,
   };
   return [
     putStep(space, { kind: 'pin', ...pin }),
     ...parts,
-    entry(contentOf(packed.kind, '', chunks)),
+    entry(contentOf(packed.kind, '', { chunks, bytes })),
   ];
 }
 
@@ -135,9 +143,8 @@ function putStep(space: CacheSpace, given: Omit<PutStep, 'bytes'>): PutStep {
   return { kind, key, bytes, content, condition, expiry };
 }
 
-function linksOf(tags: readonly TagLink[], chunks: Links['chunks']): Links | undefined {
-  if (chunks === undefined) return tags.length === 0 ? undefined : { tags };
-  return { tags, chunks };
+function linksOf(tags: readonly TagLink[], large: Links | undefined): Links | undefined {
+  return large || tags.length > 0 ? { tags, ...large } : undefined;
 }
 
 function partsOf(space: CacheSpace, { payload }: Packed): Uint8Array[] {
