@@ -20,8 +20,8 @@ const idleLeaseMs = 1_000;
 /** The bound of the newest handle holds for so long after its use. */
 const heldMs = 5_000;
 
-/** A shorter `storeWaitMs` may end within the commits of one step, or within the sweeps for its room. */
-const stepMs = { roomy: 100, crowded: 1_000 };
+/** A shorter `storeWaitMs` may end within the commits of one step. */
+const stepMs = 100;
 
 const isWrite = ({ call }: Made) => /^cache\.(?:set|getOrLoad)$/.test(call.method);
 
@@ -156,8 +156,7 @@ class CacheProgram implements Program {
     for (const { type, handle: id, atMs, code, message } of history.events) {
       if (type !== 'error' || atMs < history.round.beginMs) continue;
       const handle = this.#handles.get(id);
-      const mayTimeOut =
-        handle.storeWaitMs < stepMs[this.#crowdedMs() <= atMs ? 'crowded' : 'roomy'];
+      const mayTimeOut = handle.storeWaitMs < stepMs;
       if (code === 'RAFT_TIMEOUT' ? mayTimeOut : this.#mayOverload(handle)) continue;
       history.fail(`onError was called without a reason: ${message}`);
     }
