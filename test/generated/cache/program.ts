@@ -186,6 +186,8 @@ class CacheProgram implements Program {
         history.fail(`the cache does not cache again: ${lineOf(written)}`);
       }
     }
+    // A slow load may still run, and needs its lease until it ends.
+    for (let left = 60; left > 0 && this.#loads.size > 0; left -= 1) await round([], idleLeaseMs);
     await round([], idleLeaseMs);
     this.#isEnding = true;
     await round([]);
