@@ -185,3 +185,18 @@ test.serial('the reports of an older handle do not undo a raised bound @slow', (
     t.is(await hitsOf(raised, keys), keys.length);
   }),
 );
+
+soak('writers that find no room let the others spend their grants', async (t) => {
+  const write = async (cache, name: string) => {
+    for (const key of keysOf(name, 6)) await setAll(cache, [key], 4_500);
+  };
+
+  await virtually(
+    async ({ on }) => {
+      const startMs = Date.now();
+      await Promise.all(keysOf('p', 9).map((name) => on(name, (cache) => write(cache, name))));
+      t.true(Date.now() - startMs < 1_250, `${Date.now() - startMs} ms of virtual time`);
+    },
+    { bytesMax: 20_000 },
+  );
+});

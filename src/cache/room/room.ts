@@ -4,6 +4,7 @@
  */
 import type { ExpiryOptions } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
+import { nowMs } from '../../feature/ambient.js';
 import { type Usage, usageOf } from '../../feature/usage.js';
 import { Ledger, ledgerBytes, type State } from '../format/ledger.js';
 import { recordOf } from '../format/record.js';
@@ -28,6 +29,8 @@ interface View {
   readonly usage: Usage | undefined;
   readonly hasOldPages: boolean;
 }
+
+const pollMsMax = 50;
 
 export class Room {
   /** What the records could take at the last look. */
@@ -165,16 +168,21 @@ export class Room {
   /** Waits until a sweep has raised `freed` so far. It needs no wall clock to see that one is dead. */
   async #await(epoch: number, freed: number): Promise<'granted' | 'ended' | 'stuck'> {
     const { space } = this.#parts;
+    const startMs = nowMs();
     for (
       let [ms, silentMs, seen] = [1, 0, 0];
       silentMs < silenceMs;
-      ms = Math.min(1.1 * ms + 0.2, 50)
+      ms = Math.min(1.1 * ms + 0.2, pollMsMax)
     ) {
       await (this.#sweeping ? Promise.race([this.#sweeping, pause(ms)]) : pause(ms));
       const ledger = await Ledger.read(space);
       if (ledger.epoch !== epoch) return 'ended';
       if (ledger.sweep.freed >= freed) return 'granted';
-      if (ledger.sweep.aliveAt === 0) return 'ended';
+      if (ledger.sweep.aliveAt === 0) {
+        // The next sweep ends the grants that this one has covered, so their owners get time first.
+        await pause(Math.min(Math.abs(nowMs() - startMs) / 2, pollMsMax));
+        return 'ended';
+      }
       const revision = ledger.revisionOf(space.keys.sweep);
       [silentMs, seen] = [revision === seen && !this.#sweeping ? silentMs + ms : 0, revision];
     }
