@@ -9,7 +9,7 @@ import { newToken } from '../feature/ambient.js';
 import { checkOwn } from '../feature/arguments.js';
 import { allSettled } from '../runtime/promises.js';
 import { onAbort } from '../time/on-abort.js';
-import { Room } from './changes.js';
+import { noReserve, Room, reserve } from './changes.js';
 import { addWithin } from './edits.js';
 import { raiseHints } from './groups/hints.js';
 import { generatedId, nextPath, pathsOf, rankOf, suffixOf } from './keys.js';
@@ -123,11 +123,11 @@ export class Adder {
     return position;
   }
 
-  /** Call it before the commit of these jobs. */
-  async hint(jobs: readonly NewJob[]): Promise<void> {
+  /** Call it before the commit of these jobs. Only a transaction can add them to a full store. */
+  async hint(jobs: readonly NewJob[], tx?: BalsaTransaction): Promise<void> {
     const ofGroups = jobs.filter(({ body }) => body.group !== undefined);
     const priority = ofGroups.reduce((top, job) => Math.max(top, job.priority), 0);
-    await raiseHints(this.#ledger, { priority });
+    await raiseHints(this.#ledger, { priority }, tx ? reserve : noReserve);
   }
 
   #suffixOf(group: string | undefined): string {
@@ -146,7 +146,7 @@ export class Adder {
     const id = jobs[0]?.fields.id;
     checkOwn(this.#ledger.traits, tx, 'openQueue');
     const position = await this.positionFor(jobs[0] && ruleOf(jobs[0]));
-    if (this.#hasRules) await this.hint(jobs);
+    if (this.#hasRules) await this.hint(jobs, tx);
     // The caller has heard that nothing was added, and may go on with its transaction.
     signal?.throwIfAborted();
     const add = (writer: JobWriter): AddResult[] =>

@@ -7,7 +7,7 @@ import { departureOf } from './counters.js';
 import { groupIn, nextPath } from './keys.js';
 import type { Check, Ledger, StoredJob } from './ledger.js';
 import { observedCommit } from './observed.js';
-import { brief, headBytes, type JobRecord, without } from './records.js';
+import { brief, hasBegun, headBytes, type JobRecord, without } from './records.js';
 import { isReplacedBy } from './succession.js';
 import type { JobError } from './types.js';
 import {
@@ -27,7 +27,7 @@ const otherOperations = 8;
 /** A job gains little on its way, so a full store lets it go on. New jobs get no reserve. */
 export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 19 };
 /** For bytes that stay. It asks for too much to get the last part, which leases and claims need. */
-export const lastingReserve: typeof reserve = { reserveBytes: 2 ** 20 };
+const lastingReserve: typeof reserve = { reserveBytes: 2 ** 20 };
 
 /** A full store accepts such a commit only if it does not grow by it. */
 export const noReserve: typeof reserve = { reserveBytes: 0 };
@@ -88,6 +88,16 @@ export function isStoreFull(error: unknown): boolean {
 
 export function isFailure({ job, to }: Change): boolean {
   return (to?.record.attempts ?? 0) > (job.record.attempts ?? 0);
+}
+
+/** A job's first failure or snooze gives it more fields, and a key for its id. Later ones add little. */
+export function grows({ job, to }: Change): boolean {
+  return to !== undefined && !hasBegun(job.record) && hasBegun(to.record);
+}
+
+/** How much of the reserve a batch of these changes may take. */
+export function reserveFor({ count, bytes }: Batch, changes: readonly Change[]): typeof reserve {
+  return bytes > 0 && changes.slice(0, count).some(grows) ? lastingReserve : reserve;
 }
 
 function runsAgain({ job, to }: Change): boolean {
@@ -176,13 +186,14 @@ export async function commitAll(
   ledger: Ledger,
   changes: readonly Change[],
   complete?: (batch: Batch, isLast: boolean) => void,
-  options: typeof reserve = reserve,
+  options?: typeof reserve,
 ): Promise<boolean> {
   for (let rest = changes, limit = Infinity; rest.length > 0; ) {
     const batch = batchOf(ledger, rest.slice(0, limit));
     const { write, count } = batch;
     complete?.(batch, count === rest.length);
-    const commit = observedCommit(ledger, { changes: rest, count }, write.commit(options));
+    const share = options ?? reserveFor(batch, rest);
+    const commit = observedCommit(ledger, { changes: rest, count }, write.commit(share));
     try {
       if (!(await commit).succeeded) return false;
     } catch (error) {

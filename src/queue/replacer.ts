@@ -33,7 +33,7 @@ export class Replacer {
   ): Promise<void> {
     const { signal } = call;
     if (tx) {
-      await editWithin({ tx, signal }, this.#ledger.boundTo(call), id, this.#decide(job));
+      await editWithin({ tx, signal }, this.#ledger.boundTo(call), id, this.#decide(job, tx));
       return;
     }
     let listener: Disposable | undefined;
@@ -66,10 +66,10 @@ export class Replacer {
     this.#lines.delete(id);
   }
 
-  #decide(next: NewJob): Decide {
+  #decide(next: NewJob, tx?: BalsaTransaction): Decide {
     return async ({ job, successor }) => {
       const position = await this.#adder.positionFor('replace');
-      await this.#adder.hint([next]);
+      await this.#adder.hint([next], tx);
       const replaces = job?.state === 'active' ? job.rank : undefined;
       return {
         changes: removalsOf(successor, replaces ? undefined : job),

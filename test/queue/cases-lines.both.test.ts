@@ -203,3 +203,21 @@ for (const [plain, priority] of [
     );
   }
 }
+
+soak(
+  'the job behind a cancelled one lets one other job go first',
+  staged(async (t, { queue, work, ran, drained }) => {
+    const [id] = await queue.addMany([...'AB'], { group });
+    await queue.addMany([...'...']);
+    await work('a', (job) => job.id === id && untilAbort(job));
+    await settle();
+    await queue.pause();
+
+    await queue.cancel(id);
+    await settle();
+    await queue.resume();
+    await drained();
+
+    t.is(ran().join(''), 'A.B..');
+  }),
+);

@@ -7,6 +7,7 @@ import { simulateEach } from '../lab/test/many-seeds.js';
 import { kept, upTo } from './cases.js';
 
 const sizes = { storeBytesMax: 2 ** 19 };
+const name = '/'.repeat(128);
 const count = 260;
 const fail = () => Promise.reject(new Error('no mail server '.repeat(20)));
 const failOnce = (job) => job.attempt === 1 && fail();
@@ -15,8 +16,9 @@ const failOnce = (job) => job.attempt === 1 && fail();
 function inFullStore(options, run) {
   return simulateEach(
     { seeds: [1], faults: 'none', shrink: false, size: 1, sizes },
-    async ({ cluster }) => {
-      const queue = openQueue(cluster, '/'.repeat(128));
+    async (sim) => {
+      const { cluster } = sim;
+      const queue = openQueue(cluster, name);
       await queue.addMany(
         upTo(20).map(() => 'kept'),
         kept,
@@ -25,7 +27,7 @@ function inFullStore(options, run) {
       await cluster.set('room', 'x'.repeat(30_000));
       await fill(cluster, 2 ** 20);
       await cluster.delete('room');
-      await run(queue, cluster);
+      await run(queue, cluster, sim);
     },
   );
 }
@@ -96,5 +98,76 @@ test.serial('the commits of a worker of 0.5.0 leave room for a pause and a newer
     await sleep(5_000);
 
     t.like(await queue.metrics(), { completedTotal: count + 20 });
+  }),
+);
+
+const snooze = (job) => job.snooze(3_000);
+const departures = {
+  'failures is closed': [fail, (worker) => worker.close(), {}],
+  'failures is killed': [fail, (_, sim) => sim.crash('old'), {}],
+  'snoozes is closed': [snooze, (worker) => worker.close(), { attemptsMax: 1 }],
+};
+
+for (const [title, [handler, end, options]] of Object.entries(departures)) {
+  test.serial(`a full store drains after a worker with parked ${title} (sidekiq 5558)`, (t) =>
+    inFullStore({ backoffMs: 3_000, ...options }, async (queue, store, sim) => {
+      const attempts = [];
+      const work = (process: string, run) =>
+        sim.run(process, (own) =>
+          openQueue(own, name)
+            .work(
+              (job) => job.data !== 'kept' && attempts.push(`${job.id} ${job.attempt}`) && run(job),
+              { concurrency: 150, leaseTtlMs: 2_000 },
+            )
+            .on('error', () => {}),
+        );
+      const take = (at: number) =>
+        store
+          .atomic()
+          .set(`other/${at}`, 'x'.repeat(900))
+          .commit({ reserveBytes: 2 ** 20 });
+      await Promise.all(upTo(75).map(take));
+      const worker = await work('old', handler);
+      await sleep(2_000);
+      t.true((await queue.counts()).active > 100);
+      await queue.setLimits({ activeMax: 32 });
+
+      await end(worker, sim);
+      await work('new', () => {});
+      await sleep(4_000);
+
+      await Promise.all(upTo(20).map(() => store.lease({ reserveBytes: 128 })));
+      await sleep(5_000);
+      t.like(await queue.metrics(), { completedTotal: count + 20, failedTotal: 0 });
+      if (handler === fail) t.is(new Set(attempts).size, attempts.length);
+    }),
+  );
+}
+
+test.serial('the last attempts of a killed worker take the room of older failures', (t) =>
+  inFullStore({ attemptsMax: 1 }, async (queue, store, sim) => {
+    const options = { concurrency: count + 20, leaseTtlMs: 2_000 };
+    await sim.run('old', (own) =>
+      openQueue(own, name)
+        .work(({ data }) => data === 'kept' || sleep(60_000), options)
+        .on('error', () => {}),
+    );
+    await sleep(1_000);
+
+    sim.crash('old');
+    queue.work(() => {}).on('error', () => {});
+    await sleep(6_000);
+
+    t.like(await queue.metrics(), { active: 0, failedTotal: count });
+    await Promise.all(upTo(20).map(() => store.lease({ reserveBytes: 128 })));
+  }),
+);
+
+test.serial('an urgent job that a full store refuses takes none of its reserve', (t) =>
+  inFullStore({}, async (_, store) => {
+    const added = openQueue(store, 'other').add(0, { group: 'g', priority: 1 });
+
+    await t.throwsAsync(added, { code: 'RAFT_OVERLOADED' });
+    t.is(await store.count({ prefix: 'balsa-queue/v1/other/' }), 0);
   }),
 );

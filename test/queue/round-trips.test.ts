@@ -99,3 +99,18 @@ test('a claim does not read the line of each of its groups @slow', (t) =>
     t.like(await queue.metrics(), { completedTotal: 64 });
     t.true(spy.calls.filter((name) => name === 'keys').length < 32);
   }));
+
+test('after an urgent job of a group, a claim of plain jobs takes one read @slow', (t) =>
+  virtually(async ({ store, queue }) => {
+    await queue.add('urgent', { group: 'g', priority: 1 });
+    await queue.addMany([1, 2, 3, 4, 5, 6]);
+    const { queue: noted, calls } = noting(store);
+
+    noted.work(({ data }) => calls.push(`run ${data}`));
+    await sleep(2_000);
+
+    t.deepEqual(calls.slice(calls.indexOf('run 5') + 1, calls.indexOf('run 6')), [
+      'entries',
+      'atomic',
+    ]);
+  }));

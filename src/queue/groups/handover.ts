@@ -117,11 +117,16 @@ export class Handover {
   async settle(): Promise<void> {
     const { ledger, successors } = this.#parts;
     const ids = [...this.#ids];
+    const hadNews = this.#hasNews;
     this.#ids.clear();
     this.#hasNews = false;
     await Promise.all(ids.map((id) => successors.replace(id)));
-    if (!this.#isLow && !(await this.#mayBePassed(this.#hints.priority))) return;
+    // The read that is more likely to end it comes first. Without news, there is seldom a notice.
+    const mayPass = async (): Promise<boolean> =>
+      this.#isLow || (await this.#mayBePassed(this.#hints.priority));
+    if (hadNews && !(await mayPass())) return;
     const noticed = [...(await readNotices(ledger, true)).groups];
+    if (noticed.length === 0 || (!hadNews && !(await mayPass()))) return;
     let groups = await this.#urgentAmong(await freeAmong(ledger, noticed));
     for (let look = 0; groups.length > 0 && look < wait.looks; look += 1) {
       this.#waiting = new AbortController();

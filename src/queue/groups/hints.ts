@@ -27,15 +27,19 @@ export async function readHints(ledger: Ledger): Promise<Hints> {
 }
 
 /** A hint is no effect of the user's call. So its commit says nothing about that call's outcome. */
-export async function raiseHints({ unbound }: Ledger, wanted: Partial<Hints>): Promise<void> {
+export async function raiseHints(
+  { unbound }: Ledger,
+  wanted: Partial<Hints>,
+  share: typeof reserve = reserve,
+): Promise<void> {
   try {
-    await raise(unbound, wanted);
+    await raise(unbound, wanted, share);
   } catch (error) {
     throw failureOf(error, 'rejected');
   }
 }
 
-async function raise(ledger: Ledger, wanted: Partial<Hints>): Promise<void> {
+async function raise(ledger: Ledger, wanted: Partial<Hints>, share: typeof reserve): Promise<void> {
   const { store, prefix, records } = ledger;
   const { priority = 0, hasLateJobs = false } = wanted;
   const covers = (hints: Hints): boolean =>
@@ -51,7 +55,7 @@ async function raise(ledger: Ledger, wanted: Partial<Hints>): Promise<void> {
     };
     const write = store.atomic().check(check).set(check.key, records.toValue(hints));
     write.set(prefix + fencePath, records.toValue(''));
-    isDone = (await write.commit(reserve)).succeeded;
+    isDone = (await write.commit(share)).succeeded;
   }
 }
 

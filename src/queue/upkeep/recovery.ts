@@ -1,17 +1,21 @@
 /** Reads the list of workers, and takes over the jobs of those that are dead. */
 
 import { outcomeSaidBy } from '../../api/write-outcome.js';
-import { afterLoss, commitAll, readReplaced, workerLost } from '../changes.js';
+import { afterLoss, commitAll, grows, isStoreFull, readReplaced, workerLost } from '../changes.js';
 import { stateOf } from '../infos.js';
 import { placeOf } from '../keys.js';
 import type { StoredJob } from '../ledger.js';
 import { lost } from '../records.js';
 import { isCurrent } from '../rules.js';
 import type { Tell } from '../worker/attempt.js';
+import { evict } from '../worker/eviction.js';
 import { lostJob } from '../worker/job.js';
 import { Task } from '../worker/task.js';
 import type { Change } from '../writer.js';
 import type { UpkeepScope } from './scope.js';
+
+/** A full store is asked again at this interval. */
+const fullAgainMs = 500;
 
 export class Recovery {
   readonly task: Task;
@@ -47,7 +51,16 @@ export class Recovery {
     }
     const dead = new Set(active.map((path) => placeOf(path).section));
     for (const { name: worker } of workers) dead.delete(worker);
-    for (const worker of dead) await this.#takeOver(worker);
+    let refusal: unknown;
+    for (const worker of dead) {
+      await this.#takeOver(worker).catch((error: unknown) => {
+        if (!isStoreFull(error)) throw error;
+        refusal = error;
+      });
+    }
+    if (refusal && !turns.hasOrphans) presence.report(refusal);
+    turns.hasOrphans = refusal !== undefined;
+    if (refusal) this.task.wake(turns.waitMs + fullAgainMs);
     this.#onLook();
   }
 
@@ -60,7 +73,8 @@ export class Recovery {
     ]);
     const alone = jobs.find((job) => marks.includes(ledger.pathOf(ledger.besideOf(job, 'alone'))));
     const open = new Set<Change>();
-    const changes = afterLoss(jobs, alone);
+    // In a full store, those that fit must not wait behind one that needs room.
+    const changes = afterLoss(jobs, alone).sort((a, b) => Number(grows(a)) - Number(grows(b)));
     const dropReplaced = await readReplaced(ledger, changes);
     for (const change of changes) {
       const onCommit = (): void => {
@@ -76,7 +90,8 @@ export class Recovery {
       if (!hasWon || jobs.length === pageJobs) this.task.wake(turns.againMs(hasWon));
     } catch (error) {
       if (outcomeSaidBy(error) !== 'rejected') for (const one of open) this.#inDoubt.add(one);
-      throw error;
+      if (!isStoreFull(error) || !(await evict(ledger, presence, open.size))) throw error;
+      this.task.wake(turns.waitMs);
     }
   }
 

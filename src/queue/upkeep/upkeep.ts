@@ -61,7 +61,11 @@ export class Upkeep {
     this.#parts = parts;
     this.#following = new Task(parts.presence, () => this.#follow());
     this.#promotion = new Task(parts.presence, () => this.#promote(1));
-    this.#recovery = new Recovery(parts, parts.tell, () => this.#successors.checkAll());
+    this.#recovery = new Recovery(parts, parts.tell, () => {
+      this.#successors.checkAll();
+      // They have stopped counting against `activeMax`.
+      if (parts.turns.hasOrphans) parts.claims.wake();
+    });
     this.#admission = new Admission(parts, parts.successors);
     this.#repair = new Task(parts.presence, () => repairGroups(parts.ledger));
     this.#gracePeriods = new GracePeriods(parts);

@@ -5,17 +5,19 @@ import { outcomeSaidBy } from '../../api/write-outcome.js';
 import {
   type Batch,
   commitAll,
+  grows,
+  isFailure,
   isStoreFull,
-  lastingReserve,
   noReserve,
+  passed,
   readReplaced,
-  reserve,
+  reserveFor,
 } from '../changes.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import { observedCommit } from '../observed.js';
 import type { Outcome } from './attempt.js';
 import { evict } from './eviction.js';
-import { type Detail, grows, lessThan, losesResult, reduced } from './full-store.js';
+import { type Detail, lessThan, losesResult, reduced } from './full-store.js';
 import type { Presence } from './presence.js';
 
 export class Endings {
@@ -23,7 +25,7 @@ export class Endings {
   pending: Outcome[] = [];
   /** The reserve has no room for these. Their jobs stay active, and take no slot. */
   parked: Outcome[] = [];
-  /** The worker closes, so it parks nothing. */
+  /** What is parked from then on is left to the recovery, which counts it as a failed attempt. */
   #isClosing = false;
   readonly #ledger: Ledger;
   readonly #presence: Presence;
@@ -62,13 +64,13 @@ export class Endings {
 
   /** `changes`: from `next`. Resolves to `undefined` if the store is full, and less may fit. */
   async commit(
-    { write, count, bytes }: Batch,
+    batch: Batch,
     changes: readonly Outcome[],
   ): Promise<Partial<MoveResult> | undefined> {
+    const { write, count, bytes } = batch;
     let result: Partial<MoveResult>;
     try {
-      const isLasting = bytes > 0 && !this.#isClosing && changes.slice(0, count).some(grows);
-      const share = isLasting ? lastingReserve : reserve;
+      const share = reserveFor(batch, changes);
       const commit = write.commit(this.#state === 'whole' && bytes > 0 ? noReserve : share);
       result = await observedCommit(this.#ledger, { changes, count }, commit);
     } catch (error) {
@@ -133,11 +135,18 @@ export class Endings {
   }
 
   #park(refusal: unknown): void {
-    if (this.#isClosing || !this.pending.some(grows)) throw refusal;
+    if (!this.pending.some(grows)) throw refusal;
     if (this.parked.length === 0) this.#presence.report(refusal);
+    if (this.#isClosing) this.pending = this.pending.map(withoutSnooze);
     this.parked.push(...this.pending.filter(grows));
     this.pending = this.pending.filter((one) => !grows(one));
   }
+}
+
+/** A snooze must use up no attempt. So its job goes back as it was, and may run early. */
+function withoutSnooze(outcome: Outcome): Outcome {
+  const isSnooze = grows(outcome) && !isFailure(outcome);
+  return isSnooze ? { ...outcome, ...passed(outcome.job, 'waiting') } : outcome;
 }
 
 function needOf(outcome: Outcome): number {

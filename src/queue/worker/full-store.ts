@@ -47,11 +47,6 @@ export async function lessThan(
   return 'short';
 }
 
-/** A job's first failure or snooze gives it more fields, and a key for its id. Later ones add little. */
-export function grows({ job, to }: Change): boolean {
-  return to !== undefined && !hasBegun(job.record) && hasBegun(to.record);
-}
-
 /** How many jobs to claim, if only jobs that have begun can make room. Others may be in their way. */
 export async function begunAmong(ledger: Ledger, wanted: number): Promise<number> {
   let [begun, isFirst] = [0, true];

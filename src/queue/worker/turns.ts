@@ -11,6 +11,8 @@ export class Turns {
   count = 1;
   /** Another worker understands tickets. */
   hasPeers = false;
+  /** A full store has no room to take over some jobs of dead workers, so they stay active. */
+  hasOrphans = false;
   readonly #turnsMax: number;
 
   constructor(turnsMax: number) {

@@ -12,11 +12,13 @@ import { isRaftError } from '../../../errors.js';
 import { nowMs } from '../../../feature/ambient.js';
 import { assert } from '../../../raft/assert.js';
 import type { Batch } from '../../changes.js';
+import { placeOf } from '../../keys.js';
 import type { Check, Ledger } from '../../ledger.js';
 import { presentRevision } from '../../observed.js';
 import type { Rules } from '../../rules.js';
 import type { UpkeepScope } from '../../upkeep/scope.js';
 import { type Scope, Task } from '../task.js';
+import type { Turns } from '../turns.js';
 import { Prepaid } from './prepaid.js';
 import {
   type Rate,
@@ -58,6 +60,7 @@ export class Limiter {
   isThrottled = false;
   readonly #ledger: Ledger;
   readonly #scope: Scope;
+  readonly #turns: Turns;
   readonly #wake: () => void;
   readonly #alarm: Task;
   readonly #watcher: Task;
@@ -75,6 +78,7 @@ export class Limiter {
   ) {
     this.#ledger = ledger;
     this.#scope = presence;
+    this.#turns = turns;
     this.#wake = onRoom;
     this.#alarm = new Task(presence, async () => onRoom());
     this.#watcher = new Task(presence, () => this.#watch());
@@ -186,7 +190,8 @@ export class Limiter {
   async #readSlots(): Promise<number> {
     const ledger = this.#ledger;
     const { activeMax = Infinity } = this.#rules;
-    const [active, workers] = await Promise.all([ledger.activeCount(), ledger.workers()]);
+    const counting = this.#turns.hasOrphans ? countOwned(ledger) : ledger.activeCount();
+    const [active, workers] = await Promise.all([counting, ledger.workers()]);
     const slots = workers.reduce((sum, { concurrency = Infinity }) => sum + concurrency, 0);
     this.#setRoom(slots <= activeMax && active <= slots ? 'ample' : 'scarce');
     return activeMax - active;
@@ -214,4 +219,11 @@ export class Limiter {
       else if (!signal.aborted) throw error;
     }
   }
+}
+
+/** The active jobs of living workers. A worker has its key before its jobs, so those are read first. */
+async function countOwned(ledger: Ledger): Promise<number> {
+  const active = await ledger.paths({ prefix: 'active/' });
+  const living = new Set((await ledger.workers()).map(({ name }) => name));
+  return active.filter((path) => living.has(placeOf(path).section)).length;
 }
