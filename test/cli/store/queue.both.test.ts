@@ -420,7 +420,8 @@ for (const [at, codec] of (['balsa', 'json', 'bytes'] as const).entries()) {
 }
 
 soak('jobs and watch print values with shared parts one at a time, in a small heap', async (t) => {
-  let data: unknown = 'x'.repeat(1_000);
+  // A long part fills the 16 MiB of a value with few pieces.
+  let data: unknown = 'x'.repeat(20_000);
   for (let level = 0; level < 100; level += 1) data = [data, data];
   const list = Array(16).fill(data);
   const { dataDir } = newPlace(t);
