@@ -9,21 +9,25 @@ import { RaftError } from '../errors.js';
 import type { WorkLimits } from './balsa-queue.js';
 import { reserve } from './changes.js';
 import { fencePath, rulesKeyOf, startsCopyOf } from './keys.js';
-import type { Ledger, WorkerRecord } from './ledger.js';
+import type { Check, Ledger, WorkerRecord } from './ledger.js';
 
 export interface Rules extends WorkLimits {
   readonly isPaused?: true;
 }
 
+export interface RulesEntry extends Check {
+  readonly rules: Rules;
+}
+
 export async function readRules(ledger: Ledger): Promise<Rules> {
-  return (await entryOf(ledger)).rules;
+  return (await rulesEntryOf(ledger)).rules;
 }
 
 /** Every process may set the same limits at its start, also in a full store. */
 export async function changeRules(ledger: Ledger, change: (rules: Rules) => Rules): Promise<void> {
   const { store, prefix, records } = ledger;
   for (;;) {
-    const { rules, ...check } = await entryOf(ledger);
+    const { rules, ...check } = await rulesEntryOf(ledger);
     const next = change(rules);
     if (textOf(next) === textOf(rules)) return;
     const write = store
@@ -58,7 +62,7 @@ export function ignoredBy({ name }: Ledger, { pid }: WorkerRecord, rule: string)
   return new RaftError('RAFT_OLD_WORKER', message, { details: { outcome: 'rejected' } });
 }
 
-async function entryOf({ store, name, records }: Ledger) {
+export async function rulesEntryOf({ store, name, records }: Ledger): Promise<RulesEntry> {
   const key = rulesKeyOf(name);
   const entry = await store.entry(key);
   const rules = entry ? records.fromValue<Rules>(entry.value) : {};

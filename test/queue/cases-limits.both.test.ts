@@ -223,3 +223,20 @@ soak(
     t.deepEqual(ran(), [3, 4]);
   }),
 );
+
+soak(
+  'a rate limit that is removed while jobs run leaves no key behind',
+  staged(async (t, { queue, store }) => {
+    for (const last of upTo(6)) {
+      await queue.setLimits({ startsMax: 1_000, windowMs: 1_000 });
+      await queue.addMany(upTo(12));
+
+      const worker = queue.work(({ data }) => void (data === last && queue.setLimits({})));
+      await settle();
+      await worker.close();
+      await queue.clear();
+
+      t.is(await store.count({ prefix: 'balsa-queue/' }), 0);
+    }
+  }),
+);

@@ -152,7 +152,9 @@ export class Limiter {
     assert(reading !== undefined, 'a guarded claim has read its key');
     const { key, revision, starts } = reading;
     const noted = rate && ([nowMs() + slackMsOf(rate), count] as const);
-    this.#log.set(write, reading, noted ? [...starts, noted] : starts);
+    this.#log.set(write, reading, noted ? [...starts, noted] : starts, {
+      hasCopy: this.#rate !== undefined,
+    });
     return { isPrepaid, guard: { key, revision }, ...(noted && { noted }) };
   }
 

@@ -5,6 +5,7 @@ import { nowMs } from '../../../feature/ambient.js';
 import { reserve } from '../../changes.js';
 import { refundPath, startsCopyOf } from '../../keys.js';
 import type { Check, Ledger } from '../../ledger.js';
+import { type RulesEntry, rulesEntryOf } from '../../rules.js';
 
 /** So many jobs have started up to this time, or may do so. */
 export type Start = readonly [atMs: number, count: number];
@@ -27,6 +28,8 @@ const skewMsMax = 60_000;
 
 export class StartLog {
   readonly #ledger: Ledger;
+  /** `update` checks them, because nobody deletes a copy that is written after its limit is gone. */
+  #rules: RulesEntry | undefined;
   /** For noted times that a clock has put too far ahead: the latest time that they can stand for. */
   #latest = new Map<number, number>();
 
@@ -42,11 +45,16 @@ export class StartLog {
   }
 
   /** Lets a commit replace the starts that were read. */
-  set(write: BalsaAtomic, { key, revision }: Check, starts: readonly Start[]): void {
+  set(
+    write: BalsaAtomic,
+    { key, revision }: Check,
+    starts: readonly Start[],
+    { hasCopy }: { hasCopy: boolean },
+  ): void {
     const { records, name } = this.#ledger;
     const value = records.toValue(this.#merged(starts));
     write.check({ key, revision }).set(key, value);
-    if (starts.length > 0) write.set(startsCopyOf(name), value);
+    if (hasCopy) write.set(startsCopyOf(name), value);
   }
 
   /**
@@ -61,14 +69,22 @@ export class StartLog {
     const { store, records, prefix } = this.#ledger;
     for (let reading = known ?? (await this.read(rate)); ; ) {
       const { key } = reading;
+      this.#rules ??= await rulesEntryOf(this.#ledger);
+      const { rules, ...check } = this.#rules;
       const next = change(reading.starts);
       if (next === undefined) return;
       const write = store.atomic<BalsaAtomic>();
-      this.set(write, reading, next.starts);
+      this.set(write, reading, next.starts, { hasCopy: rules.startsMax !== undefined });
+      write.check(check);
       if (next.isRefund) write.set(prefix + refundPath, records.toValue(''));
-      const { succeeded, entries: [entry] = [] } = await write.commit(reserve);
+      const { succeeded, entries: [entry, stored] = [] } = await write.commit(reserve);
+      if (succeeded) return;
+      if ((stored?.revision ?? 0) !== check.revision) {
+        this.#rules = undefined;
+        continue;
+      }
       // Without the key, the queue was cleared.
-      if (succeeded || entry === undefined) return;
+      if (entry === undefined) return;
       const starts = this.#inWindow(records.fromValue(entry.value), rate);
       reading = { key, revision: entry.revision, starts };
     }
