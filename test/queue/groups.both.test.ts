@@ -59,7 +59,7 @@ soak('the jobs of a busy group are listed and changed like others, and cost no r
     await sleep(200);
     await queue.resume();
     await sleep(200);
-    t.deepEqual(runs.slice(2, 5), [2, 'plain', 3]);
+    t.deepEqual(runs.slice(2, 5), ['plain', 2, 3]);
   }),
 );
 
