@@ -171,3 +171,26 @@ test.serial('an urgent job that a full store refuses takes none of its reserve',
     t.is(await store.count({ prefix: 'balsa-queue/v1/other/' }), 0);
   }),
 );
+
+test.serial('a worker backs off, and closes, if other calls have taken the whole reserve', (t) =>
+  inFullStore({}, async (_, store) => {
+    const queue = openQueue(store, 'other');
+    await store.transaction((tx) => queue.add(0, { tx, attemptsMax: 1 }), { reserveBytes: 2_000 });
+    let [runs, errors] = [0, 0];
+    const worker = queue.work((job) => (++runs === 1 ? job.snooze(1) : sleep(2_000).then(fail)));
+    worker.on('error', () => errors++);
+    await sleep(1_000);
+    const take = (at: number) =>
+      store
+        .atomic()
+        .set(`${at}`, 'x'.repeat(at < 200 ? 900 : 0))
+        .commit({ reserveBytes: 1_024 });
+    await Promise.allSettled(upTo(250).map(take));
+    await sleep(4_000);
+
+    const errorsBefore = errors;
+    const isClosed = await Promise.race([worker.close().then(() => true), sleep(16_000, false)]);
+
+    t.true(isClosed && errorsBefore > 0 && errorsBefore < 12, `${[isClosed, errorsBefore]}`);
+  }),
+);

@@ -148,7 +148,7 @@ export class Claims {
       if (this.#isUnsure) await this.#reconcile();
       else if (this.#fence === undefined) await this.#readRules();
       if (handover.stopped.length > 0) await handover.freeStopped();
-      await this.#claim();
+      await this.#claimWhatFits();
       if (this.#endings.parked.length > 0) this.#unparking.wake(parking.againMs);
       if (this.#limiter.mustSettle(closing.aborted)) {
         await this.#limiter.settle(!closing.aborted && !this.#isPaused);
@@ -177,6 +177,16 @@ export class Claims {
     const { closing, concurrency } = this.#parts;
     const isStopped = closing.aborted || this.#isPaused || this.#isolation.isHeld;
     return isStopped ? 0 : concurrency - this.#slots.taken;
+  }
+
+  /** The smaller commits after a refusal are one step, or each would reset the backoff and `#failures`. */
+  async #claimWhatFits(): Promise<void> {
+    for (;;) {
+      const { refusals } = this.#endings;
+      await this.#claim();
+      const isOver = this.#stepInMs > 0 || this.#isUnsure || this.#presence.signal.aborted;
+      if (isOver || refusals === this.#endings.refusals) return;
+    }
   }
 
   async #claim(): Promise<void> {

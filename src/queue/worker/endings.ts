@@ -25,6 +25,8 @@ export class Endings {
   pending: Outcome[] = [];
   /** The reserve has no room for these. Their jobs stay active, and take no slot. */
   parked: Outcome[] = [];
+  /** How many commits a full store has refused. */
+  refusals = 0;
   /** What is parked from then on is left to the recovery, which counts it as a failed attempt. */
   #isClosing = false;
   readonly #ledger: Ledger;
@@ -125,6 +127,7 @@ export class Endings {
     this.#state = 'whole';
     if (!isStoreFull(error)) throw error;
     this.#refusal = error;
+    this.refusals += 1;
     if (state === 'single') return this.#park(error);
     const [ledger, presence] = [this.#ledger, this.#presence];
     const next = state === 'bare' ? state : await lessThan(state, ledger, presence);
