@@ -15,11 +15,11 @@
  *     alone/WORKER/CLAIM/RANK       │
  *     cancelled/WORKER/CLAIM/RANK   ┘
  *     starts                        the latest claims of a queue with limits
- *     hints                         whether groups have urgent or late jobs
  *     ticket/WORKER                 how many jobs it is about to claim, on etcd
  *     probe/TOKEN                   asks a full store whether its reserve has room
  *     meta/DIRECTION/STATE-SHARD    counters                                 ┐
  *     meta/fence                    is written when a rule changes           │
+ *     meta/hints                    whether groups have urgent or late jobs  │
  *     meta/next/ID                  the key of a successor                   │ what the
  *     meta/notice/TIME-TOKEN        groups that may have a job to admit      │ workers watch
  *     meta/refund                   a worker has given prepaid starts back   │

@@ -1,5 +1,5 @@
 /**
- * The key `hints` tells the workers what the lines of a queue may hold. Most queues have no urgent
+ * The key `meta/hints` tells workers what the lines of a queue may hold. Most queues have no urgent
  * and no late jobs in groups, so their claims need not read each line.
  *
  * A hint is stored before its job, and writes the fence. So no claim commits after that job without
@@ -20,7 +20,7 @@ export interface Hints {
 }
 
 export const noHints: Hints = { priority: 0, hasLateJobs: false };
-const hintsPath = 'hints';
+const hintsPath = 'meta/hints';
 
 export async function readHints(ledger: Ledger): Promise<Hints> {
   return (await ledger.read<Hints>(hintsPath)).value ?? noHints;
