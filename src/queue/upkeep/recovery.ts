@@ -73,7 +73,7 @@ export class Recovery {
     ]);
     const alone = jobs.find((job) => marks.includes(ledger.pathOf(ledger.besideOf(job, 'alone'))));
     const open = new Set<Change>();
-    // In a full store, those that fit must not wait behind one that needs room.
+    // In a full store, a job that needs room must not hold up the jobs that fit.
     const changes = afterLoss(jobs, alone).sort((a, b) => Number(grows(a)) - Number(grows(b)));
     const dropReplaced = await readReplaced(ledger, changes);
     for (const change of changes) {

@@ -1,6 +1,6 @@
 /**
  * What makes a job wait for others: a pause, the limits, its group, and a schedule that skips.
- * The time of a claim is not known exactly, so each check takes the one that is kindest to the queue.
+ * The time of a claim is not known exactly, so each check assumes the time that favours the queue.
  */
 import { isDeepStrictEqual as isSame } from 'node:util';
 import { type History, lineOf, type Made, shown, timesOf } from '../history.js';
