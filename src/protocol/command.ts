@@ -93,7 +93,7 @@ export const op = {
    */
   page: 17,
   /**
-   * A part of an import, which the key names. Arguments: its offset, the bytes of all parts, the
+   * A part of an import, which the key names. Arguments: its offset, the room for all parts, the
    * most bytes of both states, and the ms after which the import is given up.
    */
   stage: 19,

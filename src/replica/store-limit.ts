@@ -7,7 +7,13 @@
  * If the limit follows the memory of the process, everything counts what it takes there. But the
  * store always takes `bytesMin`.
  */
-import { costOfKeys, keyMemoryBytes, type Quota, storeBytesDefault } from '../store/capacity.js';
+import {
+  commandRoomOf,
+  costOfKeys,
+  keyMemoryBytes,
+  type Quota,
+  storeBytesDefault,
+} from '../store/capacity.js';
 import { memoryBytesMax, pageBytes } from '../store/memory/memory.js';
 import type { ReplicaOptions } from './parts.js';
 
@@ -20,15 +26,13 @@ const heapFactor = 3;
  * Only long values of changing lengths need more. Then the limit falls, until the memory stops growing.
  */
 const gaps = { usualFactor: 1.25, costFactor: 3 } as const;
-/** The room of the records of commands. Where memory is limited, it is at most a share of the store. */
-const commandRoom = { bytes: 2 ** 26, share: 1 / 8 } as const;
 
 export class StoreLimit {
   /** What the state machine should go by, as of the last `measure`. */
   quota: Quota = { bytesMax: 0, keyBytes: 0, bytesMin: 0 };
   /** The bytes at which the store is full, if only its custom machines grow. */
   fullBytes = 0;
-  /** The part of `byteLength` that is in `commandRoom`, and does not count. */
+  /** The part of `byteLength` that is in `commandRoomOf`, and does not count. */
   exemptBytes = 0;
   /** What the last `measure` has returned. */
   ratio = 0;
@@ -51,8 +55,7 @@ export class StoreLimit {
     const isTight =
       limits.storeBytesBySize !== undefined || records.memory.shared.maxByteLength < memoryBytesMax;
     const { commandBytes } = records.once;
-    const shareBytes = isTight ? Math.floor(commandRoom.share * bytesMax) : Infinity;
-    this.exemptBytes = Math.min(commandBytes, commandRoom.bytes, shareBytes);
+    this.exemptBytes = Math.min(commandBytes, commandRoomOf(bytesMax, { isTight }));
     const excessBytes = commandBytes - this.exemptBytes;
     const byteLength = machine.byteLength - this.exemptBytes;
     const keysBytes = records.countedBytes + costOfKeys(keyBytes, records);

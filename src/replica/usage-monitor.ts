@@ -112,8 +112,8 @@ export class UsageMonitor {
     const disk = storage.disk === undefined ? 0 : this.#diskRatio(storage.disk);
     this.#diskShare = disk;
     this.onceRecords = machine.records.once.count;
-    this.onceBytes = machine.records.once.byteLength;
     const bytes = this.limit.measure();
+    this.onceBytes = machine.records.once.byteLength - this.limit.exemptBytes;
     this.storeBytes = machine.byteLength - this.limit.exemptBytes;
     this.storeFreeBytes = Math.max(0, Math.floor(this.#bytesMax() - this.storeBytes));
     const keys = machine.size / machine.settings.keysMax;

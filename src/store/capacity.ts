@@ -65,6 +65,17 @@ export function withReserve(storeBytesMax: number): number {
   return storeBytesMax + reserveOf(storeBytesMax).totalBytes;
 }
 
+/**
+ * The room that the records of commands have beside a store. It `isTight` under a limit on memory
+ * or address space.
+ */
+export function commandRoomOf(
+  storeBytesMax: number,
+  { isTight }: { readonly isTight: boolean },
+): number {
+  return Math.min(64 * mebi, isTight ? Math.floor(storeBytesMax / 8) : Infinity);
+}
+
 /** The room for a snapshot of a full store whose sessions take at most `sessionBytes`. */
 export function snapshotBytesFor(
   storeBytesMax: number,

@@ -5,8 +5,10 @@ import { isRaftError, RaftError } from '../../errors.js';
 import { type ImportedSnapshot, importState } from '../../legacy/import/import-snapshot.js';
 import { checkOption, checkOptions, text, whole } from '../../options/options.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
+import { commandRoomOf } from '../../store/capacity.js';
 import { waitOptions } from '../../time/waiting.js';
 import type { ResolvedOptions } from '../options.js';
+import { isLimited } from '../reservation.js';
 import type { BackupOptions } from './backup.js';
 import { openBackup } from './restore.js';
 
@@ -37,7 +39,9 @@ export async function importSnapshot(
   const missing = Object.keys(cluster.machines).find((slot) => !Object.hasOwn(machines, slot));
   if (missing !== undefined) throw lacksMachine(path, missing);
   const { storeBytesMax: snapshotBytesMax, valueBytesMax } = cluster;
-  const limits = { snapshotBytesMax, valueBytesMax, timeoutMs, signal };
+  const isTight = cluster.memoryLimit !== undefined || isLimited();
+  const commandRoomBytes = commandRoomOf(snapshotBytesMax, { isTight });
+  const limits = { snapshotBytesMax, commandRoomBytes, valueBytesMax, timeoutMs, signal };
   const index = await importState({ machines, parts: backup.parts() }, { client, ...limits });
   return { index, byteLength: backup.byteLength };
 }

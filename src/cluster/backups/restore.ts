@@ -22,7 +22,7 @@ import {
 import { dataFormat } from '../../storage/format.js';
 import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/index.js';
 import { BackupReader } from '../../storage/snapshot/backup-file.js';
-import { snapshotBytesFor, withReserve } from '../../store/capacity.js';
+import { commandRoomOf, snapshotBytesFor, withReserve } from '../../store/capacity.js';
 import { skipEntry } from '../../store/commands/revision-skip.js';
 import { headerIn, withoutMembership } from '../../store/snapshot/snapshot-header.js';
 import { calendarMs } from '../../time/clock.js';
@@ -35,6 +35,7 @@ import { finishReplacement, replaceNodes } from '../directories/upgrade.js';
 import type { Roster } from '../membership/roster.js';
 import { unconstrainedStoreBytes } from '../memory-limit.js';
 import type { ResolvedOptions } from '../options.js';
+import { isLimited } from '../reservation.js';
 
 /**
  * Puts the state of `restoreFrom` where the nodes will find it: into their directories, or into
@@ -54,8 +55,11 @@ export async function restoreCluster(
   checkMachines(backup.description.machines, Object.fromEntries(own), restoreFrom);
   // An export is longer than its store. If it is a little too large, the store opens full.
   const sessionBytes = Math.ceil(storeBytesMax / 4);
-  const wasFull = headerIn(backup.parts()).reserveStart !== undefined;
-  const roomBytes = wasFull ? withReserve(storeBytesMax) : storeBytesMax;
+  const { reserveStart, commandBytes = 0 } = headerIn(backup.parts());
+  // In a limited address space the records have little room, and a snapshot has none to spare.
+  const recordsBytesMax = isLimited() ? 0 : commandRoomOf(storeBytesMax, { isTight: false });
+  const keysBytes = reserveStart === undefined ? storeBytesMax : withReserve(storeBytesMax);
+  const roomBytes = keysBytes + Math.min(commandBytes, recordsBytesMax);
   if (backup.byteLength > snapshotBytesFor(roomBytes, { sessionBytes })) {
     const expected = `at least ${backup.byteLength}, the bytes of the state to restore`;
     throw invalidOption('storeBytesMax', `is ${storeBytesMax}`, expected);

@@ -19,6 +19,8 @@ export interface ImportedSnapshot {
 export interface ImportOptions {
   readonly client: EmbeddedClient;
   readonly snapshotBytesMax: number;
+  /** So many bytes of the records of commands need no room in the store. */
+  readonly commandRoomBytes: number;
   readonly valueBytesMax: number;
   /** For the whole import. */
   readonly timeoutMs: number;
@@ -70,12 +72,13 @@ interface Steps {
 /** Sends all parts, and resolves to their length. */
 async function stageAll(
   state: ExportedState,
-  { snapshotBytesMax, valueBytesMax }: ImportOptions,
+  { snapshotBytesMax, commandRoomBytes, valueBytesMax }: ImportOptions,
   { leftMs, send }: Steps,
 ): Promise<number> {
   try {
-    const { batches, machineBytes } = await payloadOf(state, leftMs);
+    const { batches, machineBytes, commandBytes } = await payloadOf(state, leftMs);
     const total = batches.reduce((sum, { length }) => sum + length, 0);
+    const counted = total - Math.min(commandBytes, commandRoomBytes);
     // A snapshot has both states for a while. The nodes do not know the size of their machines.
     const bytesMax = snapshotBytesMax - machineBytes;
     const partBytes = Math.min(partBytesMax, valueBytesMax);
@@ -83,7 +86,7 @@ async function stageAll(
     for (const batch of batches) {
       for (let at = 0; at < batch.length; at += partBytes) {
         const part = batch.subarray(at, at + partBytes);
-        await send(op.stage, [offset, total, bytesMax, leftMs()], part);
+        await send(op.stage, [offset, counted, bytesMax, leftMs()], part);
         offset += part.length;
       }
     }

@@ -6,6 +6,7 @@ import { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, op } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { EncodedValue } from '../../protocol/value.js';
+import { isOfCommand, isRecordKey } from '../../store/keys/once-usage.js';
 import { valueBytesOf, valueStartOf } from '../../store/keys/version.js';
 import { MachineHost } from '../../store/machine-host.js';
 import { StateMachine } from '../../store/state-machine.js';
@@ -22,6 +23,8 @@ export interface ImportPayload {
   readonly batches: readonly Buffer[];
   /** Bytes of the states of the custom machines. */
   readonly machineBytes: number;
+  /** Bytes of the batches that have the records of their commands. */
+  readonly commandBytes: number;
 }
 
 interface Command {
@@ -54,12 +57,17 @@ export async function payloadOf(state: ExportedState, check: () => void): Promis
   }
   reader.finish();
   const batches = [...batchesOf(commands)];
-  for (const batch of batchesOf(setsOf(store))) {
-    batches.push(batch);
-    await nextTurn();
-    check();
+  let commandBytes = 0;
+  for (const ofCommands of store.records.once.commandBytes > 0 ? [false, true] : [false]) {
+    for (const batch of batchesOf(setsOf(store, { ofCommands }))) {
+      batches.push(batch);
+      if (ofCommands) commandBytes += batch.length;
+      await nextTurn();
+      check();
+    }
   }
-  return { batches, machineBytes: commands.reduce((sum, { value }) => sum + value.length, 0) };
+  const machineBytes = commands.reduce((sum, { value }) => sum + value.length, 0);
+  return { batches, machineBytes, commandBytes };
 }
 
 /** Stands in for a custom machine, whose module only the nodes load. */
@@ -72,13 +80,18 @@ function capturingHost(restore: (state: Uint8Array, version?: string) => void): 
  * A key keeps its deadline. In an export of data format 2 it keeps the time that it had left. Keys
  * of threads are left out: these threads are gone.
  */
-function* setsOf({ records, leases, time }: StateMachine): Generator<Command> {
+function* setsOf(
+  { records, leases, time }: StateMachine,
+  { ofCommands }: { readonly ofCommands: boolean },
+): Generator<Command> {
   const nowMs = time.run === undefined ? time.nowMs : time.atCalendar(calendarMs());
   const { all, memory } = records;
   for (let key = records.next(all); key !== 0; key = records.next(all)) {
     const version = records.newest(key);
     if (version === 0) continue;
     const leaseId = records.leaseOf(version);
+    const isCommandRecord = leaseId !== 0 && isRecordKey(memory, key) && isOfCommand(memory, key);
+    if (isCommandRecord !== ofCommands) continue;
     const endsAtMs =
       leaseId < firstDeadlineId ? leases.get(leaseId)?.endsAtMs : deadlineOf(leaseId);
     if (endsAtMs === Number.POSITIVE_INFINITY || (endsAtMs ?? Infinity) <= nowMs) continue;

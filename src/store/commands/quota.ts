@@ -79,7 +79,10 @@ export function answerFull(state: State, answer: AnswerWriter): void {
   const { contents, settings } = state;
   state.hasRefused = true;
   const { once, size, byteLength } = contents.records;
-  const isCause = isOnceShare(once.count, size) || isOnceShare(once.byteLength, byteLength);
+  const { exemptBytes, keysMax } = contents;
+  // Records that have their own room for bytes still count against the limit on keys.
+  const areMany = isOnceShare(once.count, size) && (exemptBytes === 0 || 2 * size >= keysMax);
+  const isCause = areMany || isOnceShare(once.byteLength - exemptBytes, byteLength - exemptBytes);
   if (!isCause || (settings.rules ?? 0) < 5) answer.push(outcome.full);
   else answer.push(outcome.full, numbersAsBytes(once.count, size, once.byteLength, byteLength));
 }

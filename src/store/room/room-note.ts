@@ -47,7 +47,8 @@ export class RoomNote {
       const changes = Math.abs(records.history.end - kept.changes);
       if (changes <= keptShareOfKeys * records.size) return kept.text;
     }
-    const text = Buffer.from(occupantsOf(contents, byteLength).flatMap(sentenceOf).join('. '));
+    const occupants = occupantsOf(contents, byteLength - contents.exemptBytes);
+    const text = Buffer.from(occupants.flatMap(sentenceOf).join('. '));
     this.#kept = { changes: records.history.end, atMs: time.nowMs, text };
     return text;
   }

@@ -40,6 +40,8 @@ export interface Header extends TimeRow {
   readonly membership?: RaftMembership;
   /** Absent while the store has room. */
   readonly reserveStart?: number;
+  /** Of the records of commands, if there are any. A restore needs no room in the store for them. */
+  readonly commandBytes?: number;
 }
 
 /** See `StateMachine.snapshot`. */
@@ -51,8 +53,13 @@ export function snapshotOf(state: State, bytesMax: number, entries?: EntriesWrit
   const counts = { sessions: rows.rowCount, shards: shards.length };
   const { membership, settings } = state;
   const { reserveStart } = state.contents;
+  const { commandBytes } = state.contents.records.once;
   const members = membership && { membership };
-  const rare = { ...members, ...(reserveStart !== undefined && { reserveStart }) };
+  const rare = {
+    ...members,
+    ...(reserveStart !== undefined && { reserveStart }),
+    ...(commandBytes > 0 && { commandBytes }),
+  };
   const header: Header = { version, ...counts, lastClientId, ...time, settings, ...rare };
   const before = valuePieces([header], rows, shards);
   return {

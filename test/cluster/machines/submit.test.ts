@@ -5,6 +5,7 @@ import test from 'ava';
 import { createCluster, onceRange, openStore } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
 import { simulateEach } from '../../lab/test/many-seeds.js';
+import { until } from '../../until.js';
 
 const stateMachine = new URL('../fixtures/ticket-machine.js', import.meta.url);
 const usual = { stateMachine, size: 1, threads: 0, requestTimeoutMs: 60_000 };
@@ -137,6 +138,63 @@ test('keyed commands take no room from keys, and a full store accepts short ones
   });
   await cluster.delete('a');
   await t.notThrowsAsync(cluster.set('b', 'x'.repeat(65_000)));
+});
+
+const smallStore = { storeBytesMax: 2 ** 16 };
+
+/** Its records of commands are many times its limit. */
+async function openWithRecords(options = smallStore) {
+  const cluster = await open(options);
+  await Promise.all(upTo(100).map((at) => cluster.submit(4_000, { once: `${at}` })));
+  return cluster;
+}
+
+test('an export with many records of commands is restored under the same limit @slow', async (t) => {
+  const restoreFrom = join(directoryOf(t), 'export.balsa');
+  await using cluster = await openWithRecords();
+  await cluster.exportSnapshot(restoreFrom);
+
+  await using restored = await open({ ...smallStore, restoreFrom });
+
+  t.is(numberOf(await restored.submit(0, { once: '7' })), 7);
+  await t.notThrowsAsync(restored.set('key', 1));
+});
+
+test('an import needs room for its keys, and none for its records of commands @slow', async (t) => {
+  const [fitting, large] = ['a', 'b'].map((name) => join(directoryOf(t), name));
+  await using source = await openWithRecords({ storeBytesMax: 2 ** 20 });
+  await source.set('a', 'x'.repeat(60_000));
+  await source.exportSnapshot(fitting);
+  await source.set('b', 'x'.repeat(10_000));
+  await source.exportSnapshot(large);
+  await using cluster = await open(smallStore);
+
+  await t.throwsAsync(cluster.importSnapshot(large), { code: 'RAFT_OVERLOADED' });
+  await cluster.importSnapshot(fitting);
+
+  t.is(numberOf(await cluster.submit(0, { once: '7' })), 7);
+  t.is(await cluster.count({}), 1);
+  await t.notThrowsAsync(cluster.set('key', 1));
+});
+
+test('a full store blames its keys, and not the records that have their own room @slow', async (t) => {
+  await using cluster = await openWithRecords();
+  await cluster.set('user/1', 'x'.repeat(65_000));
+
+  const { message } = await t.throwsAsync(cluster.set('user/2', 'x'.repeat(1_000)));
+
+  t.notRegex(message, /onceRange/);
+  t.regex(message, /About (99|100) % .* 'user\/'/);
+});
+
+test('onceBytes is a part of storeBytes, also beside records of commands @slow', async (t) => {
+  await using cluster = await openWithRecords();
+
+  await cluster.set('key', 1, { once: 'plain' });
+
+  await until(() => cluster.status().nodes[0].onceRecords === 101);
+  const [{ onceBytes, storeBytes }] = cluster.status().nodes;
+  t.true(onceBytes > 0 && onceBytes < storeBytes, `${onceBytes} of ${storeBytes}`);
 });
 
 test('a full disk accepts a short keyed command, and answers its repeat @slow', async (t) => {
