@@ -101,6 +101,25 @@ test.serial('the commits of a worker of 0.5.0 leave room for a pause and a newer
   }),
 );
 
+for (const [title, options] of Object.entries({
+  'of a group': { group: 'g' },
+  'that are kept': kept,
+})) {
+  test.serial(`the writes in finish of jobs ${title} leave room for leases`, (t) =>
+    inFullStore({ ...options, attemptsMax: 1 }, async (queue, store) => {
+      const report = (job) =>
+        job.finish((tx) => tx.set(job.id, 'x'.repeat('group' in options ? 1_450 : 1_950)));
+
+      queue.work(report, { concurrency: 4 }).on('error', () => {});
+      await sleep(60_000);
+
+      await queue.pause();
+      for (const _ of upTo(16)) await store.lease({ reserveBytes: 128 });
+      t.like(await queue.counts(), { waiting: 0, active: 0 });
+    }),
+  );
+}
+
 const snooze = (job) => job.snooze(3_000);
 const departures = {
   'failures is closed': [fail, (worker) => worker.close(), {}],

@@ -95,19 +95,21 @@ export class Finish {
     const { record } = this.#owner.stored;
     const endMs = bounds.timeoutMs && nowMs() + bounds.timeoutMs;
     let [keepsMark, rest, refusal] = [false, bounds, undefined as unknown];
+    const hasOwnWrites = Boolean(record.keepMs) || record.group !== undefined;
     this.#detail = 'whole';
     for (;;) {
-      // A full store accepts it if the code adds less than the job has taken.
-      const mayGrow = record.keepMs ? this.#detail !== 'whole' : record.group !== undefined;
+      // A full store accepts it if the code adds less than the job has taken. Any more stays
+      // for good, so it must come from the first part of the reserve.
+      const mayGrow = this.#detail === 'short';
       const options = { reserveBytes: mayGrow ? 2 * headBytes : 0, ...rest } as object;
       try {
         const run = (tx: BalsaTransaction): Promise<R> => this.#complete(tx, code, keepsMark);
         const result = await this.#ledger.store.transaction(run, options);
         if (keepsMark) void this.#owner.mark(false);
-        if (this.#detail === 'bare') this.#presence.report(refusal);
+        if (record.keepMs && this.#detail === 'bare') this.#presence.report(refusal);
         return result;
       } catch (error) {
-        if (isStoreFull(error) && record.keepMs && this.#detail !== 'bare') {
+        if (isStoreFull(error) && hasOwnWrites && this.#detail !== 'bare') {
           [refusal, this.#isCommitting] = [error, false];
           this.#detail = await lessThan(this.#detail, this.#ledger, this.#presence);
         } else if (isRefusedForSize(error) && mayBeSpared(record) && !keepsMark) keepsMark = true;
