@@ -50,6 +50,11 @@ export function isCurrent({ version = 1 }: WorkerRecord): boolean {
   return version >= 3;
 }
 
+/** A worker of 0.5.0 does not state its slots. */
+export function slotsOf(workers: readonly WorkerRecord[]): number {
+  return workers.reduce((sum, { concurrency = Infinity }) => sum + concurrency, 0);
+}
+
 /** `rule`: as the user has written it. */
 export async function refuseOldWorkers(ledger: Ledger, rule: string): Promise<void> {
   const worker = (await ledger.workers()).find(isOld);

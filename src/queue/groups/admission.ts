@@ -13,6 +13,7 @@
  * That is the first in the list of workers. If it stalls, the worker that does its work leads.
  */
 
+import { nowMs } from '../../feature/ambient.js';
 import { assert } from '../../raft/assert.js';
 import {
   type Batch,
@@ -66,6 +67,10 @@ export class Admission {
   #isInHand = false;
   /** A backlog of notices is read from both ends, so that it does not delay the groups of today. */
   #isNewestNext = false;
+  /** When a full store has last left groups without an offer. */
+  #fullAtMs = -Infinity;
+  /** How often it has waited in vain for a sign of the one that leads. Absent without a backlog. */
+  #backlogWaits: number | undefined;
 
   constructor(scope: UpkeepScope, successors: Successors) {
     this.#successors = successors;
@@ -90,14 +95,21 @@ export class Admission {
     return leads ? 0 : patienceMs + waitMs;
   }
 
-  async step(): Promise<void> {
+  /** `listing`: a new worker knows its place among the others when that resolves. */
+  async step(listing?: Promise<unknown>): Promise<void> {
     const { ledger, presence, turns } = this.#scope;
-    const isInHand = this.#isInHand && this.#waitMs > 0;
-    this.#isInHand = false;
-    if (isInHand) return this.task.wake(this.#waitMs);
+    if (this.#keepsWaiting()) return this.task.wake(this.#waitMs);
+    if (await this.#hasEnoughOffers()) return this.task.wake(this.#waitMs + full.againMs);
+    this.#fairness.beginStep();
     const notices = await readNotices(ledger, this.#isNewestNext);
     const { keys, hasMore } = notices;
     this.#isNewestNext = hasMore && !this.#isNewestNext;
+    if (notices.groups.size <= ledger.limits.pageJobs) this.#backlogWaits = undefined;
+    else if (this.#backlogWaits === undefined) {
+      await listing;
+      this.#backlogWaits = 0;
+      if (this.#waitMs > 0) return this.task.wake(this.#waitMs);
+    }
     if (keys.length === 0) return;
     await Promise.all([...notices.retried].map((group) => this.#withdrawOffer(group)));
     const free = await freeAmong(ledger, [...notices.groups]);
@@ -125,13 +137,37 @@ export class Admission {
     const hasWon = outcome === 'won';
     if (!hasWon) this.#fairness.reset();
     if (outcome === 'reserved') return this.task.wake(this.#waitMs);
-    if (outcome === 'full') return this.task.wake(this.#waitMs + full.againMs);
+    if (outcome === 'full') {
+      this.#fullAtMs = nowMs();
+      return this.task.wake(this.#waitMs + full.againMs);
+    }
     if (hasWon && keys.length > 0) {
       await keys.reduce((write, key) => write.delete(key), ledger.store.atomic()).commit(reserve);
     }
     // A worker that is alone can lose, too: against `cancel` or `remove`.
     if (hasTried) this.#role = hasWon || turns.count === 1 ? 'leader' : 'standby';
     if (!hasWon || hasMore) this.task.wake(this.#waitMs);
+  }
+
+  /**
+   * A step for a backlog of groups may outlast the patience. If all workers joined in, none would
+   * finish. So each then waits once for every worker before it.
+   */
+  #keepsWaiting(): boolean {
+    const { ledger, turns } = this.#scope;
+    const isInHand = this.#isInHand;
+    this.#isInHand = false;
+    if (this.#waitMs === 0) return false;
+    if (this.#backlogWaits === undefined) return isInHand;
+    this.#backlogWaits = isInHand ? 0 : this.#backlogWaits + 1;
+    return isInHand || this.#backlogWaits < Math.min(turns.index, ledger.limits.turnsMax);
+  }
+
+  /** A step reads hundreds of lines. So a full store gets one when most offers are used, or after a while. */
+  async #hasEnoughOffers(): Promise<boolean> {
+    if (Math.abs(nowMs() - this.#fullAtMs) >= full.againMs) return false;
+    const first = await this.#scope.ledger.paths({ prefix: 'waiting/', limit: full.waiting });
+    return first.filter((path) => groupIn(path) !== undefined).length > full.waiting / 4;
   }
 
   async #offer(changes: Change[], complete: Parameters<typeof commitAll>[2]): Promise<Outcome> {

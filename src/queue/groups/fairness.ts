@@ -16,9 +16,15 @@ export class Fairness {
   readonly #ledger: Ledger;
   /** By the prefix of a priority. Up to this path, each job has had a follower behind it. */
   readonly #cursors = new Map<string, string>();
+  /** The prefixes with places of this step, which the store may not show yet. */
+  readonly #placed = new Set<string>();
 
   constructor(ledger: Ledger) {
     this.#ledger = ledger;
+  }
+
+  beginStep(): void {
+    this.#placed.clear();
   }
 
   /** The last places were not taken. */
@@ -43,11 +49,12 @@ export class Fairness {
   async #placeIn(priority: string, jobs: readonly StoredJob[]): Promise<Change[]> {
     const ledger = this.#ledger;
     const prefix = `waiting/${priority}`;
-    const [ranks, others] = await Promise.all([
-      this.#takeRanks(prefix, jobs.length),
-      ledger.paths({ prefix, limit: 1 }),
-    ]);
+    const others = await ledger.paths({ prefix, limit: 2 });
     if (others.length === 0) return jobs.map((job) => passed(job, 'waiting'));
+    // A delayed or retried job keeps its rank, so it may have entered before the cursor.
+    const rewinds = !this.#placed.has(prefix) && !others.some(isFollower);
+    this.#placed.add(prefix);
+    const ranks = await this.#takeRanks(prefix, jobs.length, { rewinds });
     const position = ranks.length < jobs.length ? await ledger.counters.position() : 0;
     return jobs.map((job, at) => {
       const other = ranks[at] ?? `${priority}-${sortable(position)}`;
@@ -58,9 +65,15 @@ export class Fairness {
   }
 
   /** Of the next jobs that are no followers, and have none behind them. */
-  async #takeRanks(prefix: string, count: number): Promise<string[]> {
+  async #takeRanks(
+    prefix: string,
+    count: number,
+    { rewinds }: { rewinds: boolean },
+  ): Promise<string[]> {
     const { pageJobs, firstPages } = this.#ledger.limits;
     const ranks: string[] = [];
+    const reached = this.#cursors.get(prefix) ?? '';
+    if (rewinds) this.#cursors.delete(prefix);
     for (let page = 0; page < firstPages && ranks.length < count; page += 1) {
       const limit = count + (page === 0 ? 1 : pageJobs);
       const paths = await this.#ledger.paths({ prefix, gt: this.#cursors.get(prefix), limit });
@@ -70,6 +83,9 @@ export class Fairness {
         this.#cursors.set(prefix, path);
       }
       if (paths.length < limit) break;
+      // A few such jobs must not make it read all followers again.
+      const isBehind = (this.#cursors.get(prefix) ?? '') < reached;
+      if (isBehind && ranks.length < count) this.#cursors.set(prefix, reached);
     }
     return ranks;
   }

@@ -27,6 +27,9 @@ export interface HandoverParts extends UpkeepScope {
 /** A claim looks so often whether the admission is done, and waits at most so long each time. */
 const wait = { looks: 10, ms: 100 } as const;
 
+/** Each worker would read the line of each free group. If they are many, it first waits so often. */
+const blindLooks = 2;
+
 export class Handover {
   readonly #parts: HandoverParts;
   #hints: Hints = noHints;
@@ -127,7 +130,14 @@ export class Handover {
     if (hadNews && !(await mayPass())) return;
     const noticed = [...(await readNotices(ledger, true)).groups];
     if (noticed.length === 0 || (!hadNews && !(await mayPass()))) return;
-    let groups = await this.#urgentAmong(await freeAmong(ledger, noticed));
+    await this.#awaitOffers(await freeAmong(ledger, noticed));
+  }
+
+  /** Waits for those of these free groups that are urgent. */
+  async #awaitOffers(candidates: string[]): Promise<void> {
+    const { ledger, concurrency } = this.#parts;
+    const areMany = candidates.length > 2 * concurrency;
+    let groups = areMany ? candidates : await this.#urgentAmong(candidates);
     for (let look = 0; groups.length > 0 && look < wait.looks; look += 1) {
       this.#waiting = new AbortController();
       const [free, notices] = await Promise.all([
@@ -135,6 +145,7 @@ export class Handover {
         readNotices(ledger, true),
       ]);
       groups = free.filter((group) => notices.hasMore || notices.groups.has(group));
+      if (areMany && look === blindLooks) groups = await this.#urgentAmong(groups);
       if (groups.length > 0) await pause(wait.ms, this.#waiting.signal);
     }
   }

@@ -6,7 +6,7 @@ import { stateOf } from '../infos.js';
 import { placeOf } from '../keys.js';
 import type { StoredJob } from '../ledger.js';
 import { lost } from '../records.js';
-import { isCurrent } from '../rules.js';
+import { isCurrent, slotsOf } from '../rules.js';
 import type { Tell } from '../worker/attempt.js';
 import { evict } from '../worker/eviction.js';
 import { lostJob } from '../worker/job.js';
@@ -43,6 +43,7 @@ export class Recovery {
     const index = workers.findIndex(({ name }) => name === presence.name);
     if (index < 0) return presence.lose();
     [turns.index, turns.count] = [index, workers.length];
+    turns.slots = slotsOf(workers);
     turns.hasPeers = workers.filter(isCurrent).length > 1;
     this.sinceMs = workers.reduce((first, { startedAt }) => Math.min(first, startedAt), Infinity);
     for (const change of this.#inDoubt) {

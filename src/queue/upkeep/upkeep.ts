@@ -77,10 +77,11 @@ export class Upkeep {
   /** The tasks begin when the first steps have ended. A late one would cancel their timers. */
   async start(): Promise<void> {
     const { report, revision, signal } = this.#parts.presence;
+    const recovering = this.#recovery.step();
     const steps = await allSettled([
-      this.#recovery.step(),
+      recovering,
       this.#promote(this.#parts.ledger.limits.firstPages),
-      this.#admission.step(),
+      this.#admission.step(recovering),
     ]);
     const failure = steps.find((step) => step.status === 'rejected');
     if (failure && !signal.aborted) report(failure.reason);

@@ -9,6 +9,8 @@ export const turnMs = { claim: 5, upkeep: 25 } as const;
 export class Turns {
   index = 0;
   count = 1;
+  /** Of all workers together. */
+  slots = 0;
   /** Another worker understands tickets. */
   hasPeers = false;
   /** A full store has no room to take over some jobs of dead workers, so they stay active. */

@@ -15,7 +15,7 @@ import type { Batch } from '../../changes.js';
 import { placeOf } from '../../keys.js';
 import type { Check, Ledger } from '../../ledger.js';
 import { presentRevision } from '../../observed.js';
-import type { Rules } from '../../rules.js';
+import { type Rules, slotsOf } from '../../rules.js';
 import type { UpkeepScope } from '../../upkeep/scope.js';
 import { type Scope, Task } from '../task.js';
 import type { Turns } from '../turns.js';
@@ -188,13 +188,15 @@ export class Limiter {
     }));
   }
 
-  /** It also finds out whether the limit is ample. A worker of 0.5.0 does not state its slots. */
+  /** It also finds out whether the limit is ample. */
   async #readSlots(): Promise<number> {
     const ledger = this.#ledger;
     const { activeMax = Infinity } = this.#rules;
     const counting = this.#turns.hasOrphans ? countOwned(ledger) : ledger.activeCount();
+    // It is always safe to stay scarce, so an older list of the workers is enough for that.
+    if (this.isScarce && this.#turns.slots > activeMax) return activeMax - (await counting);
     const [active, workers] = await Promise.all([counting, ledger.workers()]);
-    const slots = workers.reduce((sum, { concurrency = Infinity }) => sum + concurrency, 0);
+    const slots = slotsOf(workers);
     this.#setRoom(slots <= activeMax && active <= slots ? 'ample' : 'scarce');
     return activeMax - active;
   }
