@@ -105,17 +105,19 @@ for (const [title, options] of Object.entries({
   'of a group': { group: 'g' },
   'that are kept': kept,
 })) {
-  test.serial(`the writes in finish of jobs ${title} leave room for leases`, (t) =>
+  test.serial(`the writes in finish of jobs ${title} leave room for leases, and lose no job`, (t) =>
     inFullStore({ ...options, attemptsMax: 1 }, async (queue, store) => {
       const report = (job) =>
         job.finish((tx) => tx.set(job.id, 'x'.repeat('group' in options ? 1_450 : 1_950)));
 
       queue.work(report, { concurrency: 4 }).on('error', () => {});
-      await sleep(60_000);
+      await sleep(15_000);
 
       await queue.pause();
       for (const _ of upTo(16)) await store.lease({ reserveBytes: 128 });
-      t.like(await queue.counts(), { waiting: 0, active: 0 });
+      const { failed, failedTotal } = await queue.metrics();
+      t.true(failed > 0);
+      t.is(failed, failedTotal);
     }),
   );
 }

@@ -40,6 +40,8 @@ async function oldestOf(ledger: Ledger, state: string, count: number): Promise<S
   let bytes = 0;
   for await (const entry of ledger.entries({ prefix: `${state}/`, limit })) {
     const job = ledger.jobOf(entry);
+    // It may have failed only for lack of room. Removing such jobs would discard a healthy backlog.
+    if (state === 'failed' && job.record.error?.code === 'RAFT_OVERLOADED') continue;
     jobs.push(job);
     // The key of its id has the job's path as its value.
     bytes += ledger.records.sizeOf(job.record) + 3 * job.key.length;
