@@ -4,7 +4,8 @@ import type { Plan, Program, Run } from '../rounds.js';
 import { machineCalls, machineNames, valueBytesMax } from './calls.js';
 import { verifyMachine } from './model.js';
 
-const { href } = new URL('fixtures/journal-machine.js', import.meta.url);
+/** A function, because the bundle for other hosts loads this module, and has no `import.meta.url`. */
+const machineUrl = () => new URL('fixtures/journal-machine.js', import.meta.url).href;
 
 function programOf({ dice, clients, history, look }: Run): Program {
   const { nodes = [], isMixed } = clients;
@@ -50,6 +51,6 @@ export const machineProgram: Plan['program'] = Object.assign(programOf, {
   drawStore: (prng) => ({
     valueBytesMax,
     codec: prng.pick(['balsa', 'json', 'bytes']),
-    machines: Object.fromEntries(machineNames.map((name) => [name, href])),
+    machines: Object.fromEntries(machineNames.map((name) => [name, machineUrl()])),
   }),
 });
