@@ -10,7 +10,7 @@ import { Ledger, ledgerBytes, type State } from '../format/ledger.js';
 import { recordOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
 import { hasOldPages, isShared } from '../format/version-1.js';
-import { backOff, pause } from '../pauses.js';
+import { checkConflicts, pause } from '../pauses.js';
 import type { Bound } from './bound.js';
 import { shareOf } from './store-share.js';
 import { dueBytesOf, isSweeping, Sweep, silenceMs, watermarks } from './sweep.js';
@@ -131,15 +131,17 @@ export class Room {
   async #refill(bytes: number, entryBytes: number): Promise<boolean> {
     const { space, bound } = this.#parts;
     for (let attempts = 0, isStuck = false; ; attempts += 1) {
-      await backOff(space, attempts);
+      // Grants are served in the order of their `increment`, so a backoff would lose the place.
+      checkConflicts(space, attempts);
       let view = await this.#look();
       while (view.ledger.kind !== 'whole' || bound.isNewIn(view.ledger.state)) {
         await this.update(view.ledger);
         view = await this.#look();
       }
       const [{ ledger }, capacity] = [view, this.#capacityIn(view)];
-      if (Math.max(bytes, entryBytes) > Math.min(capacity, capacity / 2 + ledgerBytes(space)))
-        return false;
+      // That is a quarter of a bound that is shared with version 1.
+      const entryBytesMax = Math.min(capacity, capacity / 2 + ledgerBytes(space) / 4);
+      if (Math.max(bytes, entryBytes) > entryBytesMax) return false;
       const usual = Math.min(this.#spentBytes / 2, capacity / 64, space.limits.grantBytesMax);
       const wanted = Math.max(bytes, Math.floor(usual));
       const isDue =
