@@ -234,6 +234,8 @@ export class WatchTable implements WatchOwner, LinkOwner {
     const hasOld = this.#watches.size > this.#new.size;
     const trusted = hasOld ? answering.find(({ id }) => id <= this.#lastTrustedId) : undefined;
     const link = trusted ?? answering[0] ?? old ?? all[0];
+    // Only a report makes the leader trusted, and a node that is cut off has no reason for one.
+    if (link === old && link !== leader && leader?.isSilent === false) link?.askForReport();
     if (link === old || link === undefined) return;
     if (old !== undefined) {
       this.#drop(old);

@@ -1,0 +1,26 @@
+/** Where a watch goes on after its node has died. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { simulate } from '../../../src/lab/test/simulate.js';
+
+test('a watch leaves a node that is cut off when the leader comes back @slow', async (t) => {
+  await simulate({ seeds: 4, faults: 'none', shrink: false }, async ({ cluster, run }) => {
+    await using changes = cluster.watch({ prefix: '' });
+    for (const lost of cluster.nodes) {
+      using _cut = cluster.link({ between: { from: 'nodes', to: lost }, lossRate: 1 });
+      for (let round = 0; round < 4; round += 1) {
+        // A call of the watching client would show it that its node is behind.
+        const next = changes.next();
+        await run('writer', (store) => store.set('key', round));
+
+        t.truthy(await Promise.race([next, sleep(10_000)]), `${lost}, round ${round}`);
+
+        const { leaderId } = cluster.status();
+        await cluster.crash(leaderId, { restart: false });
+        await sleep(100);
+        await cluster.restart(leaderId);
+        await sleep(1_000);
+      }
+    }
+  });
+});
