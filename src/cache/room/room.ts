@@ -41,6 +41,7 @@ export class Room {
   #spentBytes = 0;
   #refilling: Promise<boolean> | undefined;
   #sweeping: Promise<void> | undefined;
+  #spending: Promise<unknown> | undefined;
 
   constructor(parts: RoomParts) {
     this.#parts = parts;
@@ -66,6 +67,11 @@ export class Room {
     this.#grant.bytes -= bytes;
     this.#spentBytes += bytes;
     return this.#grant.epoch;
+  }
+
+  /** The other writer of the handle begins no sweep during this commit, which would make it fail. */
+  spendOn(commit: Promise<unknown>): void {
+    this.#spending = commit.catch(() => undefined);
   }
 
   /** Takes back what a commit has not spent. */
@@ -150,7 +156,10 @@ export class Room {
       const sweep = new Sweep(space, ledger, view);
       const isFree = !this.#sweeping && (isStuck || !isSweeping(ledger));
       isStuck = false;
-      if (isDue && isFree && !(await sweep.begin())) continue;
+      if (isDue && isFree) {
+        await this.#spending;
+        if (!(await sweep.begin())) continue;
+      }
       const epoch = sweep.epoch || ledger.epoch;
       const end = await space.store.increment(space.keys.taken, wanted);
       if (sweep.epoch > 0) this.#run(sweep, view);

@@ -143,6 +143,13 @@ export class Writer {
       if (isAlone) refuse(first);
       return 'no room';
     }
+    const sending = this.#send(batch, epoch);
+    if (neededBytes > 0) room.spendOn(sending);
+    return await sending;
+  }
+
+  async #send(batch: Batch<Call>, epoch: number): Promise<'done' | 'conflict'> {
+    const [room, { neededBytes, tasks }] = [this.#room, batch];
     if ((await batch.read()) !== epoch && neededBytes > 0) {
       room.onEpochEnded(epoch);
       return 'conflict';

@@ -121,9 +121,12 @@ async function fillStore({ store }: Client, { args: [freeBytes], serial }: Call)
       (error) => (error.code === 'RAFT_OVERLOADED' ? false : Promise.reject(error)),
     );
   await Promise.all(spare.map((key) => isStored(key, 450)));
-  let count = 0;
-  for (let length = Math.min(store.info().valueBytesMax - 20, 16_000); length > 1; length >>= 2) {
-    while (await isStored(`${fillPrefix}${serial}/${count++}`, length));
+  const longest = Math.min(store.info().valueBytesMax - 20, 16_000);
+  for (let [length, count, inRow] = [longest, 0, 0]; length > 1; count += 1) {
+    inRow = (await isStored(`${fillPrefix}${serial}/${count}`, length)) ? inRow + 1 : 0;
+    if (inRow === 0) length >>= 2;
+    // Another client has made room meanwhile.
+    if (inRow > 4) length = longest;
   }
   if (spare.length > 0) await store.deleteMany(spare);
 }
