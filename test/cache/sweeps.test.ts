@@ -123,3 +123,14 @@ for (const codec of ['balsa', 'json', 'bytes']) {
     t.is(read.filter((gt) => gt.includes('/c/c/')).length, 1);
   });
 }
+
+test('the claims of a burst of misses do not evict each other @slow', async (t) => {
+  const cache = new StoreCache(await storeOf(t), 'c', { bytesMax: 20_000, storeWaitMs: 60_000 });
+  const keys = keysOf('k', 500);
+
+  t.deepEqual(await Promise.all(keys.map((key) => cache.getOrLoad(key, () => key))), keys);
+
+  const { entries, evictions } = await cache.stats();
+  t.true(entries > 50, `${entries} entries`);
+  t.is(evictions, 0);
+});

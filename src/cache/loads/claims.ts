@@ -15,10 +15,11 @@ import {
   entryBytesMaxOf,
   fits,
   removal,
+  type Step,
   tagSteps,
   valueSteps,
 } from '../writes/steps.js';
-import type { Writer } from '../writes/writer.js';
+import type { Writer, Written } from '../writes/writer.js';
 import { ClaimLease, type LeaseUse } from './claim-lease.js';
 
 /** What a load is for. */
@@ -44,6 +45,8 @@ export interface ClaimParts {
 export class Claims {
   readonly #parts: ClaimParts;
   readonly #lease: ClaimLease;
+  /** Of the claims that wait for their commit. */
+  #waitingBytes = 0;
 
   constructor(parts: ClaimParts) {
     this.#parts = parts;
@@ -68,9 +71,10 @@ export class Claims {
     };
     try {
       const leaseId = (await use.lease).id;
-      const steps = [...tags.steps, claimStep(space, target, { token, leaseId })];
+      const claim = claimStep(space, target, { token, leaseId });
+      const steps = [...tags.steps, claim];
       const isFitting = fits(space, steps, bound.bytesMax);
-      const written = isFitting ? await this.#parts.writer.write(steps, check) : undefined;
+      const written = isFitting ? await this.#write(steps, claim.bytes, check) : undefined;
       if (written && !written.isRefused && !written.isTooLarge) {
         return { token, tags: tags.links(), use };
       }
@@ -122,6 +126,18 @@ export class Claims {
       () => false,
       (error) => isRaftError(error, 'RAFT_LEASE_ENDED'),
     );
+  }
+
+  /** Claims beyond half of the room would evict the earlier ones before their values come. */
+  async #write(steps: Step[], bytes: number, check: () => void): Promise<Written | undefined> {
+    const { room, writer } = this.#parts;
+    if (this.#waitingBytes > 0 && this.#waitingBytes + bytes > room.capacity / 2) return undefined;
+    this.#waitingBytes += bytes;
+    try {
+      return await writer.write(steps, check);
+    } finally {
+      this.#waitingBytes -= bytes;
+    }
   }
 }
 
