@@ -31,6 +31,7 @@ export const failedSeeds = {
   'generated store on etcd': [2, 1_031],
   'generated queue on etcd': [],
   'generated cache on etcd': [22, 28, 30],
+  'crowded answers': [],
   'queue backlogs': [],
   'queue wake-ups': [],
   'wake-ups of locks and watches': [],

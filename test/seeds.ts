@@ -57,6 +57,7 @@ export function chooseSeeds(
 
 /** The seeds that a program runs with. */
 export function seedsOf(program: Program, counts: SeedCounts): number[] {
+  if (!(program in failedSeeds)) throw new Error(`add '${program}' to test/failed-seeds.ts`);
   return chooseSeeds(counts, { depth, turn: rotation, failed: failedSeeds[program] });
 }
 
