@@ -133,9 +133,14 @@ async function fillStore({ store }: Client, { args: [freeBytes], serial }: Call)
 
 /** Resolves to what the model must know of the store. */
 async function begin({ store, caches }: Client) {
+  const absent = new Set();
+  const get = (_, name) => (absent.has(name) ? undefined : store[name]?.bind(store));
+  const view = new Proxy({}, { get });
   for (const name of neighbours) {
-    await caches.openCache(store, name, { bytesMax: 8_192 }).set('k0', 1, { tags: ['t0'] });
+    await caches.openCache(view, name, { bytesMax: 8_192 }).set('k0', 1, { tags: ['t0'] });
   }
+  // A report of these handles that a fault has delayed would look like a write of the cache.
+  absent.add('atomic');
   for (const key of ['k0', `balsa-cache/v1/${cacheName}`]) await store.set(key, filler(store, 1));
   const { codec, valueBytesMax } = store.info();
   return { codec, valueBytesMax };
