@@ -4,6 +4,7 @@
  */
 import type { Change as KeyChange } from '../../api/store.js';
 import { nowMs } from '../../feature/ambient.js';
+import { allSettled } from '../../runtime/promises.js';
 import { moved, reserve } from '../changes.js';
 import { type Edit, edit, type Found, removalsOf } from '../edits.js';
 import { groupIn, nextPath } from '../keys.js';
@@ -82,6 +83,12 @@ export class Successors {
 
   checkAll(): void {
     for (const id of this.#ids.keys()) this.check(id, this.#scope.turns.waitMs);
+  }
+
+  /** For a worker that closes. Until the next one starts, nobody else may do these successions. */
+  async finish(): Promise<void> {
+    const ids = [...this.#toCheck].slice(0, this.#scope.ledger.limits.pageJobs);
+    await allSettled([...this.#running.values(), ...ids.map((id) => this.replace(id))]);
   }
 
   #idIn(key: string): string {
