@@ -68,6 +68,16 @@ export function orderOf(history: History) {
   return { replaces, isEarlier, isAhead, overlapsClear, sentMsOf };
 }
 
+const ranked = (info: JobInfo) => ({ token: tokenOf(info), priority: info.priority });
+const freeIn = (sight: Sight) =>
+  sight.waiting.filter((info) => !info.group && !isHeir(info, sight));
+
+/** The first waiting job that is listed behind one that it should precede. */
+export function misplacedIn(history: History, sight: Sight) {
+  const [{ isAhead }, line] = [orderOf(history), freeIn(sight).map(ranked)];
+  return line.find((one, at) => line.slice(0, at).some((other) => isAhead(one, other)));
+}
+
 /** What is wrong with the round that has led from one rest to the next. */
 export function faultOf(
   history: History,
@@ -76,11 +86,7 @@ export function faultOf(
 ): string | undefined {
   const { round } = history;
   const { isAhead } = orderOf(history);
-  const ranked = (info: JobInfo) => ({ token: tokenOf(info), priority: info.priority });
-  const freeIn = (sight: Sight) =>
-    sight.waiting.filter((info) => !info.group && !isHeir(info, sight));
-  const line = freeIn(after).map(ranked);
-  const misplaced = line.find((one, at) => line.slice(0, at).some((other) => isAhead(one, other)));
+  const misplaced = misplacedIn(history, after);
   if (misplaced) return `${misplaced.token} is listed too late among the waiting jobs`;
   if (!before || round.hasFaults || hasCalled(round, /clear|remove|retry/)) return undefined;
 

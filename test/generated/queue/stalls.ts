@@ -8,7 +8,7 @@ import { states } from './calls.js';
 import { graceEndOf } from './groups.js';
 import { roundingMs } from './model.js';
 import { type Attempt, hasEffectOrResult } from './operations.js';
-import { isHeir, orderOf, pendingIn, type Sight, tokenOf } from './rests.js';
+import { isHeir, misplacedIn, orderOf, pendingIn, type Sight, tokenOf } from './rests.js';
 import { linesOf } from './rules.js';
 
 export interface Scene {
@@ -39,8 +39,19 @@ const attemptOf = (info: JobInfo) => `${tokenOf(info)} after ${info.attempts} at
 
 export function stallsOf(scene: Scene): string[] {
   const isServed = scene.workers.some(({ slots }) => slots > 0);
-  const checks = [ofRuns, ofJobs, ofMetrics, ...(isServed ? [ofClaims, ofUpkeep] : [])];
+  const checks = [
+    ofRuns,
+    ofJobs,
+    ofMetrics,
+    ...(isServed ? [ofClaims, ofUpkeep, ofReplacements] : []),
+  ];
   return checks.flatMap((check) => [...check(scene)]);
+}
+
+/** A replacement gets its place by a commit of its own, after the end of the job that it replaces. */
+function* ofReplacements({ sight, history }: Scene) {
+  const { token } = misplacedIn(history, sight) ?? {};
+  if (orderOf(history).replaces(token)) yield `the replacement ${token} has no place`;
 }
 
 function* ofRuns({ sight, workers }: Scene) {
