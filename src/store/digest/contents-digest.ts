@@ -26,26 +26,31 @@ export function* digestContents(
   if (staged) rest.text(`${staged.id} ${staged.byteLength}`);
   for (const machine of machines.values()) machine.addTo(rest);
   const [sum, entry, buffer] = [new Digest(), new Digest(), new PieceBuffer(2 ** 12)];
-  let bytes = 0;
-  history.pin(sum, revision);
-  try {
-    let range = records.all;
+  /** Returns the last key of a full piece, or 0. Inside the generator, V8 compiles it slowly. */
+  const addPiece = (range: typeof records.all): number => {
+    let bytes = 0;
     for (let key = records.next(range); key !== 0; key = records.next(range)) {
       const version = records.at(key, revision);
       if (version !== 0) {
         addEntry(buffer, records, key, version);
         bytes += buffer.at;
         entry.reset();
-        entry.bytes(buffer.bytes, buffer.view, 0, buffer.take().length);
+        entry.bytes(buffer.bytes, buffer.view, 0, buffer.at);
+        buffer.at = 0;
         sum.add(entry);
       }
       bytes += lookBytes;
-      if (bytes < pieceBytes) continue;
-      bytes = 0;
+      if (bytes >= pieceBytes) return key;
+    }
+    return 0;
+  };
+  history.pin(sum, revision);
+  try {
+    for (let key = addPiece(records.all); key !== 0; ) {
       const after = Buffer.concat([records.textOf(key), Buffer.alloc(1)]);
       yield;
       // Keys may have come and gone meanwhile.
-      range = records.from(after);
+      key = addPiece(records.from(after));
     }
   } finally {
     history.unpin(sum);

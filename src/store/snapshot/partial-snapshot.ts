@@ -18,6 +18,7 @@ import {
   type StateSnapshot,
 } from '../../protocol/snapshot-format.js';
 import { keyPaddingBytes } from '../capacity.js';
+import { column, rowWords } from '../keys/history.js';
 import { sortKeys } from '../keys/key-sort.js';
 import { keysOfTable } from '../keys/key-table.js';
 import { KeyView } from '../keys/key-view.js';
@@ -68,16 +69,27 @@ export function partialSnapshotOf(state: State, bytesMax: number): PartialSnapsh
 function* addressesOf({ history }: Records, trailer: Trailer): Generator<Uint8Array, undefined> {
   const [, from, , changes] = trailer;
   const piece = new PieceBuffer(Math.min(pieceBytes, changeBytes * changes) + trailerBytes);
-  const first = history.after(from);
-  for (let change = first; change < first + changes; change += 1) {
-    piece.view.setUint32(piece.at, history.keyOf(change), true);
-    piece.view.setUint32(piece.at + 4, history.versionOf(change), true);
-    piece.at += changeBytes;
+  const end = history.after(from) + changes;
+  const perPiece = pieceBytes / changeBytes;
+  for (let first = end - changes; first < end; first += perPiece) {
+    history.visit(first, Math.min(end, first + perPiece), (rows, start, rowsEnd) => {
+      piece.at = copyAddresses(rows.subarray(start, rowsEnd), piece.view, piece.at);
+    });
     if (piece.at >= pieceBytes) yield piece.take();
   }
   for (const number of trailer) piece.at = piece.bytes.writeDoubleLE(number, piece.at);
   yield piece.take();
   return undefined;
+}
+
+/** Returns where they end. V8 would compile this loop again and again inside a generator. */
+function copyAddresses(rows: Int32Array, view: DataView, start: number): number {
+  let at = start;
+  for (let row = 0; row < rows.length; row += rowWords, at += changeBytes) {
+    view.setUint32(at, rows[row + column.key] ?? 0, true);
+    view.setUint32(at + 4, rows[row + column.version] ?? 0, true);
+  }
+  return at;
 }
 
 /**
