@@ -47,7 +47,7 @@ export interface RouterOptions extends FrameReader {
   readonly nowMs: () => number;
   /** A rule has passed its `skip`, or reached its `limit`. */
   readonly onRuleTurned: () => void;
-  /** Called before the frame goes on. */
+  /** Called before a delayed frame goes on. */
   readonly onSeen?: (seen: SeenFrame) => void;
 }
 
@@ -191,6 +191,8 @@ export class Router {
     this.#isRouting = false;
     // A frame that waits must be able to move to another thread.
     submitted.content = undefined;
+    // A viewer that cuts the link must not catch a frame that has already arrived.
+    if (arrivesAt === at) this.#pump();
     onSeen?.({ frame: payload, at, arrivesAt });
     if (this.dueMs <= at) this.#pump();
   };

@@ -56,6 +56,25 @@ test.serial('a message waits for its viewer, which can still cut it off @slow', 
 });
 
 test.serial(
+  'a message without a delay arrives even if its viewer cuts the link @slow',
+  async (t) => {
+    await using cluster = await steady();
+    cluster.link({ delayMs: 0 });
+    const heldAtCut = new Promise((resolve) => {
+      const viewer = cluster.onMessage(({ source }) => {
+        viewer[Symbol.dispose]();
+        using _ = cluster.isolate(source, { mode: 'hold' });
+        resolve(cluster.held().length);
+      });
+    });
+
+    await cluster.set('k', 1);
+
+    t.is(await heldAtCut, 0);
+  },
+);
+
+test.serial(
   'only a rule starts a thread, only one, and it ends with the cluster @slow',
   async (t) => {
     await using cluster = await steady();
