@@ -1,4 +1,6 @@
 /** A successor knows the job that it replaces, whoever has rewritten the keys since. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
 import { traitsOf } from '../../src/feature/traits.js';
 import { moved } from '../../src/queue/changes.js';
 import { edit } from '../../src/queue/edits.js';
@@ -6,6 +8,7 @@ import { openQueue } from '../../src/queue/index.js';
 import { Ledger } from '../../src/queue/ledger.js';
 import { hourMs, onEachStore } from '../adapters/stores.js';
 import { until } from '../until.js';
+import { virtually } from './helpers.js';
 
 /** The worker of the replaced job is dead. */
 async function replaceActive(store) {
@@ -65,3 +68,20 @@ onEachStore('a successor of 0.5.0 replaces its job without naming it', async (t,
   t.like(await queue.job('a'), { data: 'new' });
   t.deepEqual(await runsOf(queue), ['new']);
 });
+
+test.serial('a worker closes if the store goes down before a succession @slow', (t) =>
+  virtually(async ({ store, queue }) => {
+    await queue.add('old', { id: 'a' });
+    const worker = queue.work(() => sleep(2_000), { leaseTtlMs: 60_000 });
+    worker.on('error', () => undefined);
+    worker.on('completed', () => store.nodes.map((id) => store.crash(id, { restart: false })));
+    await sleep(1_000);
+    await queue.add('new', { id: 'a', replace: true });
+
+    const closed = worker.close().then(() => 'closed');
+
+    t.is(await Promise.race([closed, sleep(4_000)]), 'closed');
+    await Promise.all(store.nodes.map((id) => store.restart(id)));
+    t.deepEqual(await runsOf(queue), ['new']);
+  }),
+);

@@ -133,7 +133,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     void upkeep.start().then(onStart);
     const isLost = aborted(presence.signal);
     await aborted(presence.signal, closing);
-    const drained = Promise.race([claims.drain().then(() => successors.finish()), isLost]);
+    const drained = Promise.race([claims.drain().then(() => briefly(successors.finish())), isLost]);
     await Promise.race([drained, aborted(presence.signal, this.#hurry.signal)]);
     if (presence.signal.aborted) {
       const { reason } = presence.signal;
