@@ -134,3 +134,24 @@ test('the claims of a burst of misses do not evict each other @slow', async (t) 
   t.true(entries > 50, `${entries} entries`);
   t.is(evictions, 0);
 });
+
+test('a burst of misses is cached whole if it was in 0.5.0 @slow', async (t) => {
+  const [cache, keys] = [cacheOf(await storeOf(t), 100_000), keysOf('k', 530)];
+
+  await Promise.all(keys.map((key, at) => cache.getOrLoad(key, () => at)));
+
+  t.is(await hitsOf(cache, keys), keys.length);
+});
+
+test('a set that finds no room ends, also with a removal behind it @slow', async (t) => {
+  const cache = cacheOf(await storeOf(t, { storeBytesMax: 2 ** 20 }), 2 ** 24, {
+    timeoutMs: 10_000,
+  });
+
+  for (const remove of [() => cache.delete('k'), () => cache.invalidate('tag')]) {
+    await cache.set('k', 'old');
+    const [sets] = await Promise.all([setAll(cache, ['k'], 450_000, { tags: ['tag'] }), remove()]);
+
+    t.deepEqual([sets, await cache.get('k')], [[false], undefined]);
+  }
+});

@@ -128,10 +128,11 @@ export class Claims {
     );
   }
 
-  /** Claims beyond half of the room would evict the earlier ones before their values come. */
+  /** More claims would evict the earlier ones before their values come. */
   async #write(steps: Step[], bytes: number, check: () => void): Promise<Written | undefined> {
     const { room, writer } = this.#parts;
-    if (this.#waitingBytes > 0 && this.#waitingBytes + bytes > room.capacity / 2) return undefined;
+    const bytesMax = 0.75 * room.capacity;
+    if (this.#waitingBytes > 0 && this.#waitingBytes + bytes > bytesMax) return undefined;
     this.#waitingBytes += bytes;
     try {
       return await writer.write(steps, check);

@@ -53,6 +53,11 @@ export class Room {
     return this.#grant.bytes >= bytes;
   }
 
+  /** The limit is a quarter of a bound that is shared with version 1. */
+  isTooLarge(bytes: number, capacity: number = this.capacity): boolean {
+    return bytes > Math.min(capacity, capacity / 2 + ledgerBytes(this.#parts.space) / 4);
+  }
+
   /** Resolves to the epoch in which it has the room. `undefined` if `entryBytes` are too many. */
   async take(bytes: number, entryBytes: number): Promise<number | undefined> {
     while (!this.has(bytes)) {
@@ -145,9 +150,7 @@ export class Room {
         view = await this.#look();
       }
       const [{ ledger }, capacity] = [view, this.#capacityIn(view)];
-      // That is a quarter of a bound that is shared with version 1.
-      const entryBytesMax = Math.min(capacity, capacity / 2 + ledgerBytes(space) / 4);
-      if (Math.max(bytes, entryBytes) > entryBytesMax) return false;
+      if (this.isTooLarge(Math.max(bytes, entryBytes), capacity)) return false;
       const usual = Math.min(this.#spentBytes / 2, capacity / 64, space.limits.grantBytesMax);
       const wanted = Math.max(bytes, Math.floor(usual));
       const isDue =

@@ -134,13 +134,13 @@ export class Writer {
     const [room, { neededBytes, tasks }] = [this.#room, batch];
     const [first] = tasks.keys();
     assert(first, 'a batch takes at least one step');
-    const [isAlone, hasRoom] = [tasks.size === 1, room.has(neededBytes)];
-    const taking = room.take(neededBytes, first.isTooLarge ? 0 : first.bytes);
+    const [entryBytes, hasRoom] = [first.isTooLarge ? 0 : first.bytes, room.has(neededBytes)];
+    const taking = room.take(neededBytes, entryBytes);
     if (!hasRoom) await this.#removeDuring(taking, batch);
     const epoch = await taking;
     if (epoch === undefined) {
-      // The capacity has fallen, so the next batch is smaller.
-      if (isAlone) refuse(first);
+      // Otherwise the capacity has fallen, so the next batch is smaller.
+      if (room.isTooLarge(entryBytes)) refuse(first);
       return 'no room';
     }
     const sending = this.#send(batch, epoch);
