@@ -255,6 +255,8 @@ export class Claims {
   /** Makes sure that no earlier claim can still commit, and then believes the store. */
   async #reconcile(): Promise<void> {
     this.#isUnsure = false;
+    // A step that was under way may have used up the wake-up, and judged by the old rules.
+    this.#claimInMs = 0;
     this.#endings.unpark();
     await this.#presence.renew();
     await this.#readRules();

@@ -119,6 +119,8 @@ export class Limiter {
   async allowance(claim: { wanted: number; ending: number }, mayPrepay = true): Promise<Allowance> {
     const [rate, prepaid] = [this.#rate, this.#prepaid];
     const { wanted, ending } = claim;
+    // Else it would claim the first job and give it back, while the new worker takes the second.
+    if (this.isAmple && this.#turns.slots > (this.#rules.activeMax ?? 0)) this.#setRoom('scarce');
     if (prepaid.state !== 'none' && prepaid.left <= 0) await this.settle(true);
     const { left: own } = prepaid;
     const isPrepaid = own > 0;

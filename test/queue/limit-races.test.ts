@@ -1,0 +1,44 @@
+/** Workers whose view of the limits has just become outdated. Under virtual time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { openQueue } from '../../src/queue/index.js';
+import { simulateEach } from '../lab/test/many-seeds.js';
+import { upTo } from './cases.js';
+
+test('each worker starts a job when a limit is lifted just after an add @slow', async (t) => {
+  await simulateEach({ seeds: [1], faults: 'none', shrink: false }, async ({ cluster }) => {
+    for (const afterMs of upTo(8)) {
+      const queue = openQueue(cluster, `after ${afterMs}`);
+      await queue.setLimits({ startsMax: 1, windowMs: 3_600_000 });
+      await queue.addMany(upTo(4));
+      const workers = upTo(4).map(() => queue.work(() => sleep(1_500)));
+      await sleep(500);
+
+      await Promise.all([queue.add(4), sleep(afterMs).then(() => queue.setLimits({}))]);
+      await sleep(500);
+
+      t.is((await queue.counts()).active, 4, `after ${afterMs} ms`);
+      await Promise.all(workers.map((worker) => worker.close()));
+    }
+  });
+});
+
+test('jobs start in order under activeMax after a second worker has joined @slow', async (t) => {
+  await simulateEach({ seeds: [1, 2, 3], faults: 'none', shrink: false }, async ({ cluster }) => {
+    const queue = openQueue(cluster, 'q');
+    const started = [];
+    const handler = ({ data }) => started.push(data) && sleep(100);
+    await queue.setLimits({ activeMax: 1 });
+    await queue.add('alone');
+    const workers = [queue.work(handler)];
+    await sleep(300);
+    workers.push(queue.work(handler));
+    await sleep(300);
+
+    await queue.addMany(upTo(3));
+    await sleep(800);
+
+    t.deepEqual(started, ['alone', ...upTo(3)]);
+    await Promise.all(workers.map((worker) => worker.close()));
+  });
+});
