@@ -22,7 +22,9 @@ export const failedSeeds = {
   'simulated programs': [],
   queue: [],
   'generated store': [396, 1_024, 1_070, 1_108, 1_161, 1_250, 2_289_000_021],
-  'generated queue': [2, 42, 43, 62, 219, 376, 457, 462, 786, 1_300, 2_019, 573_900_006],
+  'generated queue': [
+    2, 42, 43, 62, 219, 270, 376, 432, 457, 462, 496, 644, 762, 786, 1_300, 2_019, 573_900_006,
+  ],
   'generated cache': [29, 75, 84, 105, 136, 137, 151, 153, 199],
   'generated machine': [],
   'generated processes': [],

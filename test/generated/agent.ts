@@ -46,7 +46,7 @@ export function nowMs(): number {
 }
 
 export function ownError(code: 'aborted' | 'thrown'): Error {
-  return Object.assign(new Error(code), { code });
+  return Object.assign(new Error(code), { code, stack: code + '\n    at a call'.repeat(30) });
 }
 
 export function clientOf(store, { queues, caches }, onEvent: (event: Event) => void): Client {

@@ -95,6 +95,7 @@ export async function runProgram(
     },
   };
   const clients = typeof stage === 'function' ? stage(listeners) : clientsOn(stage, listeners);
+  using _ = clients.isRealTime ? undefined : withoutStacks();
   const run = runOf(new Dice(seed), clients, history);
   const program = programOf(run);
   for (const name of names) await clients.perform(name, { method: 'has', args: ['begins'] });
@@ -111,6 +112,13 @@ export async function runProgram(
   await program.finish?.((calls, restMs) => playGiven(run, program, calls, restMs));
   await program.verify();
   return history;
+}
+
+/** A failed job stores its stack. With tiny pages, the paths in it would change the course of a seed. */
+function withoutStacks(): Disposable {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  return { [Symbol.dispose]: () => void Object.assign(Error, { stackTraceLimit }) };
 }
 
 function runOf(dice: Dice, clients: Clients, history: History): Run {
@@ -182,6 +190,7 @@ async function playGiven(run: Run, program: Program, calls, restMs = 0): Promise
 
 async function awaitProgress({ clients, history }: Run, program: Program): Promise<void> {
   const beginMs = nowMs();
+  let graceEndMs: number | undefined;
   for (let since = new Map<string, number>(); ; await sleep(clients.isRealTime ? 10 : 100)) {
     const pending = history.pending.filter((made) => !program.mayWait(made));
     const lookMs = nowMs();
@@ -196,7 +205,18 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
     if (stalls.length === 0) return;
     since = new Map(stalls.map((stall) => [stall, since.get(stall) ?? nowMs()]));
     const lasting = stalls.filter((stall) => nowMs() > since.get(stall) + boundMs);
-    if (lasting.length > 0) history.fail(`no progress: ${lasting.join('; ')}`);
+    // The reads of a dozen workers may stand in line before those of a call.
+    const late = pending.filter((_, at) => clients.hasSmallLimits && lasting.includes(stalls[at]));
+    if (late.length > 0 && late.length === lasting.length && graceEndMs === undefined) {
+      const askedMs = nowMs();
+      const reads = late.map(({ name }) =>
+        clients.perform(name, { method: 'has', args: ['line'] }),
+      );
+      await Promise.all(reads);
+      graceEndMs = askedMs + looksMax * (nowMs() - askedMs);
+    }
+    if (lasting.length > (lookMs < graceEndMs ? late.length : 0))
+      history.fail(`no progress: ${lasting.join('; ')}`);
     if (nowMs() > beginMs + 2 * hangMs) history.fail(`no rest: ${stalls.join('; ')}`);
   }
 }

@@ -100,6 +100,15 @@ const faults = {
   },
 };
 
+/** No round waits until an idle worker has heard of its `clear`. The worker reports that once. */
+function isNewsOfClear(event, { rounds, events }: History): boolean {
+  const clear = rounds.at(-3)?.calls.findLast(({ call }) => call.method === 'queue.clear');
+  const first = events.find(
+    ({ type, handle, atMs }) => type === 'error' && handle === event.handle && atMs > clear?.sentMs,
+  );
+  return event === first && event.code === 'RAFT_LEASE_ENDED';
+}
+
 /** It looks at the round before the present one, whose events have all arrived. */
 export function faultOfRound(history: History, runs: Runs): string | undefined {
   const round = history.rounds.at(-2);
@@ -115,6 +124,7 @@ export function faultOfRound(history: History, runs: Runs): string | undefined {
     if (
       type === 'error' &&
       !mayLose(round) &&
+      !isNewsOfClear(event, history) &&
       ![...codesOfHandlers, ...unstored.filter(Boolean)].includes(code)
     ) {
       return `a worker reports an error without a fault: ${shown(event)}`;

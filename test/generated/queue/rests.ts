@@ -107,11 +107,20 @@ export function faultOf(
   }
   if (hasCalled(round, /replace/)) return undefined;
   const firstKept = before.failed.findIndex(stays('failed'));
-  const lost =
-    firstKept < 0 ? undefined : before.failed.slice(firstKept).find((one) => !stays('failed')(one));
+  const isLost = (info: JobInfo) => !stays('failed')(info) && !mayChangeLate(history, info.id);
+  const lost = firstKept < 0 ? undefined : before.failed.slice(firstKept).find(isLost);
   if (lost) return `the failed job ${tokenOf(lost)} was removed before an older one`;
   if (hasCalled(round, /schedule$|cancel/)) return undefined;
   return before.schedules.map((one) => scheduleFault(one, [before, after], seen)).find(Boolean);
+}
+
+/** A call of the last round that was given up may have had its effect after the observer's look. */
+function mayChangeLate({ rounds }: History, id: string): boolean {
+  const idOf = ({ method, args, options }: Made['call']) =>
+    options?.replace ? options.id : /remove|retry/.test(method) && args[0];
+  return rounds
+    .at(-2)
+    .calls.some(({ call, outcome }) => outcome?.kind === 'unknown' && idOf(call) === id);
 }
 
 /** The first due time gets its job, unless it is skipped. Later ones may share it if no worker has run. */
