@@ -14,6 +14,7 @@ import type { Stage } from './stage.js';
 
 /** The part that is the feature's own. */
 export interface Program extends Listeners {
+  readonly storesStacks?: boolean;
   /** Where a call stands in a line. It makes progress while that changes. */
   placeOf?(made: Made): string;
   begin(): Promise<void>;
@@ -95,9 +96,9 @@ export async function runProgram(
     },
   };
   const clients = typeof stage === 'function' ? stage(listeners) : clientsOn(stage, listeners);
-  using _ = clients.isRealTime ? undefined : withoutStacks();
   const run = runOf(new Dice(seed), clients, history);
   const program = programOf(run);
+  using _ = program.storesStacks && !clients.isRealTime ? withoutStacks() : undefined;
   for (const name of names) await clients.perform(name, { method: 'has', args: ['begins'] });
   await program.begin();
   for (let isGoingOn = true; isGoingOn && history.rounds.length < rounds; ) {

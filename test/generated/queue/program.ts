@@ -26,6 +26,7 @@ const momentMs = 150;
 export const queueProgram = (run: Run): Program => new QueueProgram(run);
 
 class QueueProgram implements Program {
+  readonly storesStacks = true;
   readonly #run: Run;
   readonly #open: Call;
   readonly #upgrade: Upgrade;
