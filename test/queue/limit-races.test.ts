@@ -23,22 +23,27 @@ test('each worker starts a job when a limit is lifted just after an add @slow', 
   });
 });
 
-test('jobs start in order under activeMax after a second worker has joined @slow', async (t) => {
-  await simulateEach({ seeds: [1, 2, 3], faults: 'none', shrink: false }, async ({ cluster }) => {
-    const queue = openQueue(cluster, 'q');
-    const started = [];
-    const handler = ({ data }) => started.push(data) && sleep(100);
-    await queue.setLimits({ activeMax: 1 });
-    await queue.add('alone');
-    const workers = [queue.work(handler)];
-    await sleep(300);
-    workers.push(queue.work(handler));
-    await sleep(300);
+for (const [activeMax, afterMs] of [
+  [1, 300],
+  [3, 10],
+]) {
+  test(`jobs start in order under activeMax ${activeMax} after one more worker has joined @slow`, async (t) => {
+    await simulateEach({ seeds: [1, 2, 3], faults: 'none', shrink: false }, async ({ cluster }) => {
+      const queue = openQueue(cluster, 'q');
+      const started = [];
+      const handler = ({ data }) => started.push(data) && sleep(100);
+      await queue.setLimits({ activeMax });
+      await queue.add('before');
+      const workers = upTo(activeMax).map(() => queue.work(handler));
+      await sleep(300);
+      workers.push(queue.work(handler));
+      await sleep(afterMs);
 
-    await queue.addMany(upTo(3));
-    await sleep(800);
+      await queue.addMany(upTo(3));
+      await sleep(800);
 
-    t.deepEqual(started, ['alone', ...upTo(3)]);
-    await Promise.all(workers.map((worker) => worker.close()));
+      t.deepEqual(started, ['before', ...upTo(3)]);
+      await Promise.all(workers.map((worker) => worker.close()));
+    });
   });
-});
+}

@@ -19,6 +19,7 @@ import { hintAt } from '../groups/hints.js';
 import { repairGroups, repairMs } from '../groups/repair.js';
 import * as keys from '../keys.js';
 import { presentRevision } from '../observed.js';
+import { slotsOf } from '../rules.js';
 import type { Tell } from '../worker/attempt.js';
 import type { Claims } from '../worker/claims.js';
 import { Task } from '../worker/task.js';
@@ -140,13 +141,19 @@ export class Upkeep {
       this.#successors.hear(change, this.#noticedIn(commit));
     } else if (path === keys.fencePath) claims.hearFence(change.revision);
     else if (change.key === presence.key && isDeleted) presence.lose();
-    else if (path.startsWith(keys.workerPath)) {
-      if (isDeleted) this.#admission.hearDeparture();
-      this.#recovery.task.wake(turns.waitMs);
-    } else if (/^meta\/departed\/(?!failed)/.test(path) && !isDeleted) {
+    else if (path.startsWith(keys.workerPath)) this.#hearWorker(change);
+    else if (/^meta\/departed\/(?!failed)/.test(path) && !isDeleted) {
       this.#repair.wake(turns.waitMs + repairMs);
       this.#successors.checkAll();
     }
+  }
+
+  /** `activeMax` needs the slots of a newcomer at once. Too many are safe until the list is read. */
+  #hearWorker(change: KeyChange): void {
+    const { ledger, turns } = this.#parts;
+    if (change.type === 'delete') this.#admission.hearDeparture();
+    else if (change.version === 1) turns.slots += slotsOf([ledger.records.fromValue(change.value)]);
+    this.#recovery.task.wake(turns.waitMs);
   }
 
   #noticedIn(commit: readonly KeyChange[]): string[] {
