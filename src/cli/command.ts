@@ -88,8 +88,9 @@ export function failureOf(error: unknown): Failure {
   if (error instanceof CommanderError) {
     return { exitCode: error.exitCode === 0 ? exitCode.ok : exitCode.badInput };
   }
-  // Nodes that lack the code of a machine need no repair.
-  if (error instanceof Error && isRaftError(error.cause, 'RAFT_WRONG_MACHINE'))
+  // Nodes that lack the code of a machine need no repair. A bad option has its own advice.
+  const isBadOption = Object(error).code === 'RAFT_INVALID_OPTION';
+  if (!isBadOption && error instanceof Error && isRaftError(error.cause, 'RAFT_WRONG_MACHINE'))
     return failureOf(error.cause);
   if (isRaftError(error)) {
     const code = badInputCodes.has(error.code) ? exitCode.badInput : exitCode.failed;
