@@ -1,4 +1,5 @@
 import { soak, test } from '../soak.js';
+import { forgetFirstKeys } from './fixtures/forgetful.js';
 import { balsaHere } from './in-process.js';
 
 test.serial('balsa start tells the whole story, and ends with its sum', async (t) => {
@@ -49,7 +50,7 @@ soak('balsa alone is the demonstration, in plain text off a terminal', async (t)
 
 soak('what the cluster forgets is found, and the demonstration has failed', async (t) => {
   const args = ['start', '--seconds', '0.1'];
-  await import('./fixtures/forgetful.js');
+  forgetFirstKeys(t);
   const ended = await balsaHere(args);
 
   t.is(ended.exitCode, 1);

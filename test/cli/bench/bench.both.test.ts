@@ -5,6 +5,7 @@ import { benchmarks, commandOf } from '../../../benchmarks/catalogue.js';
 import { directoryOf } from '../../directory.js';
 import { soak, test } from '../../soak.js';
 import { balsa, type Ended } from '../balsa.js';
+import { forgetFirstKeys } from '../fixtures/forgetful.js';
 import { balsaHere } from '../in-process.js';
 import { checkFigures, missing } from './figures.js';
 
@@ -201,7 +202,7 @@ test.serial('balsa bench changes fails if a seed does, and names the first', asy
 });
 
 soak('what the cluster forgets is found, and the run has failed', async (t) => {
-  await import('../fixtures/forgetful.js');
+  forgetFirstKeys(t);
 
   const args = ['--seconds', '0.1', '--nodes', '1', '--keys', '1', '--no-baseline'];
   const ended = await bench(...args, '--json');
