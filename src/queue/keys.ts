@@ -20,6 +20,7 @@
  *     meta/DIRECTION/STATE-SHARD    counters                                 ┐
  *     meta/fence                    is written when a rule changes           │
  *     meta/hints                    whether groups have urgent or late jobs  │
+ *     meta/joined                   a new worker's slots exceed `activeMax`  │
  *     meta/next/ID                  the key of a successor                   │ what the
  *     meta/notice/TIME-TOKEN        groups that may have a job to admit      │ workers watch
  *     meta/refund                   a worker has given prepaid starts back   │
@@ -46,6 +47,7 @@ export const schedulePath = 'meta/schedule/';
 export const noticePath = 'meta/notice/';
 export const nextPath = 'meta/next/';
 export const fencePath = 'meta/fence';
+export const joinedPath = 'meta/joined';
 export const refundPath = 'meta/refund';
 export const stoppingPath = 'meta/stopping/';
 

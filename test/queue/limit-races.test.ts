@@ -3,7 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { openQueue } from '../../src/queue/index.js';
 import { simulateEach } from '../lab/test/many-seeds.js';
-import { upTo } from './cases.js';
+import { settle, upTo } from './cases.js';
+import { gate, virtually } from './helpers.js';
 
 test('each worker starts a job when a limit is lifted just after an add @slow', async (t) => {
   await simulateEach({ seeds: [1], faults: 'none', shrink: false }, async ({ cluster }) => {
@@ -46,4 +47,41 @@ for (const [activeMax, afterMs] of [
       await Promise.all(workers.map((worker) => worker.close()));
     });
   });
+}
+
+test('no job passes one whose claim is under way while a worker joins beyond activeMax', (t) =>
+  virtually(async ({ store, queue }) => {
+    const started = [];
+    const handler = ({ data }) => started.push(data) && sleep(100);
+    await queue.setLimits({ activeMax: 1 });
+    await using _first = queue.work(handler);
+    await settle();
+    const claims = holdClaims(store);
+    await queue.addMany(upTo(3));
+    await sleep(200);
+    await using _second = queue.work(handler);
+    await sleep(200);
+    t.is(claims.count, 2);
+
+    claims.open();
+    await settle();
+
+    t.deepEqual(started, upTo(3));
+  }));
+
+/** Each commit with a claim waits for the gate. */
+function holdClaims(store) {
+  const claims = Object.assign(gate(), { count: 0 });
+  const atomic = store.atomic.bind(store);
+  store.atomic = () => {
+    const write = atomic();
+    const { move, commit } = write;
+    write.move = (...args) => {
+      claims.count += 1;
+      write.commit = (options) => claims.then(() => commit.call(write, options));
+      return move.apply(write, args);
+    };
+    return write;
+  };
+  return claims;
 }

@@ -283,7 +283,7 @@ export class Claims {
   async #take(jobs: readonly StoredJob[], isUncounted: boolean): Promise<number> {
     const { listeners, closing } = this.#parts;
     this.#parts.handover.noteClaim(jobs);
-    const hasRoom = !isUncounted || jobs.length === 0 || (await this.#limiter.isStillAmple());
+    const hasRoom = !isUncounted || jobs.length === 0 || (await this.#limiter.mayBegin());
     const isPassed = jobs.some(isOffered) ? await this.#parts.handover.passedAmong(jobs) : [];
     if (listeners.reacting) await listeners.reacting;
     let count = 0;

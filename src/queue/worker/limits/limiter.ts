@@ -7,17 +7,21 @@
  *
  * Any other claim is _guarded_: it checks and writes the key `starts`. So such claims come one after
  * the other, and each has counted those before it.
+ *
+ * A worker whose slots no longer fit writes the key `joined` before it counts. A claim that relies on
+ * the slots checks that key, so it either fails or is counted.
  */
 import { isRaftError } from '../../../errors.js';
 import { nowMs } from '../../../feature/ambient.js';
 import { assert } from '../../../raft/assert.js';
-import type { Batch } from '../../changes.js';
-import { placeOf } from '../../keys.js';
+import { type Batch, reserve } from '../../changes.js';
+import { joinedPath, placeOf } from '../../keys.js';
 import type { Check, Ledger } from '../../ledger.js';
 import { presentRevision } from '../../observed.js';
-import { type Rules, slotsOf } from '../../rules.js';
+import { isCurrent, type Rules, slotsOf } from '../../rules.js';
 import type { UpkeepScope } from '../../upkeep/scope.js';
-import { type Scope, Task } from '../task.js';
+import type { Presence } from '../presence.js';
+import { Task } from '../task.js';
 import type { Turns } from '../turns.js';
 import { Prepaid } from './prepaid.js';
 import {
@@ -59,7 +63,7 @@ export class Limiter {
   /** The last allowance has found the rate limit used up, or is still reading it. */
   isThrottled = false;
   readonly #ledger: Ledger;
-  readonly #scope: Scope;
+  readonly #presence: Presence;
   readonly #turns: Turns;
   readonly #wake: () => void;
   readonly #alarm: Task;
@@ -70,6 +74,10 @@ export class Limiter {
   #rate: Rate | undefined;
   /** `ample`: at the last read, `activeMax` had room for all slots of all workers. */
   #room: 'unlimited' | 'ample' | 'scarce' = 'unlimited';
+  /** As it was before that read. */
+  #joined: Check | undefined;
+  /** Other workers may rely on a sum of slots that this worker has made wrong. */
+  #isNewcomer = true;
   #watching: AbortController | undefined;
 
   constructor(
@@ -77,7 +85,7 @@ export class Limiter {
     { onRoom, onDue }: Callbacks,
   ) {
     this.#ledger = ledger;
-    this.#scope = presence;
+    this.#presence = presence;
     this.#turns = turns;
     this.#wake = onRoom;
     this.#alarm = new Task(presence, async () => onRoom());
@@ -119,7 +127,7 @@ export class Limiter {
   async allowance(claim: { wanted: number; ending: number }, mayPrepay = true): Promise<Allowance> {
     const [rate, prepaid] = [this.#rate, this.#prepaid];
     const { wanted, ending } = claim;
-    // Else it would claim the first job and give it back, while the new worker takes the second.
+    // Else its claim would fail, or be given back beside a new worker of 0.5.0.
     if (this.isAmple && this.#turns.slots > (this.#rules.activeMax ?? 0)) this.#setRoom('scarce');
     if (prepaid.state !== 'none' && prepaid.left <= 0) await this.settle(true);
     const { left: own } = prepaid;
@@ -150,6 +158,7 @@ export class Limiter {
   /** Adds to a batch what the limits need for a claim of `count` jobs. */
   book({ write, count: ended }: Batch, { isPrepaid, reading }: Allowance, count: number): Booking {
     const rate = isPrepaid ? undefined : this.#rate;
+    if (this.isAmple && count > ended) write.check(this.#joined as Check);
     if (!rate && (!this.isScarce || count <= ended)) return { isPrepaid };
     assert(reading !== undefined, 'a guarded claim has read its key');
     const { key, revision, starts } = reading;
@@ -162,14 +171,18 @@ export class Limiter {
 
   /**
    * For jobs that a claim may have added to the active ones without a guard. They must not begin if
-   * the limit has become scarce: a worker that has joined may have counted without them.
+   * they exceed the limit, or if a worker of 0.5.0 has joined, which may have counted without them.
    */
-  async isStillAmple(): Promise<boolean> {
-    if (this.#room !== 'unlimited') await this.#readSlots();
-    return !this.isScarce;
+  async mayBegin(): Promise<boolean> {
+    const { activeMax } = this.#rules;
+    if (activeMax === undefined) return true;
+    const [active, workers] = await Promise.all([this.#countActive(), this.#ledger.workers()]);
+    if (active <= activeMax && workers.every(isCurrent)) return true;
+    this.#setRoom('scarce');
+    return false;
   }
 
-  /** Whether such a claim needs `isStillAmple`. */
+  /** Whether such a claim needs `mayBegin`. */
   get isAmple(): boolean {
     return this.#room === 'ample';
   }
@@ -190,28 +203,42 @@ export class Limiter {
     }));
   }
 
-  /** It also finds out whether the limit is ample. */
+  /** For a scarce limit. It also finds out whether that has become ample. */
   async #readSlots(): Promise<number> {
     const ledger = this.#ledger;
     const { activeMax = Infinity } = this.#rules;
-    const counting = this.#turns.hasOrphans ? countOwned(ledger) : ledger.activeCount();
     // It is always safe to stay scarce, so an older list of the workers is enough for that.
-    if (this.isScarce && this.#turns.slots > activeMax) return activeMax - (await counting);
-    const [active, workers] = await Promise.all([counting, ledger.workers()]);
-    const slots = slotsOf(workers);
-    this.#setRoom(slots <= activeMax && active <= slots ? 'ample' : 'scarce');
-    return activeMax - active;
+    if (this.#turns.slots <= activeMax) {
+      const { key, revision } = await ledger.read(joinedPath);
+      const [active, workers] = await Promise.all([this.#countActive(), ledger.workers()]);
+      const slots = slotsOf(workers);
+      this.#joined = { key, revision };
+      if (slots <= activeMax && active <= slots) this.#setRoom('ample');
+      if (!this.#isNewcomer) return activeMax - active;
+    }
+    if (this.#isNewcomer) {
+      const { store, prefix, records } = ledger;
+      const write = store.atomic().set(prefix + joinedPath, records.toValue(''));
+      await write.check(this.#presence).commit({ ...reserve, signal: this.#presence.signal });
+      this.#isNewcomer = false;
+    }
+    return activeMax - (await this.#countActive());
+  }
+
+  #countActive(): Promise<number> {
+    return this.#turns.hasOrphans ? countOwned(this.#ledger) : this.#ledger.activeCount();
   }
 
   #setRoom(room: 'unlimited' | 'ample' | 'scarce'): void {
     this.#room = room;
+    this.#isNewcomer &&= room === 'scarce';
     if (room !== 'scarce') this.#watching?.abort();
     else if (!this.#watching || this.#watching.signal.aborted) this.#watcher.wake();
   }
 
   /** Under `activeMax`, the end of any job makes room. Each one changes a counter. */
   async #watch(): Promise<void> {
-    if (!this.isScarce || this.#scope.signal.aborted) return;
+    if (!this.isScarce || this.#presence.signal.aborted) return;
     const { store, prefix } = this.#ledger;
     this.#watching = new AbortController();
     const { signal } = this.#watching;
