@@ -215,3 +215,24 @@ test.serial('a worker backs off, and closes, if other calls have taken the whole
     t.true(isClosed && errorsBefore > 0 && errorsBefore < 12, `${[isClosed, errorsBefore]}`);
   }),
 );
+
+for (const workers of [1, 2]) {
+  test.serial(`failures that find no room stall no backlog under activeMax ${workers}`, (t) =>
+    simulateEach({ seeds: [1], faults: 'none', shrink: false, sizes }, async ({ cluster }) => {
+      const queue = openQueue(cluster, 'q');
+      await queue.setLimits({ activeMax: workers });
+      await queue.addMany(upTo(40), { backoffMs: 500 });
+      await fill(cluster, 2 ** 20);
+      const rest = upTo(200).map((at) =>
+        cluster.atomic().set(`o/${at}`, 'x'.repeat(at < 150 ? 900 : 0)),
+      );
+      await Promise.allSettled(rest.map((write) => write.commit({ reserveBytes: 2 ** 20 })));
+
+      const handler = (job) => (job.data < workers && failOnce(job)) || sleep(10);
+      for (const _ of upTo(workers)) queue.work(handler).on('error', () => {});
+      await sleep(5_000);
+
+      t.is((await queue.metrics()).completedTotal, 40);
+    }),
+  );
+}

@@ -171,13 +171,10 @@ export class Limiter {
 
   /**
    * For jobs that a claim may have added to the active ones without a guard. They must not begin if
-   * they exceed the limit, or if a worker of 0.5.0 has joined, which may have counted without them.
+   * a worker of 0.5.0 has joined, which may have counted without them.
    */
   async mayBegin(): Promise<boolean> {
-    const { activeMax } = this.#rules;
-    if (activeMax === undefined) return true;
-    const [active, workers] = await Promise.all([this.#countActive(), this.#ledger.workers()]);
-    if (active <= activeMax && workers.every(isCurrent)) return true;
+    if (this.#room === 'unlimited' || (await this.#ledger.workers()).every(isCurrent)) return true;
     this.#setRoom('scarce');
     return false;
   }
