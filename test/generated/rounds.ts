@@ -213,7 +213,11 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
       const reads = late.map(({ name }) =>
         clients.perform(name, { method: 'has', args: ['line'] }),
       );
-      await Promise.all(reads);
+      const [silence] = await within(
+        hangMs,
+        Promise.all(reads).then(() => []),
+      );
+      if (silence) history.fail(`no progress: ${lasting.join('; ')}`);
       graceEndMs = askedMs + looksMax * (nowMs() - askedMs);
     }
     if (lasting.length > (lookMs < graceEndMs ? late.length : 0))

@@ -102,11 +102,18 @@ const faults = {
 
 /** No round waits until an idle worker has heard of its `clear`. The worker reports that once. */
 function isNewsOfClear(event, { rounds, events }: History): boolean {
-  const clear = rounds.at(-3)?.calls.findLast(({ call }) => call.method === 'queue.clear');
+  const clear = rounds
+    .at(-3)
+    ?.calls.findLast(
+      ({ call, outcome }) => call.method === 'queue.clear' && outcome?.kind !== 'rejected',
+    );
+  const isNewer = rounds
+    .at(-2)
+    .calls.some(({ call }) => call.method === 'queue.work' && call.handle === event.handle);
   const first = events.find(
     ({ type, handle, atMs }) => type === 'error' && handle === event.handle && atMs > clear?.sentMs,
   );
-  return event === first && event.code === 'RAFT_LEASE_ENDED';
+  return event === first && !isNewer && event.code === 'RAFT_LEASE_ENDED';
 }
 
 /** It looks at the round before the present one, whose events have all arrived. */
