@@ -39,6 +39,8 @@ const ballastBytes = mebi;
 const reserveBytesMax = 2 ** 18;
 /** A disk with more free bytes than this is asked for them once a second, others every 10 ms. */
 const plentyBytes = 2 ** 32;
+/** It is also asked after so much log. Else a burst could take the spare segment of a full disk. */
+const askEveryBytes = 2 ** 18;
 /** With fewer free bytes than this, the next write may need the blocks of a removed file. */
 const holdingBytesMin = 2 ** 28;
 /** Calls of `maintain` for which a refused write is remembered: until the log has tried again. */
@@ -67,6 +69,7 @@ export class DiskSpace implements DiskUsage {
   #hasBallast: boolean;
   #freeBytes = 0;
   #askAtMs = Number.NEGATIVE_INFINITY;
+  #askedAtSpaceBytes = 0;
   #exhaustedCalls = 0;
   #removals = 0;
   #freeBytesAtRefusal = 0;
@@ -150,7 +153,12 @@ export class DiskSpace implements DiskUsage {
 
   reserveLog(byteLength: number): boolean {
     return this.#owner.useLog((wal) => {
-      if (byteLength <= wal.spaceBytes) return true;
+      const { spaceBytes } = wal;
+      if (Math.abs(spaceBytes - this.#askedAtSpaceBytes) >= askEveryBytes) {
+        this.#askedAtSpaceBytes = spaceBytes;
+        this.#askAtMs = Number.NEGATIVE_INFINITY;
+      }
+      if (byteLength <= spaceBytes) return true;
       // A spare segment that is too short goes only if a longer one has room.
       const missing = byteLength + 1_024 - wal.spare.byteLength;
       const hasNoSpace =
