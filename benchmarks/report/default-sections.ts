@@ -26,6 +26,7 @@ import { throughput } from '../throughput.js';
 import { transactions } from '../transactions.js';
 import { verbs } from '../verbs.js';
 import { excerptOf, ofFixedSize, type Section } from './section.js';
+import { sweep } from './sweep-section.js';
 
 const loads = {
   '1,024 sets': '',
@@ -129,7 +130,8 @@ const atRest = excerptOf(idle, {
     '`CPU` is a share of one core. `memory` is the resident memory of the whole process. ' +
     'The writes go to fresh processes, which sync each of them. The figures of balsa include the ' +
     'caller, and the others do not.',
-  examples: { '3 nodes': '--seconds 4' },
+  examples: { '3 nodes': '--seconds 20' },
+  isSteady: true,
   columns: ['store', 'nodes', 'writes/s', 'CPU', 'memory'],
 });
 
@@ -320,6 +322,7 @@ const seeds = excerptOf(simulate, {
 /** By name, in the order of the page. */
 export const defaultSections: ReadonlyMap<string, Section> = new Map([
   ['throughput', manyCalls],
+  ['sweep', sweep],
   ['single', oneSet],
   ['verbs', reads],
   ['ratios', ofFixedSize(costs)],

@@ -5,7 +5,8 @@
  */
 import { counted } from '../../src/format/figures.js';
 import { growthPlotFile } from '../../src/format/plot/growth-plot.js';
-import { type Plot, plotFile } from '../../src/format/plot/plot.js';
+import { drawLinePlot } from '../../src/format/plot/line-plot.js';
+import { type Plot, plotFile, plotWidth } from '../../src/format/plot/plot.js';
 import { markdownLines, type Table, withoutEmpty } from '../../src/format/table.js';
 import { describeMachine } from '../../src/lab/measure/machine.js';
 import { benchmarks, commandOf } from '../catalogue.js';
@@ -33,14 +34,26 @@ export function sectionOf(benchmark: Section, measured: readonly Measured[]): Wr
   const table = markdownLines(withoutEmpty(joined)).join('\n');
   const commands = measured.map(({ command }) => `\`${command}\``).join(' and ');
   const origin = `${originOf(measured)}${isJoined ? ` Run ${commands}.` : ''}`;
-  const drawn = benchmark.plots(measured).filter((plot) => plot.rows.length > 0);
+  const drawn = plotsOf(benchmark, measured);
   const images = drawn.map(({ name, title }) => `![${title}](${plotFolder}/${name}.svg)`);
-  const note = noteOf(benchmark, measured);
-  const fileOf = (plot: Plot): string => (plot.panels ? growthPlotFile : plotFile)(plot, note);
   return {
     text: [opening, table, origin, ...images].join('\n\n'),
-    plots: Object.fromEntries(drawn.map((plot) => [`${plot.name}.svg`, fileOf(plot)])),
+    plots: Object.fromEntries(drawn.map(({ name, svg }) => [`${name}.svg`, svg])),
   };
+}
+
+function plotsOf(
+  section: Section,
+  measured: readonly Measured[],
+): (Pick<Plot, 'name' | 'title'> & { readonly svg: string })[] {
+  const note = noteOf(section, measured);
+  const first = measured[0]?.runs[0];
+  const lines = first && section.linePlot?.(first);
+  if (lines) return [{ ...lines, svg: `${drawLinePlot(lines, plotWidth.wide, note)}\n` }];
+  return section
+    .plots(measured)
+    .filter((plot) => plot.rows.length > 0)
+    .map((plot) => ({ ...plot, svg: (plot.panels ? growthPlotFile : plotFile)(plot, note) }));
 }
 
 /** The page lies in docs/, and a method is also the help of a command. */

@@ -1,55 +1,63 @@
 /**
- * The table of speeds in the README. Its cells are copies of those in docs/benchmarks.md.
- *
- * It has ratios instead of the speeds of Redis: a median of ratios is not the quotient of two
- * medians, and Redis is measured anew beside each size of the cluster.
+ * The figures of the README. Each is a copy of a cell in docs/benchmarks.md. So are the ratios: a
+ * median of ratios is not the quotient of two medians.
  */
 import { markdownLines } from '../../src/format/table.js';
+import { defaultSections } from './default-sections.js';
 
-/** The label of each row, and its `what` in `processes` or `queue`. */
-const shown: Readonly<Record<string, string>> = {
-  'sets, one at a time': 'sets a second, 1 in flight',
-  'sets, 1,024 in flight': 'sets a second, 1,024 in flight',
-  'gets, 1,024 in flight': 'gets a second, 1,024 in flight',
-  'increments with `once`, 32 in flight': 'increments with once a second, 500 keys',
-  'transactions, 256 in flight (Redis: `WATCH`)': 'transactions a second, 256 in flight',
-  'jobs, 8 at a time (Redis: BullMQ)': 'jobs a second, 4 × 2',
-  'jobs, 64 at a time (Redis: BullMQ)': 'jobs a second, 4 × 16',
-};
+/** A cell without its range. `row` has the first cells of its row. Of equal heads, the last counts. */
+type CellReader = (section: string, row: readonly string[], head: string) => string;
 
-const sizes = ['1 node', '3 nodes'];
 const betweenMarks = /(?<=<!-- speed -->\n).*(?=<!-- end of speed -->)/s;
+
+function textOf(cell: CellReader): string {
+  const load = (label: string, row: string): string[] => [
+    label,
+    ...['operations/s', 'p50', 'p99'].map((head) => cell('throughput', [row], head)),
+  ];
+  const rows = [
+    load('in memory, 1,024 in flight', '1,024 sets'),
+    load('on disk, 1,024 in flight', '1,024 sets, on disk'),
+    load('on disk, 64 in flight', '64 sets, on disk'),
+  ];
+  const etcd = (calls: string): string => cell('etcd', [calls], 'speed ratio');
+  const cpu = (store: string, nodes: string): string => cell('idle', [store, nodes, '5'], 'CPU');
+  const redis = (calls: string): string =>
+    cell('processes', [`sets a second, ${calls} in flight`], 'ratio');
+  return [
+    ...markdownLines({ head: ['three nodes', 'writes/s', 'p50', 'p99'], rows }),
+    '',
+    `- **etcd:** on disk, balsa writes ${etcd('64')} times as fast at 64 in flight, and ${etcd('1,024')} times at 1,024.`,
+    `- **Five writes a second** cost ${cpu('balsa', '3')} of a core, or ${cpu('balsa', '1')} with one node, caller included.`,
+    `- **Redis wins** there, with ${cpu('Redis', '1')}, and from other processes: balsa has ${redis('1')} of its speed for one synced write at a time, and ${redis('64')} for 64.`,
+  ].join('\n');
+}
 
 /** The README with the figures of this page. It stays as it is if the page lacks one of them. */
 export function withSpeeds(readme: string, page: string): string {
-  const found = Object.entries(shown).map(([label, what]) => rowIn(page, label, what));
-  if (!found.every((one) => one !== undefined)) return readme;
-  const head = ['per second', ...sizes.flatMap((size) => [size, '× Redis'])];
-  const table = markdownLines({ head, rows: found.map(({ cells }) => cells) }).join('\n');
-  const caption =
-    'On disk, called from other processes. Both stores sync each write. Below 1, balsa is slower. ' +
-    [...new Set(found.map(({ machine }) => machine))].join(' ');
+  const sections = unaligned(page).split(/^(?=## )/m);
+  const machines = new Set<string>();
+  let isComplete = true;
+  const text = textOf((name, row, head) => {
+    const title = `## ${defaultSections.get(name)?.question}\n`;
+    const section = sections.find((one) => one.startsWith(title)) ?? '';
+    const figure = cellOf(section, row, head);
+    isComplete &&= figure !== '';
+    machines.add(/^Measured at .*?: (.*?Node\.js v[\w.-]+\.)(?: |$)/m.exec(section)?.[1] ?? '');
+    return figure;
+  });
+  if (!isComplete) return readme;
   return readme.replace(betweenMarks, (before) => {
-    const after = `\n${table}\n\n${caption}\n\n`;
+    const after = `\n${text}\n\n${[...machines].join(' ')}\n\n`;
     return unaligned(before) === unaligned(after) ? before : after;
   });
 }
 
-/** For each size the figure of balsa, and its ratio without the range. */
-function rowIn(page: string, label: string, what: string) {
-  for (const section of unaligned(page).split(/^(?=## )/m)) {
-    const lines = section.match(/(?<=^\|).*(?=\|$)/gm) ?? [];
-    const [head = [], ...rows] = lines.map((line) => line.split('|'));
-    const row = rows.find(([first]) => first === what);
-    const machine = /^Measured at .*?: (.*?Node\.js v[\w.-]+\.)(?: |$)/m.exec(section)?.[1];
-    if (row === undefined || machine === undefined) continue;
-    const figures = sizes.flatMap((size) => {
-      const at = head.indexOf(size);
-      return [row[at], row[head.indexOf('ratio', at)]].map((cell) => cell?.split(' ')[0] ?? '');
-    });
-    if (!figures.includes('')) return { cells: [label, ...figures], machine };
-  }
-  return undefined;
+function cellOf(section: string, row: readonly string[], head: string): string {
+  const lines = section.match(/(?<=^\|).*(?=\|$)/gm) ?? [];
+  const [heads = [], ...rows] = lines.map((line) => line.split('|'));
+  const cells = rows.find((one) => row.every((cell, at) => one[at] === cell));
+  return cells?.[heads.lastIndexOf(head)]?.split(' (')[0] ?? '';
 }
 
 /** Without the padding that a formatter gives to tables. */

@@ -1,5 +1,6 @@
 /** What a section of docs/benchmarks.md is, and how one is made of a benchmark. */
-import type { Benchmark } from '../harness/benchmark.js';
+import type { LinePlot } from '../../src/format/plot/line-plot.js';
+import type { Benchmark, Result } from '../harness/benchmark.js';
 
 export interface Section extends Benchmark {
   /** The options for `--seconds` of the report. Default: the same, if the benchmark has it. */
@@ -10,6 +11,8 @@ export interface Section extends Benchmark {
   readonly isSteady?: true;
   /** The examples have the same rows. The label of each becomes the head of its second column. */
   readonly isSideBySide?: true;
+  /** Draws the first run. */
+  readonly linePlot?: (run: Result) => LinePlot;
 }
 
 /** For a benchmark whose size is not only a time. Less than a second asks for a trial run. */

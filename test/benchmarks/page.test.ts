@@ -30,19 +30,21 @@ function textOf(name: string, runs: Record<string, Result>): string {
 
 const emptyReadme = 'a\n<!-- speed -->\n<!-- end of speed -->\nb\n';
 
-/** The page with a new section for the jobs. A run has the speeds of balsa and of BullMQ. */
-async function pageWithJobs(runs: Record<string, [number, number?][]>): Promise<string> {
+/** The page with a new section for a shared store. A run has the speeds of balsa and of Redis. */
+async function pageWithSets(runs: Record<string, [number, number?][]>): Promise<string> {
   const measured = Object.entries(runs).map(([label, all]) => ({
     label,
     command: 'bench',
-    runs: all.map((one) => runOf({ 'jobs a second, 4 × 2': one, 'jobs a second, 4 × 16': one })),
+    runs: all.map((one) =>
+      runOf({ 'sets a second, 1 in flight': one, 'sets a second, 64 in flight': one }),
+    ),
   }));
-  const { text } = sectionOf(sections.get('queue'), measured);
+  const { text } = sectionOf(sections.get('processes'), measured);
   return withSection(await read('docs/benchmarks.md'), text);
 }
 
 test('the README gets the ratios of the page, which are not quotients of medians', async (t) => {
-  const page = await pageWithJobs({
+  const page = await pageWithSets({
     '1 node': [[7_000, 2_000]],
     '3 nodes': [
       [100, 100],
@@ -53,18 +55,14 @@ test('the README gets the ratios of the page, which are not quotients of medians
 
   const readme = withSpeeds(emptyReadme, page);
 
-  t.regex(readme, /^\| per second \| 1 node \| × Redis \| 3 nodes \| × Redis \|$/m);
-  t.regex(readme, /^\| jobs, 8 at a time .* \| 7,000 \| 3\.50 \| 200 \| 1\.50 \|$/m);
+  t.regex(readme, /^\| on disk, 64 in flight \| [\d,]+ \| [\d.]+ .s \| [\d.]+ ms \|$/m);
+  t.regex(readme, /balsa has 1\.50 of its speed .* and 1\.50 for 64/);
   t.regex(readme, /^a\n<!-- speed -->\n\n\|.* Node\.js v[\d.]+\n\n<!-- end of speed -->\nb\n$/s);
   t.true(readme.includes(`Node.js ${process.version}.`));
 });
 
-test('the README stays as it is if the page lacks Redis, a size or a section', async (t) => {
-  const pages = [
-    await pageWithJobs({ '1 node': [[5]], '3 nodes': [[5]] }),
-    await pageWithJobs({ '3 nodes': [[5, 5]] }),
-    withSection('', ''),
-  ];
+test('the README stays as it is if the page lacks Redis or a section', async (t) => {
+  const pages = [await pageWithSets({ '1 node': [[5]], '3 nodes': [[5]] }), withSection('', '')];
 
   for (const page of pages) t.is(withSpeeds(emptyReadme, page), emptyReadme);
 });
@@ -73,7 +71,22 @@ test('the table of the README is the one that follows from docs/benchmarks.md', 
   const [readme, page] = [await read('README.md'), await read('docs/benchmarks.md')];
 
   t.not(withSpeeds(emptyReadme, page), emptyReadme, 'the page has each figure');
-  t.is(withSpeeds(readme, page), readme, 'balsa bench report processes queue renews both');
+  t.is(withSpeeds(readme, page), readme, 'balsa bench report renews both');
+});
+
+test('a sweep has a row for each point, and a line for each load', (t) => {
+  const point = (delayMs, outstanding, median) => ({
+    config: { delayMs, outstanding },
+    opsPerSecond: median,
+    latencyMicros: { p50: 100, p99: 200 },
+    spread: { opsPerSecond: { median, min: median, max: median } },
+  });
+  const points = [point(0, 1, 900), point(0, 64, 9_000), point(5, 1, 90), point(5, 64, 6_000)];
+
+  const { text, plots } = sectionOf(sections.get('sweep'), [{ runs: [{ points }] }]);
+
+  t.regex(text, /^\| 5 ms \| 64 \| 6,000 \| 100 µs \| 200 µs \|$/m);
+  t.regex(plots['sweep.svg'], /64 in flight: 9,000 at 0 ms, 6,000 at 5 ms\./);
 });
 
 test('one node and three each stand beside their own Redis, and the commands below', (t) => {

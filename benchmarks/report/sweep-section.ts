@@ -1,0 +1,63 @@
+/** The section with a sweep: what the delay between the nodes costs, by the calls in flight. */
+import { count, micros } from '../../src/format/figures.js';
+import type { LinePlot } from '../../src/format/plot/line-plot.js';
+import type { Figures } from '../cluster/sweep.js';
+import { benchmark, type Result } from '../harness/benchmark.js';
+import { throughput } from '../throughput.js';
+import type { Section } from './section.js';
+
+/** One of the `points` in the JSON of a sweep. */
+type SweptPoint = Figures & {
+  readonly config: { readonly delayMs: number; readonly outstanding: number };
+};
+
+const pointsOf = (result: Result): readonly SweptPoint[] => result['points'] as SweptPoint[];
+
+export const sweep: Section = {
+  ...benchmark<object, Result, SweptPoint>({
+    ...throughput,
+    question: 'What does a delay between the nodes cost?',
+    method:
+      'One thread writes to three nodes. Each message between them has the delay. `bound` is the ' +
+      'round trip that a write needs in theory. Each point is the median of three turns. ' +
+      'docs/guide/benchmark.md says how to sweep other options.',
+    examples: { '3 nodes': '--delay-ms 0,1,5,40 --outstanding 1,64,1024' },
+    tiny: `${throughput.tiny} --runs 1 --delay-ms 0,1 --outstanding 1`,
+    rows: pointsOf,
+    columns: [
+      { head: 'delay', of: ({ config }) => `${config.delayMs} ms` },
+      { head: 'in flight', of: ({ config }) => config.outstanding },
+      { head: 'writes/s', of: ({ opsPerSecond }) => opsPerSecond },
+      { head: 'bound', show: micros, of: ({ boundMicros }) => boundMicros?.call || undefined },
+      { head: 'p50', show: micros, of: ({ latencyMicros }) => latencyMicros.p50 },
+      { head: 'p99', show: micros, of: ({ latencyMicros }) => latencyMicros.p99 },
+    ],
+  }),
+  isSteady: true,
+  linePlot: (run) => plotOf(pointsOf(run)),
+};
+
+function plotOf(all: readonly SweptPoint[]): LinePlot {
+  const delays = [...new Set(all.map(({ config }) => config.delayMs))];
+  const loads = new Set(all.map(({ config }) => config.outstanding));
+  return {
+    name: 'sweep',
+    title: 'Writes a second to three nodes in memory',
+    x: {
+      label: 'one-way delay between the nodes',
+      scale: 'linear',
+      ticks: [...delays.keys()],
+      show: (at) => `${delays[at]} ms`,
+    },
+    y: { label: 'log scale', scale: 'log', show: count },
+    series: Array.from(loads, (load) => ({
+      name: `${count(load)} in flight`,
+      points: all
+        .filter(({ config }) => config.outstanding === load)
+        .map(({ config, spread }) => {
+          const { median: y, min, max } = spread.opsPerSecond;
+          return { x: delays.indexOf(config.delayMs), y, min, max };
+        }),
+    })),
+  };
+}
