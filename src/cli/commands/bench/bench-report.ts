@@ -45,7 +45,7 @@ export const reportCommand: CommandMaker = define({
     'a page with the medians, the machine, the commit and the commands, and its plots to the ' +
     'folder plots beside it. Each section is written as soon as it is measured, and the other ' +
     'sections of the page stay. If a section fails, the others are still measured, and the exit ' +
-    'code is 1. Bytecode of balsa compile is not used. The default takes 30 to 60 minutes.',
+    'code is 1. Bytecode of balsa compile is not used. The default takes about an hour.',
   words: {
     '[names...]': `what to measure: ${[...defaultSections.keys()].join(', ')} (the default), or ${[...sections.keys()].slice(defaultSections.size).join(', ')}`,
   },
