@@ -16,6 +16,7 @@
  *     cancelled/WORKER/CLAIM/RANK   ┘
  *     starts                        the latest claims of a queue with limits
  *     ticket/WORKER                 how many jobs it is about to claim, on etcd
+ *     parked/WORKER                 no job of its claims before this number runs
  *     probe/TOKEN                   asks a full store whether its reserve has room
  *     meta/DIRECTION/STATE-SHARD    counters                                 ┐
  *     meta/fence                    is written when a rule changes           │

@@ -216,9 +216,18 @@ test.serial('a worker backs off, and closes, if other calls have taken the whole
   }),
 );
 
-for (const workers of [1, 2]) {
-  test.serial(`failures that find no room stall no backlog under activeMax ${workers}`, (t) =>
-    simulateEach({ seeds: [1], faults: 'none', shrink: false, sizes }, async ({ cluster }) => {
+/** `change` comes when each worker has two failures that have found no room. */
+const underLimit = [
+  { title: 'one worker', workers: 1 },
+  { title: 'two workers', workers: 2 },
+  { title: 'a worker joins', workers: 2, change: (_, work) => work() },
+  { title: 'a pause', workers: 3, change: (queue) => queue.pause().then(() => queue.resume()) },
+  { title: 'it is lowered', workers: 3, to: 1, change: (q) => q.setLimits({ activeMax: 1 }) },
+];
+
+for (const { title, workers, change, to = workers } of underLimit) {
+  test.serial(`failures that find no room stall no backlog under activeMax: ${title}`, (t) =>
+    simulateEach({ seeds: [1, 2], faults: 'none', shrink: false, sizes }, async ({ cluster }) => {
       const queue = openQueue(cluster, 'q');
       await queue.setLimits({ activeMax: workers });
       await queue.addMany(upTo(40), { backoffMs: 500 });
@@ -227,12 +236,22 @@ for (const workers of [1, 2]) {
         cluster.atomic().set(`o/${at}`, 'x'.repeat(at < 150 ? 900 : 0)),
       );
       await Promise.allSettled(rest.map((write) => write.commit({ reserveBytes: 2 ** 20 })));
+      let [running, most] = [0, 0];
+      async function handler(job) {
+        if (job.data < 2 * workers) await failOnce(job);
+        most = Math.max(most, ++running);
+        await sleep(500);
+        running -= 1;
+      }
+      const work = () => queue.work(handler).on('error', () => {});
 
-      const handler = (job) => (job.data < workers && failOnce(job)) || sleep(10);
-      for (const _ of upTo(workers)) queue.work(handler).on('error', () => {});
-      await sleep(5_000);
+      upTo(workers).forEach(work);
+      await sleep(400);
+      await change?.(queue, work);
+      most = 0;
+      await sleep(30_000);
 
-      t.is((await queue.metrics()).completedTotal, 40);
+      t.deepEqual([(await queue.metrics()).completedTotal, most], [40, to]);
     }),
   );
 }

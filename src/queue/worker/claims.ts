@@ -18,6 +18,7 @@ import { Exchange } from './exchange.js';
 import { begunAmong } from './full-store.js';
 import { type Isolation, isolationOf } from './isolation.js';
 import { Limiter } from './limits/limiter.js';
+import { Parked } from './limits/parked.js';
 import type { Listeners } from './listeners.js';
 import type { Presence } from './presence.js';
 import type { Slots } from './slots.js';
@@ -49,6 +50,7 @@ export class Claims {
   readonly #task: Task;
   readonly #unparking: Task;
   readonly #limiter: Limiter;
+  readonly #parked: Parked;
   readonly #isolation: Isolation;
   readonly #slots: Slots;
   readonly #endings: Endings;
@@ -86,11 +88,15 @@ export class Claims {
       this.#endings.unpark();
       this.wake();
     });
-    this.#limiter = new Limiter(parts, {
-      onRoom: () => this.#wakeInTurn(),
-      onDue: () => this.#task.wake(),
-    });
     this.#endings = new Endings(ledger, presence, (job) => parts.handover.noteEnd(job));
+    this.#parked = new Parked(ledger, presence, this.#endings);
+    this.#limiter = new Limiter(
+      { ...parts, parked: this.#parked },
+      {
+        onRoom: () => this.#wakeInTurn(),
+        onDue: () => this.#task.wake(),
+      },
+    );
     this.#exchange = new Exchange({ ...parts, limiter: this.#limiter, endings: this.#endings });
     this.#isolation = isolationOf(ledger);
     const onFree = (): void => this.#task.wake();
@@ -149,7 +155,7 @@ export class Claims {
       else if (this.#fence === undefined) await this.#readRules();
       if (handover.stopped.length > 0) await handover.freeStopped();
       await this.#claimWhatFits();
-      if (this.#endings.parked.length > 0) this.#unparking.wake(parking.againMs);
+      if (this.#endings.parked.length > 0) await this.#stayParked();
       if (this.#limiter.mustSettle(closing.aborted)) {
         await this.#limiter.settle(!closing.aborted && !this.#isPaused);
       }
@@ -163,6 +169,12 @@ export class Claims {
     const delayMs = this.#stepInMs;
     if (delayMs !== Infinity) this.#task.wake(delayMs);
     else if (this.#slots.taken === 0) this.#onDrained?.();
+  }
+
+  async #stayParked(): Promise<void> {
+    this.#unparking.wake(parking.againMs);
+    const isIdle = this.#slots.taken === 0 && !this.#isUnsure;
+    if (isIdle && this.#limiter.isScarce) await this.#parked.announce(this.#exchange.serial);
   }
 
   /** When the state needs a step. `Infinity`: not before a job ends, or the watch reports one. */

@@ -23,6 +23,7 @@ import type { UpkeepScope } from '../../upkeep/scope.js';
 import type { Presence } from '../presence.js';
 import { Task } from '../task.js';
 import type { Turns } from '../turns.js';
+import type { Parked } from './parked.js';
 import { Prepaid } from './prepaid.js';
 import {
   type Rate,
@@ -65,6 +66,7 @@ export class Limiter {
   readonly #ledger: Ledger;
   readonly #presence: Presence;
   readonly #turns: Turns;
+  readonly #parked: Parked;
   readonly #wake: () => void;
   readonly #alarm: Task;
   readonly #watcher: Task;
@@ -81,12 +83,13 @@ export class Limiter {
   #watching: AbortController | undefined;
 
   constructor(
-    { ledger, presence, turns }: Omit<UpkeepScope, 'adder'>,
+    { ledger, presence, turns, parked }: Omit<UpkeepScope, 'adder'> & { readonly parked: Parked },
     { onRoom, onDue }: Callbacks,
   ) {
     this.#ledger = ledger;
     this.#presence = presence;
     this.#turns = turns;
+    this.#parked = parked;
     this.#wake = onRoom;
     this.#alarm = new Task(presence, async () => onRoom());
     this.#watcher = new Task(presence, () => this.#watch());
@@ -158,8 +161,10 @@ export class Limiter {
   /** Adds to a batch what the limits need for a claim of `count` jobs. */
   book({ write, count: ended }: Batch, { isPrepaid, reading }: Allowance, count: number): Booking {
     const rate = isPrepaid ? undefined : this.#rate;
-    if (this.isAmple && count > ended) write.check(this.#joined as Check);
-    if (!rate && (!this.isScarce || count <= ended)) return { isPrepaid };
+    // The end of an announced job makes no room that others do not already see.
+    const isAdding = count > ended || this.#parked.isAnnounced;
+    if (this.isAmple && isAdding) write.check(this.#joined as Check);
+    if (!rate && !(this.isScarce && isAdding)) return { isPrepaid };
     assert(reading !== undefined, 'a guarded claim has read its key');
     const { key, revision, starts } = reading;
     const noted = rate && ([nowMs() + slackMsOf(rate), count] as const);
@@ -222,8 +227,11 @@ export class Limiter {
     return activeMax - (await this.#countActive());
   }
 
-  #countActive(): Promise<number> {
-    return this.#turns.hasOrphans ? countOwned(this.#ledger) : this.#ledger.activeCount();
+  async #countActive(): Promise<number> {
+    const { isAnnounced } = this.#parked;
+    if (!isAnnounced && !this.#turns.hasOrphans) return await this.#ledger.activeCount();
+    const owned = await readOwned(this.#ledger);
+    return (isAnnounced ? await this.#parked.without(owned) : owned).length;
   }
 
   #setRoom(room: 'unlimited' | 'ample' | 'scarce'): void {
@@ -252,8 +260,8 @@ export class Limiter {
 }
 
 /** The active jobs of living workers. A worker has its key before its jobs, so those are read first. */
-async function countOwned(ledger: Ledger): Promise<number> {
+async function readOwned(ledger: Ledger): Promise<string[]> {
   const active = await ledger.paths({ prefix: 'active/' });
   const living = new Set((await ledger.workers()).map(({ name }) => name));
-  return active.filter((path) => living.has(placeOf(path).section)).length;
+  return active.filter((path) => living.has(placeOf(path).section));
 }
