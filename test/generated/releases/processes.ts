@@ -116,6 +116,11 @@ export class Processes implements Clients, AsyncDisposable {
 
   readonly perform = async (name: string, call: Call): Promise<Outcome> => {
     const outcome = await (this.#running.get(name) ?? this.#start(name)).perform(call);
+    const { checkouts } = this.#fleet;
+    // A client of 0.5.0 adds an outcome to the timeout of a job (docs/upgrading.md).
+    const isJobTimeout = call.method === 'queue.result' && outcome.result?.error === 'RAFT_TIMEOUT';
+    if (isJobTimeout && checkouts[name] !== checkouts[observer])
+      return { ...outcome, result: { error: 'RAFT_TIMEOUT' } };
     // Up to 0.4.0, a client rejects a write whose failed condition may be recorded under its `once`.
     const mayBeRecorded =
       call.options?.once &&

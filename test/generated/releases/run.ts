@@ -1,6 +1,6 @@
 /**
  * Runs the generated programs on processes of this checkout and of an earlier release, which it
- * builds from git: node dist/test/generated/releases/run.js COMMIT [SEEDS] [FIRST_SEED]
+ * builds from git: node dist/test/generated/releases/run.js COMMIT [SEEDS] [FIRST_SEED] [PROGRAM...]
  */
 
 import { buildRelease } from '../../releases/checkout.js';
@@ -18,10 +18,11 @@ const lengths = {
 };
 const openers = { queue: 'openQueue', cache: 'openCache' };
 
-const [commit, count = '10', first = '1'] = process.argv.slice(2);
+const [commit, count = '10', first = '1', ...names] = process.argv.slice(2);
 const older = buildRelease(commit);
 
 for (const [name, program] of Object.entries(raftPrograms)) {
+  if (names.length > 0 && !names.includes(name)) continue;
   if (name in openers && !offersOf(older)({ method: openers[name], args: [] })) continue;
   for (const firstHost of ['older', 'newer'] as const) {
     for (let seed = Number(first); seed < Number(first) + Number(count); seed += 1) {
