@@ -198,8 +198,9 @@ const caching = excerptOf(cache, {
       'exact LRU has as many entries as the cache. The LRU of Redis counts in whole seconds, so ' +
       'this fast replay costs it hits. `--trace FILE` replays your own trace.',
     'Hits and sets take turns with plain calls of the same store. Each set evicts an entry, ' +
-      'except on one key. `4 × 64` means four processes, each with 64 calls in flight. The last ' +
-      'rows divide the peak between 50 and 100 times the bound by the peak before that.',
+      'except on one key. `4 × 64` means four processes, each with 64 calls in flight. The rows ' +
+      'of sizes divide the peak between 50 and 100 times the bound by the peak before that. The ' +
+      'bytes written are about what etcd keeps in its history, for values of 200 bytes.',
   ].join('\n\n'),
   examples: { '3 nodes': '' },
   columns: ['what', 'figure', 'reference', 'ratio', 'Redis', '× Redis'],
@@ -280,8 +281,8 @@ const faults = excerptOf(downtime, {
   method:
     'Three nodes on disk get 5,000 writes a second, and each fault happens 20 times. The time is ' +
     'the longest one without an acknowledged write. Each fault meets a healthy cluster. The other ' +
-    'nodes are told at once when the leader crashes or its disk fails. After a pause or a cut ' +
-    'they wait for their election timeout of 150 to 300 ms, as on a network.',
+    'nodes are told at once when the leader crashes or its disk fails. After a pause, a cut or ' +
+    'an unannounced crash they wait for their election timeout of 150 to 300 ms, as on a network.',
   columns: ['fault', ['writes stand still for', 'median'], 'min', 'max'],
   drawn: ['downtime'],
   isSteady: true,

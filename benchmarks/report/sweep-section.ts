@@ -19,7 +19,8 @@ export const sweep: Section = {
     question: 'What does a delay between the nodes cost?',
     method:
       'One thread writes to three nodes. Each message between them has the delay. `bound` is the ' +
-      'round trip that a write needs in theory. Each point is the median of three turns. ' +
+      'round trip that a write needs in theory. No short cut is used. One run of the command ' +
+      'measures each point three times, and takes the median. ' +
       'docs/guide/benchmark.md says how to sweep other options.',
     examples: { '3 nodes': '--delay-ms 0,1,5,40 --outstanding 1,64,1024' },
     tiny: `${throughput.tiny} --runs 1 --delay-ms 0,1 --outstanding 1`,
