@@ -16,7 +16,6 @@
  *     cancelled/WORKER/CLAIM/RANK   ┘
  *     starts                        the latest claims of a queue with limits
  *     ticket/WORKER                 how many jobs it is about to claim, on etcd
- *     parked/WORKER                 no job of its claims before this number runs
  *     probe/TOKEN                   asks a full store whether its reserve has room
  *     meta/DIRECTION/STATE-SHARD    counters                                 ┐
  *     meta/fence                    is written when a rule changes           │
@@ -24,6 +23,7 @@
  *     meta/joined                   a new worker's slots exceed `activeMax`  │
  *     meta/next/ID                  the key of a successor                   │ what the
  *     meta/notice/TIME-TOKEN        groups that may have a job to admit      │ workers watch
+ *     meta/parked/WORKER            how many of its active jobs still run    │
  *     meta/refund                   a worker has given prepaid starts back   │
  *     meta/schedule/NAME                                                     │
  *     meta/stopping/GROUP           the handler of its cancelled job runs    │
@@ -49,6 +49,7 @@ export const noticePath = 'meta/notice/';
 export const nextPath = 'meta/next/';
 export const fencePath = 'meta/fence';
 export const joinedPath = 'meta/joined';
+export const parkedPath = 'meta/parked/';
 export const refundPath = 'meta/refund';
 export const stoppingPath = 'meta/stopping/';
 

@@ -216,6 +216,35 @@ test.serial('a worker backs off, and closes, if other calls have taken the whole
   }),
 );
 
+/** 50 jobs wait, and other data has taken the first part of the reserve. */
+function withoutReserve(activeMax, run) {
+  return simulateEach(
+    { seeds: [1, 2], faults: 'none', shrink: false, sizes },
+    async ({ cluster }) => {
+      const queue = openQueue(cluster, 'q');
+      await queue.setLimits({ activeMax });
+      await queue.addMany(upTo(50), { backoffMs: 500 });
+      await fill(cluster, 2 ** 20);
+      const rest = upTo(200).map((at) =>
+        cluster.atomic().set(`o/${at}`, 'x'.repeat(at < 150 ? 900 : 0)),
+      );
+      await Promise.allSettled(rest.map((write) => write.commit({ reserveBytes: 2 ** 20 })));
+      await run(queue);
+    },
+  );
+}
+
+function failingFirst(failures) {
+  const seen = { running: 0, most: 0 };
+  async function handler(job) {
+    if (job.data < failures) await failOnce(job);
+    seen.most = Math.max(seen.most, ++seen.running);
+    await sleep(500);
+    seen.running -= 1;
+  }
+  return { handler, seen };
+}
+
 /** `change` comes when each worker has two failures that have found no room. */
 const underLimit = [
   { title: 'one worker', workers: 1 },
@@ -227,31 +256,43 @@ const underLimit = [
 
 for (const { title, workers, change, to = workers } of underLimit) {
   test.serial(`failures that find no room stall no backlog under activeMax: ${title}`, (t) =>
-    simulateEach({ seeds: [1, 2], faults: 'none', shrink: false, sizes }, async ({ cluster }) => {
-      const queue = openQueue(cluster, 'q');
-      await queue.setLimits({ activeMax: workers });
-      await queue.addMany(upTo(40), { backoffMs: 500 });
-      await fill(cluster, 2 ** 20);
-      const rest = upTo(200).map((at) =>
-        cluster.atomic().set(`o/${at}`, 'x'.repeat(at < 150 ? 900 : 0)),
-      );
-      await Promise.allSettled(rest.map((write) => write.commit({ reserveBytes: 2 ** 20 })));
-      let [running, most] = [0, 0];
-      async function handler(job) {
-        if (job.data < 2 * workers) await failOnce(job);
-        most = Math.max(most, ++running);
-        await sleep(500);
-        running -= 1;
-      }
+    withoutReserve(workers, async (queue) => {
+      const { handler, seen } = failingFirst(2 * workers);
       const work = () => queue.work(handler).on('error', () => {});
 
       upTo(workers).forEach(work);
       await sleep(400);
       await change?.(queue, work);
-      most = 0;
-      await sleep(30_000);
+      seen.most = 0;
+      await sleep(40_000);
 
-      t.deepEqual([(await queue.metrics()).completedTotal, most], [40, to]);
+      t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [50, to]);
+    }),
+  );
+}
+
+/** The first `failures` jobs fail once. With `isLong`, the very first one never ends. */
+const manyFailures = [
+  { workers: 1, concurrency: 2, activeMax: 1, failures: 12 },
+  { workers: 2, concurrency: 2, activeMax: 4, failures: 12, isLong: true },
+  { workers: 4, concurrency: 1, activeMax: 1, failures: 32 },
+];
+
+for (const shape of manyFailures) {
+  const { workers, concurrency, activeMax, failures, isLong = false } = shape;
+  test.serial(`more failures than activeMax stall no backlog: ${JSON.stringify(shape)}`, (t) =>
+    withoutReserve(activeMax, async (queue) => {
+      const { handler, seen } = failingFirst(failures);
+      const run = (job) => (isLong && job.data === 0 ? sleep(600_000) : handler(job));
+
+      for (const _ of upTo(workers)) queue.work(run, { concurrency }).on('error', () => {});
+      await sleep(400);
+      await queue.pause();
+      await queue.resume();
+      await sleep(40_000);
+
+      t.is((await queue.metrics()).completedTotal, 50 - Number(isLong));
+      t.is(seen.most, activeMax - Number(isLong));
     }),
   );
 }

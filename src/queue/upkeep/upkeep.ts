@@ -134,6 +134,7 @@ export class Upkeep {
       this.#parts.handover.hearNotice(isDeleted);
     } else if (path.startsWith(keys.stoppingPath)) this.#gracePeriods.handle(change);
     else if (path === keys.refundPath) claims.handleRefund();
+    else if (path.startsWith(keys.parkedPath)) claims.handleParked();
     else if (path.startsWith('meta/entered/delayed')) this.#promotion.wake(turns.waitMs);
     else if (path.startsWith('meta/entered/failed')) this.#trimming.hearFailure();
     else if (path.startsWith(keys.schedulePath)) this.#timetable.hear(change);

@@ -128,6 +128,11 @@ export class Claims {
     if (this.#limiter.isThrottled) this.#wakeInTurn();
   }
 
+  /** A worker has announced active jobs that do not run. */
+  handleParked(): void {
+    if (this.#limiter.isScarce) this.#wakeInTurn();
+  }
+
   /** For a worker that closes. Resolves when no job runs, and the store knows what has become of each. */
   drain(): Promise<void> {
     this.#endings.becomeClosing();
@@ -173,8 +178,9 @@ export class Claims {
 
   async #stayParked(): Promise<void> {
     this.#unparking.wake(parking.againMs);
-    const isIdle = this.#slots.taken === 0 && !this.#isUnsure;
-    if (isIdle && this.#limiter.isScarce) await this.#parked.announce(this.#exchange.serial);
+    if (this.#isUnsure || !(this.#limiter.isScarce || this.#limiter.isAmple)) return;
+    const running = this.#slots.attempts.map(({ stored }) => stored);
+    await this.#parked.announce(this.#exchange.serial, running);
   }
 
   /** When the state needs a step. `Infinity`: not before a job ends, or the watch reports one. */

@@ -90,7 +90,9 @@ export class Exchange {
     const isEmpty = batch.count === 0 && !this.#tickets.isHeld;
     this.#tickets.becomeVoid();
     if (!isEmpty && (await this.#commit(batch, endings))?.succeeded === false) return 'outdated';
-    return allowed > 0 ? 'more' : 'none';
+    // Jobs that this commit has parked make room under `activeMax`, and no watch tells of that.
+    const hasParked = wanted > 0 && this.#parts.endings.parked.length > parked;
+    return allowed > 0 || hasParked ? 'more' : 'none';
   }
 
   get #isContended(): boolean {

@@ -227,11 +227,14 @@ export class Limiter {
     return activeMax - (await this.#countActive());
   }
 
+  /** Up to the limit, parked jobs stall nothing: their own worker does not count them. */
   async #countActive(): Promise<number> {
-    const { isAnnounced } = this.#parked;
-    if (!isAnnounced && !this.#turns.hasOrphans) return await this.#ledger.activeCount();
+    if (!this.#parked.isAnnounced && !this.#turns.hasOrphans) {
+      const count = await this.#ledger.activeCount();
+      if (count <= (this.#rules.activeMax ?? Infinity)) return count;
+    }
     const owned = await readOwned(this.#ledger);
-    return (isAnnounced ? await this.#parked.without(owned) : owned).length;
+    return owned.length - (await this.#parked.countAmong(owned));
   }
 
   #setRoom(room: 'unlimited' | 'ample' | 'scarce'): void {

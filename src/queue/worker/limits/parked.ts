@@ -1,23 +1,23 @@
 /**
- * A parked job is active in the store, but does not run. Under `activeMax`, the parked jobs of two
- * workers could keep both from the jobs that would free room. So an idle worker with such jobs writes
- * the number of its next claim: no job of an earlier one runs. That stays true for ever.
+ * A parked job is active in the store, but does not run. If others counted it against `activeMax`,
+ * they might never start the jobs that would free room for it. So its worker announces it.
  */
 import { isStoreFull, reserve } from '../../changes.js';
-import type { Ledger } from '../../ledger.js';
-import type { Outcome } from '../attempt.js';
+import { parkedPath } from '../../keys.js';
+import type { Ledger, StoredJob } from '../../ledger.js';
 import type { Endings } from '../endings.js';
 import type { Presence } from '../presence.js';
 
-const parkedPath = 'parked/';
+/** At most `running` jobs of the claims before `nextClaim` run. That stays true for ever. */
+type Announcement = readonly [nextClaim: number, running: number];
 
 export class Parked {
   readonly #ledger: Ledger;
   readonly #presence: Presence;
   readonly #endings: Endings;
-  /** The last number that this worker has tried to write, and the last that it has written. */
+  /** The `nextClaim` of the last write, whatever its outcome. */
   #tried = 0;
-  #written = 0;
+  #written: Announcement = [0, 0];
 
   constructor(ledger: Ledger, presence: Presence, endings: Endings) {
     this.#ledger = ledger;
@@ -25,44 +25,50 @@ export class Parked {
     this.#endings = endings;
   }
 
-  /** Whether other workers may leave a job of this one out of their count. */
+  /** Whether other workers may leave an ended job of this one out of their count. */
   get isAnnounced(): boolean {
     if (this.#tried === 0) return false;
     const { pending, parked } = this.#endings;
-    return [...pending, ...parked].some((one) => this.#claimOf(one) < this.#tried);
+    return [...pending, ...parked].some(({ job }) => this.#claimOf(job) < this.#tried);
   }
 
-  /** For a worker that runs no job, and has no claim in doubt. */
-  async announce(nextClaim: number): Promise<void> {
-    if (this.#endings.parked.every((one) => this.#claimOf(one) < this.#written)) return;
+  /** For a worker that has no claim in doubt. It writes only what is news. */
+  async announce(nextClaim: number, running: readonly StoredJob[]): Promise<void> {
+    const runningBefore = (claim: number): number =>
+      running.filter((job) => this.#claimOf(job) < claim).length;
+    const [claim, count] = this.#written;
+    const isCovered = this.#endings.parked.every(({ job }) => this.#claimOf(job) < claim);
+    if (isCovered && runningBefore(claim) === count) return;
     const { store, prefix, records } = this.#ledger;
     const { name, leaseId, signal } = this.#presence;
+    const next: Announcement = [nextClaim, runningBefore(nextClaim)];
     const write = store.atomic().check(this.#presence);
-    write.set(prefix + parkedPath + name, records.toValue(nextClaim), { leaseId });
+    write.set(prefix + parkedPath + name, records.toValue(next), { leaseId });
     this.#tried = nextClaim;
     try {
-      if ((await write.commit({ ...reserve, signal })).succeeded) this.#written = nextClaim;
+      if ((await write.commit({ ...reserve, signal })).succeeded) this.#written = next;
     } catch (error) {
       if (!isStoreFull(error)) throw error;
     }
   }
 
-  /** The paths of active jobs, without those that other workers have announced. */
-  async without(active: readonly string[]): Promise<string[]> {
+  /** How many of these active jobs do not run, by the announcements of other workers. */
+  async countAmong(activePaths: readonly string[]): Promise<number> {
     const ledger = this.#ledger;
-    const firstRunning = new Map<string, number>();
+    const origins = activePaths.map(originOf);
+    let count = 0;
     for await (const { key, value } of ledger.entries({ prefix: parkedPath })) {
       const name = ledger.pathOf(key).slice(parkedPath.length);
-      if (name !== this.#presence.name) firstRunning.set(name, ledger.records.fromValue(value));
+      if (name === this.#presence.name) continue;
+      const [nextClaim, running] = ledger.records.fromValue<Announcement>(value);
+      const covered = origins.filter(({ worker, claim }) => worker === name && claim < nextClaim);
+      count += Math.max(0, covered.length - running);
     }
-    return active.filter((path) => {
-      const { worker, claim } = originOf(path);
-      return claim >= (firstRunning.get(worker) ?? 0);
-    });
+    return count;
   }
 
-  #claimOf({ job }: Outcome): number {
-    return originOf(this.#ledger.pathOf(job.key)).claim;
+  #claimOf({ key }: StoredJob): number {
+    return originOf(this.#ledger.pathOf(key)).claim;
   }
 }
 
