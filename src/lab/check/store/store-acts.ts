@@ -30,6 +30,8 @@ export interface Act {
   readonly isPast: boolean;
   /** Its outcome is unknown: it may have done nothing. */
   readonly isOptional: boolean;
+  /** The end of the TTL of one key. */
+  readonly isExpiry?: boolean;
   readonly invokedAt: Nanoseconds;
   /** `undefined`: it may take effect at any later time. */
   readonly returnedAt: Nanoseconds | undefined;
@@ -102,7 +104,11 @@ export class Translation {
     }
     const ends = parts.flatMap((part): Act[] => {
       if (part.op !== 'set' || !part.ttlMs) return [];
-      const end = { steps: [this.#revoke(part.leaseId ?? '')], revision: undefined };
+      const end = {
+        steps: [this.#revoke(part.leaseId ?? '')],
+        revision: undefined,
+        isExpiry: true,
+      };
       const from = later(invokedAt, part.ttlMs);
       return [{ ...act, ...end, isOptional: true, invokedAt: from, returnedAt: undefined }];
     });

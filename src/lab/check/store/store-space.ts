@@ -8,6 +8,7 @@
  * 3. An empty mark is taken by a write without a revision that did what others have seen there.
  * 4. Other writes without a revision may happen at any time, but not where somebody looked at their
  *    keys and saw nothing.
+ * 5. Several keys may expire in one revision, as they do on etcd.
  */
 import { EntryList, never } from '../entry-list.js';
 import { groupBy } from '../groups.js';
@@ -33,6 +34,10 @@ interface State {
   readonly taken: number;
   /** Writes without a revision since the last mark. */
   readonly since: number;
+  /** So many of the keys that were seen at the next mark have expired. Only the others may follow. */
+  readonly expired?: number;
+  /** The last write was an expiry, so another one needs no revision of its own. */
+  readonly endsInExpiry?: boolean;
 }
 
 const impossible = -1;
@@ -130,7 +135,7 @@ export class StoreSpace implements SearchSpace {
     if (this.#free(state) !== undefined) return [];
     const { calls } = this.#problem;
     const kinds = new Set<string | undefined>();
-    const doubts = this.#unknown(this.nextMark(state)).filter((act) => {
+    const doubts = this.#unknown(this.#states[state] as State).filter((act) => {
       const isDue = this.#isPlaced[act] === 0 && (calls[act] as number) < this.#firstReturn;
       // Some operations are alike. The one that began first is placed first.
       if (!isDue || kinds.has(this.#kinds.get(act))) return false;
@@ -226,20 +231,24 @@ export class StoreSpace implements SearchSpace {
     return this.step(state, act) !== impossible;
   }
 
-  #unknown(next: number): readonly number[] {
+  #unknown({ next, expired = 0 }: State): readonly number[] {
     if (!this.#isWatched(next, this.#doubts)) return this.#doubtful;
     // All that happened was seen, so such a write can only be what an empty mark stands for.
     const mark = this.#problem.marks[next];
     if (mark?.act !== impossible) return [];
-    const seen = mark.sights.find(({ revision }) => revision === mark.revision)?.entries[0];
-    return this.#doubtfulByKey.get(seen?.key ?? impossible) ?? [];
+    return this.#doubtfulByKey.get(keysSeenAt(mark)[expired] ?? impossible) ?? [];
   }
 
   #try(number: number, act: number): number {
     const state = this.#states[number] as State;
     const { contents, next } = state;
-    const { steps, revision, endsAt } = this.#problem.acts[act] as Act;
+    const { steps, revision, endsAt, isExpiry = false } = this.#problem.acts[act] as Act;
     const mark = this.#problem.marks[next];
+    if (isExpiry && mark?.act === impossible) {
+      const after = this.#expire(state, mark, this.#model.perform(contents, steps, momentOf(mark)));
+      if (after !== impossible) return after;
+    }
+    if (state.expired) return impossible;
     if (revision !== undefined) {
       if (mark?.act !== act) return impossible;
       return this.#pass(state, mark, this.#model.perform(contents, steps, momentOf(mark)));
@@ -258,8 +267,24 @@ export class StoreSpace implements SearchSpace {
     if (endsAt !== undefined && (endsAt < earliest || endsAt > between.to)) return impossible;
     if (changed.length === 0) return act < this.required ? this.#numberOf(after) : impossible;
     const isSeen = (key: number): boolean => this.#isWatched(next, { first: key, end: key + 1 });
-    if (between.from + state.since > between.to || changed.some(isSeen)) return impossible;
-    return this.#numberOf({ ...after, since: state.since + 1 });
+    if (changed.some(isSeen)) return impossible;
+    const isMissed = (key: number): boolean =>
+      state.since === 0 && this.#isWatched(next - 1, { first: key, end: key + 1 });
+    if (isExpiry && state.endsInExpiry && !changed.some(isMissed)) return this.#numberOf(after);
+    if (between.from + state.since > between.to) return impossible;
+    return this.#numberOf({ ...after, since: state.since + 1, endsInExpiry: isExpiry });
+  }
+
+  /** The state after the next of the keys that were seen at an empty mark has expired. */
+  #expire(state: State, mark: Mark, effect: Performed | undefined): number {
+    const { expired = 0 } = state;
+    const keys = keysSeenAt(mark);
+    if (!effect?.changed.includes(keys[expired] ?? impossible)) return impossible;
+    const { contents } = effect;
+    if (expired + 1 < keys.length)
+      return this.#numberOf({ ...state, contents, expired: expired + 1 });
+    const changed = keys.sort((a, b) => a - b);
+    return this.#pass(state, mark, { contents, changed }, true);
   }
 
   /** The revisions that are free before a mark. */
@@ -272,7 +297,8 @@ export class StoreSpace implements SearchSpace {
   }
 
   /** The state after an act took or saw the revision of a mark. */
-  #pass({ next, taken }: State, mark: Mark, effect: Performed | undefined): number {
+  #pass(state: State, mark: Mark, effect: Performed | undefined, isExpiry = false): number {
+    const { next, taken } = state;
     if (effect === undefined) return impossible;
     const { contents, changed } = effect;
     const isWrite = changed.length > 0;
@@ -280,7 +306,10 @@ export class StoreSpace implements SearchSpace {
       return impossible;
     }
     const last = isWrite ? mark.revision : taken;
-    return this.#numberOf({ contents, next: next + 1, taken: last, since: 0 });
+    const endsInExpiry = isWrite
+      ? isExpiry
+      : state.endsInExpiry === true && taken === mark.revision;
+    return this.#numberOf({ contents, next: next + 1, taken: last, since: 0, endsInExpiry });
   }
 
   /** Whether all who saw the revision of a mark saw these changes. */
@@ -308,14 +337,20 @@ export class StoreSpace implements SearchSpace {
   }
 
   #numberOf(state: State): number {
-    const text = `${state.contents} ${state.next} ${state.taken} ${state.since}`;
+    const { contents, next, taken, since, expired = 0, endsInExpiry = false } = state;
+    const text = `${contents} ${next} ${taken} ${since} ${expired} ${endsInExpiry}`;
     const known = this.#numbers.get(text);
     if (known !== undefined) return known;
     this.#numbers.set(text, this.#states.length);
     this.#states.push(state);
-    this.#contentsBefore[state.next] = state.contents;
+    if (expired === 0) this.#contentsBefore[next] = contents;
     return this.#states.length - 1;
   }
+}
+
+function keysSeenAt({ revision, sights }: Mark): number[] {
+  const entries = sights.flatMap((sight) => (sight.revision === revision ? sight.entries : []));
+  return [...new Set(entries.map(({ key }) => key))];
 }
 
 function momentOf({ revision }: Mark): Moment {

@@ -1,0 +1,48 @@
+/** On etcd, keys with a TTL share a lease, and so may expire in one revision. */
+import test from 'ava';
+import { checkHistory } from '../../../src/lab/check/history-check.js';
+import { operationsOf } from '../../../src/lab/check/operation.js';
+import { historyOf } from './calls.js';
+
+const set = (key, revision, ttlMs?) => [
+  { op: 'set', key, value: 1, ...(ttlMs && { ttlMs }) },
+  { revision },
+];
+const gone = (key) => [{ op: 'get', key }, { value: null }];
+const watch = (keys, range = {}) => [
+  { op: 'watch', range, since: 4 },
+  { revision: 5, entries: [...keys].map((key) => ({ key, value: null })) },
+];
+/** Only the TTL of `b` differs. */
+const three = (ttlMs?) => [set('c', 2, 1), set('a', 3, 1), set('b', 4, ttlMs)];
+
+const cases = {
+  linearizable: {
+    'a watch sees three keys expire at once': [...three(1), watch('abc')],
+    'two watches each see some': [...three(1), watch('c', { gt: 'b' }), watch('ab', { lt: 'c' })],
+    'a watch sees only one': [...three(1), watch('a', { lt: 'b' }), gone('c'), set('d', 6)],
+    'one revision is free for two': [...three(1), gone('a'), gone('b'), set('d', 6)],
+  },
+  illegal: {
+    'one of the keys has no TTL': [...three(), watch('abc')],
+    'one of the keys is not due': [...three(60_000), watch('abc')],
+    'a watch misses one': [...three(1), watch('ab'), gone('c'), set('d', 6)],
+    'no revision is free': [...three(1), gone('a'), gone('b'), set('d', 5)],
+    'a read sees half of the revision': [
+      ...three(1),
+      gone('a'),
+      [{ op: 'get', key: 'b' }, { value: 1 }],
+      watch('abc'),
+    ],
+  },
+};
+
+for (const [verdict, histories] of Object.entries(cases)) {
+  for (const [title, calls] of Object.entries(histories)) {
+    test(`${verdict}, with keys that expire together: ${title}`, async (t) => {
+      const events = historyOf(calls).map((event) => ({ ...event, time: event.time * 1e6 }));
+
+      t.is((await checkHistory(operationsOf(events))).verdict, verdict);
+    });
+  }
+}
