@@ -296,3 +296,17 @@ for (const shape of manyFailures) {
     }),
   );
 }
+
+test.serial('a new worker takes the room of a failure whose own worker is busy', (t) =>
+  withoutReserve(2, async (queue) => {
+    const { handler, seen } = failingFirst(1);
+    const run = (job) => (job.data === 1 ? sleep(600_000) : handler(job));
+
+    queue.work(run).on('error', () => {});
+    await sleep(400);
+    queue.work(run, { concurrency: 2 }).on('error', () => {});
+    await sleep(40_000);
+
+    t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [49, 1]);
+  }),
+);

@@ -115,6 +115,7 @@ export class Claims {
   /** Anything may have changed, even the jobs of this worker. The next step reads them again. */
   invalidate(): void {
     this.#isUnsure = true;
+    this.#parked.mustRead = true;
     this.wake();
   }
 
@@ -130,6 +131,7 @@ export class Claims {
 
   /** A worker has announced active jobs that do not run. */
   handleParked(): void {
+    this.#parked.mustRead = true;
     if (this.#limiter.isScarce) this.#wakeInTurn();
   }
 

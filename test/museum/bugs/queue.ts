@@ -122,7 +122,7 @@ const bugs: readonly Exhibit[] = [
     seen: 'balsa 0.4.0',
     edits: [
       exchange('if (isWaiting ||', 'if (true ||'),
-      exchange('return allowed > 0 ?', 'return false ?'),
+      exchange('return allowed > 0 ||', 'return false ||'),
     ],
   },
   {

@@ -227,14 +227,9 @@ export class Limiter {
     return activeMax - (await this.#countActive());
   }
 
-  /** Up to the limit, parked jobs stall nothing: their own worker does not count them. */
   async #countActive(): Promise<number> {
-    if (!this.#parked.isAnnounced && !this.#turns.hasOrphans) {
-      const count = await this.#ledger.activeCount();
-      if (count <= (this.#rules.activeMax ?? Infinity)) return count;
-    }
-    const owned = await readOwned(this.#ledger);
-    return owned.length - (await this.#parked.countAmong(owned));
+    if (!this.#parked.mustRead && !this.#turns.hasOrphans) return await this.#ledger.activeCount();
+    return await this.#parked.countRunning(() => readOwned(this.#ledger));
   }
 
   #setRoom(room: 'unlimited' | 'ample' | 'scarce'): void {

@@ -12,6 +12,8 @@ import type { Presence } from '../presence.js';
 type Announcement = readonly [nextClaim: number, running: number];
 
 export class Parked {
+  /** An announcement may cover active jobs. Set it at each new one, and after a failed step. */
+  mustRead = true;
   readonly #ledger: Ledger;
   readonly #presence: Presence;
   readonly #endings: Endings;
@@ -52,10 +54,11 @@ export class Parked {
     }
   }
 
-  /** How many of these active jobs do not run, by the announcements of other workers. */
-  async countAmong(activePaths: readonly string[]): Promise<number> {
+  /** How many of the active jobs may run, by the announcements of other workers. */
+  async countRunning(readActivePaths: () => Promise<string[]>): Promise<number> {
     const ledger = this.#ledger;
-    const origins = activePaths.map(originOf);
+    this.mustRead = false;
+    const origins = (await readActivePaths()).map(originOf);
     let count = 0;
     for await (const { key, value } of ledger.entries({ prefix: parkedPath })) {
       const name = ledger.pathOf(key).slice(parkedPath.length);
@@ -64,7 +67,8 @@ export class Parked {
       const covered = origins.filter(({ worker, claim }) => worker === name && claim < nextClaim);
       count += Math.max(0, covered.length - running);
     }
-    return count;
+    if (count > 0) this.mustRead = true;
+    return origins.length - count;
   }
 
   #claimOf({ key }: StoredJob): number {
