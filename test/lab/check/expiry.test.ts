@@ -20,14 +20,19 @@ const cases = {
   linearizable: {
     'a watch sees three keys expire at once': [...three(1), watch('abc')],
     'two watches each see some': [...three(1), watch('c', { gt: 'b' }), watch('ab', { lt: 'c' })],
-    'a watch sees only one': [...three(1), watch('a', { lt: 'b' }), gone('c'), set('d', 6)],
-    'one revision is free for two': [...three(1), gone('a'), gone('b'), set('d', 6)],
   },
   illegal: {
     'one of the keys has no TTL': [...three(), watch('abc')],
     'one of the keys is not due': [...three(60_000), watch('abc')],
     'a watch misses one': [...three(1), watch('ab'), gone('c'), set('d', 6)],
     'no revision is free': [...three(1), gone('a'), gone('b'), set('d', 5)],
+    'a key expires after the last free revision': [
+      ...three(1),
+      gone('a'),
+      [{ op: 'get', key: 'b' }, { value: 1 }],
+      gone('b'),
+      set('d', 6),
+    ],
     'a read sees half of the revision': [
       ...three(1),
       gone('a'),

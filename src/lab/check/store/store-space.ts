@@ -8,7 +8,8 @@
  * 3. An empty mark is taken by a write without a revision that did what others have seen there.
  * 4. Other writes without a revision may happen at any time, but not where somebody looked at their
  *    keys and saw nothing.
- * 5. Several keys may expire in one revision, as they do on etcd.
+ * 5. Several keys may expire in one revision, as on etcd, if watches saw them. Without that, every
+ *    subset of the due keys would have to be tried.
  */
 import { EntryList, never } from '../entry-list.js';
 import { groupBy } from '../groups.js';
@@ -36,8 +37,6 @@ interface State {
   readonly since: number;
   /** So many of the keys that were seen at the next mark have expired. Only the others may follow. */
   readonly expired?: number;
-  /** The last write was an expiry, so another one needs no revision of its own. */
-  readonly endsInExpiry?: boolean;
 }
 
 const impossible = -1;
@@ -267,12 +266,8 @@ export class StoreSpace implements SearchSpace {
     if (endsAt !== undefined && (endsAt < earliest || endsAt > between.to)) return impossible;
     if (changed.length === 0) return act < this.required ? this.#numberOf(after) : impossible;
     const isSeen = (key: number): boolean => this.#isWatched(next, { first: key, end: key + 1 });
-    if (changed.some(isSeen)) return impossible;
-    const isMissed = (key: number): boolean =>
-      state.since === 0 && this.#isWatched(next - 1, { first: key, end: key + 1 });
-    if (isExpiry && state.endsInExpiry && !changed.some(isMissed)) return this.#numberOf(after);
-    if (between.from + state.since > between.to) return impossible;
-    return this.#numberOf({ ...after, since: state.since + 1, endsInExpiry: isExpiry });
+    if (between.from + state.since > between.to || changed.some(isSeen)) return impossible;
+    return this.#numberOf({ ...after, since: state.since + 1 });
   }
 
   /** The state after the next of the keys that were seen at an empty mark has expired. */
@@ -284,7 +279,7 @@ export class StoreSpace implements SearchSpace {
     if (expired + 1 < keys.length)
       return this.#numberOf({ ...state, contents, expired: expired + 1 });
     const changed = keys.sort((a, b) => a - b);
-    return this.#pass(state, mark, { contents, changed }, true);
+    return this.#pass(state, mark, { contents, changed });
   }
 
   /** The revisions that are free before a mark. */
@@ -297,8 +292,7 @@ export class StoreSpace implements SearchSpace {
   }
 
   /** The state after an act took or saw the revision of a mark. */
-  #pass(state: State, mark: Mark, effect: Performed | undefined, isExpiry = false): number {
-    const { next, taken } = state;
+  #pass({ next, taken }: State, mark: Mark, effect: Performed | undefined): number {
     if (effect === undefined) return impossible;
     const { contents, changed } = effect;
     const isWrite = changed.length > 0;
@@ -306,10 +300,7 @@ export class StoreSpace implements SearchSpace {
       return impossible;
     }
     const last = isWrite ? mark.revision : taken;
-    const endsInExpiry = isWrite
-      ? isExpiry
-      : state.endsInExpiry === true && taken === mark.revision;
-    return this.#numberOf({ contents, next: next + 1, taken: last, since: 0, endsInExpiry });
+    return this.#numberOf({ contents, next: next + 1, taken: last, since: 0 });
   }
 
   /** Whether all who saw the revision of a mark saw these changes. */
@@ -337,8 +328,8 @@ export class StoreSpace implements SearchSpace {
   }
 
   #numberOf(state: State): number {
-    const { contents, next, taken, since, expired = 0, endsInExpiry = false } = state;
-    const text = `${contents} ${next} ${taken} ${since} ${expired} ${endsInExpiry}`;
+    const { contents, next, taken, since, expired = 0 } = state;
+    const text = `${contents} ${next} ${taken} ${since} ${expired}`;
     const known = this.#numbers.get(text);
     if (known !== undefined) return known;
     this.#numbers.set(text, this.#states.length);
