@@ -310,3 +310,18 @@ test.serial('a new worker takes the room of a failure whose own worker is busy',
     t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [49, 1]);
   }),
 );
+
+test.serial('a handler that goes on after finish does not hide the failure of its worker', (t) =>
+  withoutReserve(1, async (queue) => {
+    const { handler, seen } = failingFirst(1);
+    const linger = (job) => job.finish(() => {}).then(() => sleep(600_000));
+    const run = (job) => (job.data === 1 ? linger(job) : handler(job));
+
+    queue.work(run).on('error', () => {});
+    await sleep(400);
+    queue.work(run).on('error', () => {});
+    await sleep(40_000);
+
+    t.deepEqual([(await queue.metrics()).completedTotal, seen.most], [50, 1]);
+  }),
+);

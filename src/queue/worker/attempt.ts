@@ -99,6 +99,11 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     return this.#state !== 'claimed';
   }
 
+  /** Its `finish` has completed the job. The handler may go on. */
+  get hasFinished(): boolean {
+    return this.#finish?.isDone === true;
+  }
+
   /** It is decided what becomes of the job. */
   get #isOver(): boolean {
     return this.#state === 'stopping' || this.#state === 'over';

@@ -181,7 +181,7 @@ export class Claims {
   async #stayParked(): Promise<void> {
     this.#unparking.wake(parking.againMs);
     if (this.#isUnsure || !(this.#limiter.isScarce || this.#limiter.isAmple)) return;
-    const running = this.#slots.attempts.map(({ stored }) => stored);
+    const running = this.#slots.attempts.flatMap((one) => (one.hasFinished ? [] : one.stored));
     await this.#parked.announce(this.#exchange.serial, running);
   }
 
