@@ -2,6 +2,9 @@
 import test from 'ava';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
+import { search } from '../../../src/lab/check/search.js';
+import { storeProblem } from '../../../src/lab/check/store/store-problem.js';
+import { StoreSpace } from '../../../src/lab/check/store/store-space.js';
 import { historyOf } from './calls.js';
 
 const set = (key, revision, ttlMs?) => [
@@ -51,3 +54,27 @@ for (const [verdict, histories] of Object.entries(cases)) {
     });
   }
 }
+
+test('a full lease expires beside a TTL that no watch covers, and each key takes few tries', async (t) => {
+  const keys = Array.from({ length: 256 }, (_, at) => `a${1_000 + at}`);
+  const since = keys.length + 2;
+  const entries = keys.map((key) => ({ key, value: null }));
+  const calls = [
+    ...[...keys, 'b'].map((key, at) => set(key, at + 2, 1)),
+    [
+      { op: 'watch', range: { prefix: 'a' }, since },
+      { revision: since + 1, entries },
+    ],
+  ];
+  const events = historyOf(calls).map((event) => ({ ...event, time: event.time * 1e6 }));
+  const space = new StoreSpace(storeProblem(operationsOf(events)));
+  const step = space.step.bind(space);
+  let tries = 0;
+  space.step = (state, act) => ++tries && step(state, act);
+  const limits = { clock: { nowMs: () => 0 }, deadlineMs: 1, cacheMax: 1e6, stepsMax: 1e6 };
+
+  const { verdict } = search(space, limits);
+
+  t.is(verdict, 'linearizable');
+  t.true(tries < 20 * keys.length, `${tries}`);
+});

@@ -65,6 +65,8 @@ export class StoreSpace implements SearchSpace {
   readonly #doubts: KeyNumbers;
   /** The last mark up to which a watch has seen every change of every key; -1 for none. */
   readonly #certain: number;
+  /** By mark, the keys that were seen to change there, in ascending order. Only for empty marks. */
+  readonly #keysSeen: readonly (readonly number[])[];
   /** By mark, what the store contained before it. */
   readonly #contentsBefore: number[] = [];
   /** By act, the state in which it was tried last, and what came of it. */
@@ -94,6 +96,7 @@ export class StoreSpace implements SearchSpace {
     const all = { first: 0, end: problem.keys };
     const unseen = problem.marks.findIndex((_, next) => !this.#isWatched(next, all));
     this.#certain = unseen < 0 ? problem.marks.length - 1 : unseen - 1;
+    this.#keysSeen = problem.marks.map((mark) => (mark.act === impossible ? keysSeenAt(mark) : []));
     this.#tried = new Int32Array(acts.length).fill(-1);
     this.#results = new Int32Array(acts.length);
     this.initial = this.#numberOf({
@@ -231,11 +234,9 @@ export class StoreSpace implements SearchSpace {
   }
 
   #unknown({ next, expired = 0 }: State): readonly number[] {
-    if (!this.#isWatched(next, this.#doubts)) return this.#doubtful;
-    // All that happened was seen, so such a write can only be what an empty mark stands for.
-    const mark = this.#problem.marks[next];
-    if (mark?.act !== impossible) return [];
-    return this.#doubtfulByKey.get(keysSeenAt(mark)[expired] ?? impossible) ?? [];
+    if (expired === 0 && !this.#isWatched(next, this.#doubts)) return this.#doubtful;
+    // All was seen, or a revision is half done. So only what an empty mark stands for can follow.
+    return this.#doubtfulByKey.get(this.#keysSeen[next]?.[expired] ?? impossible) ?? [];
   }
 
   #try(number: number, act: number): number {
@@ -272,14 +273,13 @@ export class StoreSpace implements SearchSpace {
 
   /** The state after the next of the keys that were seen at an empty mark has expired. */
   #expire(state: State, mark: Mark, effect: Performed | undefined): number {
-    const { expired = 0 } = state;
-    const keys = keysSeenAt(mark);
+    const { next, expired = 0 } = state;
+    const keys = this.#keysSeen[next] ?? [];
     if (!effect?.changed.includes(keys[expired] ?? impossible)) return impossible;
     const { contents } = effect;
     if (expired + 1 < keys.length)
       return this.#numberOf({ ...state, contents, expired: expired + 1 });
-    const changed = keys.sort((a, b) => a - b);
-    return this.#pass(state, mark, { contents, changed });
+    return this.#pass(state, mark, { contents, changed: keys });
   }
 
   /** The revisions that are free before a mark. */
@@ -341,7 +341,7 @@ export class StoreSpace implements SearchSpace {
 
 function keysSeenAt({ revision, sights }: Mark): number[] {
   const entries = sights.flatMap((sight) => (sight.revision === revision ? sight.entries : []));
-  return [...new Set(entries.map(({ key }) => key))];
+  return [...new Set(entries.map(({ key }) => key))].sort((a, b) => a - b);
 }
 
 function momentOf({ revision }: Mark): Moment {
