@@ -5,7 +5,7 @@
  * proxy may give any status and any text after it has passed the request on. So an answer counts
  * only if its whole text is in `answers`. The status does not count: `etcd grpc-proxy` replaces it.
  */
-import { type ErrorCode, isRaftError, RaftError } from '../errors.js';
+import { type ErrorCode, isRaftError, packError, RaftError } from '../errors.js';
 
 /** What a failed attempt has done to the store. */
 export type AttemptEffect =
@@ -193,7 +193,7 @@ export function meaningOf({ address, proxyNote }: Asked, failure: unknown): Fail
 function detailsOf(failure: unknown): GrpcFailure {
   const { code, details } = (failure ?? {}) as Partial<GrpcFailure>;
   if (typeof details === 'string' && typeof code === 'number') return failure as GrpcFailure;
-  return { code: -1, details: failure instanceof Error ? failure.message : 'no answer' };
+  return { code: -1, details: failure ? packError(failure).message : 'no answer' };
 }
 
 /** Without what only grpc-js needs. */

@@ -29,8 +29,10 @@ class ChannelServer {
     else if (order.kind === 'write') this.#requests.get(id)?.write?.(bufferOf(order.bytes));
     else if (order.kind !== 'close') this.#requests.get(id)?.[order.kind]?.();
     else {
-      this.#channels.get(id)?.close();
+      const channel = this.#channels.get(id);
+      // Forget it first: `close` calls `#watchState` at once, and a closed channel cannot be watched.
       this.#channels.delete(id);
+      channel?.close();
     }
   }
 

@@ -1,0 +1,34 @@
+/** Under fake timers, and under Jest, the connections of all stores share one thread. */
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { runInNewContext } from 'node:vm';
+import { Metadata, status } from '@grpc/grpc-js';
+import test from 'ava';
+import { meaningOf } from '../../src/etcd/failure.js';
+import { ThreadChannel } from '../../src/etcd/transport/thread-channel.js';
+import { hangMs } from '../hang.js';
+
+test('a channel that closes does not end the requests of the others in its thread', async (t) => {
+  const silent = createServer((socket) => socket.on('error', () => {}).resume());
+  await once(silent.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => void silent.close());
+  const target = { address: `127.0.0.1:${silent.address().port}`, httpProxy: false };
+  const request = { path: '/etcdserverpb.KV/Range', metadata: new Metadata(), timeoutMs: hangMs };
+  const [closing, staying] = [new ThreadChannel(target), new ThreadChannel(target)];
+  t.teardown(() => staying.close());
+
+  const failure = await new Promise((resolve) => {
+    closing.call(request, Buffer.alloc(0), () => {});
+    const call = staying.call(request, Buffer.alloc(0), resolve);
+    closing.close();
+    call.cancel();
+  });
+
+  t.like(failure, { code: status.CANCELLED });
+});
+
+test('an error of that thread keeps its text under Jest, where it has another class', (t) => {
+  const failure = runInNewContext('new Error("out of memory")');
+
+  t.is(meaningOf({ address: 'a' }, failure).error.message, 'a: out of memory');
+});
