@@ -206,8 +206,11 @@ function* ofClaims(scene: Scene) {
       running.length + stopping.length < slots && !alone.some(({ start }) => start.name === name),
   );
   if (!free || isLimited(scene)) return;
+  // Workers that compete for `activeMax` claim one after the other, so each start is progress.
+  const compete = workers.reduce((sum, { slots }) => sum + slots, 0) > sight.limits.activeMax;
+  const since = compete ? `, since start ${runs.length}` : '';
   for (const info of sight.waiting.filter((one) => !isBehindAnother(one, scene)))
-    yield `${attemptOf(info)} waits beside ${free.handle}`;
+    yield `${attemptOf(info)} waits beside ${free.handle}${since}`;
 }
 
 function isLimited({ sight, runs, history, mergedStarts }: Scene): boolean {
