@@ -271,6 +271,11 @@ export class NodeDirectories {
     return this.#locks.get(nodeId)?.file;
   }
 
+  /** Calls `onLost` now if that file is gone. The watch of the file would be later. */
+  checkClaim(nodeId: NodeId): void {
+    this.#locks.get(nodeId)?.check();
+  }
+
   async #lock(nodeId: NodeId, directory: string): Promise<void> {
     const lock = await takeDirectory(directory);
     this.#locks.set(nodeId, lock);

@@ -21,6 +21,8 @@ export interface DirectoryLock extends Disposable {
   readonly file: string;
   /** Calls back, at most once, some time after somebody else has removed that file. */
   onLost(listener: () => void): void;
+  /** Looks for that file now, and calls back at once if it is gone. */
+  check(): void;
 }
 
 /** A claim whose process is not proven dead. */
@@ -136,14 +138,19 @@ function hold(place: Place, own: OwnClaim, earlier?: Format1Lock): DirectoryLock
   };
   // Another machine cannot find out that this process has ended.
   const exit = system.atExit('unlock', unlock);
-  const onLost = (listener: () => void): void => {
-    watch = system.watch(file, () => {
-      if (files.exists(file)) return;
-      watch?.[Symbol.dispose]();
-      listener();
-    });
+  let listener: (() => void) | undefined;
+  const check = (): void => {
+    const notify = listener;
+    if (notify === undefined || !isHeld || files.exists(file)) return;
+    listener = undefined;
+    watch?.[Symbol.dispose]();
+    notify();
   };
-  return { file, onLost, [Symbol.dispose]: unlock };
+  const onLost = (given: () => void): void => {
+    listener = given;
+    watch = system.watch(file, check);
+  };
+  return { file, onLost, check, [Symbol.dispose]: unlock };
 }
 
 export function lockedBy({ system, directory }: Place, { claim, verdict }: Rival): RaftError {

@@ -144,6 +144,17 @@ soak('an idle cluster without its claims stops answering reads', async (t) => {
   await t.throwsAsync(cluster.get('k'), { code: 'RAFT_NO_QUORUM' });
 });
 
+test.serial('nodes that find the loss of their claims themselves answer no read', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+  await cluster.set('k', 1);
+
+  for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+  await t.throwsAsync(cluster.set('k', 2), { message: /owner~.* was removed/ });
+
+  await t.throwsAsync(cluster.get('k'), { code: 'RAFT_NO_QUORUM' });
+});
+
 test('without its claim a node makes, renames, removes and writes nothing', (t) => {
   const directory = directoryOf(t);
   const [claim, path] = [join(directory, 'claim'), join(directory, 'file')];
