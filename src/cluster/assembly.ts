@@ -386,7 +386,7 @@ export class Assembly implements AsyncDisposable {
     const error = unpackError(notice.error);
     const { code = 'RAFT_STORAGE_FAILED', message } = notice.error;
     this.failures.set(nodeId, { incarnation, code, message, error });
-    this.#data?.checkClaim(nodeId);
+    this.#data?.checkClaims();
     this.#board.set({ nodeId, code, message });
     if (notice.error.details?.['divergedAt']) this.members.node(nodeId).board.isDiverged = true;
     this.emit({ kind: 'storage-failed', nodeId, code, message, at: systemClock.nowMs() });

@@ -80,7 +80,7 @@ export class NodeDirectories {
   /** What the directories record, once they are open. */
   initialLimits: Identity['initialLimits'];
   replayFormat: Identity['replayFormat'];
-  /** Called when somebody has removed the claim on the directory of a node. */
+  /** Called once when the claim on the directory of a node was removed, or could not be renewed. */
   onLost: (nodeId: NodeId, error: RaftError) => void = () => {};
   readonly #options: NodeDirectoryOptions;
   readonly #layout: Layout;
@@ -250,6 +250,7 @@ export class NodeDirectories {
   /** Without any of its claims this process may have a successor, whose files it must not change. */
   #asOwner(work: (fs: FileSystem) => Generator<unknown>): Promise<void> {
     return inSteps(work, () => {
+      this.checkClaims();
       const files = [...this.#nodes.keys()].flatMap((id) => this.claimFileOf(id) ?? []);
       if (files[0] && !files.some(readOnlyFileSystem.exists)) throw removed(files[0]);
     });
@@ -271,9 +272,9 @@ export class NodeDirectories {
     return this.#locks.get(nodeId)?.file;
   }
 
-  /** Calls `onLost` now if that file is gone. The watch of the file would be later. */
-  checkClaim(nodeId: NodeId): void {
-    this.#locks.get(nodeId)?.check();
+  /** Calls `onLost` now for each such file that is gone. Its watch would be later. */
+  checkClaims(): void {
+    for (const lock of this.#locks.values()) lock.check();
   }
 
   async #lock(nodeId: NodeId, directory: string): Promise<void> {
@@ -303,13 +304,18 @@ export class NodeDirectories {
    */
   async #take(nodeId: NodeId): Promise<void> {
     const directory = this.directories[nodeId] ?? '';
-    this.#locks.get(nodeId)?.[Symbol.dispose]();
+    const old = this.#locks.get(nodeId);
+    const wasOwner = old !== undefined && readOnlyFileSystem.exists(old.file);
+    this.checkClaims();
+    old?.[Symbol.dispose]();
     this.#locks.delete(nodeId);
     this.#failures.delete(nodeId);
     try {
       await this.#lock(nodeId, directory);
     } catch (error) {
-      this.#failures.set(nodeId, storageFailure(error, 'taking it', directory));
+      const failure = storageFailure(error, 'taking it', directory);
+      this.#failures.set(nodeId, failure);
+      if (wasOwner) this.onLost(nodeId, failure);
     }
   }
 

@@ -155,6 +155,39 @@ test.serial('nodes that find the loss of their claims themselves answer no read'
   await t.throwsAsync(cluster.get('k'), { code: 'RAFT_NO_QUORUM' });
 });
 
+test.serial('no read is answered once the first of three nodes has missed its claim', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, threads: 0 });
+  await cluster.set('k', 1);
+  const read = new Promise((resolve) => {
+    cluster.on('storage-failed', () => resolve(cluster.get('k').catch(({ code }) => code)));
+  });
+
+  for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+  await t.throwsAsync(cluster.set('k', 2));
+
+  t.is(await read, 'RAFT_NO_QUORUM');
+});
+
+for (const how of ['was removed', 'is given up by the restart']) {
+  test.serial(
+    `a node that a successor keeps out answers no read if its claim ${how}`,
+    async (t) => {
+      const dataDir = directoryOf(t);
+      await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+      await cluster.set('k', 1);
+      await cluster.disk('n1', { errorChance: 1 });
+      await t.throwsAsync(cluster.set('k', 2));
+
+      if (how === 'was removed') for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+      fs.writeFileSync(join(dataDir, 'n1', elsewhere), '');
+      await t.throwsAsync(cluster.restart('n1'));
+
+      await t.throwsAsync(cluster.get('k', { timeoutMs: 50 }), { code: 'RAFT_TIMEOUT' });
+    },
+  );
+}
+
 test('without its claim a node makes, renames, removes and writes nothing', (t) => {
   const directory = directoryOf(t);
   const [claim, path] = [join(directory, 'claim'), join(directory, 'file')];
