@@ -207,7 +207,9 @@ function* ofClaims(scene: Scene) {
   );
   if (!free || isLimited(scene)) return;
   // Workers that compete for `activeMax` claim one after the other, so each start is progress.
-  const compete = workers.reduce((sum, { slots }) => sum + slots, 0) > sight.limits.activeMax;
+  const open = workers.filter(({ slots }) => slots > 0);
+  const slots = open.reduce((sum, worker) => sum + worker.slots, 0);
+  const compete = open.length > 1 && slots > sight.limits.activeMax;
   const since = compete ? `, since start ${runs.length}` : '';
   for (const info of sight.waiting.filter((one) => !isBehindAnother(one, scene)))
     yield `${attemptOf(info)} waits beside ${free.handle}${since}`;
