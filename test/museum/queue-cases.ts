@@ -111,4 +111,31 @@ export const cases = {
     });
     assert.deepEqual(dueTimes.slice(0, 3), [0, 1_000, 2_000]);
   },
+
+  'after finish, the result waits for the handler': async ({ cluster }) => {
+    const queue = openQueue(cluster, 'q');
+    const { id } = await queue.add('job', { keepMs: 60_000 });
+    const worker = queue.work(async (job) => {
+      await job.finish(() => 'of the transaction');
+      await sleep(1_000);
+      return 'of the handler';
+    });
+    assert.equal(await queue.result(id), 'of the handler');
+    await worker.close();
+  },
+
+  'a start counts against startsMax for its whole window': async ({ cluster }) => {
+    const queue = openQueue(cluster, 'q');
+    await queue.setLimits({ startsMax: 1, windowMs: 2_000 });
+    await queue.add(1);
+    const started = [];
+    const worker = queue.work(({ data }) => started.push(data));
+    await sleep(1_500);
+    await queue.add(2);
+    await sleep(400);
+    assert.deepEqual(started, [1]);
+    await sleep(1_000);
+    assert.deepEqual(started, [1, 2]);
+    await worker.close();
+  },
 };
