@@ -138,4 +138,38 @@ export const cases = {
     assert.deepEqual(started, [1, 2]);
     await worker.close();
   },
+
+  'workers that start together share the room under a limit': async ({ cluster }) => {
+    const queue = openQueue(cluster, 'q');
+    await queue.setLimits({ activeMax: 1 });
+    const started = [];
+    const handler = ({ data }) => sleep(1_000, started.push(data));
+    await queue.addMany([1, 2, 3, 4]);
+    const workers = [1, 2, 3, 4].map(() => queue.work(handler));
+    await sleep(900);
+    assert.deepEqual(started, [1]);
+    await Promise.all(workers.map((worker) => worker.close()));
+  },
+
+  'a snooze is no attempt': async ({ cluster }) => {
+    const queue = openQueue(cluster, 'q');
+    await queue.add('job');
+    const attempts = [];
+    const worker = queue.work((job) => attempts.push(job.attempt) === 1 && job.snooze(100));
+    await sleep(1_000);
+    assert.deepEqual(attempts, [1, 1]);
+    await worker.close();
+  },
+
+  'the handler of a cancelled job is aborted at once': async ({ cluster }) => {
+    const queue = openQueue(cluster, 'q');
+    const { id } = await queue.add('job');
+    const signals = [];
+    const worker = queue.work(({ signal }) => sleep(2_000, signals.push(signal)));
+    await sleep(500);
+    await queue.cancel(id);
+    await sleep(500);
+    assert.equal(signals[0].reason?.code, 'RAFT_JOB_CANCELLED');
+    await worker.close();
+  },
 };
