@@ -21,7 +21,9 @@
  *
  * Writes docs/museum.md from docs/museum.json, and runs nothing.
  */
+import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { Piscina } from 'piscina';
@@ -62,7 +64,7 @@ if (options.shard !== undefined && !options.check) throw new RangeError('--shard
 const named = exhibits.filter(({ id }) => wanted === undefined || wanted.includes(id));
 const chosen = shardOf(named, options.shard ?? '1/1');
 
-if (options.page) await writeFile(pageFile, pageOf(readScore()));
+if (options.page) await writePage(readScore());
 else process.exitCode = (await (options.check ? check() : measure())) ? 0 : 1;
 
 /** Resolves to whether every bug was caught or has a safeguard. */
@@ -103,7 +105,14 @@ function hoursOf(bugs: readonly ScoredBug[]): number {
 
 async function write(score: MuseumScore): Promise<void> {
   await writeFile(scoreFile, `${JSON.stringify(score, undefined, 2)}\n`);
-  await writeFile(pageFile, pageOf(score));
+  await writePage(score);
+}
+
+/** As `biome check` wants it. */
+async function writePage(score: MuseumScore): Promise<void> {
+  const biome = createRequire(import.meta.url).resolve('@biomejs/biome/bin/biome');
+  const command = [biome, 'format', '--stdin-file-path=docs/museum.md'];
+  await writeFile(pageFile, execFileSync(process.execPath, command, { input: pageOf(score) }));
 }
 
 async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
