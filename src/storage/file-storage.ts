@@ -288,11 +288,13 @@ class FileStorage implements Storage {
     return this.#attempt('preparing its log', () => {
       this.#lookIfDue('upkeep');
       const isInterval = this.#options.syncPolicy === 'interval';
-      if (this.disk.maintain()) this.#hasGarbage = true;
+      // A snapshot under way may need the room that the ballast and the spare segment gave up.
+      const mayTakeRoom = !this.disk.isScarce || this.#writer?.isAbandoned !== false;
+      if (this.disk.maintain({ mayTakeRoom })) this.#hasGarbage = true;
       const hasNoFallback = this.#fallbackIndex === this.log.snapshotIndex;
       const needsSpace = this.#hasGarbage && hasNoFallback && this.log.snapshotIndex > 0;
       if (needsSpace || (isInterval && this.#isSyncDue())) this.#syncNow();
-      return this.#wal.maintain() || (isInterval && !this.#wal.isDurable);
+      return this.#wal.maintain({ mayTakeRoom }) || (isInterval && !this.#wal.isDurable);
     });
   }
 

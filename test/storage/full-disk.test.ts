@@ -171,3 +171,36 @@ test('a long spare segment is given back, also if the newest one is at its end',
   const sizes = disk.list('/node').map((name) => disk.open(`/node/${name}`, 'existing').size());
   t.true(Math.max(...sizes) <= 2 * mebi, `${sizes}`);
 });
+
+for (const [what, snapshotMebi] of [
+  ['ballast', 4.75],
+  ['spare segment', 6.5],
+]) {
+  test(`the room that the ${what} gave up is kept for the snapshot, however long that takes`, (t) => {
+    const mebi = 2 ** 20;
+    const fileSystem = new FaultyFileSystem(new SimulatedDisk(), () => {});
+    const storage = openFileStorage({ directory: '/node', directoryId: 7, fileSystem });
+    t.teardown(() => storage.close());
+    const maintain = (): void => {
+      for (let tick = 0; tick < 200; tick += 1) storage.maintain();
+    };
+    for (let index = 1; index <= 25; index += 1) {
+      const payload = new Uint8Array(100_000);
+      storage.append([{ ...makeEntry(index, 1), byteLength: payload.length, payload }]);
+    }
+    storage.disk.isScarce = true;
+    maintain();
+    fileSystem.faults = { freeBytes: 4 * mebi };
+    const bytes = new Uint8Array(snapshotMebi * mebi);
+
+    t.true(storage.disk.makeSpace(bytes.length));
+    const sink = storage.beginSnapshot({ index: 25, term: 1 });
+    maintain();
+
+    t.deepEqual([sink.write(bytes), sink.finish()], ['ok', 'ok']);
+    storage.trim(25);
+    fileSystem.faults = { freeBytes: 8 * mebi };
+    maintain();
+    t.true(fileSystem.exists(nextPath));
+  });
+}

@@ -4,16 +4,19 @@ import { join } from 'node:path';
 import test from 'ava';
 import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
+import { until } from '../../until.js';
 
 const mebi = 2 ** 20;
 const value = new Uint8Array(100_000);
 const full = { code: 'RAFT_OVERLOADED' };
 const patient = { requestTimeoutMs: 60_000, syncPolicy: 'none' } as const;
 
+function sizeIn(directory: string, name: string): number {
+  return statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
+}
+
 function bytesIn(directory: string): number {
-  const sizeOf = (name: string): number =>
-    statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
-  return readdirSync(directory).reduce((sum, name) => sum + sizeOf(name), 0);
+  return readdirSync(directory).reduce((sum, name) => sum + sizeIn(directory, name), 0);
 }
 
 /** Resolves to the number of keys that were written, and to the refusal. */
@@ -100,8 +103,12 @@ test.serial(
   async (t) => {
     const options = { ...patient, dataDir: directoryOf(t), size: 1, threads: 0 };
     await using cluster = await createCluster(options);
-    for (let at = 0; at < 100; at += 1)
+    const sizeOf = (name) => sizeIn(join(options.dataDir, 'n1'), name);
+    // The room is that of the spare segment. It is written bit by bit, and the node gives it up only
+    // while the newest segment has room. The lengths of the first three depend on the ticks.
+    for (let at = 0; at < 100 || sizeOf('0000000004.wal') === 0; at += 1)
       await cluster.set(`${at < 50 ? 'kept' : 'file'}/${at}`, value);
+    await until(() => sizeOf('next.wal') === 8 * mebi);
     await cluster.disk('n1', { freeBytes: 0 });
     await fill(cluster);
 
