@@ -4,6 +4,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
 import { Prng } from '../../src/prng.js';
+import { draftNames } from '../../src/storage/disk-space.js';
 import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import { QueuedFileSystem, readAhead } from '../../src/storage/file-system/queued-file-system.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
@@ -14,13 +15,16 @@ import { makeEntry } from './model.js';
 
 const sizes = { directoryId: 1, segmentBytes: 65_536, entryBytesMax: 8_192 };
 
-function openQueued(t: ExecutionContext): {
+function openQueued(
+  t: ExecutionContext,
+  drafts: readonly string[] = [],
+): {
   readonly directory: string;
   readonly queue: QueuedFileSystem;
   readonly storage: Storage;
 } {
   const directory = directoryOf(t);
-  const queue = new QueuedFileSystem();
+  const queue = new QueuedFileSystem(drafts);
   const whenDone = queue.whenDone.bind(queue);
   const storage = openFileStorage({ ...sizes, directory, fileSystem: queue, whenDone });
   return { directory, queue, storage };
@@ -181,6 +185,25 @@ test('a draft whose rename waits in the queue gives no space to the next draft',
   disk.remove(`${directory}/draft`);
 
   t.is(disk.freeBytes(directory), 0);
+  await t.notThrowsAsync(queue.flush());
+});
+
+test('a snapshot can be read while its rename waits in the queue, also behind another', async (t) => {
+  const { queue, storage } = openQueued(t, draftNames);
+  const read = (index) => storage.snapshots.part({ index, term: 1 }, 0, 100)?.bytes.toString();
+  const seen = [];
+
+  for (const index of [1, 2, 3]) {
+    saveSnapshot(storage, { index, term: 1, bytes: Buffer.from(`state ${index}`) });
+    seen.push(read(index));
+  }
+  const wasWaiting = !queue.isIdle;
+  await queue.settled();
+  seen.push(read(3));
+  storage.close();
+
+  t.true(wasWaiting);
+  t.deepEqual(seen, ['state 1', 'state 2', 'state 3', 'state 3']);
   await t.notThrowsAsync(queue.flush());
 });
 

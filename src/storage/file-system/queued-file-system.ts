@@ -7,7 +7,8 @@
  *
  * Drafts are the exception. No start reads them, so they are made and written at once. A full disk
  * then fails the draft, and not the queue. While a call in the queue concerns the name of a new
- * draft, it has that name with `~` and a number.
+ * draft, it has that name with `~` and a number. A draft that is renamed can be read under its new
+ * name at once.
  */
 import { closeSync, openSync, promises, read } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -67,6 +68,10 @@ export class QueuedFileSystem implements FileSystem {
   /** How many calls in the queue concern the path of each draft. */
   readonly #pending = new Map<string, number>();
   #earlyDrafts = 0;
+  /** The paths that the newest draft of each name has, one after the other. */
+  readonly #draftPaths = new Map<string, readonly string[]>();
+  /** The same by the path that a draft is to get, while its rename waits in the queue. */
+  readonly #renamed = new Map<string, readonly string[]>();
 
   constructor(draftNames: readonly string[] = [], inner: FileSystem = nodeFileSystem) {
     this.inner = inner;
@@ -84,7 +89,12 @@ export class QueuedFileSystem implements FileSystem {
 
   /** This looks at the disk now, and ignores the queue. But a draft in the queue may exist. */
   exists(path: string): boolean {
-    return this.#pending.has(path) || this.inner.exists(path);
+    return this.#pending.has(path) || this.#renamed.has(path) || this.inner.exists(path);
+  }
+
+  /** Where the file is now that has this path at the end of the queue. */
+  presentPath(path: string): string {
+    return this.#renamed.get(path)?.find((earlier) => this.inner.exists(earlier)) ?? path;
   }
 
   list(directory: string): string[] {
@@ -92,7 +102,12 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   rename(from: string, to: string): void {
-    this.#runOn(from, () => this.inner.rename(from, to, { throws: true }));
+    const paths = this.#draftPaths.get(from);
+    if (paths !== undefined) this.#renamed.set(to, paths);
+    this.#runOn(from, () => {
+      this.inner.rename(from, to, { throws: true });
+      this.#renamed.delete(to);
+    });
   }
 
   remove(path: string, ifHeld?: IfHeld): void {
@@ -186,10 +201,12 @@ export class QueuedFileSystem implements FileSystem {
   }
 
   #createDraft(path: string): OpenFile {
+    this.#draftPaths.set(path, [path]);
     if (!this.#pending.has(path)) return this.inner.open(path, 'create');
     this.#earlyDrafts += 1;
     const early = `${path}~${this.#earlyDrafts}`;
     const file = this.inner.open(early, 'create');
+    this.#draftPaths.set(path, [early, path]);
     this.#runOn(path, () => this.inner.rename(early, path, { throws: true }));
     return file;
   }
@@ -253,6 +270,7 @@ class QueuedFile implements OpenFile {
   readonly path: string;
   readonly #disk: QueuedFileSystem;
   readonly #isDraft: boolean;
+  readonly #isNew: boolean;
   #file: OpenFile | undefined;
 
   /** `source` is how to open the file, or a draft that is open. */
@@ -260,6 +278,7 @@ class QueuedFile implements OpenFile {
     this.path = path;
     this.#disk = disk;
     this.#isDraft = typeof source !== 'string';
+    this.#isNew = source !== 'existing';
     const open = (): void => {
       this.#file = typeof source === 'string' ? disk.inner.open(path, source) : source;
     };
@@ -269,11 +288,21 @@ class QueuedFile implements OpenFile {
   }
 
   size(): number {
-    return this.#file?.size() ?? 0;
+    return this.#reading((file) => file.size());
   }
 
   read(target: Uint8Array, at: number): number {
-    return this.#file?.read(target, at) ?? 0;
+    return this.#reading((file) => file.read(target, at));
+  }
+
+  /** The call that opens the file may still wait in the queue. */
+  #reading(read: (file: OpenFile) => number): number {
+    if (this.#file !== undefined) return read(this.#file);
+    const { inner } = this.#disk;
+    const path = this.#disk.presentPath(this.path);
+    if (this.#isNew || !inner.exists(path)) return 0;
+    using file = inner.open(path, 'existing');
+    return read(file);
   }
 
   write(bytes: Uint8Array, at: number): void {

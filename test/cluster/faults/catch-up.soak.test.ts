@@ -38,6 +38,24 @@ for (const kind of ['memory', 'disk'] as const) {
   );
 }
 
+// A member that has keys reads the snapshot from its disk, which has a queue on a shared thread.
+for (const threads of [0, 1, 3]) {
+  test.serial(`a member that was cut off replaces its keys (threads: ${threads})`, async (t) => {
+    await using cluster = await createCluster({ ...small, dataDir: directoryOf(t), threads });
+    await cluster.set('before', 1);
+    await cluster.waitForConverged();
+    cluster.isolate(cluster.nodes.find((id) => id !== cluster.leaderId));
+    const value = new Uint8Array(30_000);
+    for (let at = 0; at < 150; at += 1) await cluster.set(`k${at % 5}`, value);
+    await cluster.delete('before');
+
+    cluster.heal();
+
+    t.like(await cluster.waitForConverged(), { keys: 5 });
+    t.is((await cluster.metrics()).restarts, 0);
+  });
+}
+
 test.serial(
   'sessions are part of a snapshot: a repeated write is applied once (pitfall 25)',
   async (t) => {
