@@ -85,6 +85,8 @@ class FileStorage implements Storage {
   /** The length of the log when the newest snapshot was complete. At first a guess. */
   #intervalBytes = mebi;
   #writer: SnapshotFileWriter | undefined;
+  /** False if the writer has a snapshot of the leader. That may never be completed. */
+  #isOwnSnapshot = false;
   /**
    * The log on disk is kept after this index, in case the newest snapshot turns out to be damaged.
    */
@@ -189,6 +191,7 @@ class FileStorage implements Storage {
       if (this.#hasGarbage) this.#syncNow();
     });
     this.#writer = undefined;
+    this.#isOwnSnapshot = this.log.termAt(name.index) === name.term;
     this.#save(() => {
       this.#writer = new SnapshotFileWriter(this.#fs, this.#options, name);
     });
@@ -288,8 +291,9 @@ class FileStorage implements Storage {
     return this.#attempt('preparing its log', () => {
       this.#lookIfDue('upkeep');
       const isInterval = this.#options.syncPolicy === 'interval';
-      // A snapshot under way may need the room that the ballast and the spare segment gave up.
-      const mayTakeRoom = !this.disk.isScarce || this.#writer?.isAbandoned !== false;
+      // The node's own snapshot may need the room that the ballast and the spare segment gave up.
+      const isSaving = this.#isOwnSnapshot && this.#writer?.isAbandoned === false;
+      const mayTakeRoom = !(isSaving && this.disk.isScarce);
       if (this.disk.maintain({ mayTakeRoom })) this.#hasGarbage = true;
       const hasNoFallback = this.#fallbackIndex === this.log.snapshotIndex;
       const needsSpace = this.#hasGarbage && hasNoFallback && this.log.snapshotIndex > 0;

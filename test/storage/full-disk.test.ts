@@ -9,6 +9,7 @@ import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { makeEntry } from './model.js';
 
+const mebi = 2 ** 20;
 const segmentBytes = 4_096;
 const nextPath = '/node/next.wal';
 
@@ -147,7 +148,6 @@ test('a torn part of the next segment is no part of the log, however much of it 
 });
 
 test('a long spare segment is given back, also if the newest one is at its end', (t) => {
-  const mebi = 2 ** 20;
   const disk = new SimulatedDisk();
   const fileSystem = new FaultyFileSystem(disk, () => {});
   const storage = openFileStorage({ directory: '/node', directoryId: 7, fileSystem });
@@ -172,24 +172,29 @@ test('a long spare segment is given back, also if the newest one is at its end',
   t.true(Math.max(...sizes) <= 2 * mebi, `${sizes}`);
 });
 
+/** A log of two segments, with a spare one and the ballast. */
+function openScarce(t) {
+  const fileSystem = new FaultyFileSystem(new SimulatedDisk(), () => {});
+  const storage = openFileStorage({ directory: '/node', directoryId: 7, fileSystem });
+  t.teardown(() => storage.close());
+  const maintain = (): void => {
+    for (let tick = 0; tick < 200; tick += 1) storage.maintain();
+  };
+  for (let index = 1; index <= 25; index += 1) {
+    const payload = new Uint8Array(100_000);
+    storage.append([{ ...makeEntry(index, 1), byteLength: payload.length, payload }]);
+  }
+  storage.disk.isScarce = true;
+  maintain();
+  return { fileSystem, storage, maintain };
+}
+
 for (const [what, snapshotMebi] of [
   ['ballast', 4.75],
   ['spare segment', 6.5],
 ]) {
   test(`the room that the ${what} gave up is kept for the snapshot, however long that takes`, (t) => {
-    const mebi = 2 ** 20;
-    const fileSystem = new FaultyFileSystem(new SimulatedDisk(), () => {});
-    const storage = openFileStorage({ directory: '/node', directoryId: 7, fileSystem });
-    t.teardown(() => storage.close());
-    const maintain = (): void => {
-      for (let tick = 0; tick < 200; tick += 1) storage.maintain();
-    };
-    for (let index = 1; index <= 25; index += 1) {
-      const payload = new Uint8Array(100_000);
-      storage.append([{ ...makeEntry(index, 1), byteLength: payload.length, payload }]);
-    }
-    storage.disk.isScarce = true;
-    maintain();
+    const { fileSystem, storage, maintain } = openScarce(t);
     fileSystem.faults = { freeBytes: 4 * mebi };
     const bytes = new Uint8Array(snapshotMebi * mebi);
 
@@ -204,3 +209,26 @@ for (const [what, snapshotMebi] of [
     t.true(fileSystem.exists(nextPath));
   });
 }
+
+test('a snapshot from the leader that never ends keeps no spare segment from being made', (t) => {
+  const { fileSystem, storage, maintain } = openScarce(t);
+  fileSystem.faults = { freeBytes: 4 * mebi };
+  storage.disk.makeSpace(6.5 * mebi);
+
+  storage.beginSnapshot({ index: 99, term: 1 });
+  maintain();
+
+  t.true(fileSystem.exists(nextPath));
+});
+
+test('the log gets the room that it needs during a long snapshot', (t) => {
+  const { fileSystem, storage, maintain } = openScarce(t);
+  fileSystem.faults = { freeBytes: 4 * mebi };
+  storage.disk.makeSpace(6.5 * mebi);
+
+  storage.beginSnapshot({ index: 25, term: 1 });
+  fileSystem.faults = { freeBytes: 40 * mebi };
+  maintain();
+
+  t.true(storage.disk.reserveLog(2 * mebi));
+});

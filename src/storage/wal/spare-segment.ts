@@ -59,9 +59,11 @@ export class SpareSegment implements Disposable {
     this.#maker = new SegmentMaker({ ...this.#options, segmentBytes }, name, 'existing');
   }
 
-  /** Makes a part of it. True when it is ready. */
-  step(request: SegmentRequest): boolean {
-    if (this.#callsToWait === 0) return this.#attempt(() => this.#makerFor(request).stepDurably());
+  /** Makes a part of it, if it may. True when it is ready. */
+  step(request: SegmentRequest, mayTakeRoom: boolean): boolean {
+    if (this.#callsToWait === 0) {
+      return mayTakeRoom && this.#attempt(() => this.#makerFor(request).stepDurably());
+    }
     this.#callsToWait -= 1;
     return false;
   }

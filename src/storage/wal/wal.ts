@@ -189,7 +189,7 @@ export class Wal implements Disposable {
   maintain({ mayTakeRoom }: { mayTakeRoom: boolean }): boolean {
     const isFilling = this.#writtenTo + this.#staged > this.#segmentBytes / 4;
     const keepsSpare = this.#options.lengthOfNext !== undefined && this.#name.sequence > 1;
-    const hasMore = mayTakeRoom && (isFilling || keepsSpare) && !this.spare.step(this.#request(0));
+    const hasMore = (isFilling || keepsSpare) && !this.spare.step(this.#request(0), mayTakeRoom);
     if (!this.#isMarked && this.isDurable) {
       this.#place(recordType.mark);
       this.write();
