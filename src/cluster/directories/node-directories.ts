@@ -298,18 +298,16 @@ export class NodeDirectories {
     footprint?.removeDirectories();
   }
 
-  /**
-   * Locks a directory anew. Another one may have its path by now, which the old lock does not
-   * cover.
-   */
+  /** Locks a directory, unless the old lock covers it: a successor could get in between the two. */
   async #take(nodeId: NodeId): Promise<void> {
     const directory = this.directories[nodeId] ?? '';
     const old = this.#locks.get(nodeId);
     const wasOwner = old !== undefined && readOnlyFileSystem.exists(old.file);
     this.checkClaims();
+    this.#failures.delete(nodeId);
+    if (old?.isIntact()) return;
     old?.[Symbol.dispose]();
     this.#locks.delete(nodeId);
-    this.#failures.delete(nodeId);
     try {
       await this.#lock(nodeId, directory);
     } catch (error) {

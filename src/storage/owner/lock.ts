@@ -23,6 +23,8 @@ export interface DirectoryLock extends Disposable {
   onLost(listener: () => void): void;
   /** Looks for that file now, and calls back at once if it is gone. */
   check(): void;
+  /** Whether that file was never missed, and the path leads to the same directory, not to a copy. */
+  isIntact(): boolean;
 }
 
 /** A claim whose process is not proven dead. */
@@ -138,10 +140,12 @@ function hold(place: Place, own: OwnClaim, earlier?: Format1Lock): DirectoryLock
   };
   // Another machine cannot find out that this process has ended.
   const exit = system.atExit('unlock', unlock);
+  let wasMissed = false;
   let listener: (() => void) | undefined;
   const check = (): void => {
     const notify = listener;
     if (notify === undefined || !isHeld || files.exists(file)) return;
+    wasMissed = true;
     listener = undefined;
     watch?.[Symbol.dispose]();
     notify();
@@ -150,7 +154,9 @@ function hold(place: Place, own: OwnClaim, earlier?: Format1Lock): DirectoryLock
     listener = given;
     watch = system.watch(file, check);
   };
-  return { file, onLost, check, [Symbol.dispose]: unlock };
+  const isIntact = (): boolean =>
+    !wasMissed && files.exists(file) && placeOf(system, directory).placeId === place.placeId;
+  return { file, onLost, check, isIntact, [Symbol.dispose]: unlock };
 }
 
 export function lockedBy({ system, directory }: Place, { claim, verdict }: Rival): RaftError {

@@ -169,7 +169,28 @@ test.serial('no read is answered once the first of three nodes has missed its cl
   t.is(await read, 'RAFT_NO_QUORUM');
 });
 
-for (const how of ['was removed', 'is given up by the restart']) {
+test.serial('a restart keeps its claim, so that nobody gets in between', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+  await cluster.set('k', 1);
+  const claims = claimsIn(dataDir);
+  await cluster.disk('n1', { errorChance: 1 });
+  await t.throwsAsync(cluster.set('k', 2));
+
+  await cluster.restart('n1');
+  await cluster.set('k', 3);
+
+  t.deepEqual(claimsIn(dataDir), claims);
+  t.not(claims.length, 0);
+});
+
+function replaceByCopy(directory, spare) {
+  const moved = join(spare, 'moved');
+  fs.renameSync(directory, moved);
+  fs.cpSync(moved, directory, { recursive: true, filter: (path) => !fs.statSync(path).isSocket() });
+}
+
+for (const how of ['was removed', 'is only a copy']) {
   test.serial(
     `a node that a successor keeps out answers no read if its claim ${how}`,
     async (t) => {
@@ -180,6 +201,7 @@ for (const how of ['was removed', 'is given up by the restart']) {
       await t.throwsAsync(cluster.set('k', 2));
 
       if (how === 'was removed') for (const path of claimsIn(dataDir)) fs.unlinkSync(path);
+      else replaceByCopy(join(dataDir, 'n1'), directoryOf(t));
       fs.writeFileSync(join(dataDir, 'n1', elsewhere), '');
       await t.throwsAsync(cluster.restart('n1'));
 
