@@ -29,7 +29,7 @@ export default class CacheHandler {
       if (entry === undefined) return null;
       if (!(await isValid([...entry.tags, ...tags, ...softTags], entry.began))) return null;
       const { value, lastModified, cacheControl } = entry;
-      return { value: withBuffers(value), lastModified, cacheControl };
+      return { value: mapBytes(value, asBuffer), lastModified, cacheControl };
     } catch (error) {
       console.error('The cache could not be read:', error);
       return null;
@@ -48,7 +48,8 @@ export default class CacheHandler {
     const began = await this.#began;
     // This also gives new tags their numbers, before further revalidations raise the counters.
     if (!(await isValid(tags, began))) return;
-    const entry = { value, lastModified: Date.now(), cacheControl, tags, began };
+    const plain = mapBytes(value, asPlainBytes);
+    const entry = { value: plain, lastModified: Date.now(), cacheControl, tags, began };
     await pages.set(cacheKey, entry, bounds);
   }
 
@@ -76,13 +77,15 @@ export default class CacheHandler {
   }
 }
 
-/** A Buffer within an object comes back as a Uint8Array, which Next.js cannot send. */
-function withBuffers(value) {
+/** Within an object the cache keeps a Uint8Array, and Next.js can send only a Buffer. */
+const asPlainBytes = ({ buffer, byteOffset, length }) => new Uint8Array(buffer, byteOffset, length);
+const asBuffer = ({ buffer, byteOffset, length }) => Buffer.from(buffer, byteOffset, length);
+
+function mapBytes(value, convert) {
   if (value === null) return null;
-  const restore = ([name, part]) => {
-    if (part instanceof Map) return [name, new Map([...part].map(restore))];
-    if (!(part instanceof Uint8Array)) return [name, part];
-    return [name, Buffer.from(part.buffer, part.byteOffset, part.byteLength)];
+  const map = ([name, part]) => {
+    if (part instanceof Map) return [name, new Map([...part].map(map))];
+    return [name, part instanceof Uint8Array ? convert(part) : part];
   };
-  return Object.fromEntries(Object.entries(value).map(restore));
+  return Object.fromEntries(Object.entries(value).map(map));
 }
