@@ -23,7 +23,7 @@ const engines = [
 
 for (const [name, test, openOf] of engines) {
   const start = async (t, count: number, ...commands: string[]) => {
-    const options = { bytesMax, loadWaitMs: 86_400_000 };
+    const options = { bytesMax, loadWaitMs: 86_400_000, storeWaitMs: 86_400_000 };
     const fleet = new Fleet(t, await openOf(t), options, '../../cache/fixtures/member');
     const members = [];
     while (members.length < count) members.push(await fleet.start());
