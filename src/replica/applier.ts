@@ -30,6 +30,9 @@ interface Coming {
   /** Absent: the state is made of it when all of it is stored. */
   readonly reader: SnapshotReader | undefined;
   readonly sinceTick: number;
+  readonly index: number;
+  /** The term of the leader that sends it. */
+  readonly leaderTerm: number;
 }
 
 interface ApplierParts extends ReplicaOptions {
@@ -122,6 +125,10 @@ export class Applier {
     }
     const { raft, machine, limits, bounds } = this.#parts;
     const before = this.#lastApplied;
+    const coming = this.#coming;
+    // Its other parts will not come: the leader has a successor, or the log has brought the entries.
+    if (coming && (raft.currentTerm > coming.leaderTerm || before >= coming.index))
+      this.#dropParts();
     const last = this.#givesWay ? before : raft.commitIndex;
     const isPaced = this.#pacedUntil > 0 && this.#isCatchingUp;
     const bytesMax = isPaced ? this.#pace.turnBytes / costOf.coldApply : limits.applyBytesMax;
@@ -204,13 +211,17 @@ export class Applier {
    * the last part, because the transfer may fail. Then it loads the snapshot into the same memory,
    * a piece in each turn. So no node ever holds its keys twice.
    */
-  install({ snapshotIndex: index, snapshotTerm: term, offset, bytes, isLast }: SnapshotPart): void {
+  install(part: SnapshotPart): void {
+    const { snapshotIndex: index, snapshotTerm: term, offset, bytes, isLast } = part;
     const { raft, storage, machine, bounds } = this.#parts;
     if (offset === 0 && this.#loading === undefined) {
+      this.#dropParts();
       this.#coming = {
         sink: storage.beginSnapshot({ index, term }),
         reader: machine.size === 0 ? machine.restore() : undefined,
         sinceTick: raft.ticks,
+        index,
+        leaderTerm: part.term,
       };
     }
     const coming = this.#coming;
@@ -235,7 +246,14 @@ export class Applier {
   }
 
   #refuseInstall(): void {
-    this.#coming = undefined;
+    this.#dropParts();
     this.#parts.raft.installRefused();
+  }
+
+  /** Gives back the disk and the memory of a snapshot that has not come in full. */
+  #dropParts(): void {
+    this.#coming?.sink.abandon();
+    if (this.#coming?.reader !== undefined) this.#parts.machine.abandonRestore();
+    this.#coming = undefined;
   }
 }

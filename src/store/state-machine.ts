@@ -208,7 +208,7 @@ export class StateMachine {
   restore(): SnapshotReader {
     const state = this.#state;
     state.lastRun = undefined;
-    this.#coming?.records.clear();
+    this.abandonRestore();
     const contents = this.#newContents();
     this.#coming = contents;
     const settings = this.#initial;
@@ -221,6 +221,12 @@ export class StateMachine {
       contents.records.publishAll();
       old.records.clear();
     });
+  }
+
+  /** Frees the memory of a `restore` that will not be finished. */
+  abandonRestore(): void {
+    this.#coming?.records.clear();
+    this.#coming = undefined;
   }
 
   /** A short text. Equal states have equal digests; others have different ones, almost surely. */

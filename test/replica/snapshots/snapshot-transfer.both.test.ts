@@ -96,3 +96,38 @@ test('nothing is kept for a member that is gone in the middle of a transfer', (t
   t.is(raft.transfer, undefined);
   t.true(raft.status().progress?.[other]?.state === 'replicate');
 });
+
+/** Only the leader has trimmed its log, and it has sent most of its snapshot to `away`. */
+function midTransfer() {
+  const fleet = new Fleet({ entryBytesMax, checkpointBytes: 2 ** 18 });
+  const leader = fleet.elect();
+  const away = fleet.node(followersOf(fleet)[0]);
+  fleet.isolate(away.id);
+  for (let key = 0; leader.storage.log.snapshotIndex === 0; key += 1) {
+    fleet.answer(fleet.set(leader.id, `k${key}`, value));
+  }
+  leader.storage.trim(leader.storage.log.snapshotIndex);
+  leader.raft.compact(leader.storage.log.snapshotIndex);
+  const begin = away.storage.beginSnapshot.bind(away.storage);
+  const sinks = [];
+  away.storage.beginSnapshot = (head) => sinks[sinks.push(begin(head)) - 1];
+  const emptyBytes = memoryOf(away);
+  fleet.heal();
+  fleet.until(() => memoryOf(away) > emptyBytes + 2 ** 17);
+  return { fleet, leader, away, sink: sinks[0], emptyBytes };
+}
+
+const memoryOf = (node) => node.machine.records.memory.usedBytes;
+
+test('a follower drops the parts of a snapshot when their leader has a successor', (t) => {
+  const { fleet, leader, away, sink, emptyBytes } = midTransfer();
+  t.false(sink.isAbandoned);
+
+  fleet.crash(leader.id);
+  fleet.until(() => away.raft.currentTerm > leader.raft.currentTerm);
+
+  t.true(sink.isAbandoned);
+  t.is(memoryOf(away), emptyBytes);
+  fleet.until(() => away.replica.lastApplied > leader.replica.lastApplied);
+  t.is(away.machine.digest(), fleet.leader.machine.digest());
+});
