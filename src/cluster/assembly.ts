@@ -303,7 +303,7 @@ export class Assembly implements AsyncDisposable {
   async restart(ids: readonly NodeId[]): Promise<void> {
     for (const id of ids) {
       this.assertOpen();
-      if (this.failures.has(id)) await this.#data?.retry(id);
+      if (this.failures.has(id) || this.#data?.hasVoidClaim(id)) await this.#data?.retry(id);
     }
     const starts = await allSettled(ids.map((id) => this.supervisor.restart(id)));
     // A change of members may have removed some of them meanwhile.

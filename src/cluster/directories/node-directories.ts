@@ -272,6 +272,10 @@ export class NodeDirectories {
     return this.#locks.get(nodeId)?.file;
   }
 
+  hasVoidClaim(nodeId: NodeId): boolean {
+    return this.#locks.get(nodeId)?.state() === 'void';
+  }
+
   /** Calls `onLost` now for each such file that is gone. Its watch would be later. */
   checkClaims(): void {
     for (const lock of this.#locks.values()) lock.check();
@@ -302,10 +306,10 @@ export class NodeDirectories {
   async #take(nodeId: NodeId): Promise<void> {
     const directory = this.directories[nodeId] ?? '';
     const old = this.#locks.get(nodeId);
-    const wasOwner = old !== undefined && readOnlyFileSystem.exists(old.file);
+    const state = old?.state();
     this.checkClaims();
     this.#failures.delete(nodeId);
-    if (old?.isIntact()) return;
+    if (state === 'intact') return;
     old?.[Symbol.dispose]();
     this.#locks.delete(nodeId);
     try {
@@ -313,7 +317,7 @@ export class NodeDirectories {
     } catch (error) {
       const failure = storageFailure(error, 'taking it', directory);
       this.#failures.set(nodeId, failure);
-      if (wasOwner) this.onLost(nodeId, failure);
+      if (state === 'void') this.onLost(nodeId, failure);
     }
   }
 

@@ -7,7 +7,7 @@
  * it (`revocation.ts`).
  */
 import { join } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { orNothing, RaftError } from '../../errors.js';
 import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
 import { platform } from '../../runtime/platform.js';
 import { nodeSystem } from '../../system/node-system.js';
@@ -23,8 +23,11 @@ export interface DirectoryLock extends Disposable {
   onLost(listener: () => void): void;
   /** Looks for that file now, and calls back at once if it is gone. */
   check(): void;
-  /** Whether that file was never missed, and the path leads to the same directory, not to a copy. */
-  isIntact(): boolean;
+  /**
+   * `void`: that file is there, but protects nothing. It was missed once, or a copy has replaced the
+   * directory or the socket.
+   */
+  state(): 'intact' | 'void' | 'gone';
 }
 
 /** A claim whose process is not proven dead. */
@@ -154,9 +157,17 @@ function hold(place: Place, own: OwnClaim, earlier?: Format1Lock): DirectoryLock
     listener = given;
     watch = system.watch(file, check);
   };
-  const isIntact = (): boolean =>
-    !wasMissed && files.exists(file) && placeOf(system, directory).placeId === place.placeId;
-  return { file, onLost, check, isIntact, [Symbol.dispose]: unlock };
+  // Nobody listens on the copy of a socket, so a rival would take this process for dead.
+  const idOfSocket = (): string | undefined =>
+    socket && disk.isUsual ? orNothing(() => files.idOf(join(directory, socket))) : undefined;
+  const socketId = idOfSocket();
+  const state: DirectoryLock['state'] = () => {
+    if (!files.exists(file)) return 'gone';
+    const isCopy =
+      placeOf(system, directory).placeId !== place.placeId || idOfSocket() !== socketId;
+    return wasMissed || isCopy ? 'void' : 'intact';
+  };
+  return { file, onLost, check, state, [Symbol.dispose]: unlock };
 }
 
 export function lockedBy({ system, directory }: Place, { claim, verdict }: Rival): RaftError {

@@ -1,5 +1,7 @@
 /** A cluster that loses its sockets or its claims, and the command that frees a directory. */
+import { once } from 'node:events';
 import * as fs from 'node:fs';
+import { createServer } from 'node:net';
 import { basename, join } from 'node:path';
 import { foundingRoster } from '../../../src/cluster/directories/logged-members.js';
 import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
@@ -7,6 +9,7 @@ import { createCluster, openStore } from '../../../src/index.js';
 import { readFormat1Lock } from '../../../src/legacy/format-1-lock.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
 import { Fence } from '../../../src/storage/owner/fence.js';
+import { whyLocked } from '../../../src/storage/owner/lock.js';
 import { revokeClaims } from '../../../src/storage/owner/revocation.js';
 import { nodeSystem } from '../../../src/system/node-system.js';
 import { balsaHere } from '../../cli/in-process.js';
@@ -188,6 +191,42 @@ function replaceByCopy(directory, spare) {
   const moved = join(spare, 'moved');
   fs.renameSync(directory, moved);
   fs.cpSync(moved, directory, { recursive: true, filter: (path) => !fs.statSync(path).isSocket() });
+}
+
+/** As `cp -a` does, when it puts a copy back: the socket has its name, and nobody listens. */
+async function replaceSockets(directory, spare) {
+  for (const path of socketsIn(directory)) {
+    const server = createServer().listen(join(spare, 's'));
+    await once(server, 'listening');
+    fs.renameSync(join(spare, 's'), path);
+    server.close();
+  }
+}
+
+const stops = {
+  failed: async (cluster) => {
+    await cluster.disk('n1', { errorChance: 1 });
+    await cluster.set('k', 2).catch(() => {});
+  },
+  crashed: (cluster) => cluster.crash('n1', { restart: false }),
+  running: () => {},
+};
+
+for (const [state, stop] of Object.entries(stops)) {
+  for (const copy of [replaceSockets, replaceByCopy]) {
+    test.serial(`the restart of a ${state} node claims a copy: ${copy.name}`, async (t) => {
+      const dataDir = directoryOf(t);
+      await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+      await cluster.set('kept', 1);
+      await stop(cluster);
+
+      await copy(join(dataDir, 'n1'), directoryOf(t));
+      await cluster.restart('n1');
+
+      t.is((await whyLocked(join(dataDir, 'n1')))?.code, 'RAFT_STORAGE_LOCKED');
+      t.is(await cluster.increment('kept'), 2);
+    });
+  }
 }
 
 for (const how of ['was removed', 'is only a copy']) {
