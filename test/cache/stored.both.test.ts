@@ -44,3 +44,26 @@ for (const [codec, keys] of Object.entries(JSON.parse(readFileSync(path, 'utf8')
     t.is(await store.count({ prefix: 'balsa-cache/v1/pages%2Feu/c/' }), 0);
   });
 }
+
+for (const [length, bytesMax] of [
+  [1, 1_024],
+  [60, 1_024],
+  [60, 1_500],
+  [128, 2_048],
+]) {
+  test.serial(`${bytesMax} bytes beside version 1, with a name of ${length} @slow`, async (t) => {
+    const store = await storeOf(t);
+    const name = 'c'.repeat(length);
+    const cache = openCache(store, name, { bytesMax });
+    const stored = [];
+    for (let bytes = 0; bytes < bytesMax / 4; bytes += 40) {
+      stored.push(await cache.set('k', 'v'.repeat(bytes)));
+      t.true((await storedBytes(store)) <= bytesMax);
+      // A process of version 1 has stored a record.
+      await store.set(`balsa-cache/v1/${name}/o/00000000001-000000001`, '');
+    }
+
+    const isCramped = length === 60 && bytesMax === 1_024;
+    t.deepEqual(stored.slice(0, 4), [true, ...Array(3).fill(!isCramped)]);
+  });
+}

@@ -24,6 +24,25 @@ export function isShared({ sweep }: Ledger): boolean {
   return sweep.sharedAt > 0 && Math.abs(nowMs() - sweep.sharedAt) < sharedMs;
 }
 
+/** What the page of unused room takes itself. No sweep evicts it. */
+export function unusedPageBytes(space: CacheSpace): number {
+  return unusedPage(space, { room: 0, page: 0 }).reduce(
+    (sum, [key, text]) => sum + space.costOf(key, text),
+    0,
+  );
+}
+
+function unusedPage(
+  { keys: { prefix } }: CacheSpace,
+  { room, page }: { room: number; page: number },
+): [key: string, text: string][] {
+  const id = digitsOf(page, 9);
+  return [
+    [`${prefix}p/${id}`, digitsOf(room, 8) + lastPriority],
+    [`${prefix}o/${lastPriority}-${id}`, ''],
+  ];
+}
+
 export async function replaceDirectory(space: CacheSpace): Promise<void> {
   const { prefix } = space.keys;
   await space.store.delete({ prefix: `${prefix}x/` });
@@ -32,11 +51,11 @@ export async function replaceDirectory(space: CacheSpace): Promise<void> {
     const ledger = await Ledger.read(space);
     if (ledger.kind !== 'whole') return;
     const { bytesMax, nextPage } = ledger.state;
-    const [room, id] = [Math.floor(bytesMax / 2), digitsOf(nextPage, 9)];
-    const write = ledger
-      .withState({ bytes: ledgerBytes(space) + room, nextPage: nextPage + 1 })
-      .set(`${prefix}p/${id}`, space.toValue(digitsOf(room, 8) + lastPriority))
-      .set(`${prefix}o/${lastPriority}-${id}`, space.toValue(''));
+    const room = Math.floor(bytesMax / 2);
+    const write = ledger.withState({ bytes: ledgerBytes(space) + room, nextPage: nextPage + 1 });
+    for (const [key, text] of unusedPage(space, { room, page: nextPage })) {
+      write.set(key, space.toValue(text));
+    }
     if ((await write.commit()).succeeded) return;
   }
 }

@@ -9,7 +9,7 @@ import { type Usage, usageOf } from '../../feature/usage.js';
 import { Ledger, ledgerBytes, type State } from '../format/ledger.js';
 import { recordOf } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
-import { hasOldPages, isShared } from '../format/version-1.js';
+import { hasOldPages, isShared, unusedPageBytes } from '../format/version-1.js';
 import { checkConflicts, pause } from '../pauses.js';
 import type { Bound } from './bound.js';
 import { shareOf } from './store-share.js';
@@ -33,7 +33,7 @@ interface View {
 const pollMsMax = 50;
 
 export class Room {
-  /** What the records could take at the last look. */
+  /** What new records could take at the last look. */
   capacity: number;
   readonly #parts: RoomParts;
   #grant = { epoch: 0, bytes: 0 };
@@ -150,7 +150,7 @@ export class Room {
         view = await this.#look();
       }
       const [{ ledger }, capacity] = [view, this.#capacityIn(view)];
-      if (this.isTooLarge(Math.max(bytes, entryBytes), capacity)) return false;
+      if (this.isTooLarge(Math.max(bytes, entryBytes), this.#usableIn(view))) return false;
       const usual = Math.min(this.#spentBytes / 2, capacity / 64, space.limits.grantBytesMax);
       const wanted = Math.max(bytes, Math.floor(usual));
       const isDue =
@@ -217,14 +217,23 @@ export class Room {
     const { space, onLedger } = this.#parts;
     const found = await Promise.all([Ledger.read(space), usageOf(space.store), hasOldPages(space)]);
     const view = { ledger: found[0], usage: found[1], hasOldPages: found[2] };
-    this.capacity = this.#capacityIn(view);
+    this.capacity = this.#usableIn(view);
     onLedger(view.ledger);
     return view;
   }
 
+  /** The capacity, without what no sweep can free. */
+  #usableIn(view: View): number {
+    const isInherited = view.hasOldPages || view.ledger.state.nextPage > 0;
+    const keptBytes = isInherited ? unusedPageBytes(this.#parts.space) : 0;
+    return Math.max(0, this.#capacityIn(view) - keptBytes);
+  }
+
   #capacityIn({ ledger, usage }: View, bytes = ledger.paidBytes): number {
     const { space, bound } = this.#parts;
-    const own = (bound.in(ledger.state) - ledgerBytes(space)) / (isShared(ledger) ? 2 : 1);
+    const bytesMax = bound.in(ledger.state);
+    // The half of version 1 pays for the ledger.
+    const own = bytesMax - Math.max(ledgerBytes(space), isShared(ledger) ? bytesMax / 2 : 0);
     return Math.max(0, Math.min(own, usage ? shareOf(usage, bytes) : own));
   }
 }
