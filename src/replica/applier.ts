@@ -5,7 +5,7 @@
 
 import type { SnapshotReader } from '../protocol/snapshot-format.js';
 import { isVoter } from '../raft/configuration.js';
-import type { SnapshotPart } from '../raft/index.js';
+import type { NodeId, SnapshotPart } from '../raft/index.js';
 import type { SnapshotSink } from '../storage/storage.js';
 import type { Work } from '../store/work.js';
 import { DigestCheck } from './corruption/digest-check.js';
@@ -31,8 +31,7 @@ interface Coming {
   readonly reader: SnapshotReader | undefined;
   readonly sinceTick: number;
   readonly index: number;
-  /** The term of the leader that sends it. */
-  readonly leaderTerm: number;
+  readonly from: NodeId;
 }
 
 interface ApplierParts extends ReplicaOptions {
@@ -127,8 +126,9 @@ export class Applier {
     const before = this.#lastApplied;
     const coming = this.#coming;
     // Its other parts will not come: the leader has a successor, or the log has brought the entries.
-    if (coming && (raft.currentTerm > coming.leaderTerm || before >= coming.index))
+    if (coming && ((raft.leaderId ?? coming.from) !== coming.from || before >= coming.index)) {
       this.#dropParts();
+    }
     const last = this.#givesWay ? before : raft.commitIndex;
     const isPaced = this.#pacedUntil > 0 && this.#isCatchingUp;
     const bytesMax = isPaced ? this.#pace.turnBytes / costOf.coldApply : limits.applyBytesMax;
@@ -221,7 +221,7 @@ export class Applier {
         reader: machine.size === 0 ? machine.restore() : undefined,
         sinceTick: raft.ticks,
         index,
-        leaderTerm: part.term,
+        from: part.from,
       };
     }
     const coming = this.#coming;

@@ -114,20 +114,34 @@ function midTransfer() {
   const emptyBytes = memoryOf(away);
   fleet.heal();
   fleet.until(() => memoryOf(away) > emptyBytes + 2 ** 17);
-  return { fleet, leader, away, sink: sinks[0], emptyBytes };
+  return { fleet, leader, away, sinks, emptyBytes };
 }
 
 const memoryOf = (node) => node.machine.records.memory.usedBytes;
 
 test('a follower drops the parts of a snapshot when their leader has a successor', (t) => {
-  const { fleet, leader, away, sink, emptyBytes } = midTransfer();
-  t.false(sink.isAbandoned);
+  const { fleet, leader, away, sinks, emptyBytes } = midTransfer();
+  t.false(sinks[0].isAbandoned);
 
   fleet.crash(leader.id);
-  fleet.until(() => away.raft.currentTerm > leader.raft.currentTerm);
+  fleet.until(() => ![undefined, leader.id].includes(away.raft.leaderId));
 
-  t.true(sink.isAbandoned);
+  t.true(sinks[0].isAbandoned);
   t.is(memoryOf(away), emptyBytes);
   fleet.until(() => away.replica.lastApplied > leader.replica.lastApplied);
   t.is(away.machine.digest(), fleet.leader.machine.digest());
+});
+
+test('a transfer goes on where it was if its leader is elected again', (t) => {
+  const { fleet, leader, away, sinks } = midTransfer();
+  const term = leader.raft.currentTerm;
+  fleet.crash(followersOf(fleet).find((id) => id !== away.id));
+  fleet.isolate(away.id);
+  fleet.until(() => fleet.leader === undefined);
+
+  fleet.heal();
+  fleet.until(() => away.storage.log.snapshotIndex > 0);
+
+  t.true(leader.raft.currentTerm > term);
+  t.is(sinks.length, 1);
 });
