@@ -7,7 +7,7 @@
  * it (`revocation.ts`).
  */
 import { join } from 'node:path';
-import { orNothing, RaftError } from '../../errors.js';
+import { RaftError } from '../../errors.js';
 import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
 import { platform } from '../../runtime/platform.js';
 import { nodeSystem } from '../../system/node-system.js';
@@ -157,14 +157,9 @@ function hold(place: Place, own: OwnClaim, earlier?: Format1Lock): DirectoryLock
     listener = given;
     watch = system.watch(file, check);
   };
-  // Nobody listens on the copy of a socket, so a rival would take this process for dead.
-  const idOfSocket = (): string | undefined =>
-    socket && disk.isUsual ? orNothing(() => files.idOf(join(directory, socket))) : undefined;
-  const socketId = idOfSocket();
   const state: DirectoryLock['state'] = () => {
     if (!files.exists(file)) return 'gone';
-    const isCopy =
-      placeOf(system, directory).placeId !== place.placeId || idOfSocket() !== socketId;
+    const isCopy = placeOf(system, directory).placeId !== place.placeId || own.hasOtherSocket();
     return wasMissed || isCopy ? 'void' : 'intact';
   };
   return { file, onLost, check, state, [Symbol.dispose]: unlock };

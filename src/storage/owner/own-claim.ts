@@ -8,6 +8,8 @@ import { isShortage } from './verdict.js';
 
 export interface OwnClaim extends Disposable {
   readonly claim: Claim;
+  /** Whether a copy has replaced its socket. Nobody listens there, so the claim counts as dead. */
+  hasOtherSocket(): boolean;
 }
 
 /**
@@ -18,8 +20,12 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
   const { system, directory } = place;
   let claim = newClaim(place, { hasSocket: true });
   const held: Disposable[] = [];
+  let socketId: string | undefined;
+  const noteSocket = (): void => {
+    socketId = idOfSocket(place, claim);
+  };
   try {
-    held.push(await listen(place, claim));
+    held.push(await listen(place, claim, noteSocket));
   } catch (error) {
     // A rival has taken the draft of the socket for that of a dead process.
     if (codeOf(error) === 'ENOENT') return undefined;
@@ -44,10 +50,18 @@ export async function showClaim(place: Place): Promise<OwnClaim | undefined> {
     withdraw();
     throw error;
   }
-  return { claim, [Symbol.dispose]: withdraw };
+  noteSocket();
+  const hasOtherSocket = (): boolean => (idOfSocket(place, claim) ?? socketId) !== socketId;
+  return { claim, hasOtherSocket, [Symbol.dispose]: withdraw };
 }
 
-function listen(place: Place, claim: Claim): Promise<Disposable> {
+/** Other file systems may give a file a new number while it is in use. */
+function idOfSocket({ system, disk }: Place, { socket }: Claim): string | undefined {
+  if (socket === undefined || !disk.isUsual) return undefined;
+  return orNothing(() => system.files.idOf(join(disk.path, socket)));
+}
+
+function listen(place: Place, claim: Claim, onReturn: () => void): Promise<Disposable> {
   const { system, disk } = place;
   const [path, file] = [join(disk.path, claim.socket ?? ''), join(disk.path, claim.name)];
   // The owner of the directory must be able to ask a socket that root has left there.
@@ -63,6 +77,9 @@ function listen(place: Place, claim: Claim): Promise<Disposable> {
     path: () => path,
     listen: () => system.listen(path, (connection) => connection.destroy(), options),
     isWanted: () => system.files.exists(file),
-    onReturn: () => orNothing(yieldToEarlier),
+    onReturn: () => {
+      onReturn();
+      orNothing(yieldToEarlier);
+    },
   });
 }

@@ -187,6 +187,21 @@ test.serial('a restart keeps its claim, so that nobody gets in between', async (
   t.not(claims.length, 0);
 });
 
+test.serial('a restart keeps a claim whose socket has come back @slow', async (t) => {
+  const dataDir = directoryOf(t);
+  await using cluster = await createCluster({ dataDir, size: 1, threads: 0 });
+  const [claims, [socket]] = [claimsIn(dataDir), socketsIn(dataDir)];
+  // The link keeps the new socket from getting the old inode.
+  fs.linkSync(socket, join(directoryOf(t), 'socket'));
+  fs.unlinkSync(socket);
+  await cluster.restart('n1');
+  await until(() => fs.existsSync(socket));
+
+  await cluster.restart('n1');
+
+  t.deepEqual(claimsIn(dataDir), claims);
+});
+
 function replaceByCopy(directory, spare) {
   const moved = join(spare, 'moved');
   fs.renameSync(directory, moved);
