@@ -33,9 +33,11 @@ interface View {
 const pollMsMax = 50;
 
 export class Room {
-  /** What new records could take at the last look. */
+  /** What the records could take at the last look. */
   capacity: number;
   readonly #parts: RoomParts;
+  /** The part of the capacity that no sweep can free. */
+  #fixedBytes = 0;
   #grant = { epoch: 0, bytes: 0 };
   /** Grants follow what it has spent of late, so a quiet or short-lived handle wastes little. */
   #spentBytes = 0;
@@ -55,7 +57,8 @@ export class Room {
 
   /** The limit is a quarter of a bound that is shared with version 1. */
   isTooLarge(bytes: number, capacity: number = this.capacity): boolean {
-    return bytes > Math.min(capacity, capacity / 2 + ledgerBytes(this.#parts.space) / 4);
+    const bytesMax = capacity / 2 + ledgerBytes(this.#parts.space) / 4;
+    return bytes > Math.min(Math.max(0, capacity - this.#fixedBytes), bytesMax);
   }
 
   /** Resolves to the epoch in which it has the room. `undefined` if `entryBytes` are too many. */
@@ -150,7 +153,7 @@ export class Room {
         view = await this.#look();
       }
       const [{ ledger }, capacity] = [view, this.#capacityIn(view)];
-      if (this.isTooLarge(Math.max(bytes, entryBytes), this.#usableIn(view))) return false;
+      if (this.isTooLarge(Math.max(bytes, entryBytes), capacity)) return false;
       const usual = Math.min(this.#spentBytes / 2, capacity / 64, space.limits.grantBytesMax);
       const wanted = Math.max(bytes, Math.floor(usual));
       const isDue =
@@ -217,23 +220,20 @@ export class Room {
     const { space, onLedger } = this.#parts;
     const found = await Promise.all([Ledger.read(space), usageOf(space.store), hasOldPages(space)]);
     const view = { ledger: found[0], usage: found[1], hasOldPages: found[2] };
-    this.capacity = this.#usableIn(view);
+    const isInherited = view.hasOldPages || view.ledger.state.nextPage > 0;
+    this.#fixedBytes = isInherited ? unusedPageBytes(space) : 0;
+    this.capacity = this.#capacityIn(view);
     onLedger(view.ledger);
     return view;
-  }
-
-  /** The capacity, without what no sweep can free. */
-  #usableIn(view: View): number {
-    const isInherited = view.hasOldPages || view.ledger.state.nextPage > 0;
-    const keptBytes = isInherited ? unusedPageBytes(this.#parts.space) : 0;
-    return Math.max(0, this.#capacityIn(view) - keptBytes);
   }
 
   #capacityIn({ ledger, usage }: View, bytes = ledger.paidBytes): number {
     const { space, bound } = this.#parts;
     const bytesMax = bound.in(ledger.state);
-    // The half of version 1 pays for the ledger.
-    const own = bytesMax - Math.max(ledgerBytes(space), isShared(ledger) ? bytesMax / 2 : 0);
+    const whole = bytesMax - ledgerBytes(space);
+    // The half of a tiny bound still has room for the largest entry.
+    const half = Math.max(whole / 2, bytesMax / 4 + this.#fixedBytes);
+    const own = isShared(ledger) ? Math.min(whole, half) : whole;
     return Math.max(0, Math.min(own, usage ? shareOf(usage, bytes) : own));
   }
 }
