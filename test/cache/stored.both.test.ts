@@ -1,6 +1,8 @@
 /** The keys of a cache are stored data. `fixtures/stored/` has each value in Latin-1, by codec. */
 import { readFileSync } from 'node:fs';
+import { hasOldPages, replaceDirectory } from '../../src/cache/format/version-1.js';
 import { openCache } from '../../src/cache/index.js';
+import { spaceOf } from '../../src/cache/overview.js';
 import { codecs } from '../../src/protocol/codecs.js';
 import { soak, test } from '../soak.js';
 import { keysOf, setAll, storedBytes, storeOf } from './helpers.js';
@@ -67,3 +69,41 @@ for (const [length, bytesMax] of [
     t.deepEqual(stored.slice(0, 4), [true, ...Array(3).fill(!isCramped)]);
   });
 }
+
+/** A process of version 1 that counts these bytes has written, and the next write sweeps. */
+async function besideVersion1(t, options) {
+  const store = await storeOf(t, options);
+  const cache = openCache(store, 'c', { bytesMax: 100_000, onError: () => {} });
+  await cache.set('k', 1);
+  const [prefix, key] = ['balsa-cache/v1/c/', 'balsa-cache/v1/c/state'];
+  await store.set(key, (await store.get(key)).replace(/^\d+/, '90000'));
+  await store.set(`${prefix}o/00000000001-000000001`, '');
+  const countedBytes = async () => Number.parseInt(await store.get(key), 10);
+  return { store, space: spaceOf(store, 'c'), countedBytes };
+}
+
+// Version 1 would try to evict those bytes for ever, and all its writes would wait.
+test.serial('a full store leaves version 1 no count of pages that are gone @slow', async (t) => {
+  const { store, space, countedBytes } = await besideVersion1(t, { storeBytesMax: 8_000 });
+  await t.throwsAsync(
+    async () => {
+      for (let key = 0; key < 1_000; key += 1) await store.set(`${key}`, 0);
+    },
+    { code: 'RAFT_OVERLOADED' },
+  );
+
+  await replaceDirectory(space);
+
+  t.deepEqual([await hasOldPages(space), await countedBytes()], [false, 0]);
+});
+
+test.serial('a sweep that ends before it has mended that count is repeated @slow', async (t) => {
+  const { store, space, countedBytes } = await besideVersion1(t);
+  const dying = new Proxy(store, {
+    get: (_, name) => (name === 'atomic' ? undefined : store[name].bind(store)),
+  });
+
+  await t.throwsAsync(replaceDirectory(Object.create(space, { store: { value: dying } })));
+
+  t.deepEqual([await hasOldPages(space), await countedBytes()], [true, 90_000]);
+});

@@ -5,6 +5,7 @@
  * In a rolling upgrade, each version gets half of the bound. An old process sees the other half as
  * a page of unused room, which it evicts last.
  */
+import { isRaftError } from '../../errors.js';
 import { nowMs } from '../../feature/ambient.js';
 import { digitsOf } from './keys.js';
 import { Ledger, ledgerBytes } from './ledger.js';
@@ -14,9 +15,13 @@ const lastPriority = '10000000000';
 const sharedMs = 60_000;
 
 /** Whether a process of version 1 has stored a record since the last sweep. */
-export async function hasOldPages({ store, keys }: CacheSpace): Promise<boolean> {
-  for await (const _ of store.keys({ prefix: `${keys.prefix}o/0`, limit: 1 })) return true;
-  return false;
+export async function hasOldPages(space: CacheSpace): Promise<boolean> {
+  return (await firstOldPage(space)) !== undefined;
+}
+
+async function firstOldPage({ store, keys }: CacheSpace): Promise<string | undefined> {
+  for await (const key of store.keys({ prefix: `${keys.prefix}o/0`, limit: 1 })) return key;
+  return undefined;
 }
 
 /** Whether a recent sweep has found such pages, which were younger than the ledger. */
@@ -43,19 +48,31 @@ function unusedPage(
   ];
 }
 
+/**
+ * Version 1 must not count bytes that are on no page: it would try to evict them for ever. So one key
+ * of its index stays until the count is mended, and the next sweep finishes what this one has left.
+ */
 export async function replaceDirectory(space: CacheSpace): Promise<void> {
   const { prefix } = space.keys;
+  const first = await firstOldPage(space);
+  if (first === undefined) return;
   await space.store.delete({ prefix: `${prefix}x/` });
-  await space.store.delete({ gte: `${prefix}o/`, lt: `${prefix}q` });
-  for (;;) {
+  await space.store.delete({ gt: first, lt: `${prefix}q` });
+  for (let hasRoom = true; ; ) {
     const ledger = await Ledger.read(space);
     if (ledger.kind !== 'whole') return;
     const { bytesMax, nextPage } = ledger.state;
     const room = Math.floor(bytesMax / 2);
-    const write = ledger.withState({ bytes: ledgerBytes(space) + room, nextPage: nextPage + 1 });
-    for (const [key, text] of unusedPage(space, { room, page: nextPage })) {
+    const bytes = hasRoom ? ledgerBytes(space) + room : 0;
+    const write = ledger.withState({ bytes, nextPage: nextPage + 1 }).delete(first);
+    for (const [key, text] of hasRoom ? unusedPage(space, { room, page: nextPage }) : []) {
       write.set(key, space.toValue(text));
     }
-    if ((await write.commit()).succeeded) return;
+    try {
+      if ((await write.commit({ reserveBytes: 0 })).succeeded) return;
+    } catch (error) {
+      if (!hasRoom || !isRaftError(error, 'RAFT_OVERLOADED')) throw error;
+      hasRoom = false;
+    }
   }
 }
