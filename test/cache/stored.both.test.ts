@@ -23,7 +23,7 @@ const values = {
 for (const [codec, keys] of Object.entries(JSON.parse(readFileSync(path, 'utf8')))) {
   const register = codec === 'balsa' ? test.serial : soak;
 
-  register(`keys of version 1 keep their meaning (${codec})`, async (t) => {
+  async function inherit(t) {
     const { now } = Date;
     t.teardown(() => Object.assign(Date, { now }));
     const store = await storeOf(t, { codec });
@@ -31,7 +31,11 @@ for (const [codec, keys] of Object.entries(JSON.parse(readFileSync(path, 'utf8')
       await store.set(key, codecs[codec].decode(Buffer.from(text, 'latin1')));
     }
     Date.now = () => writtenAtMs + 3_599_999;
-    const cache = openCache(store, 'pages/eu', { bytesMax: 20_000 });
+    return { store, cache: openCache(store, 'pages/eu', { bytesMax: 20_000 }) };
+  }
+
+  register(`keys of version 1 keep their meaning (${codec})`, async (t) => {
+    const { store, cache } = await inherit(t);
 
     t.like(await cache.stats(), { entries: 7, hits: 1 });
     t.deepEqual(
@@ -43,7 +47,17 @@ for (const [codec, keys] of Object.entries(JSON.parse(readFileSync(path, 'utf8')
     t.deepEqual([await cache.get('string'), await cache.get('json')], [undefined, undefined]);
     await setAll(cache, keysOf('new', 80));
     t.true((await storedBytes(store)) <= 20_000);
-    t.is(await store.count({ prefix: 'balsa-cache/v1/pages%2Feu/c/' }), 0);
+  });
+
+  // An entry that was just read may outlast a burst, so this test reads none.
+  register(`the chunks of version 1 are evicted (${codec})`, async (t) => {
+    const { store, cache } = await inherit(t);
+    const countChunks = () => store.count({ prefix: 'balsa-cache/v1/pages%2Feu/c/' });
+    t.is(await countChunks(), 2);
+
+    await setAll(cache, keysOf('new', 80));
+
+    t.is(await countChunks(), 0);
   });
 }
 
@@ -97,13 +111,23 @@ test.serial('a full store leaves version 1 no count of pages that are gone @slow
   t.deepEqual([await hasOldPages(space), await countedBytes()], [false, 0]);
 });
 
-test.serial('a sweep that ends before it has mended that count is repeated @slow', async (t) => {
-  const { store, space, countedBytes } = await besideVersion1(t);
-  const dying = new Proxy(store, {
-    get: (_, name) => (name === 'atomic' ? undefined : store[name].bind(store)),
-  });
+test.serial('a sweep that ends at any step leaves no such count either @slow', async (t) => {
+  for (let calls = 0, hasEnded = false; !hasEnded; calls += 1) {
+    const { store, space, countedBytes } = await besideVersion1(t);
+    const page = 'balsa-cache/v1/c/p/000000001';
+    await store.set(page, '');
+    let left = calls;
+    const dying = new Proxy(store, {
+      get: (_, name) => (left-- > 0 ? store[name].bind(store) : undefined),
+    });
 
-  await t.throwsAsync(replaceDirectory(Object.create(space, { store: { value: dying } })));
+    hasEnded = await replaceDirectory(Object.create(space, { store: { value: dying } })).then(
+      () => true,
+      () => false,
+    );
 
-  t.deepEqual([await hasOldPages(space), await countedBytes()], [true, 90_000]);
+    t.true((await store.has(page)) || (await countedBytes()) < 90_000, `after ${calls} calls`);
+    t.is(await hasOldPages(space), !hasEnded, 'the next sweep finishes the work');
+    if (calls > 20) throw new Error('the sweep does not end');
+  }
 });

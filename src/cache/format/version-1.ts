@@ -5,6 +5,7 @@
  * In a rolling upgrade, each version gets half of the bound. An old process sees the other half as
  * a page of unused room, which it evicts last.
  */
+import type { Atomic } from '../../api/store.js';
 import { isRaftError } from '../../errors.js';
 import { nowMs } from '../../feature/ambient.js';
 import { digitsOf } from './keys.js';
@@ -49,30 +50,40 @@ function unusedPage(
 }
 
 /**
- * Version 1 must not count bytes that are on no page: it would try to evict them for ever. So one key
- * of its index stays until the count is mended, and the next sweep finishes what this one has left.
+ * Version 1 must not count bytes that are on no page: it would try to evict them for ever. This
+ * process may end at any step, so the count goes before the pages. One key of the index stays to the
+ * end, so that the next sweep finishes what this one has left.
  */
 export async function replaceDirectory(space: CacheSpace): Promise<void> {
   const { prefix } = space.keys;
   const first = await firstOldPage(space);
   if (first === undefined) return;
+  await changeLedger(space, (ledger) => ledger.withState({ bytes: 0 }));
   await space.store.delete({ prefix: `${prefix}x/` });
   await space.store.delete({ gt: first, lt: `${prefix}q` });
-  for (let hasRoom = true; ; ) {
+  try {
+    await changeLedger(space, (ledger) => withUnusedPage(space, ledger).delete(first));
+  } catch (error) {
+    if (!isRaftError(error, 'RAFT_OVERLOADED')) throw error;
+    await changeLedger(space, (ledger) => ledger.withState({ bytes: 0 }).delete(first));
+  }
+}
+
+function withUnusedPage(space: CacheSpace, ledger: Ledger): Atomic {
+  const { bytesMax, nextPage } = ledger.state;
+  const room = Math.floor(bytesMax / 2);
+  const write = ledger.withState({ bytes: ledgerBytes(space) + room, nextPage: nextPage + 1 });
+  for (const [key, text] of unusedPage(space, { room, page: nextPage })) {
+    write.set(key, space.toValue(text));
+  }
+  return write;
+}
+
+/** Tries again after a conflict, unless the cache has been cleared. */
+async function changeLedger(space: CacheSpace, writeOf: (ledger: Ledger) => Atomic): Promise<void> {
+  for (;;) {
     const ledger = await Ledger.read(space);
     if (ledger.kind !== 'whole') return;
-    const { bytesMax, nextPage } = ledger.state;
-    const room = Math.floor(bytesMax / 2);
-    const bytes = hasRoom ? ledgerBytes(space) + room : 0;
-    const write = ledger.withState({ bytes, nextPage: nextPage + 1 }).delete(first);
-    for (const [key, text] of hasRoom ? unusedPage(space, { room, page: nextPage }) : []) {
-      write.set(key, space.toValue(text));
-    }
-    try {
-      if ((await write.commit({ reserveBytes: 0 })).succeeded) return;
-    } catch (error) {
-      if (!hasRoom || !isRaftError(error, 'RAFT_OVERLOADED')) throw error;
-      hasRoom = false;
-    }
+    if ((await writeOf(ledger).commit({ reserveBytes: 0 })).succeeded) return;
   }
 }
