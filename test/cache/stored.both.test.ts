@@ -131,3 +131,24 @@ test.serial('a sweep that ends at any step leaves no such count either @slow', a
     if (calls > 20) throw new Error('the sweep does not end');
   }
 });
+
+// Otherwise each short process would give version 1 new room, and end before it has freed any.
+test.serial('a sweep evicts before it takes the pages from version 1 @slow', async (t) => {
+  const store = await storeOf(t);
+  const prefix = 'balsa-cache/v1/c/';
+  await setAll(openCache(store, 'c', { bytesMax: 100_000 }), keysOf('old', 10));
+  const record = await store.get(`${prefix}e/old0`);
+  await store.setMany(keysOf(`${prefix}e/unpaid`, 200).map((key) => [key, record]));
+  await store.set(`${prefix}o/00000000001-000000001`, '');
+  const watch = store.watch({ prefix }, { signal: AbortSignal.timeout(60_000) });
+
+  await openCache(store, 'c', { bytesMax: 100_000 }).set('k', 1);
+
+  let evictions = 0;
+  for await (const { changes } of watch) {
+    const deleted = changes.filter(({ type }) => type === 'delete');
+    if (deleted.some(({ key }) => key.startsWith(`${prefix}o/`))) break;
+    evictions += deleted.length;
+  }
+  t.true(evictions > 110, `${evictions}`);
+});

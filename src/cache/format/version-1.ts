@@ -1,6 +1,6 @@
 /**
  * Version 1 has the same records, but pays for them in a directory: the keys `p/`, `o/` and `x/`. A
- * sweep deletes that, and counts those records as its own.
+ * sweep counts those records as its own, and deletes the directory when it has evicted.
  *
  * In a rolling upgrade, each version gets half of the bound. An old process sees the other half as
  * a page of unused room, which it evicts last.
@@ -25,7 +25,7 @@ async function firstOldPage({ store, keys }: CacheSpace): Promise<string | undef
   return undefined;
 }
 
-/** Whether a recent sweep has found such pages, which were younger than the ledger. */
+/** Whether a recent sweep has found such pages, which were younger than the sweep before it. */
 export function isShared({ sweep }: Ledger): boolean {
   return sweep.sharedAt > 0 && Math.abs(nowMs() - sweep.sharedAt) < sharedMs;
 }
@@ -51,15 +51,15 @@ function unusedPage(
 
 /**
  * Version 1 must not count bytes that are on no page: it would try to evict them for ever. This
- * process may end at any step, so the count goes before the pages. One key of the index stays to the
- * end, so that the next sweep finishes what this one has left.
+ * process may end at any step, so the count goes before the pages. One key of the index goes last,
+ * so that the next sweep finishes what this one has left.
  */
 export async function replaceDirectory(space: CacheSpace): Promise<void> {
   const { prefix } = space.keys;
   const first = await firstOldPage(space);
   if (first === undefined) return;
-  await changeLedger(space, (ledger) => ledger.withState({ bytes: 0 }));
   await space.store.delete({ prefix: `${prefix}x/` });
+  await changeLedger(space, (ledger) => ledger.withState({ bytes: 0 }));
   await space.store.delete({ gt: first, lt: `${prefix}q` });
   try {
     await changeLedger(space, (ledger) => withUnusedPage(space, ledger).delete(first));

@@ -20,6 +20,8 @@ const none: readonly never[] = [];
 export class Census {
   /** Of the records from before the epoch. Grants of the epoch pay for the others. */
   bytes = 0;
+  /** The part of `bytes` that the directory of version 1 takes. */
+  directoryBytes = 0;
   /** All that it has read. */
   readonly read = { records: 0, bytes: 0 };
   readonly pool: Pool;
@@ -107,6 +109,7 @@ export class Census {
     if ('opx'.includes(letter)) {
       // No grant pays for the directory of version 1.
       if (!isOld) this.bytes += bytes;
+      this.directoryBytes += bytes;
     } else if (letter === 't') {
       // A writer may be about to use a tag again, so it stays while there is room.
       const isUnused = this.#addUsers(this.#space.keys.pathOf(key), 0) === 0;

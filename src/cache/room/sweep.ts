@@ -8,7 +8,7 @@
 import { afterInBackground, nowMs } from '../../feature/ambient.js';
 import { Ledger, type SweepState } from '../format/ledger.js';
 import type { CacheSpace } from '../format/space.js';
-import { replaceDirectory } from '../format/version-1.js';
+import { replaceDirectory, unusedPageBytes } from '../format/version-1.js';
 import { Census } from './census.js';
 import { bytesOf, deleteUnchanged, type Item, pageBytes } from './records.js';
 
@@ -53,8 +53,8 @@ export class Sweep {
   /** Ends all grants. False if another sweep came first. */
   async begin(): Promise<boolean> {
     const [space, ledger] = [this.#space, this.#ledger];
-    // The first sweep of an inherited cache cannot tell whether an old process still runs.
-    const isInherited = ledger.revisionOf(space.keys.sweep) === ledger.createdAt;
+    // Until one sweep has ended, the pages may be those of an old process that has long gone.
+    const isInherited = ledger.sweep.keptBytes === 0;
     if (this.#hasOldPages && !isInherited) ledger.sweep.sharedAt = nowMs();
     const write = ledger.withSweep({ aliveAt: nowMs() }).set(space.keys.epoch, space.toValue(''));
     const { succeeded, revision } = await write.commit({ reserveBytes: 0 });
@@ -67,33 +67,48 @@ export class Sweep {
     const [space, { paidBytes }] = [this.#space, this.#ledger];
     const stopHeartbeat = this.#startHeartbeat();
     try {
-      if (this.#hasOldPages) await replaceDirectory(space);
       const setup = { epoch: this.epoch, capacity: capacityOf(paidBytes), hits: [...hits] };
       const census = new Census(space, setup);
       for await (const _ of this.#scan(census, setup.capacity));
       this.#keptBytes += census.bytes - paidBytes;
       this.#isCounted = true;
-      const wantedBytes = await this.#wantedBytes();
-      const [capacity, { low, high }] = [capacityOf(census.bytes), watermarks];
-      // Without room to spare, the next sweep would end the grants of those who wait for this one.
-      const spareBytes = Math.min(wantedBytes, (high - low) * capacity);
-      const targetBytes = Math.min(low * capacity, high * capacity - wantedBytes - spareBytes);
-      await this.#shrink(census, targetBytes, census.pool.droppedRank);
-      if (this.#keptBytes <= targetBytes || census.pool.droppedRank === 0) return;
-      // In a flood, a second pass would read many new records that only the next sweep may evict.
-      if (wantedBytes > (1 - high) * capacity && this.#keptBytes + wantedBytes <= capacity) return;
-      // The pool was too small, but its histogram tells from which age on records have to go.
-      const rank = census.pool.rankFor(this.#keptBytes - targetBytes);
-      const second = new Census(space, setup);
-      for await (const _ of this.#scan(second, capacity)) {
-        if (await this.#shrink(second, targetBytes, rank + 1)) await this.#store();
-        if (this.#keptBytes <= targetBytes) return;
-      }
-      await this.#shrink(second, targetBytes, 0);
+      const leavingBytes = this.#hasOldPages ? census.directoryBytes - unusedPageBytes(space) : 0;
+      const capacity = capacityOf(census.bytes);
+      await this.#evict(census, () => new Census(space, setup), { capacity, leavingBytes });
+      if (!this.#hasOldPages) return;
+      // This gives version 1 new room, so it comes last: a short process may not get to evict.
+      await replaceDirectory(space);
+      this.#keptBytes -= leavingBytes;
     } finally {
       await stopHeartbeat();
       await this.#store({ aliveAt: 0, keptBytes: Math.max(0, this.#keptBytes) });
     }
+  }
+
+  /** Makes room for the grants. `leavingBytes` of the kept ones go without an eviction. */
+  async #evict(
+    census: Census,
+    newCensus: () => Census,
+    { capacity, leavingBytes }: { capacity: number; leavingBytes: number },
+  ): Promise<void> {
+    const [wantedBytes, { low, high }] = [await this.#wantedBytes(), watermarks];
+    // Without room to spare, the next sweep would end the grants of those who wait for this one.
+    const spareBytes = Math.min(wantedBytes, (high - low) * capacity);
+    const targetBytes =
+      leavingBytes + Math.min(low * capacity, high * capacity - wantedBytes - spareBytes);
+    await this.#shrink(census, targetBytes, census.pool.droppedRank);
+    if (this.#keptBytes <= targetBytes || census.pool.droppedRank === 0) return;
+    // In a flood, a second pass would read many new records that only the next sweep may evict.
+    const isCovered = this.#keptBytes - leavingBytes + wantedBytes <= capacity;
+    if (wantedBytes > (1 - high) * capacity && isCovered) return;
+    // The pool was too small, but its histogram tells from which age on records have to go.
+    const rank = census.pool.rankFor(this.#keptBytes - targetBytes);
+    const second = newCensus();
+    for await (const _ of this.#scan(second, capacity)) {
+      if (await this.#shrink(second, targetBytes, rank + 1)) await this.#store();
+      if (this.#keptBytes <= targetBytes) return;
+    }
+    await this.#shrink(second, targetBytes, 0);
   }
 
   /** Deletes garbage as it goes. If writers run out of room, it evicts the oldest records so far. */
