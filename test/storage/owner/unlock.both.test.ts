@@ -294,7 +294,7 @@ test.serial('all sockets of a shared store come back, each time @slow', async (t
   t.is(before.length, 4);
 
   for (const path of before) fs.unlinkSync(path);
-  await until(() => socketsIn(dataDir).length === before.length);
+  await until(() => before.every((path) => fs.existsSync(path)));
   t.deepEqual(socketsIn(dataDir), before);
   fs.rmSync(join(dataDir, '.sockets'), { recursive: true });
   const wanted = before.filter((path) => !basename(path).startsWith('holder~'));
