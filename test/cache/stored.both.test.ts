@@ -1,8 +1,10 @@
 /** The keys of a cache are stored data. `fixtures/stored/` has each value in Latin-1, by codec. */
 import { readFileSync } from 'node:fs';
-import { hasOldPages, replaceDirectory } from '../../src/cache/format/version-1.js';
+import { Ledger } from '../../src/cache/format/ledger.js';
+import { hasOldPages, isShared, replaceDirectory } from '../../src/cache/format/version-1.js';
 import { openCache } from '../../src/cache/index.js';
 import { spaceOf } from '../../src/cache/overview.js';
+import { Sweep } from '../../src/cache/room/sweep.js';
 import { codecs } from '../../src/protocol/codecs.js';
 import { soak, test } from '../soak.js';
 import { keysOf, setAll, storedBytes, storeOf } from './helpers.js';
@@ -151,4 +153,21 @@ test.serial('a sweep evicts before it takes the pages from version 1 @slow', asy
     evictions += deleted.length;
   }
   t.true(evictions > 110, `${evictions}`);
+});
+
+test.serial('the pages that a failed first sweep has left halve no bound @slow', async (t) => {
+  const { store, space } = await besideVersion1(t);
+  const failing = new Proxy(store, {
+    get: (_, name) => (name === 'keys' ? undefined : store[name].bind(store)),
+  });
+  const sweepIn = async (own) => {
+    const sweep = new Sweep(own, await Ledger.read(space), { hasOldPages: true });
+    await sweep.begin();
+    await sweep.run(() => 100_000);
+  };
+
+  await t.throwsAsync(sweepIn(Object.create(space, { store: { value: failing } })));
+  await sweepIn(space);
+
+  t.deepEqual([await hasOldPages(space), isShared(await Ledger.read(space))], [false, false]);
 });

@@ -53,7 +53,7 @@ export class Sweep {
   /** Ends all grants. False if another sweep came first. */
   async begin(): Promise<boolean> {
     const [space, ledger] = [this.#space, this.#ledger];
-    // Until one sweep has ended, the pages may be those of an old process that has long gone.
+    // Until one sweep has deleted them, the pages may be those of an old process that has long gone.
     const isInherited = ledger.sweep.keptBytes === 0;
     if (this.#hasOldPages && !isInherited) ledger.sweep.sharedAt = nowMs();
     const write = ledger.withSweep({ aliveAt: nowMs() }).set(space.keys.epoch, space.toValue(''));
@@ -66,6 +66,7 @@ export class Sweep {
   async run(capacityOf: (bytes: number) => number, hits: Iterable<string> = []): Promise<void> {
     const [space, { paidBytes }] = [this.#space, this.#ledger];
     const stopHeartbeat = this.#startHeartbeat();
+    let leavesOldPages = this.#hasOldPages;
     try {
       const setup = { epoch: this.epoch, capacity: capacityOf(paidBytes), hits: [...hits] };
       const census = new Census(space, setup);
@@ -78,10 +79,12 @@ export class Sweep {
       if (!this.#hasOldPages) return;
       // This gives version 1 new room, so it comes last: a short process may not get to evict.
       await replaceDirectory(space);
+      leavesOldPages = false;
       this.#keptBytes -= leavingBytes;
     } finally {
       await stopHeartbeat();
-      await this.#store({ aliveAt: 0, keptBytes: Math.max(0, this.#keptBytes) });
+      const keptBytes = Math.max(0, this.#keptBytes);
+      await this.#store(leavesOldPages ? { aliveAt: 0 } : { aliveAt: 0, keptBytes });
     }
   }
 
