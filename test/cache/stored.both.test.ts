@@ -1,6 +1,6 @@
 /** The keys of a cache are stored data. `fixtures/stored/` has each value in Latin-1, by codec. */
 import { readFileSync } from 'node:fs';
-import { Ledger } from '../../src/cache/format/ledger.js';
+import { Ledger, ledgerBytes } from '../../src/cache/format/ledger.js';
 import { hasOldPages, isShared, replaceDirectory } from '../../src/cache/format/version-1.js';
 import { openCache } from '../../src/cache/index.js';
 import { spaceOf } from '../../src/cache/overview.js';
@@ -170,4 +170,22 @@ test.serial('the pages that a failed first sweep has left halve no bound @slow',
   await sweepIn(space);
 
   t.deepEqual([await hasOldPages(space), isShared(await Ledger.read(space))], [false, false]);
+});
+
+test.serial('the directory of version 1 makes room, so no entry has to @slow', async (t) => {
+  const store = await storeOf(t);
+  const [prefix, space] = ['balsa-cache/v1/c/', spaceOf(store, 'c')];
+  await setAll(openCache(store, 'c', { bytesMax: 100_000 }), keysOf('old', 60));
+  await store.set(`${prefix}p/000000001`, '0'.repeat(30_000));
+  await store.set(`${prefix}o/00000000001-000000001`, '');
+  const sweep = new Sweep(space, await Ledger.read(space), { hasOldPages: true });
+
+  await sweep.begin();
+  await sweep.run(() => 100_000);
+
+  const { paidBytes, sweep: last } = await Ledger.read(space);
+  const unpaidBytes = (await storedBytes(store)) - paidBytes;
+  t.is(await store.count({ prefix: `${prefix}e/` }), 60);
+  t.is(last.keptBytes, paidBytes);
+  t.true(unpaidBytes > 0 && unpaidBytes <= ledgerBytes(space), `${unpaidBytes}`);
 });
