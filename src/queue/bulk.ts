@@ -57,7 +57,7 @@ export function removeCompletedJobs(
 }
 
 /** Resolves to false if the job has changed since it was read. */
-export async function removeCompleted(ledger: Ledger, job: StoredJob): Promise<boolean> {
+async function removeCompleted(ledger: Ledger, job: StoredJob): Promise<boolean> {
   const pointer = await ledger.read<string>(`id/${job.id}`);
   const write = ledger.store.atomic().check(job).delete(job.key);
   if (pointer.value === ledger.pathOf(job.key)) write.check(pointer).delete(pointer.key);

@@ -7,7 +7,7 @@ import { departureOf } from './counters.js';
 import { groupIn, nextPath } from './keys.js';
 import type { Check, Ledger, StoredJob } from './ledger.js';
 import { observedCommit } from './observed.js';
-import { brief, hasBegun, headBytes, type JobRecord, without } from './records.js';
+import { brief, hasRun, headBytes, type JobRecord, without } from './records.js';
 import { isReplacedBy } from './succession.js';
 import type { JobError } from './types.js';
 import {
@@ -27,7 +27,7 @@ const otherOperations = 8;
 /** A job gains little on its way, so a full store lets it go on. New jobs get no reserve. */
 export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 19 };
 /** For bytes that stay. It asks for too much to get the last part, which leases and claims need. */
-const lastingReserve: typeof reserve = { reserveBytes: 2 ** 20 };
+export const lastingReserve: typeof reserve = { reserveBytes: 2 ** 20 };
 
 /** A full store accepts such a commit only if it does not grow by it. */
 export const noReserve: typeof reserve = { reserveBytes: 0 };
@@ -90,9 +90,19 @@ export function isFailure({ job, to }: Change): boolean {
   return (to?.record.attempts ?? 0) > (job.record.attempts ?? 0);
 }
 
-/** A job's first failure or snooze gives it more fields, and a key for its id. Later ones add little. */
+/**
+ * Whether a change needs space that stays in use. A job's first failure or snooze adds fields and a
+ * key for its id, a kept job gets a TTL, and a final failure may store a longer error.
+ */
 export function grows({ job, to }: Change): boolean {
-  return to !== undefined && !hasBegun(job.record) && hasBegun(to.record);
+  if (to === undefined) return false;
+  if (to.state === 'completed') return true;
+  if (!hasRun(job.record)) return hasRun(to.record);
+  return to.state === 'failed' && errorLengthOf(to.record) > errorLengthOf(job.record);
+}
+
+function errorLengthOf({ error }: JobRecord): number {
+  return error?.message.length ?? 0;
 }
 
 /** How much of the reserve a batch of these changes may take. */

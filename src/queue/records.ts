@@ -154,6 +154,11 @@ export function hasBegun({ attempts, snoozes }: JobRecord): boolean {
   return Boolean(attempts || snoozes);
 }
 
+/** Whether an attempt of the job has ever ended, even before a `retry`. */
+export function hasRun(record: JobRecord): boolean {
+  return hasBegun(record) || isRetried(record);
+}
+
 /** Only `retry` of a failed job stores this 0. */
 export function isRetried({ attempts }: JobRecord): boolean {
   return attempts === 0;

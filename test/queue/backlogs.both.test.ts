@@ -43,8 +43,8 @@ for (const stepMs of [-50_000, -3_600_000]) {
   });
 }
 
-for (const ending of ['returns', 'finishes', 'throws once']) {
-  soak(`kept jobs drain without the first part of the reserve, if each ${ending}`, (t) => {
+for (const ending of ['returns', 'finishes', 'throws once', 'throws always']) {
+  soak(`no job is discarded without the first part of the reserve, if each ${ending}`, (t) => {
     const plan = { ...plain, jobs: 200, workers: 2, concurrency: 8, isKept: true, ending };
     return t.notThrowsAsync(runBacklog(1, { ...plan, store: 'reserve used' }));
   });

@@ -51,9 +51,8 @@ const mixes = {
 };
 
 for (const [title, [handler, options, expected, limits = {}]] of Object.entries(mixes)) {
-  test.serial(`a full store drains, and keeps room for leases, if all jobs ${title}`, (t) =>
+  test.serial(`a full store loses no job, and keeps room for leases, if all jobs ${title}`, (t) =>
     inFullStore({ backoffMs: 3_000, ...options }, async (queue, store) => {
-      const removed = { completed: 0, failed: 0 };
       let runs = 0;
       await queue.setLimits(limits);
 
@@ -61,24 +60,24 @@ for (const [title, [handler, options, expected, limits = {}]] of Object.entries(
         (job) => (job.data === 'kept' ? undefined : ++runs && handler(job)),
         { concurrency: 32 },
       );
-      worker.on('error', ({ message }) => {
-        const [, jobs, state] = /removed (\d+) of its oldest (\w+)/.exec(message) ?? [];
-        if (state) removed[state] += Number(jobs);
-      });
+      worker.on('error', () => {});
       for (const _ of upTo(7)) {
         await sleep(3_000);
         await queue.pause();
         await (await store.lease({ reserveBytes: 128 })).close();
         await queue.resume();
       }
+      // Jobs that fail permanently free no space, so the backlog waits for the user.
+      if (expected.failedTotal > 0) {
+        await store.delete({ prefix: '~' });
+        await sleep(10_000);
+      }
 
-      const failed = expected.failedTotal - removed.failed;
       t.like(
         { ...(await queue.metrics()), runs },
-        { waiting: 0, delayed: 0, active: 0, failed, ...expected },
+        { waiting: 0, delayed: 0, active: 0, failed: expected.failedTotal, ...expected },
       );
-      t.is(removed.completed, 20);
-      t.true(failed >= Math.min(10, expected.failedTotal), `${failed}`);
+      t.is((await queue.jobs('completed')).jobs.length, 20);
     }),
   );
 }
@@ -115,9 +114,12 @@ for (const [title, options] of Object.entries({
 
       await queue.pause();
       for (const _ of upTo(16)) await store.lease({ reserveBytes: 128 });
-      const { failed, failedTotal } = await queue.metrics();
-      t.true(failed > 0);
-      t.is(failed, failedTotal);
+      t.true((await queue.counts()).waiting > 0);
+      await store.delete({ prefix: '~' });
+      await queue.resume();
+      await sleep(15_000);
+      const { failed, completedTotal } = await queue.metrics();
+      t.is(failed + completedTotal, count + 20);
     }),
   );
 }
@@ -165,7 +167,7 @@ for (const [title, [handler, end, options]] of Object.entries(departures)) {
   );
 }
 
-test.serial('the last attempts of a killed worker take the room of older failures', (t) =>
+test.serial('the last attempts of a killed worker wait for space, and none is lost', (t) =>
   inFullStore({ attemptsMax: 1 }, async (queue, store, sim) => {
     const options = { concurrency: count + 20, leaseTtlMs: 2_000 };
     await sim.run('old', (own) =>
@@ -179,8 +181,11 @@ test.serial('the last attempts of a killed worker take the room of older failure
     queue.work(() => {}).on('error', () => {});
     await sleep(6_000);
 
-    t.like(await queue.metrics(), { active: 0, failedTotal: count });
+    t.true((await queue.counts()).active > 0);
     await Promise.all(upTo(20).map(() => store.lease({ reserveBytes: 128 })));
+    await store.delete({ prefix: '~' });
+    await sleep(2_000);
+    t.like(await queue.metrics(), { active: 0, failed: count, failedTotal: count });
   }),
 );
 

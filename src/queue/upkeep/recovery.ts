@@ -8,14 +8,11 @@ import type { StoredJob } from '../ledger.js';
 import { lost } from '../records.js';
 import { isCurrent, slotsOf } from '../rules.js';
 import type { Tell } from '../worker/attempt.js';
-import { evict } from '../worker/eviction.js';
+import { fullStoreError } from '../worker/full-store.js';
 import { lostJob } from '../worker/job.js';
-import { Task } from '../worker/task.js';
+import { fullStoreRetryMs, Task } from '../worker/task.js';
 import type { Change } from '../writer.js';
 import type { UpkeepScope } from './scope.js';
-
-/** A full store is asked again at this interval. */
-const fullAgainMs = 500;
 
 export class Recovery {
   readonly task: Task;
@@ -59,9 +56,9 @@ export class Recovery {
         refusal = error;
       });
     }
-    if (refusal && !turns.hasOrphans) presence.report(refusal);
+    if (refusal && !turns.hasOrphans) presence.report(fullStoreError(ledger, 'takeover', refusal));
     turns.hasOrphans = refusal !== undefined;
-    if (refusal) this.task.wake(turns.waitMs + fullAgainMs);
+    if (refusal) this.task.wake(turns.waitMs + fullStoreRetryMs);
     this.#onLook();
   }
 
@@ -91,8 +88,7 @@ export class Recovery {
       if (!hasWon || jobs.length === pageJobs) this.task.wake(turns.againMs(hasWon));
     } catch (error) {
       if (outcomeSaidBy(error) !== 'rejected') for (const one of open) this.#inDoubt.add(one);
-      if (!isStoreFull(error) || !(await evict(ledger, presence, open.size))) throw error;
-      this.task.wake(turns.waitMs);
+      throw error;
     }
   }
 

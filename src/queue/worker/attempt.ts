@@ -47,6 +47,8 @@ export interface AttemptParts {
   readonly handler: BalsaJobHandler;
   /** Of a `finish` that states no timeout. */
   readonly callTimeoutMs: number | undefined;
+  /** Aborted when the worker starts to close. From then on, no job starts. */
+  readonly closing: AbortSignal;
   readonly tell: Tell;
   readonly report: (error: unknown) => void;
   /** The slot is free. Without an outcome, the store has nothing left to hear. */
@@ -169,7 +171,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     }
     this.checkOwned();
     if (this.#snoozeMs !== undefined) throw bothCalled('finish');
-    this.#finish ??= new Finish(this.#parts.ledger, this.#parts.presence, this);
+    this.#finish ??= new Finish(this.#parts, this);
     try {
       return await this.#finish.run(code, bounds);
     } catch (error) {

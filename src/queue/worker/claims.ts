@@ -11,18 +11,19 @@ import type { Handover } from '../groups/handover.js';
 import { isOffered } from '../groups/line.js';
 import { fencePath } from '../keys.js';
 import type { Check, Ledger, StoredJob } from '../ledger.js';
+import { hasRun } from '../records.js';
 import { readRules } from '../rules.js';
 import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
 import { Endings } from './endings.js';
 import { Exchange } from './exchange.js';
-import { begunAmong } from './full-store.js';
+import { retriesAmong } from './full-store.js';
 import { type Isolation, isolationOf } from './isolation.js';
 import { Limiter } from './limits/limiter.js';
 import { Parked } from './limits/parked.js';
 import type { Listeners } from './listeners.js';
 import type { Presence } from './presence.js';
 import type { Slots } from './slots.js';
-import { Task } from './task.js';
+import { fullStoreRetryMs, Task } from './task.js';
 import type { Turns } from './turns.js';
 
 export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
@@ -30,8 +31,6 @@ export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
   readonly listeners: Listeners;
   readonly slots: Slots;
   readonly turns: Turns;
-  /** From then on, no job starts. */
-  readonly closing: AbortSignal;
   readonly handover: Handover;
 }
 
@@ -40,8 +39,8 @@ const promisedMs = 100;
 
 /** `drain` gives up on a store that fails so often in a row. */
 const drainFailuresMax = 3;
-/** With so many parked endings, a worker begins no new job. It tries them again at this interval. */
-const parking = { jobs: 32, againMs: 500 } as const;
+/** With this many parked endings a worker starts only retries, and with this many parked retries nothing. */
+const parkedJobs = 32;
 
 export class Claims {
   readonly #parts: AttemptParts & ClaimParts;
@@ -85,10 +84,13 @@ export class Claims {
     this.#slots = slots;
     this.#task = new Task(presence, () => this.#step());
     this.#unparking = new Task(presence, async () => {
-      this.#endings.unpark();
-      this.wake();
+      this.#endings.unpark(1);
+      this.#task.wake();
     });
-    this.#endings = new Endings(ledger, presence, (job) => parts.handover.noteEnd(job));
+    this.#endings = new Endings(ledger, presence, {
+      onLeave: (job) => parts.handover.noteEnd(job),
+      onSpace: () => this.wake(),
+    });
     this.#parked = new Parked(ledger, presence, this.#endings);
     this.#limiter = new Limiter(
       { ...parts, parked: this.#parked },
@@ -179,7 +181,7 @@ export class Claims {
   }
 
   async #stayParked(): Promise<void> {
-    this.#unparking.wake(parking.againMs);
+    this.#unparking.wake(fullStoreRetryMs);
     if (this.#isUnsure || !(this.#limiter.isScarce || this.#limiter.isAmple)) return;
     const running = this.#slots.attempts.flatMap((one) => (one.hasFinished ? [] : one.stored));
     await this.#parked.announce(this.#exchange.serial, running);
@@ -225,8 +227,8 @@ export class Claims {
     // What a share leaves is for the others first.
     const restMs = wanted < free ? this.#claimInMs : 0;
     if (wanted > 0) [this.#claimInMs, this.#share, this.#hasLeftJob] = [Infinity, 0, false];
-    if (wanted > 0 && this.#endings.parked.length >= parking.jobs)
-      wanted = await begunAmong(this.#ledger, wanted);
+    if (wanted > 0 && this.#endings.parked.length >= parkedJobs)
+      wanted = await this.#wantedInFullStore(wanted);
     const result = await this.#exchange.run({
       endings,
       wanted,
@@ -240,6 +242,11 @@ export class Claims {
       this.#hasLostRace = true;
       this.#wakeInTurn();
     }
+  }
+
+  async #wantedInFullStore(wanted: number): Promise<number> {
+    const parkedRetries = this.#endings.parked.filter(({ job }) => hasRun(job.record));
+    return parkedRetries.length >= parkedJobs ? 0 : await retriesAmong(this.#ledger, wanted);
   }
 
   /** Before its turn, a worker claims only its share, unless it needs a commit anyway. */

@@ -8,17 +8,25 @@ import {
   grows,
   isFailure,
   isStoreFull,
+  lastingReserve,
   noReserve,
   passed,
   readReplaced,
+  reserve,
   reserveFor,
 } from '../changes.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import { observedCommit } from '../observed.js';
 import type { Outcome } from './attempt.js';
-import { evict } from './eviction.js';
-import { type Detail, lessThan, losesResult, reduced } from './full-store.js';
+import { type Detail, fullStoreError, losesResult, reduced } from './full-store.js';
 import type { Presence } from './presence.js';
+
+interface EndingEvents {
+  /** The job is no longer active. */
+  readonly onLeave: (job: StoredJob) => void;
+  /** The store has space for parked endings again. */
+  readonly onSpace: () => void;
+}
 
 export class Endings {
   /** The oldest first. */
@@ -31,36 +39,33 @@ export class Endings {
   #isClosing = false;
   readonly #ledger: Ledger;
   readonly #presence: Presence;
-  readonly #onLeave: (job: StoredJob) => void;
+  readonly #events: EndingEvents;
   /** The keys of the jobs that were in a commit whose outcome is unknown. */
   readonly #inDoubt = new Set<string>();
-  /** `single`: as `bare`, but with one job a commit, which the store counts as a small call. */
-  #state: Detail | 'single' = 'whole';
-  /** The state stays `single` for all jobs of the commit that was refused. */
+  /** A `bare` commit ends only one job, so that the store counts it as a small call. */
+  #detail: Detail = 'whole';
+  /** The detail stays `bare` for all jobs of the commit that was rejected. */
   #singlesLeft = 0;
-  /** Why the state is not `whole`. */
+  /** Why the detail is not `whole`. */
   #refusal: unknown;
+  /** Endings were parked and reported, and some of them are still unwritten. */
+  #isWaitingForSpace = false;
 
-  /** `onLeave`: the job is no longer active. */
-  constructor(ledger: Ledger, presence: Presence, onLeave: (job: StoredJob) => void) {
+  constructor(ledger: Ledger, presence: Presence, events: EndingEvents) {
     this.#ledger = ledger;
     this.#presence = presence;
-    this.#onLeave = onLeave;
+    this.#events = events;
   }
 
   /** How many jobs the next commit may end, and how many it may claim. */
   get limit(): number {
-    return this.#state === 'single' ? 1 : Infinity;
-  }
-
-  get #detail(): Detail {
-    return this.#state === 'single' ? 'bare' : this.#state;
+    return this.#detail === 'bare' ? 1 : Infinity;
   }
 
   /** The first pending ones, as the next commit should write them. */
   next(): Outcome[] {
     // Those that free room must not wait behind one that needs it.
-    if (this.#state === 'single') this.pending.sort((a, b) => needOf(a) - needOf(b));
+    if (this.#detail === 'bare') this.pending.sort((a, b) => needOf(a) - needOf(b));
     return this.pending.slice(0, this.limit).map((one) => reduced(one, this.#detail));
   }
 
@@ -69,33 +74,34 @@ export class Endings {
     batch: Batch,
     changes: readonly Outcome[],
   ): Promise<Partial<MoveResult> | undefined> {
-    const { write, count, bytes } = batch;
+    const { write, count } = batch;
     let result: Partial<MoveResult>;
     try {
-      const share = reserveFor(batch, changes);
-      const commit = write.commit(this.#state === 'whole' && bytes > 0 ? noReserve : share);
+      const commit = write.commit(this.#reserveFor(batch, changes));
       result = await observedCommit(this.#ledger, { changes, count }, commit);
     } catch (error) {
       if (outcomeSaidBy(error) !== 'rejected') {
         for (const { job } of changes.slice(0, count)) this.#inDoubt.add(job.key);
       }
-      await this.#reduce(error);
+      this.#reduce(error);
       return undefined;
     }
     if (!result.succeeded) return result;
     const done = this.pending.splice(0, count);
-    if (done.some((one) => losesResult(one, this.#detail))) this.#presence.report(this.#refusal);
-    if (this.#state !== 'single' || --this.#singlesLeft <= 0) this.#state = 'whole';
+    if (done.some((one) => losesResult(one, this.#detail)))
+      this.#presence.report(fullStoreError(this.#ledger, 'result', this.#refusal));
+    if (this.#detail !== 'bare' || --this.#singlesLeft <= 0) this.#detail = 'whole';
+    if (this.#isWaitingForSpace) this.#resumeAfter(done);
     for (const { job, onCommit } of done) {
-      this.#onLeave(job);
+      this.#events.onLeave(job);
       onCommit?.();
     }
     return result;
   }
 
-  /** The next commits try the parked ones again. */
-  unpark(): void {
-    this.pending.push(...this.parked.splice(0));
+  /** The next commits retry this many parked endings. If one of them fits, all others follow. */
+  unpark(count: number = Infinity): void {
+    this.pending.push(...this.parked.splice(0, count));
   }
 
   becomeClosing(): void {
@@ -105,10 +111,10 @@ export class Endings {
 
   /** Drops those whose job is not among the `owned` keys, and emits their events. */
   async keepOnly(owned: ReadonlySet<string>, update: (one: Outcome) => Outcome): Promise<void> {
-    this.#state = 'whole';
+    this.#detail = 'whole';
     const gone = this.pending.filter(({ job }) => !owned.has(job.key));
     this.pending = this.pending.filter(({ job }) => owned.has(job.key)).map(update);
-    for (const { job } of gone) this.#onLeave(job);
+    for (const { job } of gone) this.#events.onLeave(job);
     const events = gone.map(({ job, onGone }) => onGone?.(this.#inDoubt.has(job.key)));
     this.#inDoubt.clear();
     await Promise.all(events);
@@ -121,37 +127,57 @@ export class Endings {
     await commitAll(this.#ledger, endings.map(await readReplaced(this.#ledger, endings)));
   }
 
+  #reserveFor(batch: Batch, changes: readonly Outcome[]): typeof reserve {
+    if (batch.bytes === 0) return reserve;
+    if (this.#detail === 'whole') return noReserve;
+    if (this.#detail === 'short') return lastingReserve;
+    // A completion that a closing worker left unwritten would make its job run again.
+    return this.#isClosing && changes[0]?.isCompleted ? reserve : reserveFor(batch, changes);
+  }
+
   /** Throws the error unless a smaller commit may help. */
-  async #reduce(error: unknown): Promise<void> {
-    const state = this.#state;
-    this.#state = 'whole';
+  #reduce(error: unknown): void {
+    const detail = this.#detail;
+    this.#detail = 'whole';
     if (!isStoreFull(error)) throw error;
     this.#refusal = error;
     this.refusals += 1;
-    if (state === 'single') return this.#park(error);
-    const [ledger, presence] = [this.#ledger, this.#presence];
-    const next = state === 'bare' ? state : await lessThan(state, ledger, presence);
-    const { length } = this.pending.filter((one) => grows(one) || one.to?.state === 'failed');
-    const hasEvicted = next === 'bare' && length > 0 && (await evict(ledger, presence, length));
-    this.#state = state === 'bare' && !hasEvicted ? 'single' : next;
     this.#singlesLeft = this.pending.length;
+    if (detail === 'bare') this.#park(error);
+    else this.#detail = detail === 'whole' ? 'short' : 'bare';
   }
 
   #park(refusal: unknown): void {
-    if (!this.pending.some(grows)) throw refusal;
-    if (this.parked.length === 0) this.#presence.report(refusal);
+    if (!this.pending.some(needsSpace)) throw refusal;
+    if (!this.#isWaitingForSpace)
+      this.#presence.report(fullStoreError(this.#ledger, 'attempts', refusal));
+    this.#isWaitingForSpace = true;
     if (this.#isClosing) this.pending = this.pending.map(withoutSnooze);
-    this.parked.push(...this.pending.filter(grows));
-    this.pending = this.pending.filter((one) => !grows(one));
+    this.parked.push(...this.pending.filter(needsSpace));
+    this.pending = this.pending.filter((one) => !needsSpace(one));
   }
+
+  #resumeAfter(done: readonly Outcome[]): void {
+    if (done.some(needsSpace)) {
+      this.unpark();
+      this.#events.onSpace();
+    }
+    this.#isWaitingForSpace = this.parked.length > 0 || this.pending.some(needsSpace);
+  }
+}
+
+/** Whether even the shortest form of an ending grows the store. */
+function needsSpace(outcome: Outcome): boolean {
+  return grows(reduced(outcome, 'bare'));
 }
 
 /** A snooze must use up no attempt. So its job goes back as it was, and may run early. */
 function withoutSnooze(outcome: Outcome): Outcome {
-  const isSnooze = grows(outcome) && !isFailure(outcome);
+  const isSnooze = needsSpace(outcome) && !isFailure(outcome) && !outcome.isCompleted;
   return isSnooze ? { ...outcome, ...passed(outcome.job, 'waiting') } : outcome;
 }
 
+/** Sorts endings that need no space first, and completions before the others of each kind. */
 function needOf(outcome: Outcome): number {
-  return outcome.isCompleted ? 0 : 1 + Number(grows(outcome));
+  return 2 * Number(needsSpace(outcome)) + Number(!outcome.isCompleted);
 }

@@ -3,18 +3,25 @@
 import type { BalsaTransaction } from '../../api/balsa-store.js';
 import type { Bounds } from '../../api/bounds/call-limit.js';
 import { isRefusedForSize, outcomeSaidBy } from '../../api/write-outcome.js';
-import { nowMs } from '../../feature/ambient.js';
-import { commitAll, fitted, isStoreFull, moved, noReserve, reserve } from '../changes.js';
+import { afterReal, type Cancel, nowMs } from '../../feature/ambient.js';
+import { onAbort } from '../../time/on-abort.js';
+import { fitted, isStoreFull, moved, noReserve, reserve } from '../changes.js';
 import { timeIn } from '../keys.js';
 import type { Ledger, StoredJob } from '../ledger.js';
 import { observedCall } from '../observed.js';
 import { brief, headBytes, type JobRecord, jobErrorOf, lost } from '../records.js';
 import { withResult } from '../results.js';
 import { JobWriter, mayBeSpared, type Target } from '../writer.js';
-import { type Detail, lessThan, withoutResult } from './full-store.js';
+import { fullStoreError, hasReserve, untilReserve, withoutResult } from './full-store.js';
 import type { FinishCode } from './job.js';
 import { type Presence, takenOver } from './presence.js';
 import { persist } from './task.js';
+
+interface FinishParts {
+  readonly ledger: Ledger;
+  readonly presence: Presence;
+  readonly closing: AbortSignal;
+}
 
 /** As much of its attempt as it needs. */
 export interface FinishOwner {
@@ -22,6 +29,7 @@ export interface FinishOwner {
   /** The record of the job, with the progress of the attempt. */
   readonly record: JobRecord;
   readonly hasProgress: boolean;
+  readonly signal: AbortSignal;
   /** Throws if the attempt is over. */
   checkOwned(): void;
   /** The key of the job is gone. */
@@ -44,16 +52,18 @@ export class Finish {
   value: unknown;
   readonly #ledger: Ledger;
   readonly #presence: Presence;
+  readonly #closing: AbortSignal;
   readonly #owner: FinishOwner;
   #isCommitting = false;
   #isInDoubt = false;
-  #detail: Detail = 'whole';
+  #detail: 'whole' | 'short' = 'whole';
   /** Where the completed job may be. A commit whose outcome is unknown adds one. */
   readonly #keys = new Set<string>();
 
-  constructor(ledger: Ledger, presence: Presence, owner: FinishOwner) {
+  constructor({ ledger, presence, closing }: FinishParts, owner: FinishOwner) {
     this.#ledger = ledger;
     this.#presence = presence;
+    this.#closing = closing;
     this.#owner = owner;
   }
 
@@ -89,12 +99,12 @@ export class Finish {
 
   /**
    * It is tried again with less of the queue's own. A last attempt has one more key to delete, which
-   * can go afterwards. A full store keeps less of the job.
+   * can go afterwards. A full store keeps the job without its result.
    */
   async #transact<R>(code: FinishCode<R>, bounds: Bounds): Promise<R> {
     const { record } = this.#owner.stored;
     const endMs = bounds.timeoutMs && nowMs() + bounds.timeoutMs;
-    let [keepsMark, rest, refusal] = [false, bounds, undefined as unknown];
+    let [keepsMark, rest] = [false, bounds];
     const hasOwnWrites = Boolean(record.keepMs) || record.group !== undefined;
     this.#detail = 'whole';
     for (;;) {
@@ -106,17 +116,46 @@ export class Finish {
         const run = (tx: BalsaTransaction): Promise<R> => this.#complete(tx, code, keepsMark);
         const result = await this.#ledger.store.transaction(run, options);
         if (keepsMark) void this.#owner.mark(false);
-        if (record.keepMs && this.#detail === 'bare') this.#presence.report(refusal);
         return result;
       } catch (error) {
-        if (isStoreFull(error) && hasOwnWrites && this.#detail !== 'bare') {
-          [refusal, this.#isCommitting] = [error, false];
-          this.#detail = await lessThan(this.#detail, this.#ledger, this.#presence);
+        if (isStoreFull(error) && hasOwnWrites) {
+          this.#isCommitting = false;
+          if (await this.#mayUseReserve()) {
+            if (mayGrow) throw error;
+            this.#detail = 'short';
+          } else if (record.keepMs) {
+            await this.#waitForSpace(error, endMs || Infinity, bounds.signal);
+            this.#detail = 'whole';
+          } else throw error;
         } else if (isRefusedForSize(error) && mayBeSpared(record) && !keepsMark) keepsMark = true;
         else throw error;
       }
       if (endMs) rest = { ...bounds, timeoutMs: Math.max(1, endMs - nowMs()) };
     }
+  }
+
+  /** A closing worker does not wait for space, and a kept job that it left active would run again. */
+  async #mayUseReserve(): Promise<boolean> {
+    if (this.#closing.aborted && this.#owner.stored.record.keepMs) return true;
+    return await hasReserve(this.#ledger, this.#presence);
+  }
+
+  /** Also returns when the worker starts to close. Rejects with `refusal` at `endMs`. */
+  async #waitForSpace(refusal: unknown, endMs: number, signal?: AbortSignal): Promise<void> {
+    const listeners: Disposable[] = [];
+    let cancelTimeout: Cancel | undefined;
+    await new Promise<void>((resolve, reject) => {
+      void untilReserve(this.#ledger, this.#presence, refusal).then(resolve);
+      for (const one of [this.#closing, this.#owner.signal, signal])
+        if (one) listeners.push(onAbort(one, resolve));
+      if (endMs !== Infinity)
+        cancelTimeout = afterReal(Math.max(0, endMs - nowMs()), () => reject(refusal));
+    }).finally(() => {
+      cancelTimeout?.();
+      for (const listener of listeners) listener[Symbol.dispose]();
+    });
+    this.#owner.checkOwned();
+    signal?.throwIfAborted();
   }
 
   /** No later claim has the key of this one. So it commits only if nobody has taken the job away. */
@@ -134,7 +173,7 @@ export class Finish {
     writer.change({ job, isCompleted: true, hasProgress, keepsMark });
     writer.flush();
     const value = await code(tx);
-    if (job.record.keepMs && this.#detail !== 'bare') {
+    if (job.record.keepMs) {
       // The code may have given the id to another job.
       const hasId = (await tx.get(`${ledger.prefix}id/${job.id}`)) === undefined;
       const { record, refusal } = withResult(ledger, owner.record, value, provisional.resultBytes);
@@ -173,11 +212,8 @@ export class Finish {
       if (refusal) this.#presence.report(refusal);
     } catch (error) {
       if (!isStoreFull(error)) throw error;
-      await write(withoutResult(record), reserve).catch((again: unknown): Promise<unknown> => {
-        if (!isStoreFull(again)) throw again;
-        return pointer.value === path ? commitAll(ledger, [{ job }]) : store.delete(key);
-      });
-      if (value !== undefined) this.#presence.report(error);
+      await write(withoutResult(record), reserve);
+      if (value !== undefined) this.#presence.report(fullStoreError(ledger, 'result', error));
     }
   }
 

@@ -1,19 +1,23 @@
 /**
- * How much of an ended job a full store keeps. After each refusal, the commit is tried with less.
+ * What a worker stores of a finished attempt when the store is full. After each rejection, it
+ * retries the commit with less detail:
  *
- *     whole   everything, but only if the store has room, or does not grow by it
- *     short   no result, no progress, a brief error; only from the first part of the reserve
- *     bare    a completed job is not kept, and a further retry gets no longer error
+ *     whole   everything, but only if the store has space or the commit does not grow it
+ *     short   no result, no progress, and a brief error
+ *     bare    as short, and a job that will run again gets no longer error than it already has
  *
- * So kept jobs never take the second part of the reserve, which leases and claims need.
+ * The job itself and its data are always stored. If they do not fit, the job waits.
  */
 
+import { RaftError } from '../../errors.js';
+import { pause } from '../../feature/ambient.js';
 import { isStoreFull, reserve } from '../changes.js';
 import type { Ledger } from '../ledger.js';
-import { brief, hasBegun, type JobRecord, without } from '../records.js';
+import { brief, hasRun, type JobRecord, jobErrorOf, without } from '../records.js';
 import type { JobError } from '../types.js';
 import type { Change } from '../writer.js';
 import type { Presence } from './presence.js';
+import { fullStoreRetryMs } from './task.js';
 
 export type Detail = 'whole' | 'short' | 'bare';
 
@@ -24,38 +28,86 @@ const noRoom: JobError = {
   message: 'the store was full',
 };
 
+/** What a full store means for the jobs of a queue. */
+const consequences = {
+  attempts: 'cannot record how an attempt ended, so the job stays active until there is space',
+  takeover:
+    'cannot take over the jobs of a stopped worker, so they stay active until there is space',
+  result: 'completed a job without storing its result',
+} as const;
+
 /** With its key, such a value is too large for the second part of the reserve. */
 const probeBytes = 1_000;
 const messageLength = 80;
 
-/** What to try after a refusal. A short record would also get the second part, so a probe asks. */
-export async function lessThan(
-  detail: Exclude<Detail, 'bare'>,
+/** The running poll of each worker whose handlers wait for space. */
+const polls = new WeakMap<Presence, Promise<void>>();
+
+/** The error that a worker reports. The store's `rejection` says what to delete. */
+export function fullStoreError(
+  { name }: Ledger,
+  consequence: keyof typeof consequences,
+  rejection: unknown,
+): RaftError {
+  const what = `the store is full: the queue ${JSON.stringify(name)} ${consequences[consequence]}`;
+  return new RaftError('RAFT_OVERLOADED', `${what} (${jobErrorOf(rejection).message})`, {
+    cause: rejection,
+    details: { ...Object(rejection).details },
+  });
+}
+
+/** Whether the first part of the reserve has space. Only a write can find that out. */
+export async function hasReserve(
   { store, prefix, records, counters }: Ledger,
   { leaseId }: Presence,
-): Promise<Detail> {
-  if (detail === 'short') return 'bare';
+): Promise<boolean> {
   const key = `${prefix}probe/${counters.newName()}`;
   const value = records.toValue(' '.repeat(Math.min(probeBytes, records.bytesMax - 8)));
   try {
     await store.atomic().set(key, value, { leaseId }).commit(reserve);
   } catch (error) {
-    if (isStoreFull(error)) return 'bare';
+    if (isStoreFull(error)) return false;
     throw error;
   }
   await store.atomic().delete(key).commit(reserve);
-  return 'short';
+  return true;
 }
 
-/** How many jobs to claim, if only jobs that have begun can make room. Others may be in their way. */
-export async function begunAmong(ledger: Ledger, wanted: number): Promise<number> {
-  let [begun, isFirst] = [0, true];
+/**
+ * Reports the `rejection`, and resolves when the first part of the reserve may have space again or
+ * the worker has stopped. All callers in a worker share one poll and one report.
+ */
+export function untilReserve(
+  ledger: Ledger,
+  presence: Presence,
+  rejection: unknown,
+): Promise<void> {
+  const poll = async (): Promise<void> => {
+    presence.report(fullStoreError(ledger, 'attempts', rejection));
+    do await pause(fullStoreRetryMs, presence.signal);
+    while (
+      // If the store fails in another way, the callers see that error when they retry their writes.
+      !presence.signal.aborted &&
+      !(await hasReserve(ledger, presence).catch(() => true))
+    );
+  };
+  const running = polls.get(presence) ?? poll().finally(() => polls.delete(presence));
+  polls.set(presence, running);
+  return running;
+}
+
+/**
+ * How many jobs to claim when only retries should start, because they need no more space if they
+ * fail again. Other jobs may be ahead of them, and are then claimed one at a time.
+ */
+export async function retriesAmong(ledger: Ledger, wanted: number): Promise<number> {
+  let [retries, isFirst] = [0, true];
   for await (const entry of ledger.entries({ prefix: 'waiting/', limit: ledger.limits.pageJobs })) {
-    if (hasBegun(ledger.jobOf(entry).record)) begun += 1;
+    if (hasRun(ledger.jobOf(entry).record)) retries += 1;
     else isFirst = false;
-    if (begun >= (isFirst ? wanted : 1)) break;
+    if (retries >= (isFirst ? wanted : 1)) break;
   }
-  return begun;
+  return retries;
 }
 
 /** Of a completed job. */
@@ -67,11 +119,9 @@ export function withoutResult(record: JobRecord): JobRecord {
 export function reduced<C extends Change>(change: C, detail: Detail): C {
   const { to } = change;
   if (to === undefined || detail === 'whole') return change;
-  if (to.state === 'completed') {
-    const kept = detail === 'short' ? { ...to, record: withoutResult(to.record) } : undefined;
-    return { ...change, to: kept };
-  }
-  const isCapped = detail === 'bare' && to.state !== 'failed' && hasBegun(change.job.record);
+  if (to.state === 'completed')
+    return { ...change, to: { ...to, record: withoutResult(to.record) } };
+  const isCapped = detail === 'bare' && to.state !== 'failed' && hasRun(change.job.record);
   const before = isCapped ? (change.job.record.error?.message.length ?? 0) : Infinity;
   const error =
     before > 0 && to.record.error && brief(to.record.error, Math.min(before, messageLength));
@@ -79,8 +129,7 @@ export function reduced<C extends Change>(change: C, detail: Detail): C {
   return { ...change, to: { ...to, record } };
 }
 
-/** Whether `result` will miss something of this job, so that the worker has to report it. */
+/** Whether storing the change with this detail drops a result, which the worker has to report. */
 export function losesResult({ to }: Change, detail: Detail): boolean {
-  if (to?.state !== 'completed' || detail === 'whole') return false;
-  return detail === 'bare' || to.record.result !== undefined;
+  return detail !== 'whole' && to?.record.result !== undefined;
 }

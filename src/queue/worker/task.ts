@@ -2,12 +2,16 @@
 
 import { after, afterReal, type Cancel, nowMs, pause } from '../../feature/ambient.js';
 import { ExponentialBackoff } from '../../time/backoff.js';
+import { isStoreFull } from '../changes.js';
 
 /** A long wait checks the wall clock at this interval, because that may jump. It calls no store. */
 const glanceMs = 60_000;
 const dayMs = 86_400_000;
 
-export const pauses = { min: 50, max: 5_000 } as const;
+const pauses = { min: 50, max: 5_000 } as const;
+
+/** No event announces free space, so a write that a full store rejected is retried this often. */
+export const fullStoreRetryMs = 500;
 
 /** What the tasks of a worker share. */
 export interface Scope {
@@ -16,10 +20,36 @@ export interface Scope {
   readonly report: (error: unknown) => void;
 }
 
+/**
+ * The pauses between the attempts of a failing step. While the store is full, the pause stays
+ * short so that work resumes promptly, and only the first rejection is reported.
+ */
+export class Retries {
+  readonly #backoff = new ExponentialBackoff(pauses);
+  #isStoreFull = false;
+
+  /** Records a failure, and returns whether to report it. */
+  noteFailure(error: unknown): boolean {
+    const wasStoreFull = this.#isStoreFull;
+    this.#isStoreFull = isStoreFull(error);
+    return !(wasStoreFull && this.#isStoreFull);
+  }
+
+  pause(signal: AbortSignal): Promise<void> {
+    const pauseMs = this.#backoff.next();
+    return pause(this.#isStoreFull ? Math.min(pauseMs, fullStoreRetryMs) : pauseMs, signal);
+  }
+
+  reset(): void {
+    this.#backoff.reset();
+    this.#isStoreFull = false;
+  }
+}
+
 export class Task {
   readonly #step: () => Promise<void>;
   readonly #scope: Scope;
-  readonly #backoff = new ExponentialBackoff(pauses);
+  readonly #retries = new Retries();
   #isWanted = false;
   #isRunning = false;
   #soon: Cancel | undefined;
@@ -80,11 +110,11 @@ export class Task {
       this.#soon = undefined;
       try {
         await this.#step();
-        this.#backoff.reset();
+        this.#retries.reset();
       } catch (error) {
-        if (!signal.aborted) report(error);
+        if (this.#retries.noteFailure(error) && !signal.aborted) report(error);
         this.#isWanted = true;
-        await pause(this.#backoff.next(), signal);
+        await this.#retries.pause(signal);
       }
     }
     this.#isRunning = false;
@@ -96,14 +126,14 @@ export async function persist(
   { signal, report }: Scope,
   step: () => Promise<unknown>,
 ): Promise<void> {
-  const backoff = new ExponentialBackoff(pauses);
+  const retries = new Retries();
   do {
     try {
       await step();
       return;
     } catch (error) {
-      if (!signal.aborted) report(error);
-      await pause(backoff.next(), signal);
+      if (retries.noteFailure(error) && !signal.aborted) report(error);
+      await retries.pause(signal);
     }
   } while (!signal.aborted);
 }

@@ -7,7 +7,6 @@ import { isRaftError, RaftError } from '../../errors.js';
 import { keepAlive, nowMs, pause } from '../../feature/ambient.js';
 import { callOptions } from '../../feature/arguments.js';
 import { checkOptions } from '../../options/options.js';
-import { ExponentialBackoff } from '../../time/backoff.js';
 import { CallDeadline } from '../../time/call-deadline.js';
 import { onAbort } from '../../time/on-abort.js';
 import { timedOut } from '../../time/waiting.js';
@@ -17,7 +16,6 @@ import { reserve } from '../changes.js';
 import { Handover } from '../groups/handover.js';
 import type { Ledger } from '../ledger.js';
 import { observer, unobserved } from '../observed.js';
-import { jobErrorOf } from '../records.js';
 import type { CloseOptions, Worker } from '../types.js';
 import { Successors } from '../upkeep/successors.js';
 import type { FailedBounds } from '../upkeep/trimming.js';
@@ -28,8 +26,9 @@ import { Listeners } from './listeners.js';
 import { Presence } from './presence.js';
 import { Slots } from './slots.js';
 import { turnToStart } from './start-line.js';
-import { pauses } from './task.js';
+import { Retries } from './task.js';
 import { Turns } from './turns.js';
+import { Warnings } from './warnings.js';
 
 export interface WorkerParts {
   readonly ledger: Ledger;
@@ -50,7 +49,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   readonly #closing = new AbortController();
   /** Aborted when `close` waits no longer for the handlers. */
   readonly #hurry = new AbortController();
-  readonly #warned = new Set<string>();
+  readonly #warnings: Warnings;
   readonly #slots = new Slots();
   readonly #listeners = new Listeners(this);
   readonly #ended: Promise<void>;
@@ -61,6 +60,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   constructor(parts: WorkerParts) {
     super();
     this.#parts = { ...parts, handler: inOwnContext(parts.handler) };
+    this.#warnings = new Warnings(parts.ledger.name);
     this.#ended = this.#run().finally(keepAlive());
     observer()?.methods(this, 'worker', ['close']);
   }
@@ -85,7 +85,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   async #run(): Promise<void> {
     const { ledger, concurrency, leaseTtlMs: ttlMs } = this.#parts;
     const { signal } = this.#closing;
-    const backoff = new ExponentialBackoff(pauses);
+    const retries = new Retries();
     const report = (error: unknown): void => this.#storeFailed(error);
     const startedAt = nowMs();
     // The program adds its listeners first.
@@ -99,14 +99,14 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
         const presence = new Presence(ledger, lease, { report, startedAt, concurrency });
         this.#presence = presence;
         await Promise.race([presence.renew(), aborted(signal, presence.signal)]);
-        backoff.reset();
+        retries.reset();
         if (!signal.aborted) await this.#serve(presence, endTurn);
       } catch (error) {
-        if (!signal.aborted) this.#storeFailed(error);
+        if (retries.noteFailure(error) && !signal.aborted) this.#storeFailed(error);
       }
       endTurn?.();
       if (this.#presence) await briefly(this.#presence.close());
-      await pause(backoff.next(), signal);
+      await retries.pause(signal);
     }
     if (this.#slots.taken > 0 && !this.#isStoreClosed && !this.#hasInterrupted) {
       // These handlers have called `finish`, and have outlasted the last lease.
@@ -174,16 +174,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   /** An event `error` without a listener would end the process. */
   #report(error: unknown): void {
     if (this.#listeners.has('error')) this.#listeners.tell('error', error);
-    else this.#warn(error);
-  }
-
-  #warn(error: unknown): void {
-    const { name, code = name, message } = jobErrorOf(error);
-    if (this.#warned.has(code)) return;
-    this.#warned.add(code);
-    const advice = "Listen to the worker's event 'error' to get each one.";
-    const said = `A worker of the queue ${JSON.stringify(this.#parts.ledger.name)} has met ${code}`;
-    process.emitWarning(`${said}: ${message}`, { code: 'BALSA_WORKER_ERROR', detail: advice });
+    else this.#warnings.emit(error);
   }
 }
 

@@ -23,7 +23,7 @@ type Backlog = ReturnType<typeof drawBacklog>;
 function drawBacklog(seed: number) {
   const prng = new Prng(seed).fork('backlog');
   return {
-    store: prng.pick(['roomy', 'full', 'reserve used', 'etcd']),
+    store: prng.pick(['roomy', 'full', 'reserve used', 'reserve exhausted', 'etcd']),
     jobs: 150,
     workers: prng.pick([1, 3, 12, 12]),
     concurrency: prng.pick([1, 2, 8]),
@@ -33,7 +33,7 @@ function drawBacklog(seed: number) {
       ...prng.pick([{}, {}, { activeMax: 5 }, { activeMax: 20 }, { activeMax: 1_000 }]),
       ...prng.pick([{}, ...[20, 100, 10_000].map((startsMax) => ({ startsMax, windowMs: 2_000 }))]),
     },
-    ending: prng.pick(['returns', 'returns', 'finishes', 'throws once']),
+    ending: prng.pick(['returns', 'returns', 'finishes', 'throws once', 'throws always']),
     isKept: prng.chance(0.5),
     stepMs: prng.pick([0, 0, -hourMs, -50_000, hourMs]),
     /** Between the starts of two workers. */
@@ -54,6 +54,7 @@ export async function runBacklog(seed: number, given: Partial<Backlog> = {}) {
         : { store: sim.cluster, run: sim.run };
     await addJobs(stage.store, plan);
     if (isFull) await fill(stage.store, plan.store === 'full' ? undefined : reserveBytes);
+    if (plan.store === 'reserve exhausted') await exhaustReserve(stage.store);
     cost = await drain(stage, plan).catch((error) => {
       throw new Error(`${error.message} with ${JSON.stringify(plan)}`);
     });
@@ -63,12 +64,13 @@ export async function runBacklog(seed: number, given: Partial<Backlog> = {}) {
 
 async function addJobs(
   store,
-  { jobs, groups, priorities, limits, isKept }: Backlog,
+  { jobs, groups, priorities, limits, isKept, ending }: Backlog,
 ): Promise<void> {
   const queue = openQueue(store, 'q');
   await queue.setLimits(limits);
   const optionsOf = (at: number) => ({
     ...{ backoffMs: 0, priority: (at % 7) % priorities },
+    ...(ending === 'throws always' && { attemptsMax: 2 }),
     ...(groups && { group: `${at % groups}` }),
     ...(isKept && { keepMs: 24 * hourMs }),
   });
@@ -85,6 +87,18 @@ export async function fill(store, reserveBytes: number | undefined): Promise<voi
       .catch((error) => assert.equal(error.code, 'RAFT_OVERLOADED'));
   for (const bytes of [60_000, 6_000, 1_100])
     for (let at = 0; at < 30 && (await isStored(`~${bytes}/${at}`, bytes)); at += 1);
+}
+
+/** After `fill`, uses up the second part of the reserve, so that no failure or kept job fits. */
+export async function exhaustReserve(store, askedBytes = reserveBytes): Promise<void> {
+  const isStored = (key: string, bytes: number) =>
+    store
+      .atomic()
+      .set(key, 'x'.repeat(bytes))
+      .commit({ reserveBytes: askedBytes })
+      .catch((error) => assert.equal(error.code, 'RAFT_OVERLOADED'));
+  for (const bytes of [900, 0])
+    for (let at = 0; await isStored(`~${askedBytes}/${bytes}/${at}`, bytes); at += 1);
 }
 
 /** The same store, which counts its atomic writes. */
@@ -111,38 +125,47 @@ async function drain({ store, run }, plan: Backlog) {
     if (isKept) void job.progress('x'.repeat(4_000));
     one.endMs = nowMs();
     if (ending === 'throws once' && job.attempt === 1) throw new Error('x'.repeat(2_000));
+    if (ending === 'throws always') throw new Error('x'.repeat(40 * job.attempt));
     if (ending === 'finishes') await job.finish(() => {});
     return 'x'.repeat(800);
   }
   function stepClocks(): void {
     for (const thread of threads) thread.skewMs = (thread.skewMs ?? 0) + stepMs;
   }
-  let completed = 0;
+  let [ended, isWaitingForSpace, hasFreedSpace] = [0, false, false];
+  function noteError({ code, message }): void {
+    if (code !== 'RAFT_OVERLOADED') errors.push(message);
+    isWaitingForSpace ||= message.includes('until there is space');
+  }
   for (let at = 0; at < plan.workers; at += 1) {
     await run(`w${at}`, (own) => {
       threads.push(current());
       openQueue(counting(own, cost), 'q')
         .work(handler, { concurrency })
-        .on('completed', () => (completed += 1))
-        .on('error', (error) => error.code !== 'RAFT_OVERLOADED' && errors.push(error.message));
+        .on('completed', () => (ended += 1))
+        .on('failed', (_job, _error, state) => (ended += Number(state === 'failed')))
+        .on('error', noteError);
     });
     if (plan.gapMs) await sleep(plan.gapMs);
   }
   // No start waits for longer than two windows, whatever the clock does.
-  for (const beginMs = nowMs(); completed < jobs; await sleep(50))
-    assert.ok(
-      nowMs() < (runs.at(-1)?.beginMs ?? beginMs) + 6_000,
-      `stalled after ${completed} jobs`,
-    );
+  for (let sinceMs = nowMs(); ended < jobs; await sleep(50)) {
+    if (nowMs() < Math.max(runs.at(-1)?.beginMs ?? 0, sinceMs) + 6_000) continue;
+    // Jobs may wait for space if the reserve is used up and a worker has reported it.
+    const mayWait = /reserve/.test(plan.store) && isWaitingForSpace && !hasFreedSpace;
+    assert.ok(mayWait, `stalled after ${ended} jobs`);
+    await store.delete({ prefix: '~' });
+    [sinceMs, hasFreedSpace] = [nowMs(), true];
+  }
   assert.deepEqual(errors, []);
   checkRuns(runs, plan);
-  await checkStore(store, plan);
+  await checkStore(store, plan, hasFreedSpace);
   return { ...cost, ms: runs.at(-1).endMs - runs[0].beginMs };
 }
 
 function checkRuns(runs, { jobs, ending, limits, stepMs }: Backlog): void {
   const { activeMax = Infinity, startsMax, windowMs } = limits;
-  assert.equal(runs.length, ending === 'throws once' ? 2 * jobs : jobs);
+  assert.equal(runs.length, ending.startsWith('throws') ? 2 * jobs : jobs);
   // A window that a step of the clock has cut in two may have the starts of both.
   const most = stepMs === 0 ? startsMax : 2 * startsMax;
   for (const [at, { data, group, beginMs }] of runs.entries()) {
@@ -157,12 +180,15 @@ function checkRuns(runs, { jobs, ending, limits, stepMs }: Backlog): void {
   }
 }
 
-async function checkStore(store, plan: Backlog): Promise<void> {
+async function checkStore(store, plan: Backlog, hasFreedSpace: boolean): Promise<void> {
   const queue = openQueue(store, 'q');
-  assert.deepEqual(await queue.counts(), { waiting: 0, delayed: 0, active: 0, failed: 0 });
+  const failed = plan.ending === 'throws always' ? plan.jobs : 0;
+  assert.deepEqual(await queue.counts(), { waiting: 0, delayed: 0, active: 0, failed });
+  assert.equal((await queue.jobs('failed', { limit: 1_000 })).jobs.length, failed);
   const { jobs } = await queue.jobs('completed', { limit: 1_000 });
   const results = jobs.filter(({ result }) => result).length;
-  if (plan.store !== 'reserve used') assert.equal(jobs.length, plan.isKept ? plan.jobs : 0);
+  assert.equal(jobs.length, plan.isKept ? plan.jobs - failed : 0);
   if (/roomy|etcd/.test(plan.store)) assert.equal(results, jobs.length);
-  else assert.ok(results < plan.jobs / 2, `a full store has taken ${results} results`);
+  else if (!hasFreedSpace)
+    assert.ok(results < plan.jobs / 2, `a full store has taken ${results} results`);
 }

@@ -1,0 +1,230 @@
+/**
+ * When the store and its reserve are full, jobs wait and none is discarded. The tests run under
+ * virtual time, where a sleep is exact and costs nothing.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { changeFailedJobs } from '../../src/queue/bulk.js';
+import { openQueue } from '../../src/queue/index.js';
+import { exhaustReserve, fill } from '../generated/queue/backlog.js';
+import { simulateEach } from '../lab/test/many-seeds.js';
+import { sized, soak } from '../soak.js';
+import { endOf, kept, settle, upTo } from './cases.js';
+import { none } from './helpers.js';
+
+const once = { attemptsMax: 1 };
+const fail = () => Promise.reject(new Error('no mail server'));
+/** A worker retries every 500 ms, and then needs a few commits. */
+const resumeMs = 1_000;
+/** Long enough for a backoff to reach its maximum of 5 s. */
+const outageMs = 12_000;
+/** A worker stops starting new jobs when this many are waiting for space. */
+const parkedJobs = 32;
+
+function inSmallStore(run) {
+  const sizes = { storeBytesMax: 2 ** 17 };
+  return simulateEach({ seeds: [1], faults: 'none', shrink: false, size: 1, sizes }, (sim) => {
+    const store = sim.cluster;
+    const queue = openQueue(store, 'q');
+    const [runs, errors] = [[], []];
+    const work = (handler, options = {}) =>
+      queue
+        .work((job) => runs.push(job.id) && handler(job), options)
+        .on('error', (error) => errors.push(error));
+    const useUpSpace = () => fill(store, 2 ** 20).then(() => exhaustReserve(store));
+    const freeSpace = () => store.delete({ prefix: '~' });
+    return run({ sim, store, queue, work, runs, errors, useUpSpace, freeSpace });
+  });
+}
+
+/** Leaves 10 large failed jobs and a kept one, and a backlog of 40 jobs that are about to fail. */
+async function prepareOutage({ queue, work, runs, useUpSpace }): Promise<string[]> {
+  const failed = await queue.addMany(Array(10).fill('x'.repeat(4_000)), once);
+  await queue.add('kept', { ...kept, id: 'kept' });
+  const worker = work(({ id }) => id === 'kept' || fail());
+  await settle();
+  await worker.close();
+  runs.length = 0;
+  await queue.addMany(upTo(40), once);
+  await useUpSpace();
+  return failed;
+}
+
+sized(
+  'a full store keeps its failed and completed jobs, and the worker says why it waits @slow',
+  (t) =>
+    inSmallStore(async (world) => {
+      const { queue, work, runs, errors, freeSpace } = world;
+      await prepareOutage(world);
+
+      work(fail, { concurrency: 40 });
+      await settle();
+
+      t.deepEqual(await queue.counts(), { ...none, active: 40, failed: 10 });
+      t.like(await queue.job('kept'), { state: 'completed' });
+      t.is(errors.length, 1);
+      t.like(errors[0], { code: 'RAFT_OVERLOADED', details: { resource: 'store' } });
+      t.regex(errors[0].message, /"q".* until there is space .*delete keys/);
+      await freeSpace();
+      await sleep(resumeMs);
+      t.deepEqual([await queue.counts(), runs.length], [{ ...none, failed: 50 }, 40]);
+    }),
+);
+
+const inBulk = (store, verb) =>
+  changeFailedJobs({ store, name: 'q' }, verb, new AbortController().signal);
+const remedies = {
+  'deleting other keys': [({ freeSpace }) => freeSpace(), 50],
+  remove: [({ queue }, ids) => Promise.all(ids.map((id) => queue.remove(id))), 40],
+  'queue remove --all-failed': [({ store }) => inBulk(store, 'remove'), 40],
+  clear: [({ queue }) => queue.clear(), 0],
+};
+
+for (const [title, [remedy, failed]] of Object.entries(remedies)) {
+  soak(`a queue that waits for space resumes promptly after ${title}`, (t) =>
+    inSmallStore(async (world) => {
+      const { queue, work, runs } = world;
+      const ids = await prepareOutage(world);
+      work(fail);
+      await sleep(outageMs);
+      t.is(runs.length, parkedJobs);
+
+      await remedy(world, ids);
+      await sleep(resumeMs);
+
+      t.deepEqual(await queue.counts(), { ...none, failed });
+      t.is(new Set(runs).size, runs.length);
+    }),
+  );
+}
+
+soak('retrying the failed jobs after an outage frees space for a waiting queue', (t) =>
+  inSmallStore(async (world) => {
+    const { store, queue, work } = world;
+    await prepareOutage(world);
+    let isDown = true;
+    work(() => isDown && fail());
+    await sleep(outageMs);
+
+    isDown = false;
+    await inBulk(store, 'retry');
+    await settle();
+
+    t.deepEqual(await queue.counts(), { ...none, failed: parkedJobs });
+  }),
+);
+
+soak('a waiting worker makes a few small commits per second, and reports one error', (t) =>
+  inSmallStore(async (world) => {
+    const { store, work, errors } = world;
+    await prepareOutage(world);
+    work(fail, { concurrency: 40 });
+    await settle();
+    const atomic = store.atomic.bind(store);
+    let commits = 0;
+    store.atomic = () => ++commits && atomic();
+
+    await sleep(10_000);
+
+    // Twice per second, one job is tried in each of its three forms.
+    t.true(commits > 0 && commits <= 10 * 2 * 3, `${commits}`);
+    t.is(errors.length, 1);
+  }),
+);
+
+for (const moment of ['starts', 'claims']) {
+  soak(`a worker that ${moment} without any reserve resumes promptly`, (t) =>
+    inSmallStore(async ({ store, queue, work, errors, useUpSpace, freeSpace }) => {
+      await queue.add(0, { delayMs: 5_000, group: 'g' });
+      if (moment === 'claims') work(() => {});
+      await useUpSpace();
+      await exhaustReserve(store, 1_024);
+      if (moment === 'starts') work(() => {});
+      await sleep(5_000 + outageMs);
+      t.is((await queue.metrics()).completedTotal, 0);
+
+      await freeSpace();
+      await sleep(resumeMs);
+
+      t.is((await queue.metrics()).completedTotal, 1);
+      t.is(errors.length, 1);
+    }),
+  );
+}
+
+const completions = {
+  returns: () => {},
+  'calls finish': (job) => job.finish((tx) => tx.increment('sent')),
+};
+
+for (const [way, handler] of Object.entries(completions)) {
+  soak(`a kept job whose handler ${way} waits for space, and runs once`, (t) =>
+    inSmallStore(async ({ queue, work, runs, errors, useUpSpace, freeSpace }) => {
+      await queue.addMany(upTo(40), { ...kept, ...once });
+      await useUpSpace();
+      work(handler, { concurrency: 8 });
+      await sleep(outageMs);
+      t.is(errors.length, 1);
+
+      await freeSpace();
+      await sleep(resumeMs);
+
+      t.deepEqual([await queue.counts(), runs.length], [none, 40]);
+      t.is((await queue.jobs('completed')).jobs.length, 40);
+    }),
+  );
+
+  soak(`a closing worker stores a kept job whose handler ${way}, even without space`, (t) =>
+    inSmallStore(async ({ queue, work, useUpSpace }) => {
+      await queue.add(0, { ...kept, id: 'a' });
+      await useUpSpace();
+      const worker = work(handler);
+      await settle();
+
+      await Promise.race([worker.close(), settle()]);
+
+      t.like(await queue.job('a'), { state: 'completed' });
+    }),
+  );
+}
+
+soak('a finish that waits for space obeys its timeout, its signal and cancel', (t) =>
+  inSmallStore(async ({ queue, work, useUpSpace }) => {
+    const ids = await queue.addMany(upTo(3), { ...kept, ...once });
+    await useUpSpace();
+    const controller = new AbortController();
+    const options = [{ timeoutMs: 100 }, { signal: controller.signal }, {}];
+    const ends = [];
+    const finish = async (job) => {
+      ends[job.data] = await endOf(job.finish(() => {}, options[job.data]));
+    };
+    work(finish, { concurrency: 3 });
+    await settle();
+
+    controller.abort(new Error('aborted'));
+    await queue.cancel(ids[2]);
+    await sleep(100);
+
+    t.deepEqual(ends, ['RAFT_OVERLOADED', 'aborted', 'RAFT_JOB_CANCELLED']);
+  }),
+);
+
+soak(
+  'the final errors of snoozed jobs wait for space, and leave the last part of the reserve',
+  (t) =>
+    inSmallStore(async ({ queue, work, runs, useUpSpace, freeSpace }) => {
+      await queue.addMany(upTo(50), once);
+      let isDown = false;
+      work((job) => (isDown ? fail() : job.snooze(outageMs)));
+      await settle();
+      await useUpSpace();
+      isDown = true;
+      await sleep(outageMs);
+      const { active, failed } = await queue.counts();
+      t.deepEqual([active, runs.length], [parkedJobs, 50 + failed + parkedJobs]);
+
+      await freeSpace();
+      await sleep(resumeMs);
+
+      t.deepEqual(await queue.counts(), { ...none, failed: 50 });
+    }),
+);
