@@ -26,7 +26,7 @@ import type { EngineBounds } from './engine-bounds.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
 import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Page, PageQuery, RawEntry } from './operation.js';
-import { optionalRead } from './optional-read.js';
+import { optionalRead, optionalWrite } from './optional-read.js';
 import { type Hold, type Holder, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
 import { rejectSoon } from './refusal.js';
@@ -80,6 +80,8 @@ export class TransactionRun implements BalsaTransaction {
   readonly reads: Map<string, Observation> = new Map();
   readonly ranges: RangeRead[] = [];
   readonly writes: Map<string, Write> = new Map();
+  /** The keys that were set with `optionalWrite`. */
+  optionalWrites: Map<string, Write> | undefined;
   /** The store itself has answered since the transaction began, and not only a key lock. */
   isProven = true;
   /** The history that the run needs is forgotten. */
@@ -205,16 +207,20 @@ export class TransactionRun implements BalsaTransaction {
     return count;
   }
 
-  set(key: Key, value: Value, options?: ExpiryOptions): void {
+  set(key: Key, value: Value, options?: ExpiryOptions, mode?: unknown): void {
     const bytes = this.#keyOf(key);
     checkValue(value);
     const { ttlMs, leaseId, keepTtl } = checkOption(this.#engine.options.expiry, '', options);
     const { codec, valueBytesMax, outstanding } = this.#engine;
-    this.#write(nameOf(key, bytes), () => {
+    const writeOf = (): Write => {
       outstanding.admit(this.#bytes);
       const encoded = codec.encode(value, valueBytesMax);
       return { kind: 'set', key: bytes, value: encoded, ttlMs, leaseId, keepTtl };
-    });
+    };
+    if (mode === optionalWrite) {
+      this.optionalWrites ??= new Map();
+      this.optionalWrites.set(nameOf(key, bytes), writeOf());
+    } else this.#write(nameOf(key, bytes), writeOf);
   }
 
   delete(key: Key, extra?: never): void {
@@ -248,8 +254,17 @@ export class TransactionRun implements BalsaTransaction {
     }
   }
 
+  /** For a commit that is too large. Returns whether it had optional writes. */
+  dropOptionalWrites(): boolean {
+    const hadWrites = this.optionalWrites !== undefined;
+    this.optionalWrites = undefined;
+    return hadWrites;
+  }
+
   /** For a commit that is too large. Returns whether it has fewer checks now. */
   dropOptionalReads(): boolean {
+    // Optional writes may depend on these reads.
+    this.dropOptionalWrites();
     const { size } = this.reads;
     for (const name of this.#optional ?? []) this.reads.delete(name);
     return this.reads.size < size;

@@ -312,6 +312,9 @@ class Runs<T> implements RunOwner {
     }
     for (const guard of guards) operations.push(guard);
     for (const write of writes.values()) operations.push(write);
+    if (run.optionalWrites && writes.size > 0) {
+      for (const [name, write] of run.optionalWrites) if (!writes.has(name)) operations.push(write);
+    }
     run.release();
     this.#contender.sent();
     const request = commit(operations, this.call);
@@ -326,7 +329,7 @@ class Runs<T> implements RunOwner {
       },
       (error) => {
         // Only the engine knows the bytes of a commit, and what etcd counts as a check.
-        if (isRefusedForSize(error) && run.dropOptionalReads()) {
+        if (isRefusedForSize(error) && (run.dropOptionalWrites() || run.dropOptionalReads())) {
           this.#write = undefined;
           return this.#commit(run, guards);
         }

@@ -9,9 +9,9 @@ import { newToken } from '../feature/ambient.js';
 import { checkOwn } from '../feature/arguments.js';
 import { allSettled } from '../runtime/promises.js';
 import { onAbort } from '../time/on-abort.js';
-import { noReserve, Room, reserve } from './changes.js';
+import { noReserve, Room } from './changes.js';
 import { addWithin } from './edits.js';
-import { raiseHints } from './groups/hints.js';
+import { raiseHints, raiseHintsWithin } from './groups/hints.js';
 import { generatedId, nextPath, pathsOf, rankOf, suffixOf } from './keys.js';
 import type { Ledger, WorkerRecord } from './ledger.js';
 import type { JobRecord, SizedBody } from './records.js';
@@ -123,11 +123,12 @@ export class Adder {
     return position;
   }
 
-  /** Call it before the commit of these jobs. Only a transaction can add them to a full store. */
+  /** Call it before the commit of these jobs. */
   async hint(jobs: readonly NewJob[], tx?: BalsaTransaction): Promise<void> {
     const ofGroups = jobs.filter(({ body }) => body.group !== undefined);
     const priority = ofGroups.reduce((top, job) => Math.max(top, job.priority), 0);
-    await raiseHints(this.#ledger, { priority }, tx ? reserve : noReserve);
+    if (tx) await raiseHintsWithin(tx, this.#ledger, { priority });
+    else await raiseHints(this.#ledger, { priority }, noReserve);
   }
 
   #suffixOf(group: string | undefined): string {

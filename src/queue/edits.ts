@@ -103,7 +103,7 @@ function writeWithin(
   const run = async (): Promise<boolean> => {
     const decided = await decide();
     if (decided === undefined) return false;
-    await hintAt(ledger, decided.changes);
+    await hintAt(ledger, decided.changes, tx);
     signal?.throwIfAborted();
     const writer = JobWriter.within(tx, ledger);
     for (const change of decided.changes) writer.change(fitted(ledger, change).change);
