@@ -9,7 +9,7 @@ import { exhaustReserve, fill } from '../generated/queue/backlog.js';
 import { simulateEach } from '../lab/test/many-seeds.js';
 import { sized, soak } from '../soak.js';
 import { endOf, kept, settle, upTo } from './cases.js';
-import { none } from './helpers.js';
+import { drainedSoon, none, virtually } from './helpers.js';
 
 const once = { attemptsMax: 1 };
 const fail = () => Promise.reject(new Error('no mail server'));
@@ -227,4 +227,29 @@ soak(
 
       t.deepEqual(await queue.counts(), { ...none, failed: 50 });
     }),
+);
+
+soak('unwritten failures keep their slots, so they cannot pile up before the store is full', (t) =>
+  virtually(
+    async ({ store, queue }) => {
+      // One commit can claim 200 jobs of this size, but holds only about 130 of their failures.
+      const concurrency = 200;
+      await queue.addMany(Array(800).fill('x'.repeat(800)), once);
+      const activeCounts = [];
+      let runs = 0;
+
+      queue.work(
+        () => {
+          if (++runs % 50 === 0)
+            activeCounts.push(store.count({ prefix: 'balsa-queue/v1/q/active/' }));
+          throw 'no mail server';
+        },
+        { concurrency },
+      );
+      await drainedSoon(queue);
+
+      t.is(Math.max(...(await Promise.all(activeCounts))), concurrency);
+    },
+    { size: 1 },
+  ),
 );

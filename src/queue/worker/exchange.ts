@@ -80,8 +80,9 @@ export class Exchange {
     const allowed = allowance
       ? Math.min(allowance.starts, allowance.slots + batch.count + parked)
       : wanted;
-    // A limit is ample only as long as no worker has more active jobs than slots.
-    const free = limiter.isAmple ? wanted - (pending - batch.count) : wanted;
+    // Endings that do not fit into this commit keep their slots. Otherwise they could pile up in
+    // memory, and a worker would have more active jobs than an ample limit assumes.
+    const free = wanted - (pending - batch.count);
     const limit = Math.min(allowed, free, this.#roomIn(batch, endings));
     if (limit > 0) {
       const booking = allowance && limiter.book(batch, allowance, limit);
