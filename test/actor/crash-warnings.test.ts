@@ -2,6 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import type { Child } from '../../src/actor/supervisor/child.js';
+import { CrashWarnings } from '../../src/actor/supervisor/crash-warnings.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
 import { systemClock } from '../../src/time/clock.js';
@@ -103,6 +104,35 @@ test.serial('each actor warns once a minute, and counts the crashes between @slo
     'the actor a has crashed: out of ink',
     'the actor b has crashed: out of ink',
     'the actor a has crashed (3 times since the last warning): out of ink',
+  ]);
+});
+
+test.serial('a different error of the same actor gets its own warning @slow', async (t) => {
+  const { supervisor, fail, messages } = supervise(t);
+  const child = await supervisor.start({ id: 'a', worker });
+
+  for (const message of ['out of ink', 'paper jam', 'out of ink']) await fail(child, message);
+
+  t.deepEqual(await messages(), [
+    'the actor a has crashed: out of ink',
+    'the actor a has crashed: paper jam',
+  ]);
+});
+
+test.serial('an actor whose errors all differ warns five times a minute', async (t) => {
+  const { messages } = supervise(t);
+  let nowMs = 0;
+  const warnings = new CrashWarnings({ ...systemClock, nowMs: () => nowMs });
+  const crash = (id: number) =>
+    warnings.report('a', { reason: 'error', error: { name: 'Error', message: `job ${id}` } });
+
+  for (let id = 0; id < 100; id += 1) crash(id);
+  nowMs = 60_000;
+  crash(100);
+
+  t.deepEqual(await messages(), [
+    ...[0, 1, 2, 3, 4].map((id) => `the actor a has crashed: job ${id}`),
+    'the actor a has crashed (96 times since the last warning): job 100',
   ]);
 });
 

@@ -69,6 +69,27 @@ test.serial('a watch that has fallen behind warns, reports what is new, and goes
   t.deepEqual(events, ['update missed', 'remove old']);
 });
 
+test.serial('a watch warns about a gap even right after another failure', async (t) => {
+  const codes: string[] = [];
+  const { emitWarning } = process;
+  process.emitWarning = (_message, { code }) => void codes.push(code);
+  t.teardown(() => Object.assign(process, { emitWarning }));
+  await using store = await openStore(options);
+  const failures = ['RAFT_TIMEOUT', 'RAFT_COMPACTED'] as const;
+  const watch = store.watch.bind(store);
+  let attempts = 0;
+  store.watch = (...given) => {
+    const code = failures[attempts++];
+    if (code !== undefined) throw new RaftError(code, 'the watch failed');
+    return watch(...given);
+  };
+
+  await balsaDriver({ store }).watch(() => {});
+  await until(() => attempts > failures.length);
+
+  t.deepEqual(codes, [...failures]);
+});
+
 test.serial('the driver refuses bad options and bad items, and writes nothing', async (t) => {
   await using store = await openStore(options);
   const driver = balsaDriver({ store });

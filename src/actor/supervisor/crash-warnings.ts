@@ -4,15 +4,26 @@ import { printableLines } from '../../runtime/printable.js';
 import { type Clock, mainProcess } from '../../time/clock.js';
 import type { DownNotice } from '../down-notice.js';
 
-/** A child that crashes again and again warns once in this time. */
+/** A child that keeps crashing with the same error causes one warning in this interval. */
 const warningIntervalMs = 60_000;
+/** The number of different errors reported per interval. Messages often contain ids. */
+const errorsMax = 5;
+/** The number of intervals that are remembered. The oldest one is dropped first. */
+const intervalsMax = 1_024;
+
+interface Interval {
+  readonly startMs: number;
+  readonly errors: Set<string>;
+  /** The number of crashes without a warning since the last warning. */
+  skipped: number;
+}
 
 const advice = 'To handle this yourself, use supervisor.subscribe() or supervisor.monitor().';
 
 export class CrashWarnings {
   readonly #clock: Clock;
-  /** The last warning about each child and reason, and how many were left out since. */
-  readonly #last = new Map<string, { readonly atMs: number; skipped: number }>();
+  /** The current interval of each child and reason, oldest first. */
+  readonly #intervals = new Map<string, Interval>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -23,19 +34,34 @@ export class CrashWarnings {
     if (reason !== 'error' && reason !== 'gave-up') return;
     const what = reason === 'error' ? 'has crashed' : 'has died too often, and stays down';
     const subject = `the actor ${id} ${what}`;
-    const last = this.#last.get(subject);
-    const atMs = this.#clock.nowMs();
-    if (last !== undefined && atMs - last.atMs < warningIntervalMs) {
-      last.skipped += 1;
+    const interval = this.#intervalOf(subject);
+    const { errors, skipped } = interval;
+    const errorKey = `${error?.name}: ${error?.message}`;
+    if (errors.has(errorKey) || errors.size >= errorsMax) {
+      interval.skipped += 1;
       return;
     }
-    this.#last.set(subject, { atMs, skipped: 0 });
-    const count = last?.skipped ? ` (${last.skipped + 1} times since the last warning)` : '';
+    errors.add(errorKey);
+    interval.skipped = 0;
+    const count = skipped > 0 ? ` (${skipped + 1} times since the last warning)` : '';
     const text = `${subject}${count}${error ? `: ${error.message}` : ''}`;
     mainProcess.emitWarning(printableLines(text), {
       code: 'BALSA_ACTOR_CRASHED',
       detail: error ? `${printableLines(stacksOf(error))}\n${advice}` : advice,
     });
+  }
+
+  #intervalOf(subject: string): Interval {
+    const intervals = this.#intervals;
+    const last = intervals.get(subject);
+    const startMs = this.#clock.nowMs();
+    if (last !== undefined && startMs - last.startMs < warningIntervalMs) return last;
+    intervals.delete(subject);
+    const [oldest = ''] = intervals.keys();
+    if (intervals.size >= intervalsMax) intervals.delete(oldest);
+    const interval = { startMs, errors: new Set<string>(), skipped: last?.skipped ?? 0 };
+    intervals.set(subject, interval);
+    return interval;
   }
 }
 

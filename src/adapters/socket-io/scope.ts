@@ -85,11 +85,12 @@ export class Scope {
     this.report(isRaftError(cause) ? cause.code : code, effect, { reason, cause });
   }
 
-  /** Failures with the same `effect` are of one kind. */
+  /** Failures with the same `code` and `effect` are of one kind. */
   report(code: ErrorCode, effect: string, why: { reason: string; cause?: unknown }): void {
     const nowMs = systemClock.nowMs();
-    if (nowMs < (this.#reportedMs.get(effect) ?? -Infinity) + reportIntervalMs) return;
-    this.#reportedMs.set(effect, nowMs);
+    const kind = `${code} ${effect}`;
+    if (nowMs < (this.#reportedMs.get(kind) ?? -Infinity) + reportIntervalMs) return;
+    this.#reportedMs.set(kind, nowMs);
     const { reason, ...cause } = why;
     const error = new RaftError(code, `the adapter for socket.io ${effect}: ${reason}`, cause);
     try {

@@ -43,7 +43,8 @@ export class ItemWatch {
 
   async #run(): Promise<void> {
     let hasGap = false;
-    let warnedAt: number | undefined;
+    /** The error codes that have been reported since the watch last made progress. */
+    let warned = { revision: this.#revision, codes: new Set<string | undefined>() };
     while (!this.#signal.aborted) {
       try {
         if (hasGap) await this.#scan(this.#keys.prefix, this.#revision);
@@ -53,11 +54,13 @@ export class ItemWatch {
         if (this.#signal.aborted || isRaftError(error, 'RAFT_STOPPED')) return;
         const code = isRaftError(error) ? error.code : undefined;
         hasGap ||= code === 'RAFT_COMPACTED' || code === 'RAFT_INVALID_OPTION';
-        if (warnedAt === this.#revision) {
+        if (warned.revision !== this.#revision)
+          warned = { revision: this.#revision, codes: new Set() };
+        if (warned.codes.has(code)) {
           await sleep(systemClock, retryDelayMs, { signal: this.#signal });
           continue;
         }
-        warnedAt = this.#revision;
+        warned.codes.add(code);
         const effect = hasGap ? 'may have missed removals, and continues' : 'retries';
         process.emitWarning(`the watch of unstorage ${effect}: ${Object(error).message}`, { code });
       }

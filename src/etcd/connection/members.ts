@@ -26,7 +26,9 @@ const patienceMs = 3_000;
 /** The tests have run on etcd 3.4 to 3.7. An older one is refused, and a newer one warned of. */
 const oldestMinor = 4;
 const newestMinor = 7;
-let hasWarned = false;
+/** The minor versions that have caused a warning. Servers choose them, so their number is limited. */
+const warnedVersions = new Set<string>();
+const versionWarningLimit = 8;
 
 /** What one member has said. */
 interface Word {
@@ -191,8 +193,9 @@ function compareTo(version: string, minor: number): number {
 }
 
 function warnOf(version: string): void {
-  if (hasWarned) return;
-  hasWarned = true;
+  const minorVersion = `${/^\d+\.\d+/.exec(version)}`;
+  if (warnedVersions.has(minorVersion) || warnedVersions.size >= versionWarningLimit) return;
+  warnedVersions.add(minorVersion);
   const message =
     `etcd ${/^[\d.]+/.exec(version)} is newer than 3.${newestMinor}, the newest that this release ` +
     'of balsa was tested with; test your program on it, or upgrade balsa';

@@ -36,7 +36,8 @@ export class MachineCheck implements Maker {
   #sharing: string | undefined;
   #stateBytes = 0;
   #hasFailed = false;
-  #hasWarned = false;
+  /** The remedies of the warnings so far. Each kind of finding has its own. */
+  readonly #warnedRemedies = new Set<string>();
 
   constructor(name: string, url: string, make: () => Machine) {
     this.#title = name === '' ? 'the state machine' : `the state machine ${describe(name)}`;
@@ -152,8 +153,8 @@ export class MachineCheck implements Maker {
   }
 
   #warn(finding: string, remedy: string): void {
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
+    if (this.#warnedRemedies.has(remedy)) return;
+    this.#warnedRemedies.add(remedy);
     const advice = `${remedy}: the corruption check compares the bytes of snapshots.`;
     const text = `in ${this.#title}, ${finding}\n${advice}`;
     mainProcess.emitWarning(text, { code: 'BALSA_MACHINE_ORDER' });

@@ -87,7 +87,7 @@ sized('no seed accuses a correct machine @slow', async (t) => {
   }
 });
 
-test('another order or encoding gets one warning, and fails no seed @slow', async (t) => {
+test.serial('another order or encoding gets one warning, and fails no seed @slow', async (t) => {
   const codes: string[] = [];
   const { emitWarning } = process;
   process.emitWarning = (_text, { code }) => void codes.push(code);
@@ -97,6 +97,19 @@ test('another order or encoding gets one warning, and fails no seed @slow', asyn
   await simulate({ seeds: 2, machines: machinesOf('two forms') }, fill);
 
   t.deepEqual(codes, ['BALSA_MACHINE_ORDER', 'BALSA_MACHINE_ORDER']);
+});
+
+test.serial('a warning about the encoding does not hide one about the order @slow', async (t) => {
+  const texts: string[] = [];
+  const { emitWarning } = process;
+  process.emitWarning = (text) => void texts.push(text);
+  t.teardown(() => Object.assign(process, { emitWarning }));
+
+  await simulate({ seeds: 8, machines: machinesOf('two forms, reversed') }, fill);
+
+  t.is(texts.length, 2);
+  t.regex(texts.join(), /v8\.serialize gives different bytes/);
+  t.regex(texts.join(), /restore changes an order/);
 });
 
 /** A machine without a state. */
