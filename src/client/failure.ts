@@ -4,6 +4,7 @@
  */
 
 import { type ErrorCode, isRaftError, RaftError, unpackError } from '../errors.js';
+import { onceSizingAdvice } from '../store/once-sizing.js';
 import type { Batch, LastWord } from './batches/batch.js';
 import type { NodeFailure } from './routing/failure-board.js';
 import type { Routing } from './routing/routing.js';
@@ -173,14 +174,17 @@ export function storeFull(usage: Buffer, note = ''): RaftError {
 }
 
 function adviceOnRecords(usage: Buffer): string {
-  const [records, keys, recordBytes, bytes] = [0, 8, 16, 24].map((at) => usage.readDoubleLE(at));
+  const [count = 0, keys, byteLength = 0, bytes] = [0, 8, 16, 24].map((at) =>
+    usage.readDoubleLE(at),
+  );
   return (
-    `the records of once are ${records} of its ${keys} keys, and ${recordBytes} of its ${bytes} ` +
-    'bytes. They stay until they expire, so give new writes a shorter once.ttlMs. To free their ' +
-    'room now, call store.delete(onceRange) or run "balsa delete --once-records"; a repeat of an ' +
-    'earlier write is then done again. Or delete keys, or raise storeBytesMax'
+    `the records of once are ${count} of its ${keys} keys, and ${byteLength} of its ${bytes} ` +
+    `bytes. ${onceSizingAdvice({ count, byteLength })} To free space immediately, delete other ` +
+    'keys, or delete the records with store.delete(onceRange) or "balsa delete --once-records". ' +
+    'A retry of a write whose record was deleted is applied again'
   );
 }
+
 /** A custom machine threw, and so has changed nothing; see `machine.ts`. */
 export function machineThrew(message: string, cause?: Error): RaftError {
   return new RaftError('RAFT_MACHINE_FAILED', `the state machine threw: ${message}`, {

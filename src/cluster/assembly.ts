@@ -55,6 +55,7 @@ import {
   specOf,
   threadOf,
 } from './node-spec.js';
+import { OnceWarning } from './once-warning.js';
 import type { ResolvedOptions } from './options.js';
 import { waitForReplay } from './replay-wait.js';
 
@@ -147,6 +148,7 @@ export class Assembly implements AsyncDisposable {
       });
     };
     this.supervisor.subscribe((event) => this.#onSupervisor(event));
+    const onceWarning = new OnceWarning(options);
     this.supervisor.messenger.onReceive((delivered) => {
       const notice = delivered.message as NodeNotice;
       // A removed node may have spoken just before its end.
@@ -157,6 +159,7 @@ export class Assembly implements AsyncDisposable {
       else if (notice.kind === 'digest') this.corruption.hear(notice);
       else if (notice.kind === 'unversioned') this.#warnUnversioned(notice.slot);
       else if (notice.kind === 'storage') this.#onStorageFailure(notice);
+      else if (notice.kind === 'once-records') onceWarning.report(notice);
       else if (notice.kind === 'store-nearly-full')
         this.emit({ ...notice, at: systemClock.nowMs() });
     });

@@ -15,6 +15,7 @@ import {
   storeBytesDefault,
 } from '../store/capacity.js';
 import { memoryBytesMax, pageBytes } from '../store/memory/memory.js';
+import { costOfRecords } from '../store/once-sizing.js';
 import type { ReplicaOptions } from './parts.js';
 
 /** The limit in the log moves in steps of this share, so that it is rarely written. */
@@ -32,10 +33,17 @@ export class StoreLimit {
   quota: Quota = { bytesMax: 0, keyBytes: 0, bytesMin: 0 };
   /** The bytes at which the store is full, if only its custom machines grow. */
   fullBytes = 0;
+  /** The separate space for the records of commands. */
+  commandRoomBytes = 0;
   /** The part of `byteLength` that is in `commandRoomOf`, and does not count. */
   exemptBytes = 0;
   /** What the last `measure` has returned. */
   ratio = 0;
+  /**
+   * The factor by which the idempotency records can grow before the store is out of bytes, if their
+   * average size and all other data stay the same. Meaningless without records.
+   */
+  onceGrowth = 0;
   readonly #options: Pick<ReplicaOptions, 'limits' | 'members' | 'machine'>;
   /** The most that the keys have taken. A store may have been larger than its limit. */
   #peakBytes = 0;
@@ -55,7 +63,8 @@ export class StoreLimit {
     const isTight =
       limits.storeBytesBySize !== undefined || records.memory.shared.maxByteLength < memoryBytesMax;
     const { commandBytes } = records.once;
-    this.exemptBytes = Math.min(commandBytes, commandRoomOf(bytesMax, { isTight }));
+    this.commandRoomBytes = commandRoomOf(bytesMax, { isTight });
+    this.exemptBytes = Math.min(commandBytes, this.commandRoomBytes);
     const excessBytes = commandBytes - this.exemptBytes;
     const byteLength = machine.byteLength - this.exemptBytes;
     const keysBytes = records.countedBytes + costOfKeys(keyBytes, records);
@@ -72,7 +81,28 @@ export class StoreLimit {
     const share = keyBytes === 0 ? leastShare : (keysBytes + costBytes) / bytesMax;
     this.ratio = Math.min(leastShare, share);
     if (excessBytes > 0 && this.ratio >= 1) this.quota = { ...this.quota, isOverdrawn: true };
+    if (records.once.count > 0) {
+      const overheadBytes = costOfRecords(keyBytes, records.once.count);
+      // As for `ratio`, the more generous of the two limits applies.
+      this.onceGrowth = Math.max(
+        this.#growthWithin({ freeBytes: bytesMin - byteLength, overheadBytes: 0 }),
+        keyBytes === 0
+          ? 0
+          : this.#growthWithin({ freeBytes: bytesMax - keysBytes - costBytes, overheadBytes }),
+      );
+    }
     return this.ratio;
+  }
+
+  /** `onceGrowth` under one limit, which charges `overheadBytes` for the records beyond their bytes. */
+  #growthWithin(limit: { readonly freeBytes: number; readonly overheadBytes: number }): number {
+    const { byteLength, commandBytes } = this.#options.machine.records.once;
+    const totalBytes = byteLength + limit.overheadBytes;
+    const availableBytes = Math.max(0, limit.freeBytes + totalBytes - this.exemptBytes);
+    const growth = (availableBytes + this.commandRoomBytes) / totalBytes;
+    // Only the bytes of commands can use the separate space.
+    const otherBytes = totalBytes - commandBytes;
+    return otherBytes === 0 ? growth : Math.min(growth, availableBytes / otherBytes);
   }
 
   /** The memory beyond what a full store usually takes. */

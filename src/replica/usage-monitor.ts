@@ -3,6 +3,7 @@
  * and tells the other nodes when it is short of room. The leader acts on that (`admission.ts`).
  */
 
+import { isOnceShare } from '../protocol/once-keys.js';
 import type { NodeId } from '../raft/index.js';
 import type { DiskUsage } from '../storage/storage.js';
 import type { ReplicaOptions } from './parts.js';
@@ -55,6 +56,7 @@ export class UsageMonitor {
   #fullAtTick: number | undefined;
   #recoveredAtTick = 0;
   #diskShare = 0;
+  #hasReportedOnceRecords = false;
 
   constructor(options: ReplicaOptions, checkpoint: Checkpoint) {
     const { members, self, usage: { shortages } = {} } = options;
@@ -129,7 +131,34 @@ export class UsageMonitor {
       this.#warn('keys', raft.role === 'leader' ? keys : 0);
     }
     const isMeasuring = this.#checkpoint.measure(this.limit.fullBytes + this.limit.exemptBytes);
-    return disk >= 1 || memory >= 1 || isMeasuring;
+    const isReportDelayed = this.onceRecords > 0 && this.#reportOnceRecords();
+    return disk >= 1 || memory >= 1 || isMeasuring || isReportDelayed;
+  }
+
+  /**
+   * Reports idempotency records that take half of the space available to them. Returns true if the
+   * report has to wait for a later tick.
+   */
+  #reportOnceRecords(): boolean {
+    const { machine, raft, usage } = this.#options;
+    if (this.#hasReportedOnceRecords || raft.role !== 'leader' || !usage?.onWarning) return false;
+    const { count, byteLength } = machine.records.once;
+    const { onceGrowth, exemptBytes, commandRoomBytes } = this.limit;
+    const byBytes = Math.floor(count * onceGrowth);
+    const byKeys = machine.settings.keysMax - machine.size + count;
+    // A store that other data fills leaves little space for records, but they are not the cause.
+    const hasManyBytes =
+      isOnceShare(this.onceBytes, this.storeBytes) || 2 * exemptBytes >= commandRoomBytes;
+    const isDue =
+      (2 * count >= byBytes && hasManyBytes) ||
+      (2 * count >= byKeys && isOnceShare(count, machine.size));
+    if (!isDue) return false;
+    // Until the leader serves reads, it may still hold records that were deleted or have expired.
+    if (machine.readableTerm === undefined || machine.isBusy) return true;
+    this.#hasReportedOnceRecords = true;
+    const countMax = Math.max(count, Math.min(byBytes, byKeys));
+    usage.onWarning({ kind: 'once-records', count, byteLength, countMax });
+    return false;
   }
 
   /** The bytes at which the store is full, if its keys stay of the same kind. */

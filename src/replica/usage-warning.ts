@@ -17,8 +17,18 @@ export interface UsageNotice extends UsageWarning {
   readonly nodeId: NodeId;
 }
 
+/** A leader's report that idempotency records take at least half of the space available to them. */
+export interface OnceNotice {
+  readonly kind: 'once-records';
+  readonly count: number;
+  /** The total size of the records. */
+  readonly byteLength: number;
+  /** An estimate of how many records fit. */
+  readonly countMax: number;
+}
+
 export interface UsageOptions {
   /** One word for each slot, with its `Shortage`. Absent: a node knows only its own. */
   readonly shortages?: SharedArrayBuffer | undefined;
-  readonly onWarning?: ((notice: UsageNotice) => void) | undefined;
+  readonly onWarning?: ((notice: UsageNotice | OnceNotice) => void) | undefined;
 }

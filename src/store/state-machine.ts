@@ -72,6 +72,7 @@ export class StateMachine {
   readonly deferrals: DeferralNotes = new DeferralNotes();
   readonly bounds: StoreBounds;
   readonly #initial: StoreSettings;
+  #readableTerm: number | undefined;
   readonly #memory: Pages;
   readonly #state: State;
   readonly #publisher: Publisher;
@@ -344,7 +345,12 @@ export class StateMachine {
    * The term in which other threads may read this memory: the node leads and has applied an entry
    * of that term. `undefined`: they may not.
    */
+  get readableTerm(): number | undefined {
+    return this.#readableTerm;
+  }
+
   set readableTerm(term: number | undefined) {
+    this.#readableTerm = term;
     publishShift(this.#memory, this.time.shiftMs);
     const { records, compacted } = this.#state.contents;
     if (term !== undefined) {

@@ -35,7 +35,7 @@ import {
 import { tailOf } from '../log-tail.js';
 import type { ChangeCondition } from '../membership/leader-changes.js';
 import { costOf } from '../snapshots/pace.js';
-import type { UsageNotice } from '../usage-warning.js';
+import type { OnceNotice, UsageNotice } from '../usage-warning.js';
 import { isAbsentMachine } from './absent-machine.js';
 import { type ClosingOrder, saveAtClose } from './closing-save.js';
 import { loadMachine } from './machine-module.js';
@@ -106,6 +106,7 @@ export type ClusterHandlers = {
   readonly unversioned: (notice: UnversionedNotice) => void;
   readonly storage: (notice: StorageNotice) => void;
   readonly 'store-nearly-full': (notice: UsageNotice) => void;
+  readonly 'once-records': (notice: OnceNotice) => void;
 };
 
 export type NodeNotice = Parameters<ClusterHandlers[keyof ClusterHandlers]>[0];

@@ -1,0 +1,20 @@
+/** Sizing advice for idempotency records, shared by the process warning and the full-store error. */
+import { costOfKeys, keyMemoryBytes } from './capacity.js';
+import type { OnceUsage } from './keys/once-usage.js';
+
+/** The memory overhead of `count` records. Every record is a key with a TTL. */
+export function costOfRecords(keyBytes: number, count: number): number {
+  return costOfKeys(keyBytes, { size: count, leased: { size: count } });
+}
+
+/** Returns the sizing formula, with the average size of the stored records, and the remedy. */
+export function onceSizingAdvice(records: Pick<OnceUsage, 'count' | 'byteLength'>): string {
+  const recordBytes = Math.round(records.byteLength / records.count);
+  return (
+    'Idempotency records need calls per second × TTL in seconds × bytes per record (currently ' +
+    `about ${recordBytes}, plus ${costOfRecords(keyMemoryBytes, 1)} if storeBytesMax is derived ` +
+    "from a container's memory limit), and each record counts toward the fixed limit on keys. " +
+    'The default TTL is one day. Set a shorter one with once: { key, ttlMs }, or raise ' +
+    "storeBytesMax or the container's memory limit."
+  );
+}
