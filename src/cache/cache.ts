@@ -8,7 +8,7 @@ import { orNothing } from '../errors.js';
 import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../feature/arguments.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
 import type { Ledger } from './format/ledger.js';
-import { lostClassIn, type Packed, pack } from './format/payload.js';
+import { type Packed, pack } from './format/payload.js';
 import { isExpired, kindOf } from './format/record.js';
 import { CacheSpace } from './format/space.js';
 import { type CacheLimits, cacheLimits } from './limits.js';
@@ -37,6 +37,9 @@ const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', '
 /** A loaded value that is too large to cache is still packed, so that each caller gets a copy. */
 const copyBytesMax = 2 ** 28;
 
+/** A handle warns about at most this many different classes. */
+const warnedClassesMax = 100;
+
 const unlimited = new CallLimit(undefined);
 
 export class StoreCache<T = Value> implements api.Cache<T> {
@@ -48,7 +51,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   readonly #reporter: Reporter;
   /** Loads have a writer of their own, so an invalidation never waits for their room. */
   readonly #writer: Writer;
-  #mayWarn: boolean;
+  readonly #warnedClasses = new Set<string>();
 
   constructor(
     store: BalsaStore,
@@ -74,8 +77,6 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     this.#parts = { space, notes, bound, room, reader, writer, options, onError, pack };
     this.#writer = new Writer(space, room, waiting);
     this.#space = space;
-    // The adapters restore their own values.
-    this.#mayWarn = !name.startsWith('balsa:');
     this.#limit = new CallLimit(options.timeoutMs);
     this.#loader = new Loader(this.#parts);
     this.#reporter = new Reporter(this.#parts);
@@ -203,14 +204,23 @@ export class StoreCache<T = Value> implements api.Cache<T> {
   }
 
   #pack(value: Value, bytesMax = entryBytesMaxOf(this.#parts.bound.bytesMax)): Packed | undefined {
-    const packed = pack(value, bytesMax);
-    const lost = packed?.kind === 'v' && this.#mayWarn ? lostClassIn(value) : undefined;
-    if (lost === undefined) return packed;
-    this.#mayWarn = false;
-    const message = `the cache ${JSON.stringify(this.name)} returns copies, which lose the class ${JSON.stringify(lost)} with its methods and its toJSON; cache plain data, such as the result of toJSON()`;
-    process.emitWarning(message, { code: 'BALSA_CACHE_CLASS_LOST' });
-    return packed;
+    return pack(value, { bytesMax, onClassLost: this.#warnOfLostClass });
   }
+
+  readonly #warnOfLostClass = (className: string): void => {
+    const warned = this.#warnedClasses;
+    // The adapters, whose cache names begin like this, restore their own values.
+    if (this.name.startsWith('balsa:') || warned.has(className)) return;
+    if (warned.size === warnedClassesMax) return;
+    warned.add(className);
+    const problem =
+      className === 'Buffer'
+        ? 'returns a Buffer inside a value as a Uint8Array, which has a different JSON form. Cache the bytes as a Uint8Array or as a Base64 string'
+        : `returns instances of ${JSON.stringify(className)} without their class, so their methods and private fields are lost. Cache plain data, or give the class a toJSON method`;
+    process.emitWarning(`The cache ${JSON.stringify(this.name)} ${problem}.`, {
+      code: 'BALSA_CACHE_CLASS_LOST',
+    });
+  };
 }
 
 function removalOf(keys: readonly string[]): Step[] {

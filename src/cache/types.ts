@@ -78,6 +78,7 @@ export interface CacheStats {
  * A cache in a store. All threads and processes share its entries and its bound.
  *
  * A key or a tag is any string. A value is whatever `structuredClone` can copy, under every codec.
+ * An object with a custom `toJSON` method, at any depth, is replaced by the result of that method.
  * The writes of one handle happen in the order of their calls. A wrong argument rejects with
  * `RAFT_INVALID_OPTION`, and all methods but `getOrLoad` reject with the errors of the store.
  */

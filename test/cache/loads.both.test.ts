@@ -205,23 +205,6 @@ test.serial(
   },
 );
 
-test.serial('a miss returns what a hit does, and a lost class is named once', async (t) => {
-  class Money {
-    cents = 5;
-  }
-  const cache = cacheOf(await storeOf(t));
-  const [{ emitWarning }, warnings] = [process, []];
-  t.teardown(() => Object.assign(process, { emitWarning }));
-  process.emitWarning = (message, { code }) => warnings.push(`${code} ${message}`);
-  await cache.set('kept', [new Date(0), new Map([[1, new Float32Array(1)]]), new TypeError('no')]);
-
-  for (const key of 'aab') {
-    t.deepEqual(await cache.getOrLoad(key, () => [new Money()]), [{ cents: 5 }]);
-  }
-
-  t.regex(warnings.join('\n'), /^BALSA_CACHE_CLASS_LOST .*"Money".*$/);
-});
-
 test.serial('an entry that lacks a tag of the call is a miss', async (t) => {
   const cache = cacheOf(await storeOf(t));
   const values = [];
@@ -231,19 +214,6 @@ test.serial('an entry that lacks a tag of the call is a miss', async (t) => {
   }
 
   t.deepEqual(values, [0, 1, 2, 2, 2]);
-});
-
-test.serial('a toJSON that belongs to no class is named when it is lost', async (t) => {
-  const store = await storeOf(t);
-  const [{ emitWarning }, codes] = [process, []];
-  t.teardown(() => Object.assign(process, { emitWarning }));
-  process.emitWarning = (_, { code }) => codes.push(code);
-  const toJSON = () => 'public';
-
-  await cacheOf(store).set('inherited', Object.create({ toJSON }));
-  await cacheOf(store).set('hidden', [Object.defineProperty({}, 'toJSON', { value: toJSON })]);
-
-  t.deepEqual(codes, ['BALSA_CACHE_CLASS_LOST', 'BALSA_CACHE_CLASS_LOST']);
 });
 
 test.serial('each caller gets a plain copy of a value that is too large to cache', async (t) => {

@@ -133,6 +133,7 @@ export type LockedProject =
   | 'frameworks'
   | 'next'
   | 'nitro'
+  | 'orms'
   | 'runners'
   | 'suites'
   | 'tools';

@@ -53,7 +53,7 @@ export const testedBy = [
   ['docs/', ['docs.', 'recipes.', 'lab/test/', 'storage/owner/']],
   ['README.md', ['docs.', 'package']],
   ['test/generated/', modelTests],
-  ['test/projects/', ['adapters/', 'host/', 'package', 'platforms/', 'releases/']],
+  ['test/projects/', ['adapters/', 'cache/orms', 'host/', 'package', 'platforms/', 'releases/']],
   ['.ci/', ['runner/']],
   // The runner loads every test, though none imports it.
   ...['compiled', 'groups', 'property', 'rebuild', 'shared'].map((name) => [

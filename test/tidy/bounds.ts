@@ -109,6 +109,7 @@ export const fixed = {
     'store/memory/unit-copy',
   ],
   'It counts tries or repeats, and is no size.': [
+    'cache/cache warnedClassesMax',
     'cache/loads/store-waits periodsMax',
     'api/contention lossesMax',
     'client/batches/patience attemptsMax',

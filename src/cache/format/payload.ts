@@ -1,10 +1,12 @@
 /** A user's value as text or bytes, and back. This does not depend on the codec of the store. */
-import { isDate, isMap, isSet, isUint8Array } from 'node:util/types';
+import { isUint8Array } from 'node:util/types';
 import type { Value } from '../../api/store.js';
 import { isRaftError, orNothing } from '../../errors.js';
 import { bufferOf } from '../../protocol/bytes.js';
+import { checkValueSize } from '../../protocol/encoding/refusal.js';
 import { isWellFormed } from '../../protocol/text.js';
 import { attached, decodeValue, valueToBytes } from '../../protocol/value.js';
+import { applyToJson, customToJsonOf, type ToJsonOptions } from './to-json.js';
 
 /** `s`: a string. `j`: JSON. `b`: a Buffer. `u`: a Uint8Array. `v`: any value, in the codec `balsa`. */
 export type ValueKind = 's' | 'j' | 'b' | 'u' | 'v';
@@ -14,32 +16,49 @@ export type Payload = string | Uint8Array;
 export interface Packed {
   readonly kind: ValueKind;
   readonly payload: Payload;
+  /** Whether unpacking is known to give a value that is equal to the original. */
+  readonly isLossless: boolean;
 }
 
 const jsonLevelsMax = 32;
-const keptClasses =
-  /^(?:Object|Map|Set|Date|RegExp|Number|String|Boolean|BigInt|DataView|ArrayBuffer|(?:\w+\d(?:Clamped)?)?Array|(?:Eval|Range|Reference|Syntax|Type|URI)?Error)$/;
 
-/** Copies the value. `undefined` if it is far too large. Throws `RAFT_VALUE_NOT_CLONEABLE`. */
-export function pack(value: Value, bytesMax: number): Packed | undefined {
-  if (typeof value === 'string' || isUint8Array(value)) {
-    if (value.length > bytesMax) return undefined;
-    if (typeof value !== 'string') {
-      // Beside empty bytes, the codec would store the header in twice the room.
-      const payload = attached(value).length === 0 ? '' : Buffer.from(value);
-      return { kind: Buffer.isBuffer(value) ? 'b' : 'u', payload };
-    }
-    if (isWellFormed(value)) return { kind: 's', payload: value };
-  }
-  // JSON is parsed natively, which pays for all else that a hit does.
-  const json = orNothing(() => (isJson(value, new Set(), 0) ? JSON.stringify(value) : undefined));
-  if (json !== undefined) return json.length > bytesMax ? undefined : { kind: 'j', payload: json };
+/**
+ * Encodes a value, after applying its `toJSON` methods. Returns `undefined` if the value is far too
+ * large, or if its `toJSON` returns `undefined`. Throws `RAFT_VALUE_NOT_CLONEABLE`.
+ */
+export function pack(value: Value, options: ToJsonOptions): Packed | undefined {
   try {
-    return { kind: 'v', payload: valueToBytes(value, bytesMax) };
+    const packed = packSimple(value, options.bytesMax);
+    if (packed) return packed;
+    const copy = applyToJson(value, options);
+    if (copy === undefined) return undefined;
+    const { kind, payload } = packSimple(copy, options.bytesMax) ?? {
+      kind: 'v',
+      payload: valueToBytes(copy, options.bytesMax),
+    };
+    return { kind, payload, isLossless: false };
   } catch (error) {
     if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) return undefined;
     throw error;
   }
+}
+
+/** Encodes a string, a byte array or JSON data. Returns `undefined` for any other value. */
+function packSimple(value: Value, valueBytesMax: number): Packed | undefined {
+  if (typeof value === 'string') {
+    checkValueSize({ byteLength: value.length, valueBytesMax });
+    if (isWellFormed(value)) return { kind: 's', payload: value, isLossless: true };
+  } else if (isUint8Array(value) && !customToJsonOf(value)) {
+    checkValueSize({ byteLength: value.length, valueBytesMax });
+    // Beside empty bytes, the codec would store the header in twice the room.
+    const payload = attached(value).length === 0 ? '' : Buffer.from(value);
+    return { kind: Buffer.isBuffer(value) ? 'b' : 'u', payload, isLossless: true };
+  }
+  // JSON is parsed natively, which pays for all else that a hit does.
+  const json = orNothing(() => (isJson(value, new Set(), 0) ? JSON.stringify(value) : undefined));
+  if (json === undefined) return undefined;
+  checkValueSize({ byteLength: json.length, valueBytesMax });
+  return { kind: 'j', payload: json, isLossless: true };
 }
 
 /** The payload of a text may have become bytes, as it does in chunks, and that of bytes Base64. */
@@ -56,20 +75,6 @@ export function unpack(kind: string, payload: Payload): Value {
 /** A value that shares no memory with the packed one. */
 export function copyOf({ kind, payload }: Packed): Value {
   return unpack(kind, typeof payload === 'string' ? payload : Buffer.from(payload));
-}
-
-/** The name of a class within a value that a copy of the value lacks, or whose `toJSON` it lacks. */
-export function lostClassIn(value: Value): string | undefined {
-  const all = new Set<unknown>(Buffer.isBuffer(value) ? [] : [value]);
-  for (const one of all) {
-    if (typeof one !== 'object' || one === null) continue;
-    const name = String(Object.getPrototypeOf(one)?.constructor?.name ?? 'Object');
-    if (!keptClasses.test(name)) return name;
-    if ('toJSON' in one && typeof one.toJSON === 'function' && !isDate(one)) return name;
-    if (ArrayBuffer.isView(one)) continue;
-    for (const part of isMap(one) || isSet(one) ? one : Object.values(one)) all.add(part);
-  }
-  return undefined;
 }
 
 /** Of a payload that was stored as bytes. */

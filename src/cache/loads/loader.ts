@@ -254,7 +254,7 @@ function advance(waiter: Waiter, state: Waiter['state']): void {
 
 /** A copy, as from a hit. The call that ran the load keeps the original, if a copy would be equal. */
 function valueFor(caller: Request, { request, value, packed }: Loaded): Value {
-  return packed && (request !== caller || packed.kind === 'v') ? copyOf(packed) : value;
+  return packed && (request !== caller || !packed.isLossless) ? copyOf(packed) : value;
 }
 
 /** The first of some results, or `undefined` when `loadWaitMs` passes. */

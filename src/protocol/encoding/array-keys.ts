@@ -12,7 +12,10 @@ const sections = 64;
 const holesPerElementMax = 16;
 
 /** Throws `RAFT_VALUE_TOO_LARGE`. */
-export function keysOfArray(out: ByteWriter, array: readonly unknown[]): string[] {
+export function keysOfArray(
+  out: Pick<ByteWriter, 'bytesMax' | 'expect'>,
+  array: readonly unknown[],
+): string[] {
   if (array.length > unmeasuredMax) out.expect(leastBytesOfElements(array, out.bytesMax));
   return Object.keys(array);
 }
