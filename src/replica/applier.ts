@@ -39,10 +39,12 @@ interface ApplierParts extends ReplicaOptions {
   readonly pace: Pace;
   readonly proposals: Proposals;
   readonly replies: Replies;
+  /** Called after a client's batch is applied, and before the client gets its response. */
+  readonly beforeResponse: () => void;
 }
 
 export class Applier {
-  readonly #parts: ReplicaOptions;
+  readonly #parts: ApplierParts;
   readonly #checkpoint: Checkpoint;
   readonly #proposals: Proposals;
   readonly #replies: Replies;
@@ -159,7 +161,12 @@ export class Applier {
       this.#isAwaited = waiting !== undefined;
       if (this.#takeConfiguration(index)) continue;
       const send = waiting && this.#replies.forBatches(waiting, limits.entryBytesMax);
-      const answered = send && ((answer: Uint8Array): void => send(machine.withNote(answer)));
+      const answered =
+        send &&
+        ((answer: Uint8Array): void => {
+          this.#parts.beforeResponse();
+          send(machine.withNote(answer));
+        });
       this.#note(this.#entryBytes > 0 ? machine.apply(payload, { index, term }, answered) : 0);
       if (machine.isBusy || machine.budget.left <= 0) return;
       bytesLeft -= this.#entryBytes;

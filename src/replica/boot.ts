@@ -60,7 +60,10 @@ export interface ReplicaRecord {
 
 /** What belongs to one incarnation. */
 export interface Incarnation
-  extends Pick<ReplicaOptions, 'onLeadership' | 'onDurable' | 'onMembership' | 'onDigest'> {
+  extends Pick<
+    ReplicaOptions,
+    'onLeadership' | 'onDurable' | 'onMembership' | 'onDigest' | 'onSpaceFreed'
+  > {
   readonly onWarning?: UsageOptions['onWarning'];
   /** Hears of a machine with a version that will replay commands without one. */
   readonly onUnversioned?: (slot: string) => void;
@@ -120,6 +123,7 @@ export function bootReplica(record: ReplicaRecord, own: Incarnation): BootedRepl
     onDurable,
     onMembership: own.onMembership,
     onDigest: own.onDigest,
+    onSpaceFreed: own.onSpaceFreed,
   });
   // Clients may have begun to read before this node restarted or joined.
   const isLate = own.incarnation > 1 || record.founders?.includes(self.id) === false;

@@ -68,6 +68,8 @@ export interface ReplicaOptions extends ReplicaParts {
   readonly onMembership?: ((membership: RaftMembership) => void) | undefined;
   /** Called with each result of the corruption check. */
   readonly onDigest?: ((report: DigestReport) => void) | undefined;
+  /** Called when a write has freed space in the store, before the write is acknowledged. */
+  readonly onSpaceFreed?: (() => void) | undefined;
   /** Called when durability came later than the call that asked for it: flush again. */
   readonly onDurable: () => void;
 }

@@ -131,7 +131,11 @@ export class Replica {
     this.usage = new UsageMonitor(options, checkpoint);
     this.#upkeep = new Upkeep(options, this.usage);
     const parts = { ...options, proposals: this.#proposals, replies: this.#replies };
-    this.#applier = new Applier({ ...parts, checkpoint, pace });
+    // A client that has freed space must see that in the gauges as soon as its call resolves.
+    const beforeResponse = (): void => {
+      if (this.usage.measureIfShrunk()) options.onSpaceFreed?.();
+    };
+    this.#applier = new Applier({ ...parts, checkpoint, pace, beforeResponse });
     const peers = gateway === undefined ? gateway : new PeerOwners(this.#replies, gateway, bounds);
     this.#peers = peers;
     this.#leases = new LeaseExpiry({ ...options.clock, clock, machine, peers, bounds });

@@ -113,11 +113,7 @@ export class UsageMonitor {
     const memory = this.#memoryRatio();
     const disk = storage.disk === undefined ? 0 : this.#diskRatio(storage.disk);
     this.#diskShare = disk;
-    this.onceRecords = machine.records.once.count;
-    const bytes = this.limit.measure();
-    this.onceBytes = machine.records.once.byteLength - this.limit.exemptBytes;
-    this.storeBytes = machine.byteLength - this.limit.exemptBytes;
-    this.storeFreeBytes = Math.max(0, Math.floor(this.#bytesMax() - this.storeBytes));
+    const bytes = this.#measureStore();
     const keys = machine.size / machine.settings.keysMax;
     this.usedRatio = Math.max(memory, disk, bytes, keys);
     this.#checkpoint.isShortOfDisk = disk >= 1;
@@ -159,6 +155,24 @@ export class UsageMonitor {
     const countMax = Math.max(count, Math.min(byBytes, byKeys));
     usage.onWarning({ kind: 'once-records', count, byteLength, countMax });
     return false;
+  }
+
+  /** Measures the store again if it has shrunk since the last measurement, and returns whether it has. */
+  measureIfShrunk(): boolean {
+    const hasShrunk = this.#options.machine.byteLength < this.storeBytes + this.limit.exemptBytes;
+    if (hasShrunk) this.#measureStore();
+    return hasShrunk;
+  }
+
+  /** Updates the size gauges, and returns the share of the store's size limit that is used. */
+  #measureStore(): number {
+    const { machine } = this.#options;
+    this.onceRecords = machine.records.once.count;
+    const ratio = this.limit.measure();
+    this.onceBytes = machine.records.once.byteLength - this.limit.exemptBytes;
+    this.storeBytes = machine.byteLength - this.limit.exemptBytes;
+    this.storeFreeBytes = Math.max(0, Math.floor(this.#bytesMax() - this.storeBytes));
+    return ratio;
   }
 
   /** The bytes at which the store is full, if its keys stay of the same kind. */

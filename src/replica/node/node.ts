@@ -26,7 +26,7 @@ import { nextTurn, systemClock } from '../../time/clock.js';
 import { bootReplica, type Incarnation, type ReplicaRecord } from '../boot.js';
 import type { Exchange } from '../channel.js';
 import type { DigestReport } from '../corruption/digest-tally.js';
-import { GaugeBoard } from '../gauges.js';
+import { GaugeBoard, type Gauges } from '../gauges.js';
 import {
   bootWithInputLog,
   type InputLogDestination,
@@ -252,11 +252,16 @@ class Node implements Behavior {
     const time = this.#time.turn(this.#drain);
     mailbox.release();
     this.#booted.inputLog?.turn(time, this.#booted);
+    const gauges = this.#publishGauges();
+    if (beganMs) this.#latency.note(gauges, { beganMs, endedMs: systemClock.nowMs() });
+    return time.hasMore;
+  }
+
+  #publishGauges(): Gauges {
     const { gauges } = this.#booted.replica;
     this.#board.write(gauges);
     if (gauges.role === 'leader') this.#size.write(gauges);
-    if (beganMs) this.#latency.note(gauges, { beganMs, endedMs: systemClock.nowMs() });
-    return time.hasMore;
+    return gauges;
   }
 
   readonly #drain = (): void => {
@@ -450,6 +455,7 @@ class Node implements Behavior {
       onDigest: (report) => this.#tell({ kind: 'digest', nodeId, ...report }),
       onUnversioned: (slot) => this.#tell({ kind: 'unversioned', slot }),
       onDurable: () => this.#context.wake(),
+      onSpaceFreed: () => void this.#publishGauges(),
       machines: new Map(hosts),
       memory: data.memory,
     };
