@@ -7,6 +7,7 @@ import type { Value } from '../api/store.js';
 import { orNothing } from '../errors.js';
 import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../feature/arguments.js';
 import { callback, checkOption, checkOptions, invalidValue } from '../options/options.js';
+import { tagPath } from './format/keys.js';
 import type { Ledger } from './format/ledger.js';
 import { type Packed, pack } from './format/payload.js';
 import { isExpired, kindOf } from './format/record.js';
@@ -103,7 +104,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const checked = checkSet(options);
     if (value === undefined) throw invalidValue('value', value, 'a value; `delete` removes a key');
     const packed = this.#pack(value);
-    const tags = tagSteps(space, checked.tags);
+    const tags = tagSteps(space, checked.tags.map(tagPath));
     const target = { key: storeKey, ttlMs: this.#ttlOf(checked), tags: tags.links };
     const steps = packed && [...tags.steps, ...valueSteps(space, target, packed)];
     const isCached = steps !== undefined && fits(space, steps, bytesMax);

@@ -36,7 +36,7 @@ export interface CheckedLoad extends CheckedEntry {
 }
 
 const dayMs = 86_400_000;
-const tagsMax = 128;
+export const tagsMax = 128;
 
 const finiteTtl = whole({ min: 1, max: 36_500 * dayMs });
 

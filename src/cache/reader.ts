@@ -28,6 +28,8 @@ export interface Miss {
   readonly kind: 'miss';
   /** The record that is there, but is no longer valid, or lacks a tag of the call. */
   readonly stale: StoredRecord | undefined;
+  /** The tags of `stale` if that record is still valid, and only lacks a tag of the call. */
+  readonly validTags?: readonly TagLink[];
 }
 
 export type Found =
@@ -106,8 +108,8 @@ export class Reader {
     const links = linksOf(record);
     const { tags = [], chunks, claim } = links;
     const records = await this.#space.records(this.#space.linkedKeys(links), store);
-    if (!isValid(links, records) || !this.#covers(links, wanted))
-      return { kind: 'miss', stale: record };
+    if (!isValid(links, records)) return { kind: 'miss', stale: record };
+    if (!this.#covers(links, wanted)) return { kind: 'miss', stale: record, validTags: tags };
     if (claim !== undefined) return { kind: 'claim', claim: { token: claim, tags } };
     const parts = chunks && records.slice(tags.length).map((one) => bytesIn(payloadOf(one)));
     const value = unpack(kindOf(record), parts ? Buffer.concat(parts) : payloadOf(record));

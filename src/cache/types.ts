@@ -105,7 +105,8 @@ export interface Cache<T = Value> {
    * `undefined` is not cached. Rejects with the error of `load`, and with
    * `RAFT_VALUE_NOT_CLONEABLE` for a result that no cache could hold.
    *
-   * An entry that lacks one of `tags` is a miss. `load` must not read through a transaction.
+   * An entry that lacks one of `tags` is a miss, and the reloaded entry gets both its old tags and
+   * the new ones. `load` must not read through a transaction.
    *
    * @example
    * const html = await pages.getOrLoad(url, render, { tags: ['product/7'] });

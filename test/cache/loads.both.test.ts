@@ -216,6 +216,70 @@ test.serial('an entry that lacks a tag of the call is a miss', async (t) => {
   t.deepEqual(values, [0, 1, 2, 2, 2]);
 });
 
+test.serial('callers with different tags load once each, and every tag ends the entry', (t) =>
+  virtually(async ({ cache }) => {
+    // The second tag is stored as a hash.
+    const tags = ['a', 'b'.repeat(300), 'c'];
+    let loads = 0;
+    const read = (tag) => cache.getOrLoad('k', () => ++loads, { tags: [tag] });
+
+    for (const invalidated of tags) {
+      loads = 0;
+      for (const tag of [...tags, ...tags]) await read(tag);
+      t.is(loads, tags.length);
+      await cache.invalidate(invalidated);
+      t.is(await cache.get('k'), undefined);
+    }
+  }),
+);
+
+test.serial('overlapping loads with different tags leave an entry for all callers', (t) =>
+  virtually(async ({ on }) => {
+    const load = slow(1_000);
+    const read = (tag, at) =>
+      on(tag, (own) => sleep(100 * at).then(() => own.getOrLoad('k', load, { tags: [tag] })));
+
+    await Promise.all(['a', 'b', 'c'].map(read));
+
+    t.deepEqual(await Promise.all(['a', 'b', 'c'].map(read)), [3, 3, 3]);
+  }),
+);
+
+test.serial('a load does not inherit the tags of an invalidated entry', async (t) => {
+  const cache = cacheOf(await storeOf(t));
+  await cache.getOrLoad('k', () => 1, { tags: ['old', 'moved'] });
+  await cache.invalidate('moved');
+
+  await cache.getOrLoad('k', () => 2, { tags: ['new'] });
+  await cache.invalidate('old');
+
+  t.is(await cache.get('k'), 2);
+});
+
+test.serial('beyond 128 tags, an entry drops the tag that was added first', async (t) => {
+  const cache = cacheOf(await storeOf(t));
+  await cache.getOrLoad('k', () => 1, { tags: ['first'] });
+  await cache.getOrLoad('k', () => 2, { tags: keysOf('t', 127) });
+
+  await cache.getOrLoad('k', () => 3, { tags: ['last'] });
+  await cache.invalidate('first');
+
+  t.is(await cache.getOrLoad('k', () => 4, { tags: ['last', ...keysOf('t', 127)] }), 3);
+});
+
+test.serial('inherited tags never prevent a value from being cached', async (t) => {
+  // An entry may take 1,000 bytes. Each tag takes about 120, so the claim or the value soon won't fit.
+  const cache = cacheOf(await storeOf(t), 4_000);
+
+  for (const length of [1, 500]) {
+    for (const tag of keysOf(`t${length}/`, 12)) {
+      await cache.getOrLoad('k', () => tag.padEnd(length), { tags: [tag] });
+
+      t.is(await cache.getOrLoad('k', () => 'again', { tags: [tag] }), tag.padEnd(length));
+    }
+  }
+});
+
 test.serial('each caller gets a plain copy of a value that is too large to cache', async (t) => {
   const cache = cacheOf(await storeOf(t), 4_000);
   const text = 'x'.repeat(5_000);

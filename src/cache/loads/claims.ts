@@ -2,11 +2,12 @@
 import { outcomeSaidBy } from '../../api/write-outcome.js';
 import { isRaftError } from '../../errors.js';
 import { newToken } from '../../feature/ambient.js';
+import { tagPath } from '../format/keys.js';
 import type { Packed } from '../format/payload.js';
-import { headerOf, linksOf, type StoredRecord } from '../format/record.js';
+import { headerOf, linksOf, type TagLink } from '../format/record.js';
 import type { CacheSpace } from '../format/space.js';
-import type { CheckedEntry } from '../options.js';
-import type { Claim } from '../reader.js';
+import { type CheckedEntry, tagsMax } from '../options.js';
+import type { Claim, Miss } from '../reader.js';
 import type { Bound } from '../room/bound.js';
 import type { Room } from '../room/room.js';
 import {
@@ -53,30 +54,36 @@ export class Claims {
     this.#lease = new ClaimLease(parts.space);
   }
 
-  /** `stale`: the record that the miss has found. `check` throws once nobody waits for the claim. */
+  /**
+   * Replaces the record that `miss` found with a claim. `check` throws once nobody waits for it.
+   *
+   * The claim also gets the tags of a valid record that it replaces, as far as they fit. Otherwise,
+   * callers that read one key with different tags would keep replacing each other's entries.
+   */
   async take(
     wanted: Wanted,
-    stale: StoredRecord | undefined,
+    { stale, validTags = [] }: Miss,
     check: () => void,
   ): Promise<ClaimResult> {
     const { space, bound } = this.#parts;
-    const [use, token, tags] = [this.#lease.use(), newToken(), tagSteps(space, wanted.tags)];
+    const [use, token, key] = [this.#lease.use(), newToken(), space.keys.entry(wanted.key)];
+    const ownPaths = wanted.tags.map(tagPath);
+    const allPaths = [...new Set([...ownPaths, ...validTags.map(([path]) => path)])];
     const condition: Condition = (record) =>
       record === undefined || (stale !== undefined && headerOf(record) === headerOf(stale));
-    const target = {
-      key: space.keys.entry(wanted.key),
-      ttlMs: undefined,
-      tags: tags.links,
-      condition,
-    };
     try {
       const leaseId = (await use.lease).id;
-      const claim = claimStep(space, target, { token, leaseId });
-      const steps = [...tags.steps, claim];
-      const isFitting = fits(space, steps, bound.bytesMax);
-      const written = isFitting ? await this.#write(steps, claim.bytes, check) : undefined;
-      if (written && !written.isRefused && !written.isTooLarge) {
-        return { token, tags: tags.links(), use };
+      const claimWith = (paths: readonly string[]) => {
+        const { steps, links } = tagSteps(space, paths);
+        const target = { key, ttlMs: undefined, tags: links, condition };
+        const step = claimStep(space, target, { token, leaseId });
+        const all = [...steps, step];
+        return fits(space, all, bound.bytesMax) ? { all, step, links } : undefined;
+      };
+      const claim = claimWith(allPaths.slice(0, tagsMax)) ?? claimWith(ownPaths);
+      const written = claim && (await this.#write(claim.all, claim.step.bytes, check));
+      if (claim && written && !written.isRefused && !written.isTooLarge) {
+        return { token, tags: claim.links(), use };
       }
       use.end('gone');
       return written?.isRefused ? 'taken' : 'none';
@@ -88,12 +95,8 @@ export class Claims {
 
   /** Replaces the claim with a value, if it is still there. Without a value that fits, it releases it. */
   async fill(wanted: Wanted, claim: HeldClaim, packed: Packed | undefined): Promise<void> {
-    const { space, bound } = this.#parts;
-    const [key, ttlMs] = [space.keys.entry(wanted.key), wanted.ttlMs];
-    const target = { key, ttlMs, tags: () => claim.tags, condition: isClaim(claim.token) };
-    const mayFit = packed && packed.payload.length <= entryBytesMaxOf(bound.bytesMax);
-    const steps = mayFit && valueSteps(space, target, packed);
-    if (!steps || !fits(space, steps, bound.bytesMax)) return await this.release(wanted, claim);
+    const steps = packed && this.#valueSteps(wanted, claim, packed);
+    if (!steps) return await this.release(wanted, claim);
     try {
       await this.#parts.writer.write(steps);
       claim.use?.end('gone');
@@ -126,6 +129,20 @@ export class Claims {
       () => false,
       (error) => isRaftError(error, 'RAFT_LEASE_ENDED'),
     );
+  }
+
+  /** Omits the tags that the call did not ask for, if the value would not fit with them. */
+  #valueSteps(wanted: Wanted, claim: Claim, packed: Packed): Step[] | undefined {
+    const { space, bound } = this.#parts;
+    if (packed.payload.length > entryBytesMaxOf(bound.bytesMax)) return undefined;
+    const [key, ttlMs] = [space.keys.entry(wanted.key), wanted.ttlMs];
+    const stepsWith = (tags: readonly TagLink[]): Step[] | undefined => {
+      const target = { key, ttlMs, tags: () => tags, condition: isClaim(claim.token) };
+      const steps = valueSteps(space, target, packed);
+      return fits(space, steps, bound.bytesMax) ? steps : undefined;
+    };
+    const isOwn = ([path]: TagLink): boolean => wanted.tags.some((tag) => tagPath(tag) === path);
+    return stepsWith(claim.tags) ?? stepsWith(claim.tags.filter(isOwn));
   }
 
   /** More claims would evict the earlier ones before their values come. */

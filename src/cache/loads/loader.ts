@@ -179,11 +179,11 @@ export class Loader {
   }
 
   /** Resolves to `undefined` if the store has not answered in time. */
-  async #claim(request: Request, { stale }: Miss): Promise<ClaimResult | undefined> {
+  async #claim(request: Request, miss: Miss): Promise<ClaimResult | undefined> {
     let failure: 'none' | undefined;
     let taking: Promise<ClaimResult> | undefined;
     const claim = await this.#storeWaits.ask((check) => {
-      taking = this.#claims.take(request, stale, check);
+      taking = this.#claims.take(request, miss, check);
       taking.catch(() => {
         failure = 'none';
       });

@@ -57,13 +57,13 @@ export function removal(key: string, condition?: Condition): Step {
   return { kind: 'remove', key, bytes: 0, condition };
 }
 
-/** The steps that give tags a token, and the links that follow from them. */
+/** The steps that give the tags at these paths a token, and the links that follow from them. */
 export function tagSteps(
   space: CacheSpace,
-  tags: readonly string[],
+  paths: readonly string[],
 ): { readonly steps: PutStep[]; readonly links: () => TagLink[] } {
-  const steps = tags.map((tag): PutStep => {
-    const key = space.keys.tag(tag);
+  const steps = paths.map((path): PutStep => {
+    const key = space.keys.prefix + path;
     const token = newToken();
     const content = (): Content => ({ kind: 't', expiresAt: 0, payload: token });
     return putStep(space, { kind: 'tag', key, content });

@@ -43,6 +43,7 @@ export function verifyCalls(facts: Facts): void {
 class Model {
   readonly #facts: Facts;
   readonly #sources: Sources;
+  readonly #inheritedTags = new Map<Source, readonly string[]>();
 
   constructor(facts: Facts) {
     this.#facts = facts;
@@ -144,21 +145,23 @@ class Model {
   }
 
   /** Whether the key must have the entry of a source, or its claim, at some time of this call. */
-  #holds(source: Source, read: Made, untilMs: number): boolean {
+  #holds(source: Source, read: Made, untilMs: number, { ignoresOwnTags = false } = {}): boolean {
     const { made, isLoad, endMs, ttlMs } = source;
     const sinceMs = beginOf(made);
     const expiresMs = (isLoad ? endMs : sinceMs) + ttlMs - clockMs;
     if (made === read || made.outcome?.kind !== 'ok' || untilMs >= expiresMs) return false;
     const meets = (other: Change) => other.made !== read && other.endMs >= sinceMs;
-    const changes = this.#sources.changesOf(source).filter(meets);
+    const tags = this.#sources.possibleTagsOf(source);
+    const changes = this.#sources.changesOf({ ...source, tags }).filter(meets);
     if (changes.some(({ made: other }) => beginOf(other) <= untilMs)) return false;
     // A call with a further tag misses the entry, and replaces it.
-    const loads = [
+    const calls = [
       read,
       ...this.#sources.loadsDuring(source.key, sinceMs, untilMs).map((one) => one.made),
-    ];
-    if (loads.some(({ call }) => call.options?.tags?.some((tag) => !source.tags.includes(tag))))
-      return false;
+    ].filter((one) => !ignoresOwnTags || one !== read);
+    const lacks = (tag: string) =>
+      !source.tags.includes(tag) && !this.#inheritedTagsOf(source).includes(tag);
+    if (calls.some(({ call }) => call.options?.tags?.some(lacks))) return false;
     // A fault of etcd may end a lease early, and with it a TTL.
     const calmMs = this.#facts.clients.isEtcd && ttlMs < Infinity ? sinceMs : beginOf(read);
     if (!this.#isCalm(read, calmMs, untilMs)) return false;
@@ -167,6 +170,26 @@ class Model {
       other.isSecond && other.made !== read && other.beginMs <= untilMs && other.endMs >= sinceMs;
     if (source.isSecond || this.#sources.of(source.key).some(isRival)) return false;
     return this.#fits(made) && this.#isCalm(made, sinceMs, made.outcome.endMs);
+  }
+
+  /** The tags that a load must have taken over from the valid entry that it replaced. */
+  #inheritedTagsOf(load: Source): readonly string[] {
+    const { clients, crowdedMs, valueBytesMax } = this.#facts;
+    const known = this.#inheritedTags.get(load);
+    if (known) return known;
+    // Earlier releases inherit no tags, and a load drops those that do not fit.
+    const tags = this.#sources.possibleTagsOf(load);
+    const { call } = load.made;
+    const withAllTags = { ...load.made, call: { ...call, options: { tags } } };
+    const hasSpace = load.endMs < crowdedMs && valueBytesMax > 100_000 && tags.length <= 128;
+    if (!load.isLoad || clients.knows || !hasSpace || !this.#fits(withAllTags)) return [];
+    const isReplaced = (source: Source) =>
+      source.made.outcome?.endMs < beginOf(load.made) &&
+      this.#holds(source, load.made, load.beginMs, { ignoresOwnTags: true });
+    const replaced = this.#sources.of(load.key).find(isReplaced);
+    const inherited = replaced ? [...replaced.tags, ...this.#inheritedTagsOf(replaced)] : [];
+    this.#inheritedTags.set(load, inherited);
+    return inherited;
   }
 
   /** For a call that has found no entry. Only a cache that is short of room may evict one. */

@@ -63,6 +63,7 @@ export function costOf({ call }: Made): number {
 export class Sources {
   readonly all: Source[] = [];
   readonly #changes: Change[] = [];
+  readonly #possibleTags = new Map<Source, readonly string[]>();
   readonly #history: History;
   readonly #isRealTime: boolean;
 
@@ -108,8 +109,39 @@ export class Sources {
     return this.all.filter((source) => source.key === key);
   }
 
+  /** The tags of a source and, for a load, those of every entry or claim that it may have replaced. */
+  possibleTagsOf(source: Source): readonly string[] {
+    if (this.#possibleTags.has(source)) return this.#possibleTags.get(source);
+    const tags = new Set(source.tags);
+    // A claim can outlive its call without a load, so this goes by the calls.
+    const calls = this.#history.calls.filter(
+      ({ call }) => /^cache\.(?:set|getOrLoad)$/.test(call.method) && call.args[0] === source.key,
+    );
+    const chain = new Set(source.isLoad ? [source.made] : []);
+    for (const load of chain) {
+      for (const earlier of calls.filter((one) => this.#mayReplace(load, one))) {
+        for (const tag of earlier.call.options?.tags ?? []) tags.add(tag);
+        if (earlier.call.method === 'cache.getOrLoad') chain.add(earlier);
+      }
+    }
+    this.#possibleTags.set(source, [...tags]);
+    return [...tags];
+  }
+
+  /** False if `earlier` began too late, or if a change between the two calls ended its entry. */
+  #mayReplace(load: Made, earlier: Made): boolean {
+    const endOf = ({ outcome }: Made) => (outcome?.kind === 'ok' ? outcome.endMs : Infinity);
+    if (earlier.sentMs > endOf(load)) return false;
+    const { args, options } = earlier.call;
+    const isBetween = ({ made, beginMs }: Change) =>
+      beginMs > endOf(earlier) + lateMs && endOf(made) < beginOf(load);
+    return !this.changesOf({ made: earlier, key: args[0], tags: options?.tags ?? [] }).some(
+      isBetween,
+    );
+  }
+
   /** The other calls that end the entry of a source, if they come after it. */
-  changesOf({ made, key, tags }: Source): Change[] {
+  changesOf({ made, key, tags }: Pick<Source, 'made' | 'key' | 'tags'>): Change[] {
     return this.#changes.filter(({ made: other }) => {
       const { method, args } = other.call;
       if (method === 'cache.invalidate') return args.flat().some((tag) => tags.includes(tag));
