@@ -45,17 +45,22 @@ export async function statsOf(
   const [hits, misses, loads] = [sumOf('hits'), sumOf('misses'), sumOf('loads')];
   let bytes = kind === 'none' ? 0 : ledgerBytes(space);
   if (paidBytes > countedBytes) bytes = Math.min(bytes + paidBytes, state.bytesMax);
-  else {
-    for await (const page of pagesOf(space, ['', '~'], store)) {
-      for (const one of page) {
-        if (one.key[space.keys.prefix.length] !== 'e' || !isExpired(one.record)) bytes += one.bytes;
-      }
-    }
-  }
+  else bytes += await countBytes(space, store);
   const entries = await store.count({ prefix: `${space.keys.prefix}e` });
   const [bytesMax, hitRatio] = [bound?.in(state) ?? state.bytesMax, hits && hits / (hits + misses)];
   const evictions = state.evictions + sweep.evictions;
   return { entries, bytes, bytesMax, hits, misses, hitRatio, loads, evictions };
+}
+
+/** Reads all records of a cache and returns their size, without the ledger and expired entries. */
+export async function countBytes(space: CacheSpace, store: BalsaStore): Promise<number> {
+  let bytes = 0;
+  for await (const page of pagesOf(space, ['', '~'], store)) {
+    for (const one of page) {
+      if (one.key[space.keys.prefix.length] !== 'e' || !isExpired(one.record)) bytes += one.bytes;
+    }
+  }
+  return bytes;
 }
 
 /** Does what `clear()` of a handle does. Resolves to false if the cache has no keys. */

@@ -2,7 +2,9 @@
 import assert from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { writtenBytes } from '../../benchmarks/jobs/cache-writes.js';
+import { Ledger } from '../../src/cache/format/ledger.js';
 import { openCache } from '../../src/cache/index.js';
+import { spaceOf } from '../../src/cache/overview.js';
 import { connect, openStore } from '../../src/index.js';
 import { holdCalendar, hourMs } from '../adapters/stores.js';
 import { directoryOf } from '../directory.js';
@@ -102,6 +104,25 @@ test.serial('caches that nobody opens give room back, or the error says how @slo
   await t.notThrowsAsync(store.set('login', 'x'.repeat(5_000)));
 });
 
+test.serial('overwrites in one cache do not make another cache shrink @slow', async (t) => {
+  const store = await storeOf(t, { storeBytesMax: 400_000 });
+  const [idle, busy] = ['idle', 'busy'].map((name) =>
+    openCache(store, name, { bytesMax: mebibyte }),
+  );
+  const paidBytes = async () => (await Ledger.read(spaceOf(store, 'busy'))).paidBytes;
+  const keys = keysOf('k', 100);
+  await setAll(idle, keys);
+  // The caches take 110 kB, but their ledgers say 300 kB.
+  while ((await paidBytes()) < 190_000) await setAll(busy, ['hot'], 2_000);
+
+  // This leaves 80 kB free, which is more than a third of the first figure, but not of the second.
+  await store.set('order', 'x'.repeat(205_000));
+  await until(async () => (await paidBytes()) < 50_000);
+  await until(async () => (await Ledger.read(spaceOf(store, 'idle'))).sweep.keptBytes > 0);
+
+  t.is(await hitsOf(idle, keys), keys.length);
+});
+
 const clients = {
   'connect()': async (t, options) => connect(await (await storeOf(t, options)).port()),
   async 'a guest of a shared store'(t, options) {
@@ -122,6 +143,27 @@ for (const [name, open] of Object.entries(clients)) {
 
     await t.notThrowsAsync(until(async () => (await storedBytes(store)) < 100_000));
   });
+}
+
+for (const [name, open] of Object.entries({ 'the cluster': storeOf, ...clients })) {
+  const register = name === 'the cluster' ? test.serial : soak;
+  register(
+    `a set succeeds immediately after a delete frees the store, through ${name}`,
+    async (t) => {
+      const store = await open(t, { storeBytesMax: 200_000 });
+      t.teardown(() => store.close());
+      const cache = cacheOf(store);
+
+      for (let round = 0; round < 5; round += 1) {
+        await store.set('upload', 'x'.repeat(197_000));
+        await until(async () => !(await cache.set('page', 'x'.repeat(5_000)).catch(() => true)));
+        await store.delete('upload');
+
+        t.true(await cache.set('page', 'x'.repeat(5_000)));
+        await cache.clear();
+      }
+    },
+  );
 }
 
 test.serial('no entry is evicted for the tags of expired ones @slow', async (t) => {

@@ -163,7 +163,7 @@ test.serial('the pages that a failed first sweep has left halve no bound @slow',
   const sweepIn = async (own) => {
     const sweep = new Sweep(own, await Ledger.read(space), { hasOldPages: true });
     await sweep.begin();
-    await sweep.run(() => 100_000);
+    await sweep.run({ capacityOf: () => 100_000 });
   };
 
   await t.throwsAsync(sweepIn(Object.create(space, { store: { value: failing } })));
@@ -181,7 +181,7 @@ test.serial('the directory of version 1 makes room, so no entry has to @slow', a
   const sweep = new Sweep(space, await Ledger.read(space), { hasOldPages: true });
 
   await sweep.begin();
-  await sweep.run(() => 100_000);
+  await sweep.run({ capacityOf: () => 100_000 });
 
   const { paidBytes, sweep: last } = await Ledger.read(space);
   const unpaidBytes = (await storedBytes(store)) - paidBytes;

@@ -1,4 +1,5 @@
 /** A sweep of a cache that is far larger than its pages and its pool. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { StoreCache } from '../../src/cache/cache.js';
 import { Ledger, ledgerBytes } from '../../src/cache/format/ledger.js';
@@ -7,7 +8,7 @@ import { spaceOf } from '../../src/cache/overview.js';
 import { Census } from '../../src/cache/room/census.js';
 import { isSweeping } from '../../src/cache/room/sweep.js';
 import { until } from '../until.js';
-import { cacheOf, hitsOf, keysOf, setAll, storedBytes, storeOf } from './helpers.js';
+import { cacheOf, hitsOf, keysOf, setAll, storeOf, virtually } from './helpers.js';
 
 const bytesMax = 500_000;
 const limits = { ...cacheLimits, pageRecords: 10, poolRecords: 40 };
@@ -38,15 +39,6 @@ async function filled(t, keyOf = orders.rising, count = 900) {
 }
 
 for (const [order, keyOf] of Object.entries(orders)) {
-  test(`a writer gets room before a sixth of the cache is read (${order} keys) @slow`, async (t) => {
-    const { store, cache, scans } = await filled(t, keyOf);
-    scans.allowed = 150;
-
-    t.true(await cache.set('large', 'x'.repeat(55_000), { timeoutMs: 20_000 }));
-
-    t.true((await storedBytes(store)) <= bytesMax);
-  });
-
   test(`a sweep evicts the oldest entries, also beyond its pool (${order} keys) @slow`, async (t) => {
     const { cache, keys } = await filled(t, keyOf);
 
@@ -75,13 +67,54 @@ test('removals pass a set that waits for room, unless they concern it @slow', as
   t.is(await hitsOf(cache, keysOf('k', 2)), 0);
 });
 
-test('overwrites evict nothing from a cache that is mostly empty @slow', async (t) => {
-  const { cache, keys } = await filled(t, orders.rising, 250);
+// Each entry takes about 520 bytes, so the cache is 26%, 62% or 78% full.
+for (const count of [250, 600, 750]) {
+  test(`overwrites and reloads evict nothing from a cache with ${count} entries @slow`, async (t) => {
+    const { store, cache, keys } = await filled(t, orders.rising, count);
+    const [others, hot] = [[cacheOf(store, bytesMax), cacheOf(store, bytesMax)], keys.slice(-90)];
+    const reload = async (key) => {
+      await cache.delete(key);
+      await cache.getOrLoad(key, () => key.padEnd(420));
+    };
 
-  for (let turn = 0; turn < 20; turn += 1) await setAll(cache, ['large'], 60_000);
+    for (let round = 0; round < 12; round += 1) {
+      await Promise.all([cache, ...others].map((handle) => setAll(handle, hot, 420)));
+      await Promise.all(hot.map(reload));
+    }
+
+    t.is(await hitsOf(cache, keys), keys.length);
+    t.like(await cache.stats(), { evictions: 0 });
+  });
+}
+
+test('overwrites of a large value evict nothing from a cache that is 60% full @slow', async (t) => {
+  const { cache, keys } = await filled(t, orders.rising, 460);
+
+  for (let round = 0; round < 20; round += 1) await setAll(cache, ['large'], 60_000);
 
   t.is(await hitsOf(cache, keys), keys.length);
 });
+
+test('a large write gets space while other handles keep overwriting their keys @slow', (t) =>
+  virtually(
+    async ({ on, cache }) => {
+      // The cache is 78% full, so the sweeps of the other handles evict nothing.
+      await setAll(cache, keysOf('cold', 62), 900);
+      let isDone = false;
+      const overwrite = (name) =>
+        on(name, async (own) => {
+          while (!isDone) await setAll(own, keysOf(`${name}/`, 4), 900);
+        });
+      const others = keysOf('p', 4).map(overwrite);
+      await sleep(200);
+
+      t.true(await cache.set('large', 'x'.repeat(24_000), { timeoutMs: 3_000 }));
+
+      isDone = true;
+      await Promise.all(others);
+    },
+    { bytesMax: 100_000 },
+  ));
 
 test('a sweep that wakes after a takeover makes no room for later writes @slow', async (t) => {
   const { store, cache, keys, scans } = await filled(t, orders.rising, 50);

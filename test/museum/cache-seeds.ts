@@ -7,6 +7,7 @@ export const runSeeds = generatedSeeds(
   (seed) => runEmbedded({ seed, rounds: 20, program: cacheProgram }),
   [
     [/^the cache at .* above \d+/, 'a cache keeps to its bound'],
+    [/^the cache at .* evicted/, 'a cache evicts only when it is full'],
     [/^the cache at/, 'the ledger pays for each record'],
     [/it is stale|it has expired/, 'no call gets a stale value'],
     [/loaded a key twice/, 'a key is loaded once'],

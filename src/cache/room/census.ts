@@ -22,8 +22,6 @@ export class Census {
   bytes = 0;
   /** The part of `bytes` that the directory of version 1 takes. */
   directoryBytes = 0;
-  /** All that it has read. */
-  readonly read = { records: 0, bytes: 0 };
   readonly pool: Pool;
   /** The sweep empties this list. */
   readonly garbage: Item[] = [];
@@ -177,8 +175,6 @@ export class Census {
 
   /** True if the record is from before the epoch. A sweep deletes no other. */
   #count({ revision, bytes }: Item): boolean {
-    this.read.records += 1;
-    this.read.bytes += bytes;
     if (revision < this.#epoch) this.bytes += bytes;
     return revision < this.#epoch;
   }

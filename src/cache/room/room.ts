@@ -134,7 +134,7 @@ export class Room {
     if (ledger.state.bytesMax !== this.#parts.bound.bytesMax) return;
     if (ledger.paidBytes <= this.#capacityIn(view)) return;
     const sweep = new Sweep(this.#parts.space, ledger, view);
-    if (await sweep.begin()) this.#run(sweep, view);
+    if (await sweep.begin()) this.#run(sweep, view, 0);
   }
 
   /** Resolves when no sweep of this handle runs. */
@@ -168,7 +168,7 @@ export class Room {
       }
       const epoch = sweep.epoch || ledger.epoch;
       const end = await space.store.increment(space.keys.taken, wanted);
-      if (sweep.epoch > 0) this.#run(sweep, view);
+      if (sweep.epoch > 0) this.#run(sweep, view, bytes);
       const isCovered = end - ledger.sweep.freed <= capacity;
       const outcome = isCovered ? 'granted' : await this.#await(epoch, end - capacity);
       isStuck = outcome === 'stuck';
@@ -206,10 +206,10 @@ export class Room {
     return 'stuck';
   }
 
-  #run(sweep: Sweep, view: View): void {
+  #run(sweep: Sweep, view: View, writeBytes: number): void {
     const { hits, onError } = this.#parts;
     this.#sweeping = sweep
-      .run((bytes) => this.#capacityIn(view, bytes), hits)
+      .run({ capacityOf: (bytes) => this.#capacityIn(view, bytes), writeBytes, hits })
       .finally(() => {
         this.#sweeping = undefined;
       });

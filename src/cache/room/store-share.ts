@@ -6,7 +6,7 @@ import { type Usage, usageOf } from '../../feature/usage.js';
 import { Ledger, ledgerBytes } from '../format/ledger.js';
 import type { CacheSpace } from '../format/space.js';
 import { hasOldPages } from '../format/version-1.js';
-import { cacheNamesFrom, spaceOf } from '../overview.js';
+import { cacheNamesFrom, countBytes, spaceOf } from '../overview.js';
 import { isSweeping, Sweep } from './sweep.js';
 
 const lookMs = { growing: 100, idle: 1_000 } as const;
@@ -42,27 +42,35 @@ function lookLater(weak: WeakRef<BalsaStore>, ms: number, settledBytes: number):
 /** Shrinks all caches by the same factor. True if there was no need. */
 async function shrinkCaches(store: BalsaStore, usage: Usage): Promise<boolean> {
   if (usage.storeBytes <= shareOf(usage, usage.storeBytes)) return true;
-  const caches: { space: CacheSpace; ledger: Ledger }[] = [];
+  const caches: { space: CacheSpace; bytes: number }[] = [];
   for await (const name of cacheNamesFrom(store)) {
     const space = spaceOf(store, name);
-    const ledger = await Ledger.read(space);
+    const { paidBytes } = await Ledger.read(space);
     // A sweep may not be able to free the last few bytes, and must not try that for ever.
-    if (ledger.paidBytes > ledgerBytes(space)) caches.push({ space, ledger });
+    if (paidBytes > ledgerBytes(space)) caches.push({ space, bytes: paidBytes });
   }
-  const paid = caches.reduce((sum, { ledger }) => sum + ledger.paidBytes, 0);
-  const factor = shareOf(usage, paid) / Math.min(paid, usage.storeBytes);
-  if (paid === 0 || factor >= 1) return true;
-  for (const { space, ledger } of caches) {
-    if (!isSweeping(ledger)) await shrink(space, ledger, factor);
+  const totalBytes = (): number => caches.reduce((sum, { bytes }) => sum + bytes, 0);
+  const factorAt = (bytes: number): number =>
+    shareOf(usage, bytes) / Math.max(1, Math.min(bytes, usage.storeBytes));
+  if (caches.length === 0 || factorAt(totalBytes()) >= 1) return true;
+  // A ledger only has an upper bound. A sweep counts its own cache, but needs the size of the others.
+  if (caches.length > 1) {
+    for (const cache of caches) cache.bytes = await countBytes(cache.space, store);
+  }
+  for (const { space, bytes } of caches) {
+    const otherBytes = totalBytes() - bytes;
+    await shrink(space, (ownBytes) => ownBytes * factorAt(ownBytes + otherBytes));
   }
   return false;
 }
 
-async function shrink(space: CacheSpace, ledger: Ledger, factor: number): Promise<void> {
+async function shrink(space: CacheSpace, capacityOf: (bytes: number) => number): Promise<void> {
   try {
+    const ledger = await Ledger.read(space);
+    if (ledger.kind === 'none' || isSweeping(ledger)) return;
     if (ledger.kind !== 'whole') return void (await ledger.withState({}).commit());
     const sweep = new Sweep(space, ledger, { hasOldPages: await hasOldPages(space) });
-    if (await sweep.begin()) await sweep.run(() => factor * ledger.paidBytes);
+    if (await sweep.begin()) await sweep.run({ capacityOf });
   } catch (error) {
     // A full store has no room for the ledger that a cache of version 1 lacks.
     if (!isRaftError(error, 'RAFT_OVERLOADED') || error.details['resource'] !== 'store')

@@ -2,6 +2,9 @@
  * A sweep frees room: it begins an epoch, counts the older records, and deletes some. It raises
  * `freed` as it deletes, and at the end of its scan by all that it has not found.
  *
+ * A sweep evicts only after it has counted all records. The ledger is no basis for that decision,
+ * because it also includes records that were overwritten or deleted, and grants that were not used.
+ *
  * No older record can appear after the epoch has begun, so its count stays true for ever. A sweep
  * may therefore die at any step, or run beside another one. The heartbeat only saves double work.
  */
@@ -14,8 +17,8 @@ import { bytesOf, deleteUnchanged, type Item, pageBytes } from './records.js';
 
 /** Shares of the capacity. A sweep begins early, so that writers have room while it runs. */
 export const watermarks = { urgent: 0.97, high: 0.94, low: 0.82 } as const;
-/** Before the end of its scan, it evicts only after so many pages, and this share of what it has read. */
-const early = { pages: 8, share: 1 / 3 } as const;
+/** A scan of a larger cache takes long enough that writers need extra headroom. */
+const longScanBytes = 8 * pageBytes;
 /** A writer that waits takes over after pauses of so long without a heartbeat. */
 export const silenceMs = 400;
 /** All others go by the wall clock, which has to allow for a slow store and for skew. */
@@ -27,8 +30,17 @@ export function isSweeping({ sweep }: Ledger): boolean {
 
 /** Above so many paid bytes, a sweep is due. A long scan begins sooner, to end before the room does. */
 export function dueBytesOf({ sweep }: Ledger, capacity: number): number {
-  const headroom = capacity > early.pages * pageBytes ? (capacity - sweep.keptBytes) / 3 : 0;
+  const headroom = capacity > longScanBytes ? (capacity - sweep.keptBytes) / 3 : 0;
   return Math.min(watermarks.high * capacity, capacity - headroom);
+}
+
+export interface SweepPlan {
+  /** Returns the capacity of the cache, given the bytes that its records take. */
+  readonly capacityOf: (bytes: number) => number;
+  /** The size of the write that started the sweep. Default: 0. */
+  readonly writeBytes?: number;
+  /** The keys that this handle has read, and not reported yet. */
+  readonly hits?: Iterable<string>;
 }
 
 export class Sweep {
@@ -62,20 +74,23 @@ export class Sweep {
     return succeeded;
   }
 
-  /** `capacityOf` gets the bytes that the records take. */
-  async run(capacityOf: (bytes: number) => number, hits: Iterable<string> = []): Promise<void> {
+  async run({ capacityOf, writeBytes = 0, hits = [] }: SweepPlan): Promise<void> {
     const [space, { paidBytes }] = [this.#space, this.#ledger];
     const stopHeartbeat = this.#startHeartbeat();
     let leavesOldPages = this.#hasOldPages;
     try {
       const setup = { epoch: this.epoch, capacity: capacityOf(paidBytes), hits: [...hits] };
       const census = new Census(space, setup);
-      for await (const _ of this.#scan(census, setup.capacity));
+      for await (const _ of this.#scan(census));
       this.#keptBytes += census.bytes - paidBytes;
       this.#isCounted = true;
       const leavingBytes = this.#hasOldPages ? census.directoryBytes - unusedPageBytes(space) : 0;
       const capacity = capacityOf(census.bytes);
-      await this.#evict(census, () => new Census(space, setup), { capacity, leavingBytes });
+      await this.#evict(census, () => new Census(space, setup), {
+        capacity,
+        leavingBytes,
+        writeBytes,
+      });
       if (!this.#hasOldPages) return;
       // This gives version 1 new room, so it comes last: a short process may not get to evict.
       await replaceDirectory(space);
@@ -88,17 +103,22 @@ export class Sweep {
     }
   }
 
-  /** Makes room for the grants. `leavingBytes` of the kept ones go without an eviction. */
+  /** Evicts if the count shows that the cache is full. `leavingBytes` go without an eviction. */
   async #evict(
     census: Census,
     newCensus: () => Census,
-    { capacity, leavingBytes }: { capacity: number; leavingBytes: number },
+    sizes: { capacity: number; leavingBytes: number; writeBytes: number },
   ): Promise<void> {
-    const [wantedBytes, { low, high }] = [await this.#wantedBytes(), watermarks];
-    // Without room to spare, the next sweep would end the grants of those who wait for this one.
+    const [{ capacity, leavingBytes, writeBytes }, { low, high }] = [sizes, watermarks];
+    // Above the high watermark, another sweep would begin and end the grant for the write.
+    const fullBytes = Math.min(low * capacity, high * capacity - writeBytes);
+    const liveBytes = this.#keptBytes - bytesOf(census.garbage) - leavingBytes;
+    if (liveBytes <= fullBytes) return void (await this.#shrink(census, Infinity, 0));
+    // The other writers that are waiting need space too, and a margin for the same reason.
+    const wantedBytes = await this.#wantedBytes();
     const spareBytes = Math.min(wantedBytes, (high - low) * capacity);
     const targetBytes =
-      leavingBytes + Math.min(low * capacity, high * capacity - wantedBytes - spareBytes);
+      leavingBytes + Math.min(fullBytes, high * capacity - wantedBytes - spareBytes);
     await this.#shrink(census, targetBytes, census.pool.droppedRank);
     if (this.#keptBytes <= targetBytes || census.pool.droppedRank === 0) return;
     // In a flood, a second pass would read many new records that only the next sweep may evict.
@@ -107,36 +127,19 @@ export class Sweep {
     // The pool was too small, but its histogram tells from which age on records have to go.
     const rank = census.pool.rankFor(this.#keptBytes - targetBytes);
     const second = newCensus();
-    for await (const _ of this.#scan(second, capacity)) {
+    for await (const _ of this.#scan(second)) {
       if (await this.#shrink(second, targetBytes, rank + 1)) await this.#store();
       if (this.#keptBytes <= targetBytes) return;
     }
     await this.#shrink(second, targetBytes, 0);
   }
 
-  /** Deletes garbage as it goes. If writers run out of room, it evicts the oldest records so far. */
-  async *#scan(census: Census, capacity: number): AsyncGenerator<void> {
-    const [space, { read }, startBytes] = [this.#space, census, this.#keptBytes];
-    // After the bound has fallen far, only the count can tell how much must go.
-    const isWithinReach = (1 - early.share) * startBytes < capacity;
-    let records: number | undefined;
-    // Overwrites fill the ledger, too. To count the keys is far cheaper than to read them.
-    const seemsHalfFull = async (): Promise<boolean> => {
-      if (this.#ledger.sweep.keptBytes > capacity / 2) return true;
-      // A long count may outlast the history of the store.
-      records ??= await space.store.count({ prefix: space.keys.prefix }).catch(() => Infinity);
-      return records * (read.bytes / read.records) > capacity / 2;
-    };
+  /** Yields after each page. Deletes expired and invalidated entries as it goes. */
+  async *#scan(census: Census): AsyncGenerator<void> {
     for await (const _ of census.scan()) {
       yield;
-      const pages = Math.max(read.records / space.limits.pageRecords, read.bytes / pageBytes);
-      if (pages < early.pages) continue;
-      const targetBytes = Math.max(
-        watermarks.urgent * capacity - (await this.#wantedBytes()),
-        startBytes - early.share * read.bytes,
-      );
-      const mayEvict = isWithinReach && (await seemsHalfFull());
-      if (await this.#shrink(census, mayEvict ? targetBytes : Infinity, 0)) await this.#store();
+      if (census.garbage.length < this.#space.limits.pageRecords) continue;
+      if (await this.#shrink(census, Infinity, 0)) await this.#store();
     }
   }
 

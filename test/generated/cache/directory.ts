@@ -33,6 +33,24 @@ export class Directory {
     return this.#keys.size === 0;
   }
 
+  /** An upper bound of the size as the cache computes it, which adds up to 20 bytes for each key. */
+  get chargedBytes(): number {
+    return this.bytes + 20 * this.#keys.size;
+  }
+
+  get isSweeping(): boolean {
+    return this.#sweepField(1) > 0;
+  }
+
+  /** The number of entries that sweeps have evicted. */
+  get evictions(): number {
+    return this.#sweepField(3);
+  }
+
+  #sweepField(at: number): number {
+    return Number.parseInt(this.sweep?.slice(11 * at, 11 * (at + 1)) ?? '0', 36);
+  }
+
   /** It changes while a sweep runs. */
   get sweep(): string | undefined {
     return this.#keys.get('state-sweep')?.text;
@@ -76,8 +94,7 @@ export class Directory {
     const records = [...this.#keys].filter(([path]) => !path.startsWith('state'));
     const bytes = records.reduce((sum, [, one]) => sum + one.bytes, 0);
     if (this.bytes - bytes > ledgerBytes(this.#space)) return 'the ledger is too large';
-    const [taken, sweep] = ['taken', 'sweep'].map((name) => this.#keys.get(`state-${name}`)?.text);
-    const paid = sweep ? Number(taken) - Number.parseInt(sweep.slice(0, 11), 36) : 0;
+    const paid = this.sweep ? Number(this.#keys.get('state-taken')?.text) - this.#sweepField(0) : 0;
     return bytes <= paid ? undefined : `the records take ${bytes} bytes, and ${paid} are paid`;
   }
 }

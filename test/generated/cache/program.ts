@@ -56,6 +56,9 @@ class CacheProgram implements Program {
   /** Whether processes of two versions have written. */
   #isMixed = false;
   #flaw: { what: string; atMs: number } | undefined;
+  /** The size of the cache when the current sweep began. */
+  #sweptBytes = Infinity;
+  #hasTakeover = false;
   #isFull = false;
   #hasTinyPages = false;
   #filledMs = Infinity;
@@ -119,10 +122,7 @@ class CacheProgram implements Program {
     );
   }
 
-  /**
-   * A sweep, a `clear` and a large value each take several commits, so a line of them takes long.
-   * With tiny pages, so does a single sweep.
-   */
+  /** A sweep, a `clear` and a large value each take several commits, so a line of them takes long. */
   placeOf({ call }: Made): string {
     const { history, clients } = this.#run;
     const isLong = (made: Made) =>
@@ -135,8 +135,13 @@ class CacheProgram implements Program {
     const isLoad = ({ method }: Call) => method === 'cache.getOrLoad';
     const isAhead = ({ call: other }: Made) =>
       other.handle === call.handle && isLoad(other) === isLoad(call) && other.serial < call.serial;
-    const sweep = this.#hasTinyPages ? `, and the sweep ${this.#directory.sweep}` : '';
-    return `, behind ${history.pending.filter(isAhead).length} calls of its handle${sweep}`;
+    return `, behind ${history.pending.filter(isAhead).length} calls of its handle${this.#sweepProgress()}`;
+  }
+
+  /** A write may wait for a whole sweep. Tiny pages of the cache or of the store make that slow. */
+  #sweepProgress(): string {
+    const isSlow = this.#hasTinyPages || this.#run.clients.hasSmallLimits;
+    return isSlow ? `, and the sweep ${this.#directory.sweep}` : '';
   }
 
   async stalls(): Promise<string[]> {
@@ -144,7 +149,7 @@ class CacheProgram implements Program {
     const left = [...this.#directory.claims.keys()].filter((key) => !this.#isLoading(key));
     const leases = this.#isEnding ? [...this.#leases.values()] : [];
     return [
-      ...left.map((key) => `the claim at ${shown(key)} has no load`),
+      ...left.map((key) => `the claim at ${shown(key)} has no load${this.#sweepProgress()}`),
       ...leases.map((name) => `${name} keeps a lease without a load`),
     ];
   }
@@ -184,6 +189,14 @@ class CacheProgram implements Program {
       const read = await make('cache.get', ['z']);
       if (read.outcome.result?.value !== `${spec.serial}`) {
         history.fail(`the cache does not cache again: ${lineOf(written)}`);
+      }
+    }
+    // Random calls seldom read one key with alternating tags while nothing else changes it.
+    for (const name of [...this.#current.keys()].slice(0, 1)) {
+      for (const tag of ['t0', 't1', 't0']) {
+        const args = ['y', { kind: 'number', serial: dice.serial(), length: 0 }];
+        const call = { method: 'cache.getOrLoad', args, options: { tags: [tag] } };
+        await round([[name, this.#prepare(name, call)]]);
       }
     }
     // A slow load may still run, and needs its lease until it ends.
@@ -313,6 +326,8 @@ class CacheProgram implements Program {
       revision,
       entries.filter(({ key }) => key.startsWith(prefix)),
     );
+    // The sweeps before this revision are unknown.
+    if (!this.#directory.isEmpty) [this.#sweptBytes, this.#hasTakeover] = [Infinity, true];
     this.#watch = `${observer}${dice.serial()}`;
     await look('watch', [{ prefix: '' }], { options: { since: revision }, handle: this.#watch });
   }
@@ -323,7 +338,9 @@ class CacheProgram implements Program {
   }
 
   #apply(revision: number, changes): void {
+    const isSnapshot = this.#directory.isEmpty;
     const flaws = [];
+    const { evictions, isSweeping } = this.#directory;
     for (const change of changes.filter(({ key }) => !key.startsWith(ownPrefix))) {
       if (change.key.startsWith(prefix))
         this.#noteRecord(change.key, this.#directory.apply(change));
@@ -334,8 +351,39 @@ class CacheProgram implements Program {
     if (isEmpty || this.#isMixed || nowMs() >= this.#loweredUntilMs) this.#forgetBound();
     const bytesMax = (this.#isMixed ? 2 : 1) * this.#bytesMax;
     if (bytes > bytesMax) flaws.push(`it takes ${bytes} bytes, above ${bytesMax}`);
+    if (changes.some(({ key }) => key === `${prefix}state-epoch`)) this.#noteEpoch(isSweeping);
+    if (!isSnapshot && this.#directory.evictions > evictions && !this.#mayEvict()) {
+      flaws.push(`it evicted entries although it held only ${this.#sweptBytes} bytes`);
+    }
     const flaw = flaws[0] ?? (this.#isMixed ? undefined : this.#directory.flaw());
     if (flaw) this.#flaw ??= { what: `the cache at revision ${revision}: ${flaw}`, atMs: nowMs() };
+  }
+
+  /** After a takeover, an earlier sweep may still evict for the size that it found. */
+  #noteEpoch(isTakeover: boolean): void {
+    this.#hasTakeover ||= isTakeover;
+    const { chargedBytes } = this.#directory;
+    this.#sweptBytes = Math.max(chargedBytes, this.#hasTakeover ? this.#sweptBytes : 0);
+  }
+
+  /**
+   * A cache may evict only if its actual size is above 82% of its limit, or leaves less than 6% of
+   * the limit free after one write. A write is one entry, or a batch of up to an eighth of the limit.
+   */
+  #mayEvict(): boolean {
+    const { clients, history } = this.#run;
+    const limits = [...this.#handles.values()].map(({ bytesMax }) => bytesMax);
+    // Another release or a full store lowers the limit.
+    const isStoreTight =
+      this.#filledMs < Infinity || 2 * Math.max(...limits) > clients.storeBytesMax;
+    if (this.#isMixed || isStoreTight) return true;
+    const limit = Math.min(...limits);
+    const entryBytes = Math.max(...history.calls.filter(isWrite).map(costOf));
+    const writeBytes = Math.max(
+      limit / 8,
+      Math.min(entryBytes, Math.max(...limits) / 4, limit / 2),
+    );
+    return this.#sweptBytes > Math.min(0.82 * limit, 0.94 * limit - writeBytes);
   }
 
   /** From the first value that the newest handle stores, its bound holds for all. */

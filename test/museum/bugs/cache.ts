@@ -40,7 +40,7 @@ const bugs: readonly Exhibit[] = [
     id: 'cache-fill-unconditional',
     title: 'a load that began before a delete stores its value',
     seen: 'every look-aside cache without leases (stale set)',
-    edits: [editOf('loads/claims')('claim.tags, condition: isClaim(claim.token)', 'claim.tags')],
+    edits: [editOf('loads/claims')('tags, condition: isClaim(claim.token)', 'tags')],
   },
   {
     id: 'cache-shares-any-load',
@@ -60,6 +60,18 @@ const bugs: readonly Exhibit[] = [
     title: 'an invalidated entry is valid again once its tag is used again',
     seen: danger,
     edits: [editOf('reader')('=== token)', '!== undefined)')],
+  },
+  {
+    id: 'cache-evicts-by-estimate',
+    title: 'a sweep evicts for overwrites, although its count shows free space',
+    seen: 'balsa 00f78ef',
+    edits: [editOf('room/sweep')('liveBytes <= fullBytes', 'false')],
+  },
+  {
+    id: 'cache-drops-tags',
+    title: 'a load drops the tags of the valid entry that it replaces',
+    seen: 'balsa 00f78ef',
+    edits: [editOf('reader')('validTags: tags', 'validTags: []')],
   },
 ];
 
