@@ -16,7 +16,7 @@ export class OnceWarning {
     if (!this.#isPending) return;
     this.#isPending = false;
     const message =
-      `The records of once take at least half of the space available to them (${notice.count} of ` +
+      `Idempotency records ('once') take at least half of the space available to them (${notice.count} of ` +
       `about ${notice.countMax} records). When that space is full, writes fail with ` +
       `RAFT_OVERLOADED. ${onceSizingAdvice(notice)}`;
     process.emitWarning(message, { code: 'BALSA_ONCE_RECORDS' });
