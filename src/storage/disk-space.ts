@@ -25,7 +25,7 @@ export const draftNames: readonly string[] = [preparedName, partName, ballastNam
 
 const mebi = 2 ** 20;
 /**
- * A log begins with a short segment, and each one is up to twice as long as the one before. A start reads
+ * A log begins with a short segment, and each one is twice as long as the one before. A start reads
  * whole segments, so they stay short if the snapshots are small and frequent.
  */
 const segmentBytes = {
@@ -52,7 +52,7 @@ export interface DiskOwner {
   useLog<T>(action: (wal: Wal) => T): T;
   snapshotBytes(): number;
   snapshotIndex(): number;
-  /** About how many bytes of entries come between two snapshots. */
+  /** About how many bytes of entries come between two snapshots. Infinity: not known yet. */
   intervalBytes(): number;
   /** Room has become scarce: the storage removes what it can do without. */
   onScarce(): void;
@@ -220,18 +220,10 @@ export class DiskSpace implements DiskUsage {
     });
   }
 
-  /**
-   * A segment of this length has room for the next snapshot, or for the log of two. But up to three
-   * segments are unused: the spare, and both ends of the log. So a short log keeps short ones.
-   */
+  /** A segment of this length has room for the next snapshot, or for the log of two. */
   get #enoughBytes(): number {
-    const logBytes = this.#owner.intervalBytes();
-    const snapshotBytes = this.#owner.snapshotBytes();
-    const bytes = Math.max(segmentBytes.closed, 2 * logBytes, snapshotBytes);
-    const isShort = logBytes + snapshotBytes < segmentBytes.most;
-    // Before the first snapshot, a full disk has no older files to give up for it, only the spare.
-    const shortBytes = snapshotBytes === 0 ? segmentBytes.most / 2 : segmentBytes.first;
-    return isShort ? Math.min(bytes, shortBytes) : bytes;
+    const owner = this.#owner;
+    return Math.max(segmentBytes.closed, 2 * owner.intervalBytes(), owner.snapshotBytes());
   }
 
   /** A small store with few writes would fill it with entries that a start only has to check. */

@@ -82,8 +82,8 @@ class FileStorage implements Storage {
   #snapshotBytes = 0;
   /** A turn asks many times. Absent once the log or the snapshot has changed. */
   #usage: StorageUsage | undefined;
-  /** The length of the log when the newest snapshot was complete. At first a guess. */
-  #intervalBytes = mebi;
+  /** The length of the log when the newest snapshot was complete. */
+  #intervalBytes = Number.POSITIVE_INFINITY;
   #writer: SnapshotFileWriter | undefined;
   /** False if the writer has a snapshot of the leader. That may never be completed. */
   #isOwnSnapshot = false;

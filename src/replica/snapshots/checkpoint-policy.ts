@@ -50,8 +50,6 @@ export const changesBytes: number = mebi;
 const workOf = { entry: 12, logByte: 1 / 256, save: 2 ** 14, stateByte: 1 / 8 } as const;
 /** From this size on, only the length of the log decides. */
 const largeStateBytes = 8 * mebi;
-/** See `isLongForItsState`. */
-const shortLog = { bytes: 8 * mebi, snapshots: 2.5, entries: 64 } as const;
 /** A snapshot is not worth writing for less room on the disk than this. */
 const reliefBytesMin = 2 ** 16;
 /** A state that has lost most of its bytes, and at least so many, is saved at once. */
@@ -122,18 +120,7 @@ function isLogLong(facts: CheckpointFacts): boolean {
   if (facts.hasTransfer) return false;
   const intervalBytes = Math.max(checkpointBytes, Math.min(2 * lastBytes, capacity.bytes / 4));
   if (unsaved.bytes >= intervalBytes || unsaved.entries >= capacity.entries / 4) return true;
-  return isLongForItsState(facts) || ticksUntilReplaySave(facts) === 0;
-}
-
-/**
- * A disk keeps the log of two snapshots, which would be most of the files of a small store. A few
- * large entries are written so fast that more snapshots would slow them down.
- */
-function isLongForItsState(facts: CheckpointFacts): boolean {
-  const { unsaved, lastBytes, nextBytes, boundsReplay, disk } = facts;
-  if (!boundsReplay || disk === undefined || unsaved.entries < shortLog.entries) return false;
-  const stateBytes = Math.max(lastBytes, nextBytes);
-  return unsaved.bytes >= Math.max(shortLog.bytes, shortLog.snapshots * stateBytes);
+  return ticksUntilReplaySave(facts) === 0;
 }
 
 /**

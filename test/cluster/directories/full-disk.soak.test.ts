@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import test from 'ava';
 import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
 import { directoryOf } from '../../directory.js';
+import { hangMs } from '../../hang.js';
 import { until } from '../../until.js';
+import { quiescence } from '../quiescence.js';
 
 const mebi = 2 ** 20;
 const value = new Uint8Array(100_000);
@@ -108,7 +110,7 @@ test.serial(
     // while the newest segment has room. The lengths of the first three depend on the ticks.
     for (let at = 0; at < 100 || sizeOf('0000000004.wal') === 0; at += 1)
       await cluster.set(`${at < 50 ? 'kept' : 'file'}/${at}`, value);
-    await until(() => sizeOf('next.wal') === 8 * mebi);
+    await until(() => sizeOf('next.wal') === 16 * mebi);
     await cluster.disk('n1', { freeBytes: 0 });
     await fill(cluster);
 
@@ -118,6 +120,29 @@ test.serial(
     t.is(await cluster.count({}), 51);
   },
 );
+
+for (const megabytes of [3, 4, 5]) {
+  test.serial(
+    `a store of ${megabytes} MB accepts writes again after deletes on a full disk`,
+    async (t) => {
+      t.timeout(hangMs);
+      const dataDir = directoryOf(t);
+      await using cluster = await createCluster({ ...patient, dataDir, size: 1, threads: 0 });
+      const count = 10 * megabytes;
+      for (let at = 0; at < count; at += 1) {
+        await cluster.set(`${at < count / 4 ? 'kept' : 'file'}/${at}`, value);
+      }
+      // The node frees its spare segment for the snapshot, and prepares that segment in the background.
+      await quiescence(cluster);
+      await cluster.disk('n1', { freeBytes: 0 });
+      await fill(cluster);
+
+      await cluster.delete({ prefix: 'file/' });
+
+      await t.notThrowsAsync(cluster.set('again', value));
+    },
+  );
+}
 
 test.serial('refused writes take no room, however many come', async (t) => {
   await using cluster = await createCluster({ ...patient, dataDir: directoryOf(t), threads: 0 });

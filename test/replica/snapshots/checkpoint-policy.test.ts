@@ -38,7 +38,6 @@ const writes = (entries: number, commands: number) => ({
 });
 const singles = { ...tiny, ...writes(2_000, 2_000), restedTicks: 1 };
 const batches = { ...tiny, ...writes(20, 20_000) };
-const small = { boundsReplay: true, unsaved: { entries: 100, commands: 8_000, bytes: 8 * mib } };
 
 const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
   'a short log': [after(15), false],
@@ -46,12 +45,6 @@ const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
   'the same beside a large state': [{ ...after(16), lastBytes: 20 * mib }, false],
   'twice that state': [{ ...after(40), lastBytes: 20 * mib }, true],
   'a quarter of the log, whatever the state': [{ ...after(64), lastBytes: 900 * mib }, true],
-  'a small state and 8 MiB of log': [small, true],
-  'that log in memory': [{ ...small, disk: undefined }, false],
-  'that log and a stated checkpointBytes': [{ ...small, boundsReplay: false }, false],
-  'that log and a state of half its size': [{ ...small, nextBytes: 4 * mib }, false],
-  'that log and a last snapshot of half its size': [{ ...small, lastBytes: 4 * mib }, false],
-  'that log in a few large entries': [{ ...small, ...after(8) }, false],
   'many small entries': [{ unsaved: { entries: 2 ** 16, commands: 2 ** 16, bytes: mib } }, true],
   'a tiny state and 1,000 single writes': [{ ...tiny, ...writes(1_000, 1_000) }, false],
   'a tiny state and 2,000 single writes': [singles, true],
