@@ -45,9 +45,12 @@ export class Timekeeper {
   readonly #ticks: TickCounter;
 
   constructor(options: TimekeeperOptions) {
-    const { clock, tickMs, space, raft } = options;
+    const { clock, tickMs, space, raft, self } = options;
     // A quiescent follower has counted so much in advance, so it may hear that much later of a call.
     space.setQuietMs(Math.min(usualQuietMs, ((raft.heartbeatTicks ?? 1) - 1) * tickMs));
+    // Discard wake-ups from before this node could take a turn. The leader has handled them, and may
+    // be quiescent again. A follower that woke up alone would get no heartbeat, and would campaign.
+    space.setWaiting(self.actor, false);
     this.#options = options;
     this.#ticks = new TickCounter(tickMs, options.sinceMs ?? clock.nowMs());
   }

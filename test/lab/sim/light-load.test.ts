@@ -170,6 +170,29 @@ test('short waits, at any moment around a write, depose nobody', async (t) => {
   t.is(term(), before);
 });
 
+for (const [when, hasWait] of Object.entries({
+  'in an idle cluster': false,
+  'during a wait': true,
+})) {
+  test(`a follower that starts slowly ${when} does not depose the leader`, async (t) => {
+    const { world, actor, pass, leader, term } = await asleep(t);
+    const { space } = world.wiring;
+    const follower = world.nodes.find((node) => node !== leader);
+    const before = term();
+
+    follower.crash();
+    // The supervisor announces an incarnation before its thread has started.
+    space.setIncarnation(follower.actor, follower.incarnation + 1);
+    space.setWaiting(actor, hasWait);
+    space.setWaiting(actor, false);
+    await pass(2 * options.electionTicksMax * options.tickMs);
+    follower.start();
+    await pass(2_000);
+
+    t.is(term(), before);
+  });
+}
+
 test('a leader that sleeps until a key expires is woken with its followers', async (t) => {
   const { world, store, pass, leader, term } = await asleep(t);
   void store.set('session', 1, { ttlMs: 60_000 });
