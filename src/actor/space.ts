@@ -69,8 +69,8 @@ export function allocateSpace(actorsMax: number): SpaceBuffers {
     homes,
     // The last word counts the changes that somebody may wait for.
     pauses: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
-    // The last two words count who waits, and hold `quietMs`.
-    waits: new SharedArrayBuffer((actorsMax + 2) * wordBytes),
+    // The last word holds `quietMs`.
+    waits: new SharedArrayBuffer((actorsMax + 1) * wordBytes),
     clock: allocateClock(),
     silences: allocateSilences(actorsMax),
   };
@@ -89,6 +89,7 @@ export class Space {
   readonly #homes: Int32Array;
   readonly #pauses: Int32Array;
   readonly #waits: Int32Array;
+  readonly #quietMs: Int32Array;
   /** The doorbell of this thread, and what happens when somebody in it rings. */
   #ownBell = -1;
   #onRing: (id: ActorId) => void = () => undefined;
@@ -100,7 +101,8 @@ export class Space {
     this.#doorbells = new Int32Array(buffers.doorbells);
     this.#homes = new Int32Array(buffers.homes);
     this.#pauses = new Int32Array(buffers.pauses);
-    this.#waits = new Int32Array(buffers.waits);
+    this.#waits = new Int32Array(buffers.waits).subarray(0, -1);
+    this.#quietMs = new Int32Array(buffers.waits).subarray(-1);
     this.clock = new SharedClock(buffers.clock);
     this.silences = new Silences(buffers.silences, time ?? this.clock);
     this.actorsMax = this.#incarnations.length;
@@ -127,19 +129,17 @@ export class Space {
    */
   setWaiting(id: ActorId, isWaiting: boolean): void {
     const before = exchangeFenced(this.#waits, id, isWaiting ? waiting : neither);
-    if (isWaiting === (before === waiting)) return;
-    addFenced(this.#waits, this.actorsMax, isWaiting ? 1 : -1);
-    if (isWaiting) this.#rouse();
+    if (isWaiting && before !== waiting) this.#rouse();
   }
 
   /** @internal How long a call may be open before its actor must say that it waits. */
   quietMs(): number {
-    return Atomics.load(this.#waits, this.actorsMax + 1);
+    return Atomics.load(this.#quietMs, 0);
   }
 
   /** @internal */
   setQuietMs(ms: number): void {
-    Atomics.store(this.#waits, this.actorsMax + 1, ms);
+    Atomics.store(this.#quietMs, 0, ms);
   }
 
   /** @internal The supervisor of a cluster waits while its network has a fault. */
@@ -169,7 +169,9 @@ export class Space {
   }
 
   #isWatchNeeded(peers: readonly ActorId[]): boolean {
-    if (Atomics.load(this.#waits, this.actorsMax) > 0) return true;
+    // A counter would stay wrong if a thread were killed between updating its word and the counter.
+    // Plain reads are enough: `mayQuiesce` has a fence before them, and a new waiter rouses everyone.
+    if (this.#waits.includes(waiting)) return true;
     return peers.some((peer) => this.incarnation(peer) === 0 || this.isPaused(peer));
   }
 

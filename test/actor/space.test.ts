@@ -1,0 +1,26 @@
+/** What an actor leaves behind in the shared words when its thread is killed. */
+import test from 'ava';
+import { allocateSpace, Space } from '../../src/actor/space.js';
+
+const [node, killed, other] = [1, 2, 3];
+
+for (const isWaiting of [true, false]) {
+  test(`a client that is killed as it ${isWaiting ? 'starts' : 'stops'} waiting does not affect later waits`, (t) => {
+    const space = new Space(allocateSpace(4));
+    const isAwaited = (): boolean => {
+      // The first call consumes the notification of the change.
+      space.isAwaited(node, []);
+      return space.isAwaited(node, []);
+    };
+    space.setIncarnation(killed, 1);
+    space.setWaiting(killed, !isWaiting);
+
+    // The thread is terminated after the first atomic operation of `setWaiting`.
+    Atomics.store(new Int32Array(space.buffers.waits), killed, Number(isWaiting));
+    space.setIncarnation(killed, 0);
+
+    t.false(isAwaited());
+    space.setWaiting(other, true);
+    t.true(isAwaited());
+  });
+}
