@@ -479,6 +479,7 @@ export class Assembly implements AsyncDisposable {
       if (incarnation > 1) this.counts.restarts += 1;
       this.emit({ kind: 'node-started', nodeId, incarnation, at });
     } else if (event.kind === 'down') {
+      this.members.clearShortage(row);
       this.elections.nodeEnded(nodeId);
       const isLeaving = this.members.leaving.has(nodeId);
       if (!isLeaving) this.emit({ kind: 'node-down', nodeId, reason: event.reason, at });

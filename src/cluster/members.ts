@@ -103,12 +103,16 @@ export class ClusterMembers {
     return node;
   }
 
+  /** Clears the shortage that a node has reported. Call it whenever the node's thread has ended. */
+  clearShortage({ slot }: MemberRow): void {
+    Atomics.store(new Int32Array(this.shortages), slot, 0);
+  }
+
   /** Call it when the thread of the node has ended. */
   remove(id: NodeId, options: { readonly mayHaveVoted: boolean }): void {
     const node = this.node(id);
     for (const names of [this.#nodes, this.leaving]) names.delete(id);
     this.list.remove(id, options);
-    Atomics.store(new Int32Array(this.shortages), node.slot, 0);
     this.#publish();
     this.stores.vacate(node.slot);
     collector.atRest(releaseMemoryOf(node));

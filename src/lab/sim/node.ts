@@ -227,6 +227,7 @@ export class SimNode {
     this.#stalledUntilMs = 0;
     this.#space.resume(this.actor);
     this.#space.setIncarnation(this.actor, 0);
+    new Int32Array(this.#world.slots.shortages)[this.row.slot] = 0;
     this.#inbox.clear();
     this.disk.crash();
     this.#world.tellDeath(announce && role === 'leader' ? currentTerm : undefined);

@@ -71,7 +71,6 @@ export class NodeSlots {
     this.#bySlot[slot] = undefined;
     this.nodes.splice(this.nodes.indexOf(node), 1);
     this.#setMemory(slot, new SharedArrayBuffer(publishedBytes));
-    new Int32Array(this.shortages)[slot] = 0;
     this.#publish(this.table.all.filter(({ id }) => id !== node.id));
   }
 

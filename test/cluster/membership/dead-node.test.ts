@@ -1,0 +1,25 @@
+/** What a node has published about itself must not affect the cluster after it has died. */
+import test from 'ava';
+import { openClusters } from '../../../src/client/open-clusters.js';
+import { startParts } from '../../../src/cluster/opening.js';
+import { resolveOptions } from '../../../src/cluster/options.js';
+import { shortage } from '../../../src/replica/usage-monitor.js';
+
+test('a learner that dies with full memory does not make the leader reject writes', async (t) => {
+  const options = resolveOptions({ size: 1, threads: 0, requestTimeoutMs: 60_000 });
+  const { assembly, changes, client } = await startParts(options, 'private', { isListed: false });
+  t.teardown(async () => {
+    await assembly.close(client);
+    openClusters().forget();
+  });
+  const { members, supervisor } = assembly;
+  const learner = await changes.addNode(undefined, { learner: true });
+  // Filling a node's memory takes gigabytes. A paused node does not overwrite its report.
+  await supervisor.pause(learner);
+  Atomics.store(new Int32Array(members.shortages), members.node(learner).slot, shortage.memory);
+  await t.throwsAsync(client.set('a', 1), { code: 'RAFT_OVERLOADED' });
+
+  await supervisor.crash(learner, { restart: false });
+
+  await t.notThrowsAsync(client.set('a', 1));
+});
