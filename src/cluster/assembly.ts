@@ -15,7 +15,7 @@ import { type ClientPort, type PortOptions, portOptions } from '../client/port.j
 import { FailureBoard } from '../client/routing/failure-board.js';
 import { type ErrorRecord, packError, RaftError, unpackError } from '../errors.js';
 import { startsOf } from '../memory/member-table.js';
-import { checkOptions } from '../options/options.js';
+import { checkCallbackOptions } from '../options/callback-options.js';
 import type { NodeId } from '../raft/index.js';
 import { hasQuorum } from '../raft/quorum.js';
 import { prepareInputLogs } from '../replica/input-log/input-log-file.js';
@@ -407,8 +407,8 @@ export class Assembly implements AsyncDisposable {
     void this.supervisor.crash(nodeId, { restart: false });
   }
 
-  openPort(given: PortOptions = {}): ClientPort {
-    const { memoryReads, resendMs } = checkOptions(portOptions, given);
+  openPort(given?: PortOptions): ClientPort {
+    const { memoryReads, resendMs } = checkCallbackOptions(portOptions, given);
     this.assertOpen();
     const { table, failures, storeSize } = this.members;
     return {

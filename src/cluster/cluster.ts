@@ -13,6 +13,7 @@ import type { PartitionOptions, ReleaseOptions } from '../network/installed.js';
 import type { PartitionShape } from '../network/partition.js';
 import type { LinkOptions, Rule } from '../network/rule.js';
 import type { Selector } from '../network/selector.js';
+import type { PassedOn } from '../options/callback-options.js';
 import { callback, checkOption } from '../options/options.js';
 import type { NodeId } from '../raft/index.js';
 import type { EventOf, EventSource, Listener, OnceOptions } from '../runtime/events.js';
@@ -119,11 +120,17 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
     return this.#client;
   }
 
+  /** @hidden Makes the method assignable to any callback type. No direct call matches `never`. */
+  port(this: never, ignored?: PassedOn): Promise<ClientPort>;
   /**
    * A port for `connect` in any thread of the process. It is plain data: send it as often as you
    * like, it costs nothing until a thread opens it.
+   *
+   * The method can be used as a callback, as in `names.map(cluster.port, cluster)`. It ignores an
+   * argument that contains neither an option nor a misspelling of one.
    */
-  async port(options: PortOptions = {}): Promise<ClientPort> {
+  port(options?: PortOptions): Promise<ClientPort>;
+  async port(options?: PortOptions): Promise<ClientPort> {
     return this.#assembly.openPort(options);
   }
 

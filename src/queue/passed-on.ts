@@ -8,5 +8,4 @@
  * The compiler gives a wrapper such as `(...words) => queue.retry(...words)` the union of all
  * signatures. A missing parameter counts as `unknown` there, which the wrapper could not pass on.
  */
-// biome-ignore lint/suspicious/noExplicitAny: Only `any` absorbs `unknown` in a union.
-export type PassedOn = any;
+export type { PassedOn } from '../options/callback-options.js';

@@ -203,6 +203,31 @@ const laterQueues = `${queueHead}
   worker.on('done', () => {});
 `;
 
+/** `cluster.port` has no parameter in 0.5.0, and takes options in 0.6.0. */
+const ports = `
+  import type { ClientPort, Cluster, PortOptions } from 'balsa';
+
+  declare const cluster: Cluster;
+  const port = cluster.port.bind(cluster);
+  (await Promise.all(['mailer'].map(cluster.port, cluster))) satisfies ClientPort[];
+  (await Promise.all([{ name: 'mailer' }].map(port))) satisfies ClientPort[];
+  (await cluster.set('a', 1).then(port)) satisfies ClientPort;
+  cluster.on('leader-elected', port);
+  ([] as unknown[]).forEach(cluster.port, cluster);
+  (() => cluster.port()) satisfies Cluster['port'];
+  await port();
+  await cluster.port.call(cluster);
+
+  await cluster.port({ memoryReads: false });
+  await cluster.port.call(cluster, { resendMs: 100 });
+  ({ memoryReads: false }) satisfies Parameters<Cluster['port']>[0];
+  ((...words) => cluster.port(...words)) satisfies Cluster['port'];
+  ((options) => cluster.port(options)) satisfies Cluster['port'];
+  ((options?: PortOptions) => cluster.port(options)) satisfies Cluster['port'];
+  // @ts-expect-error
+  await cluster.port({ memoryRead: false });
+`;
+
 /** What docs/upgrading.md advises where 0.4.0 and 0.5.0 contradict each other. */
 const remedies = `${queueHead}
   const plain: q.Queue<string> = q.openQueue(store, 'mails');
@@ -226,6 +251,7 @@ for (const [title, programs] of Object.entries({
     queues,
     aroundQueues,
     laterQueues,
+    ports,
     remedies,
   },
   'members that a program has declared on Job': { augmented },

@@ -1,0 +1,47 @@
+/** Options of a function that programs also pass as a callback, where it receives other values. */
+import { isRecord } from './fields.js';
+import { checkOption, group, type OptionTable } from './options.js';
+
+/**
+ * The type of the options in an overload that no call matches. TypeScript gives a wrapper such as
+ * `(...args) => cluster.port(...args)` the union of all overloads. If that union were `unknown`,
+ * the wrapper could not pass its argument on.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: Only `any` absorbs `unknown` in a union.
+export type PassedOn = any;
+
+/** A key counts as a misspelt option if it differs from the name by this many edits or fewer. */
+const typoEdits = 2;
+
+/**
+ * Like `checkOptions`, for a function whose first parameter is its options. As a callback, such a
+ * function receives an array element, a promise's result or an event, which may be a plain object.
+ * The argument is therefore ignored unless it contains an option or a misspelling of one.
+ */
+export function checkCallbackOptions<T>(table: OptionTable<T>, given: unknown): T {
+  const { expected, accept } = group(table);
+  const ignoringOthers = (value: unknown): T | undefined =>
+    accept(mentionsOption(value, Object.keys(table)) ? value : {}, '');
+  return checkOption({ expected, accept: ignoringOthers }, '', given);
+}
+
+function mentionsOption(given: unknown, names: readonly string[]): boolean {
+  if (!isRecord(given, names)) return false;
+  const keys = Object.keys(given).map((key) => key.toLowerCase());
+  return names.some(
+    (name) =>
+      name in given || keys.some((key) => isWithinEdits(key, name.toLowerCase(), typoEdits)),
+  );
+}
+
+/** Whether the Levenshtein distance between two strings is at most `edits`. */
+function isWithinEdits(a: string, b: string, edits: number): boolean {
+  if (Math.abs(a.length - b.length) > edits) return false;
+  if (a === '' || b === '') return true;
+  if (a[0] === b[0]) return isWithinEdits(a.slice(1), b.slice(1), edits);
+  return (
+    isWithinEdits(a.slice(1), b, edits - 1) ||
+    isWithinEdits(a, b.slice(1), edits - 1) ||
+    isWithinEdits(a.slice(1), b.slice(1), edits - 1)
+  );
+}
