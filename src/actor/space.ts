@@ -120,7 +120,7 @@ export class Space {
     if (incarnation > 0) return;
     this.silences.of(id).clear();
     this.setWaiting(id, false);
-    this.#rouse();
+    this.rouse();
   }
 
   /**
@@ -129,7 +129,7 @@ export class Space {
    */
   setWaiting(id: ActorId, isWaiting: boolean): void {
     const before = exchangeFenced(this.#waits, id, isWaiting ? waiting : neither);
-    if (isWaiting && before !== waiting) this.#rouse();
+    if (isWaiting && before !== waiting) this.rouse();
   }
 
   /** @internal How long a call may be open before its actor must say that it waits. */
@@ -176,10 +176,10 @@ export class Space {
   }
 
   /**
-   * Wakes all quiescent actors. The others must learn of it, too, however short the wait is: a leader
-   * that missed it would fall asleep while its followers expect heartbeats.
+   * @internal Wakes all quiescent actors. The others must learn of it, too, however short the wait
+   * is: a leader that missed it would fall asleep while its followers expect heartbeats.
    */
-  #rouse(): void {
+  rouse(): void {
     for (let id = 0; id < this.actorsMax; id += 1) {
       Atomics.compareExchange(this.#waits, id, neither, roused);
       if (Atomics.compareExchange(this.#waits, id, quiescent, roused) === quiescent)
@@ -319,7 +319,7 @@ export class Space {
   pause(id: ActorId): void {
     if (Atomics.compareExchange(this.#pauses, id, running, toPause) !== running) return;
     this.ring(id);
-    this.#rouse();
+    this.rouse();
   }
 
   resume(id: ActorId): void {

@@ -45,12 +45,9 @@ export class Timekeeper {
   readonly #ticks: TickCounter;
 
   constructor(options: TimekeeperOptions) {
-    const { clock, tickMs, space, raft, self } = options;
+    const { clock, tickMs, space, raft } = options;
     // A quiescent follower has counted so much in advance, so it may hear that much later of a call.
     space.setQuietMs(Math.min(usualQuietMs, ((raft.heartbeatTicks ?? 1) - 1) * tickMs));
-    // Discard wake-ups from before this node could take a turn. The leader has handled them, and may
-    // be quiescent again. A follower that woke up alone would get no heartbeat, and would campaign.
-    space.setWaiting(self.actor, false);
     this.#options = options;
     this.#ticks = new TickCounter(tickMs, options.sinceMs ?? clock.nowMs());
   }
@@ -69,7 +66,12 @@ export class Timekeeper {
     drain();
     const silences = space.silences.list(space);
     const { restMs } = replica.clock;
-    return { ticks, restMs, isAwaited, silences, hasMore: replica.flush(silences) };
+    const isWakingUp = isAwaited && replica.isQuiescent;
+    const hasMore = replica.flush(silences);
+    // After a slow start or a stall, the wake-up may be so old that the leader is asleep again. A
+    // follower that woke up alone would get no heartbeat and start an election, so it wakes the others.
+    if (isWakingUp) space.rouse();
+    return { ticks, restMs, isAwaited, silences, hasMore };
   }
 
   /**

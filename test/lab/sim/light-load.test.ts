@@ -193,6 +193,24 @@ for (const [when, hasWait] of Object.entries({
   });
 }
 
+test('a follower that stalls during a short wait does not depose the leader', async (t) => {
+  const { world, actor, pass, leader, term } = await asleep(t);
+  const { space } = world.wiring;
+  const follower = world.nodes.find((node) => node !== leader);
+  const before = term();
+
+  stall(follower);
+  space.setWaiting(actor, true);
+  space.setWaiting(actor, false);
+  await pass(2 * options.electionTicksMax * options.tickMs);
+  stall(follower, false);
+  follower.wake();
+  await pass(2_000);
+
+  t.is(term(), before);
+  t.true(world.nodes.every(({ booted }) => booted.raft.dueTicks === Infinity));
+});
+
 test('a leader that sleeps until a key expires is woken with its followers', async (t) => {
   const { world, store, pass, leader, term } = await asleep(t);
   void store.set('session', 1, { ttlMs: 60_000 });
