@@ -217,7 +217,7 @@ export class StoreCache<T = Value> implements api.Cache<T> {
     const problem =
       className === 'Buffer'
         ? 'returns a Buffer inside a value as a Uint8Array, which has a different JSON form. Cache the bytes as a Uint8Array or as a Base64 string'
-        : `returns instances of ${JSON.stringify(className)} without their class, so their methods and private fields are lost. Cache plain data, or give the class a toJSON method`;
+        : `cannot store all of an instance of ${JSON.stringify(className)}. Methods, private fields and the properties added to an error are lost. Cache plain data, or give the class a toJSON method that returns plain data`;
     process.emitWarning(`The cache ${JSON.stringify(this.name)} ${problem}.`, {
       code: 'BALSA_CACHE_CLASS_LOST',
     });

@@ -45,13 +45,15 @@ test.serial('a cached Sequelize row hides what its toJSON hides', async (t) => {
       return visible;
     }
   }
-  const { DATE, JSON: json, STRING } = DataTypes;
-  User.init({ name: STRING, passwordHash: STRING, settings: json, createdAt: DATE }, { sequelize });
+  const { BLOB, DATE, JSON: json, STRING } = DataTypes;
+  const columns = { name: STRING, passwordHash: STRING, settings: json, avatar: BLOB };
+  User.init({ ...columns, createdAt: DATE }, { sequelize });
   User.hasMany(User, { as: 'friends' });
   const fields = { passwordHash: 'SECRET', settings: { dark: true }, createdAt: new Date(0) };
   const row = { ...fields, id: 1, name: 'Ann', friends: [{ ...fields, id: 2, name: 'Bob' }] };
+  const avatar = Buffer.from('hi');
 
-  await checkCaching(t, () => User.build(row, { include: 'friends', raw: true }));
+  await checkCaching(t, () => User.build({ ...row, avatar }, { include: 'friends', raw: true }));
 });
 
 test.serial('a cached Mongoose document hides what its transform hides', async (t) => {

@@ -57,6 +57,8 @@ const values = {
     new (class extends Date {
       toISOString = () => '1970-01-01T01:00:00+01:00';
     })(0),
+  blob: () => new User({ avatar: Buffer.from('hi') }),
+  errorInResult: () => new User(Object.assign(new Error('SECRET'), { status: 404 })),
   url: () => ({ link: new URL('https://example.com/a') }),
   proxy: () => ({ users: new Proxy([new User()], {}) }),
   protoKey: () => Object.assign(JSON.parse('{"__proto__":{"a":1}}'), { user: new User() }),
@@ -115,7 +117,6 @@ test('built-in types are preserved, also in the result of toJSON', (t) => {
   const builtIns = [new Date(5), new Map([[1n, /a/g]]), new Float32Array([1]), -0, Array(3)];
 
   t.deepEqual(copied(new User(builtIns)).id, builtIns);
-  t.deepEqual(copied(new User(Buffer.from([1]))).id, new Uint8Array([1]));
   t.deepEqual(copied(runInNewContext('[new Date(5)]')), [new Date(5)]);
 });
 
@@ -181,7 +182,10 @@ test.serial('each class that is lost gets one warning, and a class with toJSON n
     t.deepEqual(results, [new Uint8Array(1), { x: 1 }]);
   }
 
-  t.is(warnings.length, 2);
+  await cache.set('failure', Object.assign(new RangeError('no'), { status: 404 }));
+
+  t.is(warnings.length, 3);
+  t.regex(warnings[2], /^BALSA_CACHE_CLASS_LOST .*"RangeError"/);
   t.regex(warnings[0], /^BALSA_CACHE_CLASS_LOST .* Buffer /);
   t.regex(warnings[1], /^BALSA_CACHE_CLASS_LOST .*"Point"/);
 });

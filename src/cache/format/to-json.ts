@@ -30,7 +30,7 @@ type ToJson = (this: object, key: string) => unknown;
 const preservedClassNames =
   /^(?:Object|Map|Set|Date|RegExp|Number|String|Boolean|BigInt|DataView|ArrayBuffer|(?:\w+\d(?:Clamped)?)?Array|(?:Eval|Range|Reference|Syntax|Type|URI)?Error)$/;
 
-/** A `toJSON` on these prototypes is built in, or the application has added it for all instances. */
+/** The codec preserves these types, so a `toJSON` on their prototypes is not applied. */
 const builtInPrototypes: readonly object[] = [Date, Buffer, Array, Map, Set, RegExp, Error].map(
   ({ prototype }) => prototype,
 );
@@ -88,7 +88,7 @@ class Copier {
   #convert(part: unknown, key: string): unknown {
     this.#partCount += 1;
     this.#checkSize(0);
-    const toJSON = isObject(part) && customToJsonOf(part);
+    const toJSON = isObject(part) && this.#toJsonOf(part);
     if (!toJSON) return this.#copy(part);
     const results = this.#results.get(part) ?? new Map<string, unknown>();
     this.#results.set(part, results);
@@ -97,6 +97,16 @@ class Copier {
     const copy = this.#copy(results.get(key));
     this.#resultDepth -= 1;
     return copy;
+  }
+
+  /**
+   * The codec turns a nested `Buffer` into a `Uint8Array`, which has a different JSON form. Programs
+   * rely on that in plain data, but the result of a `toJSON` must keep its JSON.
+   */
+  #toJsonOf(object: object): ToJson | undefined {
+    if (this.#resultDepth === 0 || !Buffer.isBuffer(object)) return customToJsonOf(object);
+    this.#checkSize(object.length);
+    return object.toJSON as ToJson;
   }
 
   #copy(part: unknown): unknown {
@@ -113,8 +123,12 @@ class Copier {
     const kind = kindBehindProxy(part);
     if (kind === undefined) return part;
     const className = String(Object.getPrototypeOf(part)?.constructor?.name ?? 'Object');
-    if (!preservedClassNames.test(className)) this.#options.onClassLost(className);
-    if (kind === 'object') return this.#copyProperties(part, {}, Object.keys(part));
+    // The codec drops the properties that were added to an error, although JSON includes them.
+    const hasErrorFields = kind === 'error' && Object.keys(part).length > 0;
+    if (hasErrorFields || !preservedClassNames.test(className))
+      this.#options.onClassLost(className);
+    if (kind === 'object' || (hasErrorFields && this.#resultDepth > 0))
+      return this.#copyProperties(part, {}, Object.keys(part));
     if (kind === 'array') return this.#copyArray(part as unknown[]);
     if (kind === 'map') return this.#copyMap(part);
     if (kind === 'set') return this.#copySet(part);
