@@ -4,7 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { writtenBytes } from '../../benchmarks/jobs/cache-writes.js';
 import { Ledger } from '../../src/cache/format/ledger.js';
 import { openCache } from '../../src/cache/index.js';
-import { spaceOf } from '../../src/cache/overview.js';
+import { cacheOverviewOf, spaceOf } from '../../src/cache/overview.js';
+import { shrinkCaches } from '../../src/cache/room/store-share.js';
+import { usageOf } from '../../src/feature/usage.js';
 import { connect, openStore } from '../../src/index.js';
 import { holdCalendar, hourMs } from '../adapters/stores.js';
 import { directoryOf } from '../directory.js';
@@ -87,6 +89,21 @@ soak('eight handles of a full cache seldom lose a commit', (t) =>
   }),
 );
 
+soak('writers that compete for the free space of a cache all get their turn', (t) =>
+  virtually(async ({ store }) => {
+    const [bytesMax, keys] = [mebibyte / 32, keysOf('k', 21)];
+    await setAll(cacheOf(store, bytesMax), keys);
+    const overwrite = async (): Promise<void> => {
+      const cache = cacheOf(store, bytesMax);
+      for (const _ of keysOf('', 8)) await cache.set('hot', 'x'.repeat(bytesMax / 10));
+    };
+
+    await t.notThrowsAsync(Promise.all(keysOf('', 32).map(overwrite)));
+
+    t.is(await hitsOf(cacheOf(store, bytesMax), keys), keys.length);
+  }),
+);
+
 test.serial('caches that nobody opens give room back, or the error says how @slow', async (t) => {
   const [earlier, store] = [await storeOf(t), await storeOf(t, { storeBytesMax: 200_000 })];
   for (const name of 'ab')
@@ -104,24 +121,38 @@ test.serial('caches that nobody opens give room back, or the error says how @slo
   await t.notThrowsAsync(store.set('login', 'x'.repeat(5_000)));
 });
 
-test.serial('overwrites in one cache do not make another cache shrink @slow', async (t) => {
-  const store = await storeOf(t, { storeBytesMax: 400_000 });
-  const [idle, busy] = ['idle', 'busy'].map((name) =>
-    openCache(store, name, { bytesMax: mebibyte }),
-  );
-  const paidBytes = async () => (await Ledger.read(spaceOf(store, 'busy'))).paidBytes;
-  const keys = keysOf('k', 100);
-  await setAll(idle, keys);
-  // The caches take 110 kB, but their ledgers say 300 kB.
-  while ((await paidBytes()) < 190_000) await setAll(busy, ['hot'], 2_000);
+/** Each leaves dead bytes in a cache, and returns the size of the data that then fills the store. */
+const deadBytes = {
+  async overwrites(other, store) {
+    const paidBytes = async () => (await Ledger.read(spaceOf(store, 'other'))).paidBytes;
+    // The caches take 110 kB, but their ledgers say 300 kB.
+    while ((await paidBytes()) < 190_000) await setAll(other, ['hot'], 2_000);
+    // This leaves 50 kB free, which is more than a third of the first figure, but not of the second.
+    return 235_000;
+  },
+  async 'invalidated entries'(other) {
+    await setAll(other, keysOf('k', 100), 1_000, { tags: ['all'] });
+    await other.invalidate('all');
+    return 150_000;
+  },
+};
 
-  // This leaves 80 kB free, which is more than a third of the first figure, but not of the second.
-  await store.set('order', 'x'.repeat(205_000));
-  await until(async () => (await paidBytes()) < 50_000);
-  await until(async () => (await Ledger.read(spaceOf(store, 'idle'))).sweep.keptBytes > 0);
+for (const [name, leave] of Object.entries(deadBytes)) {
+  test.serial(`${name} in one cache do not make another cache shrink @slow`, async (t) => {
+    // The caches are filled elsewhere, so that their own handles start no sweep.
+    const [earlier, store] = [await storeOf(t), await storeOf(t, { storeBytesMax: 400_000 })];
+    await setAll(openCache(earlier, 'idle', { bytesMax: mebibyte }), keysOf('k', 100));
+    const orderBytes = await leave(openCache(earlier, 'other', { bytesMax: mebibyte }), earlier);
+    for await (const { key, value } of earlier.entries()) await store.set(key, value);
+    await store.set('order', 'x'.repeat(orderBytes));
+    await until(async () => (await usageOf(store)).storeBytes > 300_000);
 
-  t.is(await hitsOf(idle, keys), keys.length);
-});
+    await until(async () => shrinkCaches(store, await usageOf(store)));
+
+    t.true((await Ledger.read(spaceOf(store, 'other'))).paidBytes < 10_000);
+    t.like(await cacheOverviewOf(store, 'idle'), { entries: 100, evictions: 0 });
+  });
+}
 
 const clients = {
   'connect()': async (t, options) => connect(await (await storeOf(t, options)).port()),

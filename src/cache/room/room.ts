@@ -154,6 +154,9 @@ export class Room {
       }
       const [{ ledger }, capacity] = [view, this.#capacityIn(view)];
       if (this.isTooLarge(Math.max(bytes, entryBytes), capacity)) return false;
+      // If the last sweep left enough space, other writers got it first. That is no reason to fail.
+      if (ledger.sweep.keptBytes + bytes <= watermarks.high * capacity)
+        attempts = Math.min(attempts, 1);
       const usual = Math.min(this.#spentBytes / 2, capacity / 64, space.limits.grantBytesMax);
       const wanted = Math.max(bytes, Math.floor(usual));
       const isDue =
@@ -163,6 +166,11 @@ export class Room {
       const isFree = !this.#sweeping && (isStuck || !isSweeping(ledger));
       isStuck = false;
       if (isDue && isFree) {
+        // Other writers are waiting. Let one of them begin the sweep, which gives it the first grant.
+        if (attempts === 0 && ledger.paidBytes > capacity) {
+          await pause(pollMsMax);
+          continue;
+        }
         await this.#spending;
         if (!(await sweep.begin())) continue;
       }

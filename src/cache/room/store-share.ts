@@ -6,8 +6,13 @@ import { type Usage, usageOf } from '../../feature/usage.js';
 import { Ledger, ledgerBytes } from '../format/ledger.js';
 import type { CacheSpace } from '../format/space.js';
 import { hasOldPages } from '../format/version-1.js';
-import { cacheNamesFrom, countBytes, spaceOf } from '../overview.js';
+import { cacheNamesFrom, spaceOf } from '../overview.js';
 import { isSweeping, Sweep } from './sweep.js';
+
+interface CacheSize {
+  readonly space: CacheSpace;
+  readonly bytes: number;
+}
 
 const lookMs = { growing: 100, idle: 1_000 } as const;
 const guarded = new WeakSet<object>();
@@ -39,32 +44,51 @@ function lookLater(weak: WeakRef<BalsaStore>, ms: number, settledBytes: number):
   });
 }
 
-/** Shrinks all caches by the same factor. True if there was no need. */
-async function shrinkCaches(store: BalsaStore, usage: Usage): Promise<boolean> {
+/** Shrinks all caches by the same factor. Resolves to true if there was no need. */
+export async function shrinkCaches(store: BalsaStore, usage: Usage): Promise<boolean> {
   if (usage.storeBytes <= shareOf(usage, usage.storeBytes)) return true;
-  const caches: { space: CacheSpace; bytes: number }[] = [];
-  for await (const name of cacheNamesFrom(store)) {
-    const space = spaceOf(store, name);
-    const { paidBytes } = await Ledger.read(space);
-    // A sweep may not be able to free the last few bytes, and must not try that for ever.
-    if (paidBytes > ledgerBytes(space)) caches.push({ space, bytes: paidBytes });
-  }
-  const totalBytes = (): number => caches.reduce((sum, { bytes }) => sum + bytes, 0);
-  const factorAt = (bytes: number): number =>
-    shareOf(usage, bytes) / Math.max(1, Math.min(bytes, usage.storeBytes));
-  if (caches.length === 0 || factorAt(totalBytes()) >= 1) return true;
-  // A ledger only has an upper bound. A sweep counts its own cache, but needs the size of the others.
+  let caches = await sizesOf(store, (ledger) => ledger.paidBytes);
+  if (caches.length === 0 || factorOf(usage, totalBytesOf(caches)) >= 1) return true;
+  // `paidBytes` is only an upper bound. A sweep counts its own cache, but it also needs the size of
+  // the others. So first sweep each cache with a capacity that is too large for any eviction.
+  let current = usage;
   if (caches.length > 1) {
-    for (const cache of caches) cache.bytes = await countBytes(cache.space, store);
+    for (const { space } of caches) await sweepCache(space, (bytes) => 2 * bytes);
+    caches = await sizesOf(store, (ledger) => ledger.sweep.keptBytes);
+    current = (await usageOf(store)) ?? usage;
+    if (factorOf(current, totalBytesOf(caches)) >= 1) return false;
   }
   for (const { space, bytes } of caches) {
-    const otherBytes = totalBytes() - bytes;
-    await shrink(space, (ownBytes) => ownBytes * factorAt(ownBytes + otherBytes));
+    const otherBytes = totalBytesOf(caches) - bytes;
+    await sweepCache(space, (ownBytes) => ownBytes * factorOf(current, ownBytes + otherBytes));
   }
   return false;
 }
 
-async function shrink(space: CacheSpace, capacityOf: (bytes: number) => number): Promise<void> {
+/** The ratio of the space that the caches may take to the `bytes` that they take. */
+function factorOf(usage: Usage, bytes: number): number {
+  return shareOf(usage, bytes) / Math.max(1, Math.min(bytes, usage.storeBytes));
+}
+
+function totalBytesOf(caches: readonly CacheSize[]): number {
+  return caches.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+async function sizesOf(
+  store: BalsaStore,
+  bytesOf: (ledger: Ledger) => number,
+): Promise<CacheSize[]> {
+  const caches: CacheSize[] = [];
+  for await (const name of cacheNamesFrom(store)) {
+    const space = spaceOf(store, name);
+    const bytes = bytesOf(await Ledger.read(space));
+    // A sweep may not be able to free the last few bytes, and must not try that for ever.
+    if (bytes > ledgerBytes(space)) caches.push({ space, bytes });
+  }
+  return caches;
+}
+
+async function sweepCache(space: CacheSpace, capacityOf: (bytes: number) => number): Promise<void> {
   try {
     const ledger = await Ledger.read(space);
     if (ledger.kind === 'none' || isSweeping(ledger)) return;

@@ -103,7 +103,10 @@ export class Sweep {
     }
   }
 
-  /** Evicts if the count shows that the cache is full. `leavingBytes` go without an eviction. */
+  /**
+   * Evicts if the count shows that the cache is full. `leavingBytes` is the size of the directory of
+   * version 1, which the sweep deletes afterwards in any case.
+   */
   async #evict(
     census: Census,
     newCensus: () => Census,
@@ -114,7 +117,7 @@ export class Sweep {
     const fullBytes = Math.min(low * capacity, high * capacity - writeBytes);
     const liveBytes = this.#keptBytes - bytesOf(census.garbage) - leavingBytes;
     if (liveBytes <= fullBytes) return void (await this.#shrink(census, Infinity, 0));
-    // The other writers that are waiting need space too, and a margin for the same reason.
+    // Also make space for the other waiting writers, plus a margin that delays the next sweep.
     const wantedBytes = await this.#wantedBytes();
     const spareBytes = Math.min(wantedBytes, (high - low) * capacity);
     const targetBytes =
