@@ -106,7 +106,7 @@ export interface Cache<T = Value> {
    * `RAFT_VALUE_NOT_CLONEABLE` for a result that no cache could hold.
    *
    * An entry that lacks one of `tags` is a miss, and the reloaded entry gets both its old tags and
-   * the new ones. `load` must not read through a transaction.
+   * the new ones, up to 128. `load` must not read through a transaction.
    *
    * @example
    * const html = await pages.getOrLoad(url, render, { tags: ['product/7'] });

@@ -3,9 +3,9 @@ import { isRecord } from './fields.js';
 import { checkOption, group, type OptionTable } from './options.js';
 
 /**
- * The type of the options in an overload that no call matches. TypeScript gives a wrapper such as
- * `(...args) => cluster.port(...args)` the union of all overloads. If that union were `unknown`,
- * the wrapper could not pass its argument on.
+ * The parameter type in a hidden overload that lets a method be used as a callback. It cannot be
+ * `unknown`: TypeScript infers the arguments of a wrapper such as `(...args) => cluster.port(...args)`
+ * from all overloads, and would then reject the call inside the wrapper.
  */
 // biome-ignore lint/suspicious/noExplicitAny: Only `any` absorbs `unknown` in a union.
 export type PassedOn = any;

@@ -13,8 +13,8 @@ export function onceSizingAdvice(records: Pick<OnceUsage, 'count' | 'byteLength'
   return (
     'Idempotency records need calls per second × TTL in seconds × bytes per record (currently ' +
     `about ${recordBytes}, plus ${costOfRecords(keyMemoryBytes, 1)} if storeBytesMax is derived ` +
-    "from a container's memory limit), and each record counts toward the fixed limit on keys. " +
-    'The default TTL is one day. Set a shorter one with once: { key, ttlMs }, or raise ' +
-    "storeBytesMax or the container's memory limit."
+    "from a container's memory limit). The default TTL is one day. Set a shorter one with " +
+    "once: { key, ttlMs }, or raise storeBytesMax or the container's memory limit. Each record " +
+    'also counts toward the limit on keys, which cannot be raised.'
   );
 }

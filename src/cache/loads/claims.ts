@@ -55,7 +55,8 @@ export class Claims {
   }
 
   /**
-   * Replaces the record that `miss` found with a claim. `check` throws once nobody waits for it.
+   * Replaces the record that `miss` found with a claim. `check` throws if no caller waits for the
+   * claim any more.
    *
    * The claim also gets the tags of a valid record that it replaces, as far as they fit. Otherwise,
    * callers that read one key with different tags would keep replacing each other's entries.
