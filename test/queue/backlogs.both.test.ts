@@ -50,6 +50,11 @@ for (const ending of ['returns', 'finishes', 'throws once', 'throws always']) {
   });
 }
 
+soak('a backlog without any reserve drains when its jobs stop failing', (t) => {
+  const plan = { ...plain, jobs: 150, workers: 1, ending: 'throws once' };
+  return t.notThrowsAsync(runBacklog(1, { ...plan, store: 'reserve exhausted' }));
+});
+
 soak('the first jobs of many groups do not take the reserve that their claims need', (t) =>
   simulateEach(
     { seeds: [1], faults: 'none', shrink: false, size: 1, sizes: { storeBytesMax: 2 ** 19 } },

@@ -17,8 +17,10 @@ const fail = () => Promise.reject(new Error('no mail server'));
 const resumeMs = 1_000;
 /** Long enough for a backoff to reach its maximum of 5 s. */
 const outageMs = 12_000;
-/** A worker stops starting new jobs when this many are waiting for space. */
-const parkedJobs = 32;
+/** A worker is throttled when 32 jobs wait for space. In `outageMs`, it starts 3 more: at 1, 3 and 7 s. */
+const parkedJobs = 32 + 3;
+/** After `outageMs`, a throttled worker starts its next job within this time. */
+const nextStartMs = 4_000;
 
 function inSmallStore(run) {
   const sizes = { storeBytesMax: 2 ** 17 };
@@ -36,15 +38,18 @@ function inSmallStore(run) {
   });
 }
 
-/** Leaves 10 large failed jobs and a kept one, and a backlog of 40 jobs that are about to fail. */
-async function prepareOutage({ queue, work, runs, useUpSpace }): Promise<string[]> {
+/** Leaves 10 large failed jobs and a kept one, and a backlog of jobs that are about to fail. */
+async function prepareOutage(
+  { queue, work, runs, useUpSpace },
+  { count = 40, priority = 0 } = {},
+): Promise<string[]> {
   const failed = await queue.addMany(Array(10).fill('x'.repeat(4_000)), once);
   await queue.add('kept', { ...kept, id: 'kept' });
   const worker = work(({ id }) => id === 'kept' || fail());
   await settle();
   await worker.close();
   runs.length = 0;
-  await queue.addMany(upTo(40), once);
+  await queue.addMany(upTo(count), { ...once, priority });
   await useUpSpace();
   return failed;
 }
@@ -107,7 +112,44 @@ soak('retrying the failed jobs after an outage frees space for a waiting queue',
 
     isDown = false;
     await inBulk(store, 'retry');
-    await settle();
+    await sleep(nextStartMs + resumeMs);
+
+    t.deepEqual(await queue.counts(), { ...none, failed: parkedJobs });
+  }),
+);
+
+for (const [way, complete] of Object.entries({
+  return: () => {},
+  'call finish': (job) => job.finish(() => {}),
+})) {
+  soak(`a backlog drains by itself after an outage, if its handlers ${way}`, (t) =>
+    inSmallStore(async ({ queue, work, useUpSpace }) => {
+      await queue.addMany(Array(100).fill('x'.repeat(400)), { backoffMs: 0 });
+      await useUpSpace();
+      let isDown = true;
+      work((job) => (isDown ? fail() : complete(job)));
+      await sleep(outageMs);
+
+      isDown = false;
+      await sleep(nextStartMs + 2 * resumeMs);
+
+      t.like(await queue.metrics(), { ...none, completedTotal: 100 });
+    }),
+  );
+}
+
+soak('retried jobs run after an outage, even behind a backlog of higher priority', (t) =>
+  inSmallStore(async (world) => {
+    const { store, queue, work } = world;
+    // The backlog is longer than one page of 250 jobs.
+    await prepareOutage(world, { count: 300, priority: 1 });
+    let isDown = true;
+    work(() => isDown && fail());
+    await sleep(outageMs);
+
+    isDown = false;
+    await inBulk(store, 'retry');
+    await sleep(nextStartMs + 5 * resumeMs);
 
     t.deepEqual(await queue.counts(), { ...none, failed: parkedJobs });
   }),
@@ -220,7 +262,8 @@ soak(
       isDown = true;
       await sleep(outageMs);
       const { active, failed } = await queue.counts();
-      t.deepEqual([active, runs.length], [parkedJobs, 50 + failed + parkedJobs]);
+      t.true(active > 0 && active <= parkedJobs, `${active}`);
+      t.is(runs.length, 50 + failed + active);
 
       await freeSpace();
       await sleep(resumeMs);

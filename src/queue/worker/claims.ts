@@ -11,12 +11,10 @@ import type { Handover } from '../groups/handover.js';
 import { isOffered } from '../groups/line.js';
 import { fencePath } from '../keys.js';
 import type { Check, Ledger, StoredJob } from '../ledger.js';
-import { hasRun } from '../records.js';
 import { readRules } from '../rules.js';
 import { Attempt, type AttemptParts, type Outcome } from './attempt.js';
 import { Endings } from './endings.js';
 import { Exchange } from './exchange.js';
-import { retriesAmong } from './full-store.js';
 import { type Isolation, isolationOf } from './isolation.js';
 import { Limiter } from './limits/limiter.js';
 import { Parked } from './limits/parked.js';
@@ -24,6 +22,7 @@ import type { Listeners } from './listeners.js';
 import type { Presence } from './presence.js';
 import type { Slots } from './slots.js';
 import { fullStoreRetryMs, Task } from './task.js';
+import { Throttle } from './throttle.js';
 import type { Turns } from './turns.js';
 
 export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
@@ -39,8 +38,6 @@ const promisedMs = 100;
 
 /** `drain` gives up on a store that fails so often in a row. */
 const drainFailuresMax = 3;
-/** With this many parked endings a worker starts only retries, and with this many parked retries nothing. */
-const parkedJobs = 32;
 
 export class Claims {
   readonly #parts: AttemptParts & ClaimParts;
@@ -54,6 +51,7 @@ export class Claims {
   readonly #slots: Slots;
   readonly #endings: Endings;
   readonly #exchange: Exchange;
+  readonly #throttle: Throttle;
   /**
    * How long a free slot waits before it claims. Above 0, a job was added in the turn of another
    * worker, so a read comes first.
@@ -90,6 +88,11 @@ export class Claims {
     this.#endings = new Endings(ledger, presence, {
       onLeave: (job) => parts.handover.noteEnd(job),
       onSpace: () => this.wake(),
+    });
+    this.#throttle = new Throttle({
+      concurrency: parts.concurrency,
+      signal: presence.signal,
+      onDue: () => this.wake(),
     });
     this.#parked = new Parked(ledger, presence, this.#endings);
     this.#limiter = new Limiter(
@@ -227,8 +230,7 @@ export class Claims {
     // What a share leaves is for the others first.
     const restMs = wanted < free ? this.#claimInMs : 0;
     if (wanted > 0) [this.#claimInMs, this.#share, this.#hasLeftJob] = [Infinity, 0, false];
-    if (wanted > 0 && this.#endings.parked.length >= parkedJobs)
-      wanted = await this.#wantedInFullStore(wanted);
+    wanted = Math.min(wanted, this.#throttle.allowance(this.#endings.waitingForSpace));
     const result = await this.#exchange.run({
       endings,
       wanted,
@@ -242,11 +244,6 @@ export class Claims {
       this.#hasLostRace = true;
       this.#wakeInTurn();
     }
-  }
-
-  async #wantedInFullStore(wanted: number): Promise<number> {
-    const parkedRetries = this.#endings.parked.filter(({ job }) => hasRun(job.record));
-    return parkedRetries.length >= parkedJobs ? 0 : await retriesAmong(this.#ledger, wanted);
   }
 
   /** Before its turn, a worker claims only its share, unless it needs a commit anyway. */
@@ -324,6 +321,7 @@ export class Claims {
       this.#slots.take(attempt);
       this.#isolation.enter(attempt);
     }
+    this.#throttle.noteStarts(count);
     return count;
   }
 
@@ -333,6 +331,9 @@ export class Claims {
     else this.#parts.handover.noteEnd(attempt.stored);
     // The commit that makes room under a limit also takes it.
     if (this.#limiter.isScarce) this.#claimInMs = 0;
+    const isRemoved =
+      (outcome?.isCompleted || attempt.hasFinished) && !attempt.stored.record.keepMs;
+    if (isRemoved && this.#throttle.noteFreedSpace()) this.#claimInMs = 0;
     this.#slots.free(attempt);
   }
 }

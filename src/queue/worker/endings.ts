@@ -62,6 +62,13 @@ export class Endings {
     return this.#detail === 'bare' ? 1 : Infinity;
   }
 
+  /** The number of endings that are waiting for space, including those that are being retried. */
+  get waitingForSpace(): number {
+    return this.#isWaitingForSpace
+      ? this.parked.length + this.pending.filter(needsSpace).length
+      : 0;
+  }
+
   /** The first pending ones, as the next commit should write them. */
   next(): Outcome[] {
     // Those that free room must not wait behind one that needs it.

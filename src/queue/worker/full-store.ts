@@ -96,20 +96,6 @@ export function untilReserve(
   return running;
 }
 
-/**
- * How many jobs to claim when only retries should start, because they need no more space if they
- * fail again. Other jobs may be ahead of them, and are then claimed one at a time.
- */
-export async function retriesAmong(ledger: Ledger, wanted: number): Promise<number> {
-  let [retries, isFirst] = [0, true];
-  for await (const entry of ledger.entries({ prefix: 'waiting/', limit: ledger.limits.pageJobs })) {
-    if (hasRun(ledger.jobOf(entry).record)) retries += 1;
-    else isFirst = false;
-    if (retries >= (isFirst ? wanted : 1)) break;
-  }
-  return retries;
-}
-
 /** Of a completed job. */
 export function withoutResult(record: JobRecord): JobRecord {
   const hasLoss = record.result !== undefined || record.error !== undefined;

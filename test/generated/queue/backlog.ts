@@ -18,6 +18,9 @@ const storeBytesMax = 2 ** 18;
 /** What the first part of the reserve has in a small store. */
 const reserveBytes = 2 ** 20;
 
+/** A throttled worker that has started no job for 6 s starts the next one within this time. */
+const throttleMs = 10_000;
+
 type Backlog = ReturnType<typeof drawBacklog>;
 
 function drawBacklog(seed: number) {
@@ -118,13 +121,17 @@ async function drain({ store, run }, plan: Backlog) {
   const { jobs, concurrency, ending, isKept, stepMs } = plan;
   const [runs, threads, errors] = [[], [], []];
   const cost = { ms: 0, commits: 0 };
+  let [failures, isOutageOver] = [0, false];
   async function handler(job) {
     const one = { data: job.data, group: job.group, beginMs: nowMs(), endMs: Infinity };
     if (runs.push(one) === 20) setTimeout(stepClocks, 500);
     await sleep(20 + 40 * Math.random());
     if (isKept) void job.progress('x'.repeat(4_000));
     one.endMs = nowMs();
-    if (ending === 'throws once' && job.attempt === 1) throw new Error('x'.repeat(2_000));
+    if (ending === 'throws once' && job.attempt === 1 && !isOutageOver) {
+      failures += 1;
+      throw new Error('x'.repeat(2_000));
+    }
     if (ending === 'throws always') throw new Error('x'.repeat(40 * job.attempt));
     if (ending === 'finishes') await job.finish(() => {});
     return 'x'.repeat(800);
@@ -154,18 +161,30 @@ async function drain({ store, run }, plan: Backlog) {
     // Jobs may wait for space if the reserve is used up and a worker has reported it.
     const mayWait = /reserve/.test(plan.store) && isWaitingForSpace && !hasFreedSpace;
     assert.ok(mayWait, `stalled after ${ended} jobs`);
+    if (ending === 'throws once' && !isKept && !isOutageOver) {
+      [sinceMs, isOutageOver] = [nowMs() + throttleMs, true];
+      continue;
+    }
+    await checkStall(store, plan);
     await store.delete({ prefix: '~' });
     [sinceMs, hasFreedSpace] = [nowMs(), true];
   }
   assert.deepEqual(errors, []);
-  checkRuns(runs, plan);
+  checkRuns(runs, plan, ending === 'throws always' ? jobs : failures);
   await checkStore(store, plan, hasFreedSpace);
   return { ...cost, ms: runs.at(-1).endMs - runs[0].beginMs };
 }
 
-function checkRuns(runs, { jobs, ending, limits, stepMs }: Backlog): void {
+/** A queue must not wait for space while it has a job that would succeed and so free some. */
+async function checkStall(store, { isKept, ending }: Backlog): Promise<void> {
+  if (isKept || ending === 'throws always') return;
+  const waiting = await store.count({ prefix: 'balsa-queue/v1/q/waiting/' });
+  assert.equal(waiting, 0, `stalled although ${waiting} jobs would free space`);
+}
+
+function checkRuns(runs, { jobs, limits, stepMs }: Backlog, retries: number): void {
   const { activeMax = Infinity, startsMax, windowMs } = limits;
-  assert.equal(runs.length, ending.startsWith('throws') ? 2 * jobs : jobs);
+  assert.equal(runs.length, jobs + retries);
   // A window that a step of the clock has cut in two may have the starts of both.
   const most = stepMs === 0 ? startsMax : 2 * startsMax;
   for (const [at, { data, group, beginMs }] of runs.entries()) {
