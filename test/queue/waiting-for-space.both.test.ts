@@ -9,7 +9,7 @@ import { exhaustReserve, fill } from '../generated/queue/backlog.js';
 import { simulateEach } from '../lab/test/many-seeds.js';
 import { sized, soak } from '../soak.js';
 import { endOf, kept, settle, upTo } from './cases.js';
-import { drainedSoon, none, virtually } from './helpers.js';
+import { drainedSoon, none, untilAbort, virtually } from './helpers.js';
 
 const once = { attemptsMax: 1 };
 const fail = () => Promise.reject(new Error('no mail server'));
@@ -228,6 +228,42 @@ for (const [way, handler] of Object.entries(completions)) {
     }),
   );
 }
+
+for (const [title, [jobOptions, queueOptions]] of Object.entries({
+  "the job's timeoutMs": [{ timeoutMs: 2_000 }, {}],
+  "the queue's callTimeoutMs": [{}, { callTimeoutMs: 2_000 }],
+})) {
+  soak(`${title} does not run out while finish waits for space`, (t) =>
+    inSmallStore(async ({ store, queue, useUpSpace, freeSpace }) => {
+      const { id } = await queue.add(0, { ...kept, ...once, ...jobOptions });
+      await useUpSpace();
+      openQueue(store, 'q', queueOptions)
+        .work(completions['calls finish'])
+        .on('error', () => {});
+      await sleep(outageMs);
+
+      await freeSpace();
+      await sleep(resumeMs);
+
+      t.like(await queue.job(id), { state: 'completed', attempts: 0 });
+      t.is(await store.get('sent'), 1);
+    }),
+  );
+}
+
+soak("the job's timeoutMs applies again after finish has waited for space", (t) =>
+  inSmallStore(async ({ queue, work, useUpSpace, freeSpace }) => {
+    const { id } = await queue.add(0, { ...kept, ...once, timeoutMs: 2_000 });
+    await useUpSpace();
+    work((job) => endOf(job.finish(() => {}, { timeoutMs: 100 })).then(() => untilAbort(job)));
+    await sleep(3_000);
+
+    await freeSpace();
+    await sleep(resumeMs);
+
+    t.like(await queue.job(id), { state: 'failed', error: { code: 'RAFT_TIMEOUT' } });
+  }),
+);
 
 soak('a finish that waits for space obeys its timeout, its signal and cancel', (t) =>
   inSmallStore(async ({ queue, work, useUpSpace }) => {

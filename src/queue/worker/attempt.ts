@@ -164,7 +164,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
 
   async finish<R>(code: FinishCode<R>, options: unknown): Promise<R> {
     checkOption(callback, 'finish', code);
-    const { timeoutMs = this.#parts.callTimeoutMs, signal } = boundsOf(options);
+    const { timeoutMs, signal } = boundsOf(options);
     const bounds = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
     if (this.#finish?.running || this.#finish?.isDone) {
       throw invalidOption('finish', 'is called twice', 'one call with all the writes of the job');
@@ -208,12 +208,26 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     throw invalidOption(method, 'is called after its handler', 'a call that the handler awaits');
   }
 
+  async withoutTimeout(wait: Promise<void>): Promise<void> {
+    this.#cancelTimeout?.();
+    try {
+      await wait;
+    } finally {
+      if (!this.#isOver) this.#startTimeout();
+    }
+  }
+
+  #startTimeout(): void {
+    const { timeoutMs } = this.stored.record;
+    if (timeoutMs !== undefined)
+      this.#cancelTimeout = after(timeoutMs, () => this.#timeOut(timeoutMs));
+  }
+
   /** Never rejects. */
   async #run(): Promise<void> {
     const { ledger, handler } = this.#parts;
-    const { timeoutMs, data } = this.stored.record;
-    if (timeoutMs !== undefined)
-      this.#cancelTimeout = after(timeoutMs, () => this.#timeOut(timeoutMs));
+    const { data } = this.stored.record;
+    this.#startTimeout();
     noteStart(ledger, this.stored);
     let value: unknown;
     try {

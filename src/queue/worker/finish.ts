@@ -21,6 +21,7 @@ interface FinishParts {
   readonly ledger: Ledger;
   readonly presence: Presence;
   readonly closing: AbortSignal;
+  readonly callTimeoutMs: number | undefined;
 }
 
 /** As much of its attempt as it needs. */
@@ -34,6 +35,8 @@ export interface FinishOwner {
   checkOwned(): void;
   /** The key of the job is gone. */
   missing(): Promise<void>;
+  /** Stops the attempt's timeout during `wait`, and then starts it again from the beginning. */
+  withoutTimeout(wait: Promise<void>): Promise<void>;
   /** As `Entrant.mark`. */
   mark(isAlone: boolean): Promise<void>;
 }
@@ -53,6 +56,7 @@ export class Finish {
   readonly #ledger: Ledger;
   readonly #presence: Presence;
   readonly #closing: AbortSignal;
+  readonly #callTimeoutMs: number | undefined;
   readonly #owner: FinishOwner;
   #isCommitting = false;
   #isInDoubt = false;
@@ -60,10 +64,11 @@ export class Finish {
   /** Where the completed job may be. A commit whose outcome is unknown adds one. */
   readonly #keys = new Set<string>();
 
-  constructor({ ledger, presence, closing }: FinishParts, owner: FinishOwner) {
+  constructor({ ledger, presence, closing, callTimeoutMs }: FinishParts, owner: FinishOwner) {
     this.#ledger = ledger;
     this.#presence = presence;
     this.#closing = closing;
+    this.#callTimeoutMs = callTimeoutMs;
     this.#owner = owner;
   }
 
@@ -98,18 +103,20 @@ export class Finish {
   }
 
   /**
-   * It is tried again with less of the queue's own. A last attempt has one more key to delete, which
-   * can go afterwards. A full store keeps the job without its result.
+   * Runs the transaction, and retries it with fewer of the queue's own writes if it is rejected. If it
+   * is too large, the `alone` key of a last attempt is deleted separately afterwards. If the store is
+   * full, a kept job is stored without its result, or waits for space.
    */
   async #transact<R>(code: FinishCode<R>, bounds: Bounds): Promise<R> {
     const { record } = this.#owner.stored;
-    const endMs = bounds.timeoutMs && nowMs() + bounds.timeoutMs;
-    let [keepsMark, rest] = [false, bounds];
+    const timeoutMs = bounds.timeoutMs ?? this.#callTimeoutMs ?? Infinity;
+    let endMs = nowMs() + timeoutMs;
+    let [keepsMark, rest] = [false, { ...bounds, ...(timeoutMs !== Infinity && { timeoutMs }) }];
     const hasOwnWrites = Boolean(record.keepMs) || record.group !== undefined;
     this.#detail = 'whole';
     for (;;) {
-      // A full store accepts it if the code adds less than the job has taken. Any more stays
-      // for good, so it must come from the first part of the reserve.
+      // A full store accepts a commit that frees as much as it adds. Any growth is permanent, so
+      // it is allowed only after a probe has found space in the first part of the reserve.
       const mayGrow = this.#detail === 'short';
       const options = { reserveBytes: mayGrow ? 2 * headBytes : 0, ...rest } as object;
       try {
@@ -124,13 +131,15 @@ export class Finish {
             if (mayGrow) throw error;
             this.#detail = 'short';
           } else if (record.keepMs) {
-            await this.#waitForSpace(error, endMs || Infinity, bounds.signal);
+            // Only the call's own timeout limits the wait. The queue's default starts again after it.
+            await this.#waitForSpace(error, bounds.timeoutMs ? endMs : Infinity, bounds.signal);
+            if (!bounds.timeoutMs) endMs = nowMs() + timeoutMs;
             this.#detail = 'whole';
           } else throw error;
         } else if (isRefusedForSize(error) && mayBeSpared(record) && !keepsMark) keepsMark = true;
         else throw error;
       }
-      if (endMs) rest = { ...bounds, timeoutMs: Math.max(1, endMs - nowMs()) };
+      if (endMs !== Infinity) rest = { ...bounds, timeoutMs: Math.max(1, endMs - nowMs()) };
     }
   }
 
@@ -144,7 +153,7 @@ export class Finish {
   async #waitForSpace(refusal: unknown, endMs: number, signal?: AbortSignal): Promise<void> {
     const listeners: Disposable[] = [];
     let cancelTimeout: Cancel | undefined;
-    await new Promise<void>((resolve, reject) => {
+    const wait = new Promise<void>((resolve, reject) => {
       void untilReserve(this.#ledger, this.#presence, refusal).then(resolve);
       for (const one of [this.#closing, this.#owner.signal, signal])
         if (one) listeners.push(onAbort(one, resolve));
@@ -154,6 +163,7 @@ export class Finish {
       cancelTimeout?.();
       for (const listener of listeners) listener[Symbol.dispose]();
     });
+    await this.#owner.withoutTimeout(wait);
     this.#owner.checkOwned();
     signal?.throwIfAborted();
   }
