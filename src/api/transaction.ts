@@ -6,7 +6,7 @@
  *                        └── with the current values ────┘
  */
 
-import { RaftError } from '../errors.js';
+import { isRaftError, RaftError } from '../errors.js';
 import { callback, checkOption, invalidOption } from '../options/options.js';
 import { isThenable } from '../runtime/promises.js';
 import type { Clock } from '../time/clock.js';
@@ -329,7 +329,10 @@ class Runs<T> implements RunOwner {
       },
       (error) => {
         // Only the engine knows the bytes of a commit, and what etcd counts as a check.
-        if (isRefusedForSize(error) && (run.dropOptionalWrites() || run.dropOptionalReads())) {
+        const isSmallerNow = isRefusedForSize(error)
+          ? run.dropOptionalWrites() || run.dropOptionalReads()
+          : isRefusedForSpace(error) && run.dropOptionalWrites();
+        if (isSmallerNow) {
           this.#write = undefined;
           return this.#commit(run, guards);
         }
@@ -396,4 +399,9 @@ function brokenCommit(found: string): RaftError {
 /** Nobody needs to look at anything older. */
 function latestOf(observations: readonly Observation[]): number {
   return Math.max(...observations.map(({ since }) => since));
+}
+
+function isRefusedForSpace(error: unknown): boolean {
+  if (!isRaftError(error, 'RAFT_OVERLOADED')) return false;
+  return error.details['resource'] === 'store' && error.details['outcome'] === 'rejected';
 }

@@ -24,9 +24,12 @@ import {
 /** Each counter may take one operation, and so may a notice, and the key of a worker or schedule. */
 const otherOperations = 8;
 
-/** A job gains little on its way, so a full store lets it go on. New jobs get no reserve. */
+/**
+ * For claims, leases and other small or temporary growth. It can use all three parts of a full
+ * store's reserve (docs/operations/limits-in-detail.md). New jobs get no reserve.
+ */
 export const reserve: { readonly reserveBytes: number } = { reserveBytes: 2 ** 19 };
-/** For bytes that stay. It asks for too much to get the last part, which leases and claims need. */
+/** For permanent growth. The store denies the third part to calls that ask for more than 512 KiB. */
 export const lastingReserve: typeof reserve = { reserveBytes: 2 ** 20 };
 
 /** A full store accepts such a commit only if it does not grow by it. */

@@ -53,6 +53,7 @@ const endings = {
   failed: 'fails',
   lost: 'is aborted, its worker has lost the job',
   cancelled: 'is aborted, the job is cancelled',
+  withdrawn: 'is aborted, the job goes back to the queue',
 } as const;
 
 export type Ending = keyof typeof endings;
@@ -65,7 +66,7 @@ export function noteEnd(ledger: Ledger, job: StoredJob, how: Ending, change?: Mo
   const values = [...valuesOf(ledger, job), ...(error ? [error.message] : [])];
   const outcome = how === 'completed' || how === 'snoozed' ? 'ok' : 'fail';
   seen.event(`${attemptText(ledger, job)} ${endings[how]}`, values, outcome);
-  const isAway = !change || how === 'snoozed';
+  const isAway = !change || how === 'snoozed' || how === 'withdrawn';
   if (isAway && hasOneAttemptLeft(job.record)) seen.release(idOf(ledger, job));
 }
 

@@ -95,6 +95,21 @@ soak('a full store refuses a finish that adds more than its job frees', async (t
   t.false(await store.has('report'));
 });
 
+soak('a full store accepts a finish whose new job fits, even if its hints do not', async (t) => {
+  const { store, queue } = await open(t, { storeBytesMax });
+  const next = openQueue(store, 'next');
+  await next.add(0, { group: 'g' });
+  await queue.add(0);
+  await workOff(queue, () => {});
+  // This job frees enough for the new one, but not for the keys of the hints and the fence.
+  await queue.add('x'.repeat(200), { attemptsMax: 1 });
+  await fill(store);
+
+  await workOff(queue, (job) => job.finish((tx) => next.add(1, { tx, group: 'g', priority: 5 })));
+
+  t.deepEqual([await queue.counts(), (await next.counts()).waiting], [none, 2]);
+});
+
 soak('workers drain a store that was restarted with a limit far below its size', async (t) => {
   const dataDir = directoryOf(t);
   const before = await open(t, { dataDir });

@@ -68,12 +68,22 @@ sized(
       t.like(await queue.job('kept'), { state: 'completed' });
       t.is(errors.length, 1);
       t.like(errors[0], { code: 'RAFT_OVERLOADED', details: { resource: 'store' } });
-      t.regex(errors[0].message, /"q".* until there is space .*delete keys/);
+      t.regex(errors[0].message, /^[^()]*"q"[^()]* until there is space; delete keys[^()]*$/);
+      t.regex(errors[0].cause.message, /storeBytesMax/);
       await freeSpace();
       await sleep(resumeMs);
       t.deepEqual([await queue.counts(), runs.length], [{ ...none, failed: 50 }, 40]);
     }),
 );
+
+/** Starts and closes five workers in turn. None runs for the 1 s after which a throttle starts a job. */
+async function restartOften(start): Promise<void> {
+  for (const _ of upTo(5)) {
+    const worker = start();
+    await sleep(600);
+    await worker.close({ timeoutMs: 5_000 });
+  }
+}
 
 const inBulk = (store, verb) =>
   changeFailedJobs({ store, name: 'q' }, verb, new AbortController().signal);
@@ -215,19 +225,41 @@ for (const [way, handler] of Object.entries(completions)) {
     }),
   );
 
-  soak(`a closing worker stores a kept job whose handler ${way}, even without space`, (t) =>
-    inSmallStore(async ({ queue, work, useUpSpace }) => {
-      await queue.add(0, { ...kept, id: 'a' });
+  soak(`restarts lose no job and take little reserve if a kept job's handler ${way}`, (t) =>
+    inSmallStore(async ({ store, queue, work, runs, useUpSpace, freeSpace }) => {
+      await queue.addMany(upTo(400), { ...kept, backoffMs: 0 });
       await useUpSpace();
-      const worker = work(handler);
-      await settle();
 
-      await Promise.race([worker.close(), settle()]);
+      await restartOften(() => work(handler, { concurrency: 50 }));
 
-      t.like(await queue.job('a'), { state: 'completed' });
+      // These take 60 of the 64 KiB in the third part of the reserve.
+      for (const at of upTo(60)) {
+        await store.atomic().set(`~${at}`, 'x'.repeat(980)).commit({ reserveBytes: 1_024 });
+      }
+      await freeSpace();
+      const attempts = [];
+      work((job) => attempts.push(job.attempt) && handler(job), { concurrency: 50 });
+      await sleep(3 * resumeMs);
+      t.like(await queue.metrics(), { ...none, completedTotal: 400 });
+      t.is((await queue.jobs('completed', { limit: 1_000 })).jobs.length, 400);
+      // Only the jobs whose completion the first worker could not store lose an attempt.
+      t.is(attempts.filter((attempt) => attempt > 1).length, way === 'returns' ? 50 : 0);
+      if (way === 'returns') t.is(runs.length, 450);
+      else t.is(await store.get('sent'), 400);
     }),
   );
 }
+
+soak('restarts in a full store do not leave more and more failed attempts active', (t) =>
+  inSmallStore(async ({ queue, work, useUpSpace }) => {
+    await queue.addMany(upTo(400), { backoffMs: 0 });
+    await useUpSpace();
+
+    await restartOften(() => work(fail, { concurrency: 50 }));
+
+    t.like(await queue.counts(), { active: 50 });
+  }),
+);
 
 for (const [title, [jobOptions, queueOptions]] of Object.entries({
   "the job's timeoutMs": [{ timeoutMs: 2_000 }, {}],

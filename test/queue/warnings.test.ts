@@ -1,7 +1,9 @@
 /** The process warnings of a worker that has no `error` listener. */
 import test from 'ava';
+import { RaftError } from '../../src/errors.js';
 import { openStore } from '../../src/index.js';
 import { openQueue } from '../../src/queue/index.js';
+import { Warnings } from '../../src/queue/worker/warnings.js';
 import { until } from '../until.js';
 import { upTo } from './cases.js';
 
@@ -30,9 +32,9 @@ test.serial(
   'a warning suppresses its repetitions, but no other one with the same code',
   async (t) => {
     const messages = [
-      'job 1a-7 is late',
+      'job 0zik0zj-11-10-3fa85f64b7c1 is 5 ms late',
       'the disk is full',
-      'job b2-8 is late',
+      'job 0zik0zj-1c-1a-c9e1074f5b3f is 120 ms late',
       'the disk is full',
     ];
 
@@ -40,11 +42,26 @@ test.serial(
   },
 );
 
-test.serial('a worker remembers only its 100 most recent warnings @slow', async (t) => {
-  const distinct = upTo(101).map((at) => 'x'.repeat(at + 1));
-  const messages = [...distinct.flatMap((one) => [one, 'frequent']), distinct[0]];
+test.serial('names that contain a digit do not suppress each other', async (t) => {
+  const messages = ['s3 is unreachable', 'ec2 is unreachable'];
 
-  const warnings = await warningsFor(t, messages);
+  t.deepEqual(await warningsFor(t, messages), messages);
+});
 
-  t.deepEqual(warnings, [distinct[0], 'frequent', ...distinct.slice(1), distinct[0]]);
+test.serial('a worker emits 10 warnings per minute, and those of a full store on top', (t) => {
+  const [{ emitWarning }, { now }] = [process, Date];
+  t.teardown(() => Object.assign(process, { emitWarning }) && Object.assign(Date, { now }));
+  const texts = [];
+  let timeMs = 0;
+  process.emitWarning = (text) => void texts.push(`${text}`.split(': ')[1]);
+  Date.now = () => timeMs;
+  const messages = upTo(20).map((at) => 'x'.repeat(at + 1));
+  const warnings = new Warnings('q');
+
+  for (const message of messages) warnings.emit(new Error(message));
+  warnings.emit(new RaftError('RAFT_OVERLOADED', 'full', { details: { resource: 'store' } }));
+  timeMs += 60_000;
+  warnings.emit(new Error(messages[19]));
+
+  t.deepEqual(texts, [...messages.slice(0, 10), 'full', messages[19]]);
 });

@@ -20,12 +20,12 @@ export class Recovery {
   sinceMs: number = Infinity;
   readonly #scope: UpkeepScope;
   readonly #tell: Tell;
-  readonly #onLook: () => void;
+  readonly #onLook: (involvesOrphans: boolean) => void;
   /** Changes whose commit may have succeeded. Their events are due if their jobs have moved. */
   readonly #inDoubt = new Set<Change>();
 
-  /** `onLook` is called after each step. */
-  constructor(scope: UpkeepScope, tell: Tell, onLook: () => void) {
+  /** `onLook` is called after each step, and told whether there were orphans before or after it. */
+  constructor(scope: UpkeepScope, tell: Tell, onLook: (involvesOrphans: boolean) => void) {
     this.#scope = scope;
     this.#tell = tell;
     this.#onLook = onLook;
@@ -50,16 +50,20 @@ export class Recovery {
     const dead = new Set(active.map((path) => placeOf(path).section));
     for (const { name: worker } of workers) dead.delete(worker);
     let refusal: unknown;
+    let orphans = 0;
     for (const worker of dead) {
       await this.#takeOver(worker).catch((error: unknown) => {
         if (!isStoreFull(error)) throw error;
         refusal = error;
+        orphans += active.filter((path) => placeOf(path).section === worker).length;
       });
     }
-    if (refusal && !turns.hasOrphans) presence.report(fullStoreError(ledger, 'takeover', refusal));
-    turns.hasOrphans = refusal !== undefined;
+    if (refusal && turns.orphans === 0)
+      presence.report(fullStoreError(ledger, 'takeover', refusal));
+    const involvesOrphans = orphans > 0 || turns.orphans > 0;
+    turns.orphans = orphans;
     if (refusal) this.task.wake(turns.waitMs + fullStoreRetryMs);
-    this.#onLook();
+    this.#onLook(involvesOrphans);
   }
 
   async #takeOver(worker: string): Promise<void> {

@@ -62,10 +62,10 @@ export class Upkeep {
     this.#parts = parts;
     this.#following = new Task(parts.presence, () => this.#follow());
     this.#promotion = new Task(parts.presence, () => this.#promote(1));
-    this.#recovery = new Recovery(parts, parts.tell, () => {
+    this.#recovery = new Recovery(parts, parts.tell, (involvesOrphans) => {
       this.#successors.checkAll();
-      // They have stopped counting against `activeMax`.
-      if (parts.turns.hasOrphans) parts.claims.wake();
+      // Orphans do not count against `activeMax`, but they throttle the worker until they are gone.
+      if (involvesOrphans) parts.claims.wake();
     });
     this.#admission = new Admission(parts, parts.successors);
     this.#repair = new Task(parts.presence, () => repairGroups(parts.ledger));

@@ -14,7 +14,7 @@ import { boundsOf } from '../../feature/arguments.js';
 import { callback, checkOption, invalidOption } from '../../options/options.js';
 import { assert } from '../../raft/assert.js';
 import type { BalsaJobHandler } from '../balsa-queue.js';
-import { afterFailure, afterSnooze, backoffOf, moved, reserve } from '../changes.js';
+import { afterFailure, afterSnooze, backoffOf, moved, passed, reserve } from '../changes.js';
 import { graceMs } from '../groups/grace.js';
 import { stateOf } from '../infos.js';
 import type { Ledger, StoredJob } from '../ledger.js';
@@ -151,6 +151,15 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   giveBack(): void {
     this.#state = 'over';
     this.#parts.onEnd(this, moved(this.stored, 'waiting'));
+  }
+
+  withdraw(reason: Error): void {
+    if (this.#isOver) return;
+    this.#end(
+      'withdrawn',
+      this.#outcomeOf(passed(this.stored, 'waiting'), ignore, { error: reason }),
+    );
+    this.#abort(reason);
   }
 
   /** The worker waits no longer. */

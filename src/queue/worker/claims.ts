@@ -230,7 +230,8 @@ export class Claims {
     // What a share leaves is for the others first.
     const restMs = wanted < free ? this.#claimInMs : 0;
     if (wanted > 0) [this.#claimInMs, this.#share, this.#hasLeftJob] = [Infinity, 0, false];
-    wanted = Math.min(wanted, this.#throttle.allowance(this.#endings.waitingForSpace));
+    const waitingForSpace = this.#endings.waitingForSpace + this.#parts.turns.orphans;
+    wanted = Math.min(wanted, this.#throttle.allowance(waitingForSpace));
     const result = await this.#exchange.run({
       endings,
       wanted,

@@ -35,7 +35,7 @@ export class Endings {
   parked: Outcome[] = [];
   /** How many commits a full store has refused. */
   refusals = 0;
-  /** What is parked from then on is left to the recovery, which counts it as a failed attempt. */
+  /** Endings that are parked from then on are left to the recovery. */
   #isClosing = false;
   readonly #ledger: Ledger;
   readonly #presence: Presence;
@@ -138,8 +138,7 @@ export class Endings {
     if (batch.bytes === 0) return reserve;
     if (this.#detail === 'whole') return noReserve;
     if (this.#detail === 'short') return lastingReserve;
-    // A completion that a closing worker left unwritten would make its job run again.
-    return this.#isClosing && changes[0]?.isCompleted ? reserve : reserveFor(batch, changes);
+    return reserveFor(batch, changes);
   }
 
   /** Throws the error unless a smaller commit may help. */

@@ -37,6 +37,8 @@ export interface FinishOwner {
   missing(): Promise<void>;
   /** Stops the attempt's timeout during `wait`, and then starts it again from the beginning. */
   withoutTimeout(wait: Promise<void>): Promise<void>;
+  /** Aborts the handler, and returns the job to the queue without counting the attempt. */
+  withdraw(reason: Error): void;
   /** As `Entrant.mark`. */
   mark(isAlone: boolean): Promise<void>;
 }
@@ -127,7 +129,7 @@ export class Finish {
       } catch (error) {
         if (isStoreFull(error) && hasOwnWrites) {
           this.#isCommitting = false;
-          if (await this.#mayUseReserve()) {
+          if (await hasReserve(this.#ledger, this.#presence)) {
             if (mayGrow) throw error;
             this.#detail = 'short';
           } else if (record.keepMs) {
@@ -143,13 +145,7 @@ export class Finish {
     }
   }
 
-  /** A closing worker does not wait for space, and a kept job that it left active would run again. */
-  async #mayUseReserve(): Promise<boolean> {
-    if (this.#closing.aborted && this.#owner.stored.record.keepMs) return true;
-    return await hasReserve(this.#ledger, this.#presence);
-  }
-
-  /** Also returns when the worker starts to close. Rejects with `refusal` at `endMs`. */
+  /** Rejects with `refusal` at `endMs`. A closing worker does not wait, and gives the job back. */
   async #waitForSpace(refusal: unknown, endMs: number, signal?: AbortSignal): Promise<void> {
     const listeners: Disposable[] = [];
     let cancelTimeout: Cancel | undefined;
@@ -164,6 +160,7 @@ export class Finish {
       for (const listener of listeners) listener[Symbol.dispose]();
     });
     await this.#owner.withoutTimeout(wait);
+    if (this.#closing.aborted) this.#owner.withdraw(this.#closing.reason);
     this.#owner.checkOwned();
     signal?.throwIfAborted();
   }

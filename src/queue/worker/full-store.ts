@@ -4,7 +4,8 @@
  *
  *     whole   everything, but only if the store has space or the commit does not grow it
  *     short   no result, no progress, and a brief error
- *     bare    as short, and a job that will run again gets no longer error than it already has
+ *     bare    like short, but if the job has run before and will run again, its new error message
+ *             is truncated to the length of the stored one
  *
  * The job itself and its data are always stored. If they do not fit, the job waits.
  */
@@ -13,7 +14,7 @@ import { RaftError } from '../../errors.js';
 import { pause } from '../../feature/ambient.js';
 import { isStoreFull, reserve } from '../changes.js';
 import type { Ledger } from '../ledger.js';
-import { brief, hasRun, type JobRecord, jobErrorOf, without } from '../records.js';
+import { brief, hasRun, type JobRecord, without } from '../records.js';
 import type { JobError } from '../types.js';
 import type { Change } from '../writer.js';
 import type { Presence } from './presence.js';
@@ -21,7 +22,7 @@ import { fullStoreRetryMs } from './task.js';
 
 export type Detail = 'whole' | 'short' | 'bare';
 
-/** Each job of a backlog may get it, so it is short. The event `error` has the advice. */
+/** Why a completed job has no result. It is short because every job of a backlog may store it. */
 const noRoom: JobError = {
   name: 'RaftError',
   code: 'RAFT_OVERLOADED',
@@ -36,21 +37,21 @@ const consequences = {
   result: 'completed a job without storing its result',
 } as const;
 
-/** With its key, such a value is too large for the second part of the reserve. */
+/** With its key, such a value is too large for the second and third parts of the reserve. */
 const probeBytes = 1_000;
 const messageLength = 80;
 
 /** The running poll of each worker whose handlers wait for space. */
 const polls = new WeakMap<Presence, Promise<void>>();
 
-/** The error that a worker reports. The store's `rejection` says what to delete. */
+/** The error that a worker reports. Its cause is the store's `rejection`, which says what fills the store. */
 export function fullStoreError(
   { name }: Ledger,
   consequence: keyof typeof consequences,
   rejection: unknown,
 ): RaftError {
   const what = `the store is full: the queue ${JSON.stringify(name)} ${consequences[consequence]}`;
-  return new RaftError('RAFT_OVERLOADED', `${what} (${jobErrorOf(rejection).message})`, {
+  return new RaftError('RAFT_OVERLOADED', `${what}; delete keys or remove jobs`, {
     cause: rejection,
     details: { ...Object(rejection).details },
   });

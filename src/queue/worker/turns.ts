@@ -13,8 +13,8 @@ export class Turns {
   slots = 0;
   /** Another worker understands tickets. */
   hasPeers = false;
-  /** A full store has no room to take over some jobs of dead workers, so they stay active. */
-  hasOrphans = false;
+  /** The number of jobs of dead workers that stay active because a full store rejects their takeover. */
+  orphans = 0;
   readonly #turnsMax: number;
 
   constructor(turnsMax: number) {

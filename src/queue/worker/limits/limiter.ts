@@ -228,7 +228,8 @@ export class Limiter {
   }
 
   async #countActive(): Promise<number> {
-    if (!this.#parked.mustRead && !this.#turns.hasOrphans) return await this.#ledger.activeCount();
+    if (!this.#parked.mustRead && this.#turns.orphans === 0)
+      return await this.#ledger.activeCount();
     return await this.#parked.countRunning(() => readOwned(this.#ledger));
   }
 
