@@ -206,9 +206,10 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
     if (stalls.length === 0) return;
     since = new Map(stalls.map((stall) => [stall, since.get(stall) ?? nowMs()]));
     const lasting = stalls.filter((stall) => nowMs() > since.get(stall) + boundMs);
-    // The reads of a dozen workers may stand in line before those of a call.
+    // With tiny limits, the reads of calls and workers wait in one line. If a call is late, measure
+    // that line once, and extend the deadline accordingly.
     const late = pending.filter((_, at) => clients.hasSmallLimits && lasting.includes(stalls[at]));
-    if (late.length > 0 && late.length === lasting.length && graceEndMs === undefined) {
+    if (late.length > 0 && graceEndMs === undefined) {
       const askedMs = nowMs();
       const reads = late.map(({ name }) =>
         clients.perform(name, { method: 'has', args: ['line'] }),
@@ -220,7 +221,7 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
       if (silence) history.fail(`no progress: ${lasting.join('; ')}`);
       graceEndMs = askedMs + looksMax * (nowMs() - askedMs);
     }
-    if (lasting.length > (lookMs < graceEndMs ? late.length : 0))
+    if (lasting.length > 0 && !(lookMs < graceEndMs))
       history.fail(`no progress: ${lasting.join('; ')}`);
     if (nowMs() > beginMs + 2 * hangMs) history.fail(`no rest: ${stalls.join('; ')}`);
   }
