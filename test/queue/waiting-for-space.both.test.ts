@@ -250,6 +250,22 @@ for (const [way, handler] of Object.entries(completions)) {
   );
 }
 
+soak('close waits for a handler whose finish it rejects', (t) =>
+  inSmallStore(async ({ queue, work, useUpSpace }) => {
+    await queue.add(0, { ...kept, id: 'a' });
+    await useUpSpace();
+    const codes = [];
+    const cleanUp = ({ code }) => sleep(100).then(() => codes.push(code));
+    const worker = work((job) => completions['calls finish'](job).catch(cleanUp));
+    await settle();
+
+    await worker.close();
+
+    t.deepEqual(codes, ['RAFT_STOPPED']);
+    t.like(await queue.job('a'), { state: 'waiting', attempts: 0 });
+  }),
+);
+
 soak('restarts in a full store do not leave more and more failed attempts active', (t) =>
   inSmallStore(async ({ queue, work, useUpSpace }) => {
     await queue.addMany(upTo(400), { backoffMs: 0 });

@@ -75,6 +75,8 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   #snoozeMs: number | undefined;
   /** The key was gone while `finish` was committing. */
   #isMissed = false;
+  /** The job goes back to the queue when its handler ends, and the attempt does not count. */
+  #isWithdrawn = false;
   #isCancelled = false;
 
   constructor(stored: StoredJob, parts: AttemptParts) {
@@ -154,11 +156,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
   }
 
   withdraw(reason: Error): void {
-    if (this.#isOver) return;
-    this.#end(
-      'withdrawn',
-      this.#outcomeOf(passed(this.stored, 'waiting'), ignore, { error: reason }),
-    );
+    this.#isWithdrawn = true;
     this.#abort(reason);
   }
 
@@ -276,6 +274,7 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
     const { stored: job, record } = this;
     const { ledger, report, tell } = this.#parts;
     if (this.#finish?.isDone) this.#finished({ value });
+    else if (this.#isWithdrawn) this.#endWithdrawn({ value });
     else if (this.#snoozeMs !== undefined) {
       const change = afterSnooze(job, record, this.#snoozeMs);
       this.#end('snoozed', this.#outcomeOf(change, ignore, { value }));
@@ -300,11 +299,19 @@ export class Attempt implements Entrant, JobControls, FinishOwner {
       report(error);
       return;
     }
+    if (this.#isWithdrawn) {
+      this.#endWithdrawn({ error });
+      return;
+    }
     const { stored, record } = this;
     const change = afterFailure(stored, record, jobErrorOf(error), pauseMs ?? backoffOf(record));
     const state = change.to && (stateOf(change.to) as WorkerEvents['failed'][2]);
     const onCommit = (): void => tell('failed', this.#job, error, state);
     this.#end('failed', this.#outcomeOf(change, onCommit, { error }), hasGrace);
+  }
+
+  #endWithdrawn(exit: Exit): void {
+    this.#end('withdrawn', this.#outcomeOf(passed(this.stored, 'waiting'), ignore, exit));
   }
 
   #outcomeOf({ job, to, isCompleted = false }: Change, onCommit: () => void, exit: Exit): Outcome {

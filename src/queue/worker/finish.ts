@@ -37,7 +37,7 @@ export interface FinishOwner {
   missing(): Promise<void>;
   /** Stops the attempt's timeout during `wait`, and then starts it again from the beginning. */
   withoutTimeout(wait: Promise<void>): Promise<void>;
-  /** Aborts the handler, and returns the job to the queue without counting the attempt. */
+  /** Aborts the handler. When it ends, the job goes back to the queue without losing an attempt. */
   withdraw(reason: Error): void;
   /** As `Entrant.mark`. */
   mark(isAlone: boolean): Promise<void>;
@@ -160,8 +160,9 @@ export class Finish {
       for (const listener of listeners) listener[Symbol.dispose]();
     });
     await this.#owner.withoutTimeout(wait);
-    if (this.#closing.aborted) this.#owner.withdraw(this.#closing.reason);
     this.#owner.checkOwned();
+    if (this.#closing.aborted) this.#owner.withdraw(this.#closing.reason);
+    this.#closing.throwIfAborted();
     signal?.throwIfAborted();
   }
 
