@@ -53,7 +53,7 @@ export async function statsOf(
 }
 
 /** Reads all records of a cache and returns their size, without the ledger and expired entries. */
-async function countBytes(space: CacheSpace, store: BalsaStore): Promise<number> {
+export async function countBytes(space: CacheSpace, store: BalsaStore): Promise<number> {
   let bytes = 0;
   for await (const page of pagesOf(space, ['', '~'], store)) {
     for (const one of page) {

@@ -130,6 +130,16 @@ const deadBytes = {
     // This leaves 50 kB free, which is more than a third of the first figure, but not of the second.
     return 235_000;
   },
+  async 'deleted entries and a running sweep'(other, store) {
+    const [space, keys] = [spaceOf(store, 'other'), keysOf('k', 100)];
+    await setAll(other, keys);
+    await Promise.all(keys.map((key) => other.delete(key)));
+    // Another process is sweeping, and the last complete sweep counted the deleted entries.
+    await (await Ledger.read(space))
+      .withSweep({ aliveAt: Date.now(), keptBytes: 110_000 })
+      .commit();
+    return 235_000;
+  },
   async 'invalidated entries'(other) {
     await setAll(other, keysOf('k', 100), 1_000, { tags: ['all'] });
     await other.invalidate('all');

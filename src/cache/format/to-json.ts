@@ -88,7 +88,14 @@ class Copier {
   #convert(part: unknown, key: string): unknown {
     this.#partCount += 1;
     this.#checkSize(0);
-    const toJSON = isObject(part) && this.#toJsonOf(part);
+    const toJSON = isObject(part) && customToJsonOf(part);
+    // The codec turns a nested `Buffer` into a `Uint8Array`, which has a different JSON form. Programs
+    // rely on that in plain data, but the result of a `toJSON` must keep its JSON.
+    if (!toJSON && this.#resultDepth > 0 && Buffer.isBuffer(part)) {
+      this.#partCount += part.length;
+      this.#checkSize(0);
+      return part.toJSON();
+    }
     if (!toJSON) return this.#copy(part);
     const results = this.#results.get(part) ?? new Map<string, unknown>();
     this.#results.set(part, results);
@@ -97,16 +104,6 @@ class Copier {
     const copy = this.#copy(results.get(key));
     this.#resultDepth -= 1;
     return copy;
-  }
-
-  /**
-   * The codec turns a nested `Buffer` into a `Uint8Array`, which has a different JSON form. Programs
-   * rely on that in plain data, but the result of a `toJSON` must keep its JSON.
-   */
-  #toJsonOf(object: object): ToJson | undefined {
-    if (this.#resultDepth === 0 || !Buffer.isBuffer(object)) return customToJsonOf(object);
-    this.#checkSize(object.length);
-    return object.toJSON as ToJson;
   }
 
   #copy(part: unknown): unknown {

@@ -6,12 +6,12 @@ import { type Usage, usageOf } from '../../feature/usage.js';
 import { Ledger, ledgerBytes } from '../format/ledger.js';
 import type { CacheSpace } from '../format/space.js';
 import { hasOldPages } from '../format/version-1.js';
-import { cacheNamesFrom, spaceOf } from '../overview.js';
+import { cacheNamesFrom, countBytes, spaceOf } from '../overview.js';
 import { isSweeping, Sweep } from './sweep.js';
 
 interface CacheSize {
   readonly space: CacheSpace;
-  readonly bytes: number;
+  bytes: number;
 }
 
 const lookMs = { growing: 100, idle: 1_000 } as const;
@@ -47,14 +47,16 @@ function lookLater(weak: WeakRef<BalsaStore>, ms: number, settledBytes: number):
 /** Shrinks all caches by the same factor. Resolves to true if there was no need. */
 export async function shrinkCaches(store: BalsaStore, usage: Usage): Promise<boolean> {
   if (usage.storeBytes <= shareOf(usage, usage.storeBytes)) return true;
-  let caches = await sizesOf(store, (ledger) => ledger.paidBytes);
+  const caches = await upperBoundsOf(store);
   if (caches.length === 0 || factorOf(usage, totalBytesOf(caches)) >= 1) return true;
-  // `paidBytes` is only an upper bound. A sweep counts its own cache, but it also needs the size of
-  // the others. So first sweep each cache with a capacity that is too large for any eviction.
+  // A sweep counts its own cache, but it also needs the real size of the others.
   let current = usage;
   if (caches.length > 1) {
-    for (const { space } of caches) await sweepCache(space, (bytes) => 2 * bytes);
-    caches = await sizesOf(store, (ledger) => ledger.sweep.keptBytes);
+    for (const cache of caches) {
+      // This capacity is too large for any eviction, so only expired and invalidated entries go.
+      await sweepCache(cache.space, (bytes) => 2 * bytes);
+      cache.bytes = await countBytes(cache.space, store);
+    }
     current = (await usageOf(store)) ?? usage;
     if (factorOf(current, totalBytesOf(caches)) >= 1) return false;
   }
@@ -74,14 +76,11 @@ function totalBytesOf(caches: readonly CacheSize[]): number {
   return caches.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-async function sizesOf(
-  store: BalsaStore,
-  bytesOf: (ledger: Ledger) => number,
-): Promise<CacheSize[]> {
+async function upperBoundsOf(store: BalsaStore): Promise<CacheSize[]> {
   const caches: CacheSize[] = [];
   for await (const name of cacheNamesFrom(store)) {
     const space = spaceOf(store, name);
-    const bytes = bytesOf(await Ledger.read(space));
+    const bytes = (await Ledger.read(space)).paidBytes;
     // A sweep may not be able to free the last few bytes, and must not try that for ever.
     if (bytes > ledgerBytes(space)) caches.push({ space, bytes });
   }
