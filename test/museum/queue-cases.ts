@@ -151,6 +151,23 @@ export const cases = {
     await Promise.all(workers.map((worker) => worker.close()));
   },
 
+  'a replaced job does not run again after it fails': async ({ cluster }) => {
+    const queue = openQueue(cluster, 'q');
+    const [started, replaced] = [[], gate()];
+    await queue.add('old', { id: 'x', backoffMs: 0 });
+    const worker = queue.work(async ({ data }) => {
+      if (started.push(data) > 1) return;
+      await replaced;
+      throw new Error('bad');
+    });
+    await sleep(200);
+    await queue.add('new', { id: 'x', replace: true });
+    replaced.open();
+    await sleep(500);
+    assert.deepEqual(started, ['old', 'new']);
+    await worker.close();
+  },
+
   'a snooze is no attempt': async ({ cluster }) => {
     const queue = openQueue(cluster, 'q');
     await queue.add('job');

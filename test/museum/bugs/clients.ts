@@ -97,7 +97,7 @@ export const clients: readonly Exhibit[] = [
     pitfall: 43,
     title: 'a lease does not grow old while its node is stalled',
     seen: 'hashicorp/raft #603',
-    scenario: stalledWithinLease,
+    scenario: { ...stalledWithinLease, seed: 2 },
     edits: [
       {
         file: 'raft/quiescence.js',

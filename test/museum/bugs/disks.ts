@@ -41,7 +41,7 @@ export const disks: readonly Exhibit[] = [
     pitfall: 39,
     title: 'a write that fails is passed over, and the node goes on',
     seen: 'hashicorp/raft #503; nats-server 860e23645',
-    scenario: failedBeforePowerLoss,
+    scenario: { ...failedBeforePowerLoss, seed: 2 },
     edits: [
       {
         file: 'storage/wal/wal.js',
