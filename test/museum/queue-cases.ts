@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openQueue } from '../../src/queue/index.js';
-import { gate } from '../queue/helpers.js';
+import { gate, untilAbort } from '../queue/helpers.js';
 
 const ignore = () => {};
 
@@ -151,20 +151,18 @@ export const cases = {
     await Promise.all(workers.map((worker) => worker.close()));
   },
 
-  'a replaced job does not run again after it fails': async ({ cluster }) => {
-    const queue = openQueue(cluster, 'q');
-    const [started, replaced] = [[], gate()];
-    await queue.add('old', { id: 'x', backoffMs: 0 });
-    const worker = queue.work(async ({ data }) => {
-      if (started.push(data) > 1) return;
-      await replaced;
-      throw new Error('bad');
-    });
+  'a replaced job does not run again when its worker has died': async (sim) => {
+    const queue = openQueue(sim.cluster, 'q');
+    await queue.add('old', { id: 'x' });
+    await sim.run('a', (store) => void openQueue(store, 'q').work(untilAbort).on('error', ignore));
     await sleep(200);
     await queue.add('new', { id: 'x', replace: true });
-    replaced.open();
+    sim.crash('a');
+    await sleep(2_000);
+    const started = [];
+    const worker = queue.work(({ data }) => void started.push(data));
     await sleep(500);
-    assert.deepEqual(started, ['old', 'new']);
+    assert.deepEqual(started, ['new']);
     await worker.close();
   },
 
