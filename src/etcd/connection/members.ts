@@ -26,9 +26,7 @@ const patienceMs = 3_000;
 /** The tests have run on etcd 3.4 to 3.7. An older one is refused, and a newer one warned of. */
 const oldestMinor = 4;
 const newestMinor = 7;
-/** The minor versions that have caused a warning. Servers choose them, so their number is limited. */
-const warnedVersions = new Set<string>();
-const versionWarningLimit = 8;
+let hasWarned = false;
 
 /** What one member has said. */
 interface Word {
@@ -193,9 +191,8 @@ function compareTo(version: string, minor: number): number {
 }
 
 function warnOf(version: string): void {
-  const minorVersion = `${/^\d+\.\d+/.exec(version)}`;
-  if (warnedVersions.has(minorVersion) || warnedVersions.size >= versionWarningLimit) return;
-  warnedVersions.add(minorVersion);
+  if (hasWarned) return;
+  hasWarned = true;
   const message =
     `etcd ${/^[\d.]+/.exec(version)} is newer than 3.${newestMinor}, the newest that this release ` +
     'of balsa was tested with; test your program on it, or upgrade balsa';
