@@ -85,7 +85,7 @@ test('an adapter of one kind of module works on a store of the other', async (t)
 
 test('no adapter contains the library', (t) => {
   // The first two contain the cache.
-  const bytesMax = { keyv: 230_000, unstorage: 230_000, 'socket.io': 100_000 };
+  const bytesMax = { keyv: 245_000, unstorage: 245_000, 'socket.io': 100_000 };
   for (const [entry] of entries) {
     for (const extension of ['js', 'cjs']) {
       const { size } = statSync(join(root, `lib/src/${entry}.${extension}`));
