@@ -12,9 +12,9 @@ const seeds = {
   machine: seedsOf('generated machine', { quick: 1, fresh: 2, full: 200 }),
 };
 
-/** A test ends at its first failure, which should not hide the hundreds of seeds behind it. */
+/** Small batches keep a failure from hiding later seeds, and each test within the timeout of ava. */
 function batchesOf(all: number[]): number[][] {
-  const size = Math.ceil(all.length / Math.ceil(all.length / 110));
+  const size = Math.ceil(all.length / Math.ceil(all.length / 30));
   return all.flatMap((_, at) => (at % size === 0 ? [all.slice(at, at + size)] : []));
 }
 
