@@ -206,9 +206,9 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
     if (stalls.length === 0) return;
     since = new Map(stalls.map((stall) => [stall, since.get(stall) ?? nowMs()]));
     const lasting = stalls.filter((stall) => nowMs() > since.get(stall) + boundMs);
-    // With tiny limits, the reads of calls and workers wait in one line. If a call is late, measure
+    // With tiny limits, the reads of calls and workers wait in one line. If anything is late, measure
     // that line once, and extend the deadline accordingly.
-    const late = pending.filter((_, at) => clients.hasSmallLimits && lasting.includes(stalls[at]));
+    const late = clients.hasSmallLimits && lasting.length > 0 ? history.pending : [];
     if (late.length > 0 && graceEndMs === undefined) {
       const askedMs = nowMs();
       const reads = late.map(({ name }) =>
