@@ -60,9 +60,14 @@ export function copyOf(range: ByteRange): Uint8Array {
   return copy;
 }
 
-/** The same as a Buffer. A short one lies in the pool of Node's small Buffers. */
+/** Copies a range into a Buffer. A short one lies in the pool of Node's small Buffers. */
 export function bufferCopyOf(range: ByteRange): Buffer {
   const copy = Buffer.allocUnsafe(range.end - range.start);
   copyBytes(range, copy, 0);
   return copy;
+}
+
+/** Returns bytes that span their whole `ArrayBuffer`, copying them out of a larger one if needed. */
+export function unpooled(bytes: Uint8Array): Uint8Array {
+  return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }

@@ -8,6 +8,7 @@ import { isRaftError, orNothing, RaftError } from '../errors.js';
 import { stringText } from '../print/string-text.js';
 import { Prng } from '../prng.js';
 import type { AnswerWriter } from '../protocol/answer.js';
+import { bufferOf, unpooled } from '../protocol/bytes.js';
 import type { BatchReader } from '../protocol/command.js';
 import { type Machine, type MachineContext, resultBytesMax } from '../protocol/custom-machine.js';
 import { type Outcome, outcome } from '../protocol/outcome.js';
@@ -188,14 +189,14 @@ export class MachineHost {
 
   /** The whole state of this moment, as `restore` accepts it. */
   state(): Uint8Array {
-    return Buffer.concat(Array.from(this.#pieces(), (piece) => new Uint8Array(piece)));
+    return Buffer.concat([...this.#pieces()]);
   }
 
-  /** Throws `RAFT_MACHINE_FAILED`. */
+  /** The state machine may keep and modify `snapshot`. Throws `RAFT_MACHINE_FAILED`. */
   restore(snapshot: Uint8Array, version: string): void {
     this.#endChecksum();
     try {
-      this.#machine.restore(snapshot, version || undefined);
+      this.#machine.restore(bufferOf(unpooled(snapshot)), version || undefined);
       this.restoredVersion = version;
       this.measuredBytes = snapshot.length;
     } catch (cause) {
@@ -203,12 +204,16 @@ export class MachineHost {
     }
   }
 
+  /**
+   * Yields a copy of each piece. A piece may be a view of the live state, and more commands can be
+   * applied before the caller has written it.
+   */
   *#pieces(): Generator<Uint8Array, undefined> {
     this.#endChecksum();
     this.unmeasuredBytes = 0;
     this.#openSnapshots += 1;
     try {
-      yield* this.#ownPieces();
+      for (const piece of this.#ownPieces()) yield new Uint8Array(piece);
     } finally {
       this.#openSnapshots -= 1;
     }
@@ -251,8 +256,10 @@ class Context implements MachineContext {
   }
 }
 
+/** Decodes a command or query. Pooled bytes are copied, because the pool differs between nodes. */
 function valueAt(reader: BatchReader): Value {
-  return decodeValue(reader.bytes, reader.keyEnd, reader.valueEnd);
+  const value = decodeValue(reader.bytes, reader.keyEnd, reader.valueEnd);
+  return value instanceof Uint8Array ? unpooled(value) : value;
 }
 
 /** An older Node.js may be unable to decode a command. The node must stop then, and not skip it. */
