@@ -12,7 +12,8 @@ import type { LogFile } from './log-file.js';
 /** `rejected`: it had no effect, so try again. `unknown`: the write may still be committed. */
 export type Reply =
   | { readonly outcome: 'ok'; readonly value?: string | null }
-  | { readonly outcome: 'rejected' | 'unknown'; readonly reason: string };
+  | { readonly outcome: 'rejected'; readonly reason: string; readonly leaderId?: string }
+  | { readonly outcome: 'unknown'; readonly reason: string };
 
 export interface ReplicaOptions {
   readonly id: string;
@@ -72,10 +73,13 @@ export class Replica {
     this.#flushSoon();
   }
 
-  /** Only the leader accepts a write. */
+  /** Only the leader accepts a write. Other nodes reply with its `leaderId`, if they know it. */
   async set(key: string, value: string): Promise<Reply> {
     const result = this.#raft.propose(Buffer.from(JSON.stringify([key, value])));
-    if (!result.accepted) return { outcome: 'rejected', reason: result.reason };
+    if (!result.accepted) {
+      const { reason, leaderId } = result;
+      return { outcome: 'rejected', reason, ...(leaderId && { leaderId }) };
+    }
     this.#flushSoon();
     return new Promise((respond) => this.#writes.set(result.index, respond));
   }
