@@ -24,7 +24,14 @@ export interface ReplicaOptions {
   readonly print: (line: string) => void;
 }
 
-type Respond = (reply: Reply) => void;
+interface Pending {
+  /** The value of `raft.ticks` at which the request times out. */
+  readonly deadline: number;
+  readonly respond: (reply: Reply) => void;
+}
+
+/** Longer than a typical election, and shorter than the timeout in `client.ts`. */
+const timeoutTicks = 150;
 
 // Both are small, so that a short run sends a snapshot in several parts.
 const snapshotEntries = 100;
@@ -34,10 +41,10 @@ export class Replica {
   readonly #options: ReplicaOptions;
   readonly #log: LogFile;
   readonly #raft: Raft;
-  /** By the index of their entry. */
-  readonly #writes = new Map<number, Respond>();
+  /** Two pending writes can share an index if this node loses its leadership and regains it. */
+  readonly #writes = new Set<Pending & { index: number; term: number }>();
   /** By `readId`. The index is Infinity until the leader has confirmed one. */
-  readonly #reads = new Map<number, { key: string; index: number; respond: Respond }>();
+  readonly #reads = new Map<number, Pending & { key: string; index: number }>();
   #values = new Map<string, string>();
   #lastApplied = 0;
   #parts: Uint8Array[] = [];
@@ -65,6 +72,7 @@ export class Replica {
 
   tick(): void {
     this.#raft.tick();
+    this.#expireRequests();
     this.#flushSoon();
   }
 
@@ -81,7 +89,9 @@ export class Replica {
       return { outcome: 'rejected', reason, ...(leaderId && { leaderId }) };
     }
     this.#flushSoon();
-    return new Promise((respond) => this.#writes.set(result.index, respond));
+    const { index, term } = result;
+    const deadline = this.#raft.ticks + timeoutTicks;
+    return new Promise((respond) => this.#writes.add({ index, term, deadline, respond }));
   }
 
   /** A read is linearizable at any node. */
@@ -89,8 +99,9 @@ export class Replica {
     const result = this.#raft.readIndex();
     if (!result.accepted) return { outcome: 'rejected', reason: result.reason };
     this.#flushSoon();
+    const deadline = this.#raft.ticks + timeoutTicks;
     return new Promise((respond) => {
-      this.#reads.set(result.readId, { key, index: Infinity, respond });
+      this.#reads.set(result.readId, { key, index: Infinity, deadline, respond });
     });
   }
 
@@ -104,7 +115,9 @@ export class Replica {
 
   #handle(ready: Ready): void {
     const log = this.#log;
-    if (ready.leadership !== undefined) this.#leadershipChanged();
+    if (ready.leadership !== undefined && this.#raft.role === 'leader') {
+      this.#options.print(`leads term ${this.#raft.currentTerm}`);
+    }
 
     // 1. Store.
     log.append(ready.hardState, ready.entries);
@@ -149,14 +162,19 @@ export class Replica {
   }
 
   #applyNext(): void {
-    const { index, kind, payload } = this.#log.entryAt(this.#lastApplied + 1);
+    const { index, term, kind, payload } = this.#log.entryAt(this.#lastApplied + 1);
     if (kind === 'command') {
       const [key, value] = JSON.parse(Buffer.from(payload).toString());
       this.#values.set(key, value);
     }
     this.#lastApplied = index;
-    this.#writes.get(index)?.({ outcome: 'ok' });
-    this.#writes.delete(index);
+    for (const write of this.#writes) {
+      if (write.index !== index) continue;
+      // §5.3: an index and a term identify an entry, whichever leader commits it.
+      if (write.term === term) write.respond({ outcome: 'ok' });
+      else write.respond({ outcome: 'rejected', reason: 'entry-replaced' });
+      this.#writes.delete(write);
+    }
   }
 
   #answerReads({ reads, readsAborted }: Ready): void {
@@ -175,12 +193,18 @@ export class Replica {
     }
   }
 
-  /** The next leader may commit a waiting write, or put another entry at its index. */
-  #leadershipChanged(): void {
-    const reason = 'leader-changed';
-    for (const respond of this.#writes.values()) respond({ outcome: 'unknown', reason });
-    this.#writes.clear();
-    if (this.#raft.role === 'leader') this.#options.print(`leads term ${this.#raft.currentTerm}`);
+  /** A request's index may never be applied here, for example if this node is cut off. */
+  #expireRequests(): void {
+    for (const write of this.#writes) {
+      if (write.deadline > this.#raft.ticks) continue;
+      write.respond({ outcome: 'unknown', reason: 'timeout' });
+      this.#writes.delete(write);
+    }
+    for (const [readId, read] of this.#reads) {
+      if (read.deadline > this.#raft.ticks) continue;
+      read.respond({ outcome: 'rejected', reason: 'timeout' });
+      this.#reads.delete(readId);
+    }
   }
 
   #takeSnapshot(): void {
@@ -199,6 +223,12 @@ export class Replica {
     this.#log.saveSnapshot({ index, term, bytes: Buffer.concat(this.#parts.splice(0)) });
     this.#restore();
     this.#raft.installed(index, term, part.membership);
+    // A snapshot does not record which writes produced it.
+    for (const write of this.#writes) {
+      if (write.index > index) continue;
+      write.respond({ outcome: 'unknown', reason: 'snapshot-installed' });
+      this.#writes.delete(write);
+    }
     this.#options.print(`has installed a snapshot from ${part.from}, up to entry ${index}`);
   }
 

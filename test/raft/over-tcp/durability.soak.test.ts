@@ -59,7 +59,7 @@ test('a deposed leader of the example confirms neither a write nor a read', asyn
 
   await deliver({ ...append, term: 2, leaderCommit: 2, entries: [entry(1, 2), entry(2, 2)] });
 
-  t.like([await write, await read], [{ outcome: 'unknown' }, { outcome: 'rejected' }]);
+  t.like([await write, await read], [{ outcome: 'rejected' }, { outcome: 'rejected' }]);
 });
 
 test('the log of the example goes on after a tear in its last line', (t) => {

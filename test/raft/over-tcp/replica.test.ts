@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { LogFile } from '../../../examples/raft-over-tcp/log-file.js';
 import { Replica } from '../../../examples/raft-over-tcp/replica.js';
-import type { Message } from '../../../src/raft/index.js';
+import type { Entry, Message } from '../../../src/raft/index.js';
 import { directoryOf } from '../../directory.js';
 
 const append = {
@@ -15,6 +15,14 @@ const append = {
   leaderCommit: 0,
   replicatedByAll: 0,
 };
+
+const timeoutTicks = 150;
+const replaced = { outcome: 'rejected', reason: 'entry-replaced' };
+
+function entry(index: number, term: number): Entry {
+  const payload = Buffer.from(`["key","${index}"]`);
+  return { index, term, kind: 'command', byteLength: payload.length, payload };
+}
 
 /** Starts n1 in a cluster of five, in which an entry that n1 has lost can still be committed. */
 function start(t: ExecutionContext, path = join(directoryOf(t), 'n1.log')) {
@@ -30,7 +38,25 @@ function start(t: ExecutionContext, path = join(directoryOf(t), 'n1.log')) {
     for (const from of senders) replica.step({ from, to: 'n1', ...fields } as Message);
     return setImmediate();
   };
-  return { replica, deliver };
+  const tick = (count: number) => {
+    for (let done = 0; done < count; done += 1) replica.tick();
+    return setImmediate();
+  };
+  const elect = async (term: number) => {
+    await tick(60); // The longest election timeout.
+    await deliver({ kind: 'pre-vote-response', term, granted: true }, ['n2', 'n3']);
+    await deliver({ kind: 'request-vote-response', term, granted: true }, ['n2', 'n3']);
+  };
+  return { replica, sent, deliver, tick, elect };
+}
+
+/** Starts n1 as the leader of term 1, with its no-op at index 1 and pending writes at 2 and 3. */
+async function startWithWrites(t: ExecutionContext) {
+  const node = start(t);
+  await node.elect(1);
+  const writes = ['2', '3'].map((value) => node.replica.set('key', value));
+  await setImmediate();
+  return { ...node, replies: () => Promise.all(writes.map(peek)) };
 }
 
 /** Resolves to the reply, or to 'pending' after one turn of the event loop. */
@@ -46,4 +72,65 @@ test('the TCP example names the leader in not-leader once it knows one', async (
   await deliver({ ...append, term: 1 });
 
   t.deepEqual(await peek(replica.set('key', 'ours')), { ...rejection, leaderId: 'n2' });
+});
+
+test('the TCP example compares terms to resolve writes after a leader change', async (t) => {
+  const { deliver, replies } = await startWithWrites(t);
+  const next = { ...append, term: 2, prevLogIndex: 2, prevLogTerm: 1, entries: [entry(3, 2)] };
+  await deliver(next);
+  t.deepEqual(await replies(), ['pending', 'pending']);
+
+  await deliver({ ...next, leaderCommit: 3 });
+
+  t.deepEqual(await replies(), [{ outcome: 'ok' }, replaced]);
+});
+
+for (const winner of ['earlier', 'later']) {
+  test(`the TCP example resolves two writes at one index if the ${winner} commits`, async (t) => {
+    const { replica, deliver, elect, replies } = await startWithWrites(t);
+    await deliver({ ...append, term: 2, entries: [entry(1, 2)] });
+    await elect(3); // The no-op of this term takes index 2, so the next write reuses index 3.
+    const later = replica.set('key', '3');
+    t.is(await peek(later), 'pending');
+
+    const terms = winner === 'earlier' ? [1, 1, 1, 4] : [2, 3, 3, 4];
+    const entries = terms.map((term, at) => entry(at + 1, term));
+    await deliver({ ...append, term: 4, entries, leaderCommit: 4 }, ['n5']);
+
+    const ok = { outcome: 'ok' };
+    const expected = winner === 'earlier' ? [ok, ok, replaced] : [replaced, replaced, ok];
+    t.deepEqual([...(await replies()), await peek(later)], expected);
+  });
+}
+
+test('the TCP example reports a write as unknown if a snapshot covers its index', async (t) => {
+  const { deliver, replies } = await startWithWrites(t);
+  const part = { kind: 'install-snapshot', offset: 0, bytes: Buffer.from('[]'), isLast: true };
+
+  await deliver({ ...part, term: 2, snapshotIndex: 2, snapshotTerm: 2 });
+
+  t.deepEqual(await replies(), [{ outcome: 'unknown', reason: 'snapshot-installed' }, 'pending']);
+});
+
+test('the TCP example times out the writes of a leader that is cut off', async (t) => {
+  const { tick, replies } = await startWithWrites(t);
+  await tick(timeoutTicks - 1);
+  t.deepEqual(await replies(), ['pending', 'pending']);
+
+  await tick(1);
+
+  t.deepEqual(await replies(), Array(2).fill({ outcome: 'unknown', reason: 'timeout' }));
+});
+
+test('the TCP example times out a confirmed read at a follower that is cut off', async (t) => {
+  const { replica, sent, deliver, tick } = start(t);
+  await deliver({ ...append, term: 1 });
+  const read = replica.get('key');
+  await setImmediate();
+  const { readId } = sent.find((message) => message.kind === 'read-index');
+  await deliver({ kind: 'read-index-response', term: 1, readId, readIndex: 1, leaderCommit: 0 });
+
+  await tick(timeoutTicks);
+
+  t.deepEqual(await peek(read), { outcome: 'rejected', reason: 'timeout' });
 });
