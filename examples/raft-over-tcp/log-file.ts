@@ -1,5 +1,5 @@
 /**
- * What a node finds again after a crash: its term and vote, a snapshot, and the entries after it.
+ * What a node finds again after a crash: its term and vote, a snapshot, and the recent entries.
  *
  * Each line of the file is a checksum and one change. A line is synced before the next is written,
  * so a crash can tear only the last one, and the node has promised nothing that is in it.
@@ -29,6 +29,7 @@ export class LogFile {
   starts = 0;
   hardState: HardState = { currentTerm: 0 };
   snapshot: Snapshot = { index: 0, term: 0, bytes: new Uint8Array() };
+  /** Consecutive entries. The oldest ones may also be covered by the snapshot. */
   entries: Entry[] = [];
   readonly #path: string;
   #unsynced: Change[] = [];
@@ -42,7 +43,7 @@ export class LogFile {
   }
 
   entryAt(index: number): Entry {
-    const entry = this.entries[index - this.snapshot.index - 1];
+    const entry = this.entries[this.#offsetOf(index)];
     if (entry === undefined) throw new RangeError(`the log has no entry ${index}`);
     return entry;
   }
@@ -61,14 +62,19 @@ export class LogFile {
     }
   }
 
-  /** Replaces the entries that the snapshot covers. It is durable when this returns. */
-  saveSnapshot(snapshot: Snapshot): void {
+  /** Stores the snapshot durably and deletes the entries before `firstIndex`. */
+  saveSnapshot(snapshot: Snapshot, firstIndex: number = snapshot.index + 1): void {
     const { index, term } = snapshot;
-    // §7: later entries stay only if the log agrees with the snapshot about its last entry.
-    const at = this.entries.findIndex((entry) => entry.index === index && entry.term === term);
-    this.entries = at < 0 ? [] : this.entries.slice(at + 1);
+    // §7: entries stay only if the log agrees with the snapshot about its last entry.
+    const isMatch = this.entries.some((entry) => entry.index === index && entry.term === term);
+    this.entries = isMatch ? this.entries.filter((entry) => entry.index >= firstIndex) : [];
     this.snapshot = snapshot;
     this.#rewrite();
+  }
+
+  /** The position of a log index in `entries`. An empty array can start at any index. */
+  #offsetOf(index: number): number {
+    return index - (this.entries[0]?.index ?? index);
   }
 
   #apply({ starts, snapshot, hardState, entries }: Change): void {
@@ -77,7 +83,7 @@ export class LogFile {
     this.hardState = hardState ?? this.hardState;
     for (const entry of entries) {
       // §5.3: an entry replaces the one at its index, and all that follow.
-      this.entries.length = entry.index - this.snapshot.index - 1;
+      this.entries.length = this.#offsetOf(entry.index);
       this.entries.push(entry);
     }
   }

@@ -37,6 +37,9 @@ const timeoutTicks = 150;
 const snapshotEntries = 100;
 const partBytes = 2048;
 
+/** A follower that is at most this far behind the snapshot can still catch up from the log. */
+const trailingEntries = 50;
+
 export class Replica {
   readonly #options: ReplicaOptions;
   readonly #log: LogFile;
@@ -209,9 +212,13 @@ export class Replica {
 
   #takeSnapshot(): void {
     const { index, term } = this.#log.entryAt(this.#lastApplied);
-    this.#log.saveSnapshot({ index, term, bytes: Buffer.from(JSON.stringify([...this.#values])) });
+    const bytes = Buffer.from(JSON.stringify([...this.#values]));
+    // The file also keeps the entry at baseIndex: after a restart, the core needs its term in
+    // order to send the next entry.
+    const baseIndex = index - trailingEntries;
+    this.#log.saveSnapshot({ index, term, bytes }, baseIndex);
     this.#raft.snapshotTaken(index, term);
-    this.#raft.compact(index);
+    this.#raft.compact(baseIndex);
   }
 
   /** The core hands out the parts in order. An offset of 0 begins another snapshot. */

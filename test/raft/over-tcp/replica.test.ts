@@ -47,7 +47,7 @@ function start(t: ExecutionContext, path = join(directoryOf(t), 'n1.log')) {
     await deliver({ kind: 'pre-vote-response', term, granted: true }, ['n2', 'n3']);
     await deliver({ kind: 'request-vote-response', term, granted: true }, ['n2', 'n3']);
   };
-  return { replica, sent, deliver, tick, elect };
+  return { path, replica, sent, deliver, tick, elect };
 }
 
 /** Starts n1 as the leader of term 1, with its no-op at index 1 and pending writes at 2 and 3. */
@@ -134,3 +134,36 @@ test('the TCP example times out a confirmed read at a follower that is cut off',
 
   t.deepEqual(await peek(read), { outcome: 'rejected', reason: 'timeout' });
 });
+
+for (const event of ['compaction', 'a restart']) {
+  test(`the TCP example has 50 entries for slow followers after ${event}`, async (t) => {
+    let node = start(t);
+    // The node takes a snapshot at index 100. Then another leader replaces entry 101.
+    const entries = Array.from({ length: 101 }, (_, at) => entry(at + 1, 1));
+    await node.deliver({ ...append, term: 1, entries, leaderCommit: 100 });
+    entries[100] = entry(101, 2);
+    await node.deliver({
+      ...append,
+      term: 2,
+      prevLogIndex: 100,
+      prevLogTerm: 1,
+      entries: entries.slice(100),
+    });
+    if (event === 'a restart') node = start(t, node.path);
+    await node.elect(3);
+
+    const rejection = {
+      kind: 'append-entries-response',
+      term: 3,
+      success: false,
+      prevLogIndex: 101,
+      matchIndex: 0,
+      conflictTerm: 1,
+    };
+    await node.deliver({ ...rejection, conflictIndex: 50, lastLogIndex: 50 }, ['n4']);
+    t.like(node.sent.at(-1), { kind: 'append-entries', to: 'n4', entries: entries.slice(50) });
+    await node.deliver({ ...rejection, conflictIndex: 49, lastLogIndex: 49 }, ['n5']);
+    t.like(node.sent.at(-1), { kind: 'install-snapshot', to: 'n5', snapshotIndex: 100 });
+    t.is(new LogFile(node.path).entries[0].index, 50);
+  });
+}
