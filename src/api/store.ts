@@ -120,7 +120,11 @@ export interface AtomicResult extends WriteResult {
 
 /** A command was committed, and a custom state machine has applied it. */
 export interface SubmitResult<Result = Value> {
-  /** The index of the log entry that has the command. A repeat gets that of the first call. */
+  /**
+   * The index of the log entry that contains the command. The index is not unique, because
+   * concurrent commands share an entry, so do not use it as an id. A retry with the same `once`
+   * key returns the index of the first call.
+   */
   readonly index: number;
   /** The result of the machine, the same on every node. */
   readonly result: Result;

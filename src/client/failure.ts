@@ -4,6 +4,7 @@
  */
 
 import { type ErrorCode, isRaftError, RaftError, unpackError } from '../errors.js';
+import { mustBeSynchronous, storedPromiseResult } from '../protocol/synchronous.js';
 import { onceSizingAdvice } from '../store/once-sizing.js';
 import type { Batch, LastWord } from './batches/batch.js';
 import type { NodeFailure } from './routing/failure-board.js';
@@ -195,7 +196,8 @@ export function machineThrew(message: string, cause?: Error): RaftError {
 
 /** A custom machine has done a command, but the caller cannot get the result. */
 export function resultLost(message: string, revision: number): RaftError {
-  return new RaftError('RAFT_MACHINE_FAILED', `done, but its result is lost: ${message}`, {
+  const reason = message === storedPromiseResult ? mustBeSynchronous('apply') : message;
+  return new RaftError('RAFT_MACHINE_FAILED', `done, but its result is lost: ${reason}`, {
     details: { outcome: 'unknown' },
     settle: async () => ({ done: true, revision }),
   });

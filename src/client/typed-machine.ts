@@ -7,14 +7,45 @@ export type MachineSource = Machine | MachineFactory | { createStateMachine: Mac
 
 /**
  * A `MachineClient` with the types of one machine. If its `apply` or `query` has overloads, each
- * command or question gets the result of its overload. Nothing is checked at run time.
+ * command or question gets the result of its overload. These types are not checked at run time.
+ * If a method of the state machine returns a promise, calls to `submit` and `query` do not compile.
  */
 export interface TypedMachineClient<Source extends MachineSource> {
   /** As `MachineClient.submit`. */
-  readonly submit: Submits<CallsOf<Source, 'apply'>>;
+  readonly submit: IfSynchronous<Source, Submits<CallsOf<Source, 'apply'>>>;
   /** As `MachineClient.query`. */
-  readonly query: Queries<CallsOf<Source, 'query'>>;
+  readonly query: IfSynchronous<Source, Queries<CallsOf<Source, 'query'>>>;
 }
+
+/**
+ * Replaces `Client` with a function whose compiler error names the asynchronous methods.
+ * The `Machine` interface cannot do this check: any return type that excludes promises also
+ * excludes `unknown` and type parameters, which correct state machines return. Distributing over
+ * `Source` lets the compiler treat the result as `Client` while `Source` is a type parameter.
+ */
+type IfSynchronous<Source, Client> = Source extends unknown
+  ? [AsyncMethods<MachineOf<Source>>] extends [never]
+    ? Client
+    : (error: `${AsyncMethods<MachineOf<Source>>}() must be synchronous`, options?: object) => never
+  : never;
+
+type AsyncMethods<Made, Method = 'apply' | 'query' | 'restore'> = Method extends string
+  ? Made extends Record<Method, (...args: never) => AnyResult<infer Callback>>
+    ? unknown extends Callback
+      ? never
+      : Method
+    : never
+  : never;
+
+/**
+ * Matches every type, and infers `Callback` only from a promise. A direct test for promises would
+ * stay unresolved when the result is a type parameter, so generic code would not compile.
+ */
+type AnyResult<Callback> =
+  | { then(callback: Callback): unknown }
+  | NonNullable<unknown>
+  | null
+  | undefined;
 
 /** The argument of one signature, and its result. */
 type Call = [unknown, unknown];

@@ -6,8 +6,10 @@
  * before. An import becomes the snapshot, and the entries before it go.
  */
 import { RaftError } from '../errors.js';
+import { bufferOf, unpooled } from '../protocol/bytes.js';
 import { batchField, batchHeaderBytes, commandFlag, op, roundUp } from '../protocol/command.js';
 import type { Machine } from '../protocol/custom-machine.js';
+import { requireSynchronous } from '../protocol/synchronous.js';
 import type { Entry } from '../raft/index.js';
 import type { Format1Log } from '../storage/descriptions.js';
 import type { NodeContents } from '../storage/node-contents.js';
@@ -123,12 +125,14 @@ function* isAccepted(
     if (part.kind === 'machine') pieces.push(Buffer.from(part.bytes));
   }
   const machine = (yield options.loadMachine()) as Machine;
+  let result: unknown;
   try {
-    machine.restore(Buffer.concat(pieces));
-    return true;
+    result = machine.restore(bufferOf(unpooled(Buffer.concat(pieces))));
   } catch {
     return false;
   }
+  requireSynchronous('restore', result);
+  return true;
 }
 
 /** A batch without a session and without a time. It is not longer than the one it stands for. */

@@ -15,9 +15,12 @@
 import type { Value } from './value.js';
 
 /**
- * A custom state machine. Every node makes its own, and applies the same commands to it in the same
- * order. It must be deterministic: it reads no clock, no random numbers and no files. It is also
- * synchronous: its node does nothing else while it works.
+ * A custom state machine. Every node creates its own instance and applies the same commands to it
+ * in the same order.
+ *
+ * A state machine must be deterministic: its state and results must not depend on the clock, timers,
+ * random numbers or files. Its methods must be synchronous. A method that is `async` or returns a
+ * promise fails with `RAFT_MACHINE_FAILED`.
  */
 export interface Machine {
   /**
@@ -41,9 +44,12 @@ export interface Machine {
   /**
    * Changes the state and returns the result of the command, which `submit` resolves to.
    *
-   * It is called once for each command, even if the client had to resend it. `index` is that of the
-   * log entry; commands of one batch have the same one. Commands and results are values like those
-   * of the store. A result may have `valueBytesMax` encoded bytes, or 4,096 if that is more.
+   * `apply` is called once for each command, even if the client had to resend it. Commands and
+   * results can be any value that the store accepts. An encoded result is limited to
+   * `valueBytesMax` or 4,096 bytes, whichever is larger.
+   *
+   * `index` is the index of the log entry. It is not unique, because an entry contains a batch of
+   * commands. To generate ids, keep a counter in the state: `const id = ++this.lastId`.
    *
    * If a command cannot be done, say so in the result. An error that is thrown here rejects
    * `submit` with `RAFT_MACHINE_FAILED`. It must leave the state as it was, on every node alike.
@@ -55,13 +61,14 @@ export interface Machine {
    * Returns the whole state, as bytes or as pieces of them. Equal states should give equal bytes,
    * because the corruption check and `waitForConverged` compare them.
    *
-   * Bytes are made in one call, and the node does nothing else meanwhile. For a large state, return
-   * pieces: the node takes the first one at once, and then one in each turn. It applies commands in
-   * between, but all pieces together must be the state of the moment when the first one was taken.
-   * So take them from data that is never changed, or copy what `apply` or `restore` is about to
-   * change. A piece should take a few ms to make. Its memory may be used again for the next one. If
-   * the node does not need the rest, it calls `return` of the iterator, so the `finally` blocks of
-   * a generator run.
+   * The node copies the bytes immediately, so they may be a view of the live state.
+   *
+   * The node is blocked during the call, so return a large state as an iterable of pieces that take
+   * a few milliseconds each to produce. The node reads the first piece immediately and applies
+   * commands between the later ones, but all pieces must show the state at the time of the first.
+   * Take them from immutable data, or copy what `apply` or `restore` is about to change. You can
+   * reuse one buffer for all pieces. If the node abandons the snapshot, it calls the iterator's
+   * `return` method, which runs the `finally` blocks of a generator.
    *
    * @example
    * class Table {
@@ -74,9 +81,12 @@ export interface Machine {
    */
   snapshot(): Uint8Array | Iterable<Uint8Array>;
   /**
-   * Replaces the state by that of a snapshot: when a node starts, and when it was away for so long
-   * that the leader sends it a whole snapshot. `snapshot` has all bytes in one piece. `version`
-   * is that of the machine that wrote it, if it had one.
+   * Replaces the whole state with that of a snapshot. A node calls this method when it starts from
+   * a snapshot, and when it lags so far behind that the leader sends it one. The state must be
+   * complete when the method returns, so it cannot be `async`.
+   *
+   * `snapshot` contains all pieces in its own `ArrayBuffer`, which you may keep and modify.
+   * `version` is the version of the state machine that wrote it, if it had one.
    */
   restore(snapshot: Uint8Array, version?: string): void;
 }
@@ -91,7 +101,10 @@ export interface MachineContext {
   random(): number;
 }
 
-/** The function that the module exports as `createStateMachine`. */
+/**
+ * The function that a state machine's module exports as `createStateMachine`. The function must be
+ * synchronous. If a library needs asynchronous setup, await it at the top level of the module.
+ */
 export type MachineFactory = () => Machine;
 
 /** The first rules under which a command has a record of `once`, and a result as long as a value. */

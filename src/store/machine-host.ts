@@ -18,8 +18,14 @@ import {
   type StateSnapshot,
   valuePieces,
 } from '../protocol/snapshot-format.js';
+import {
+  discardIfPromise,
+  requireSynchronous,
+  storedPromiseResult,
+} from '../protocol/synchronous.js';
 import { decodeValue, encodeValue, type Value, valueToBytes } from '../protocol/value.js';
 import { type Digest, digestBytes } from './digest/digest.js';
+import { piecesOf } from './machine-snapshot.js';
 import type { Work } from './work.js';
 
 /** The custom machines of a store, by name. */
@@ -92,16 +98,17 @@ export class MachineHost {
 
   /** Does the command at the reader. */
   do(command: BatchReader, logged: LoggedCommand): CommandResult {
-    const { index, position, valueBytesMax } = logged;
+    const { index, valueBytesMax } = logged;
     const value = commandAt(command, index);
     this.unmeasuredBytes += 1 + command.valueEnd - command.keyEnd;
     let result: Value;
     try {
-      const { clientId, firstSerial } = command;
-      const context = new Context(logged, [index, clientId, firstSerial, position]);
-      result = this.#machine.apply(value, index, context);
+      result = this.#machine.apply(value, index, contextOf(command, logged));
     } catch (thrown) {
       return { code: outcome.failed, bytes: messageToBytes(thrown), thrown };
+    }
+    if (discardIfPromise(result)) {
+      return { code: outcome.resultLost, bytes: valueToBytes(storedPromiseResult) };
     }
     try {
       return { code: outcome.done, bytes: resultToBytes(result, valueBytesMax) };
@@ -113,7 +120,8 @@ export class MachineHost {
   /** Answers the question at the reader. */
   read(question: BatchReader, answer: AnswerWriter): void {
     try {
-      const bytes = answerToBytes(this.#machine.query(valueAt(question)));
+      const result = this.#machine.query(valueAt(question));
+      const bytes = answerToBytes(requireSynchronous('query', result));
       answer.push(outcome.done, bytes, 0, bytes.length);
     } catch (error) {
       answer.addCause(error);
@@ -196,7 +204,8 @@ export class MachineHost {
   restore(snapshot: Uint8Array, version: string): void {
     this.#endChecksum();
     try {
-      this.#machine.restore(bufferOf(unpooled(snapshot)), version || undefined);
+      const bytes = bufferOf(unpooled(snapshot));
+      requireSynchronous('restore', this.#machine.restore(bytes, version || undefined));
       this.restoredVersion = version;
       this.measuredBytes = snapshot.length;
     } catch (cause) {
@@ -221,13 +230,9 @@ export class MachineHost {
 
   /** The pieces of the machine's snapshot. Any failure becomes `RAFT_MACHINE_FAILED`. */
   *#ownPieces(): Generator<Uint8Array, undefined> {
-    let piece: unknown;
     let byteLength = 0;
     try {
-      const snapshot: unknown = this.#machine.snapshot();
-      const pieces = snapshot instanceof Uint8Array ? [snapshot] : (snapshot as Iterable<unknown>);
-      for (piece of pieces) {
-        if (!(piece instanceof Uint8Array)) throw new TypeError(`it gave a ${typeof piece}`);
+      for (const piece of piecesOf(this.#machine.snapshot())) {
         byteLength += piece.length;
         yield piece;
       }
@@ -238,28 +243,30 @@ export class MachineHost {
   }
 }
 
-class Context implements MachineContext {
-  readonly nowMs: number;
-  readonly version: string | undefined;
-  readonly #seed: readonly number[];
-  #prng: Prng | undefined;
-
-  constructor({ nowMs, version }: LoggedCommand, seed: readonly number[]) {
-    this.version = version || undefined;
-    this.nowMs = nowMs;
-    this.#seed = seed;
-  }
-
-  random(): number {
-    this.#prng ??= new Prng(this.#seed.join(' '));
-    return this.#prng.next();
-  }
+/** Creates the third argument of `apply`. The seed is the command's position in the log. */
+function contextOf(
+  { clientId, firstSerial }: BatchReader,
+  { index, position, nowMs, version }: LoggedCommand,
+): MachineContext {
+  let prng: Prng | undefined;
+  return {
+    nowMs,
+    version: version || undefined,
+    random: () => {
+      prng ??= new Prng(`${index} ${clientId} ${firstSerial} ${position}`);
+      return prng.next();
+    },
+  };
 }
 
 /** Decodes a command or query. Pooled bytes are copied, because the pool differs between nodes. */
-function valueAt(reader: BatchReader): Value {
-  const value = decodeValue(reader.bytes, reader.keyEnd, reader.valueEnd);
+export function decodeArgument(bytes: Buffer, start: number, end: number): Value {
+  const value = decodeValue(bytes, start, end);
   return value instanceof Uint8Array ? unpooled(value) : value;
+}
+
+function valueAt(reader: BatchReader): Value {
+  return decodeArgument(reader.bytes, reader.keyEnd, reader.valueEnd);
 }
 
 /** An older Node.js may be unable to decode a command. The node must stop then, and not skip it. */

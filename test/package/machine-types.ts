@@ -69,6 +69,39 @@ export const machinePrograms: Record<string, string> = {
     is<unknown>()((await client.machine<b.MachineFactory>('').submit(1)).result, true);
     is<b.MachineClient>()(client.machine('untyped'), true);
   `,
+  'async-machine.ts': `
+    import type * as b from 'balsa';
+    declare const cluster: b.Cluster;
+    type With<Methods> = Omit<b.Machine, keyof Methods> & Methods;
+    // @ts-expect-error
+    cluster.machine<With<{ restore(bytes: Uint8Array): Promise<void> }>>('').submit(1);
+    // @ts-expect-error
+    cluster.machine<() => With<{ apply(by: number): number | Promise<number> }>>('').submit(1);
+    // @ts-expect-error
+    cluster.machine<With<{ query(): Promise<number> }>>('').query(1);
+    // @ts-expect-error
+    cluster.machine<With<{ snapshot(): Promise<Uint8Array> }>>('');
+    // @ts-expect-error
+    cluster.machine<() => Promise<b.Machine>>('');
+    cluster.machine<With<{ restore(): any; apply(): { then: string }; query(): never }>>('').submit(1);
+    cluster.machine<any>('').submit(1);
+    const register = <State>(state: State, decode: (bytes: Uint8Array) => State): b.Machine => ({
+      apply: (command, index, { random }) => random(),
+      query: () => state,
+      snapshot: () => [],
+      restore: (bytes) => (state = decode(bytes)),
+    });
+    const append = <Item>(item: Item) =>
+      cluster.machine<With<{ apply(item: Item): number }>>('').submit(item);
+    declare class Cell<T> { apply(value: T): T; query(): T; snapshot(): Uint8Array; restore(): void }
+    const put = <T>(value: T) => cluster.machine<Cell<T>>('').submit(value);
+    const mock = <T>(value: T): b.TypedMachineClient<Cell<T>> => ({
+      submit: async () => ({ index: 1, result: value }),
+      query: async () => value,
+    });
+    const forward = <M extends b.Machine>(client: b.TypedMachineClient<M>) =>
+      client.submit(1 as never, { once: 'k' });
+  `,
   /** It compiles with release 0.5.0, too. */
   'untyped-machine.ts': `
     import type * as b from 'balsa';

@@ -1,3 +1,4 @@
+import { Prng } from '../../src/prng.js';
 import type { Machine, MachineContext } from '../../src/protocol/custom-machine.js';
 import { EncodedValue, type Value } from '../../src/protocol/value.js';
 import { MachineHost } from '../../src/store/machine-host.js';
@@ -396,4 +397,33 @@ test('a thrown value without a text fails its command, and not the node', (t) =>
 
     t.notThrows(() => store.apply(payloadOf([{ commands: [command(1)] }]), { index: 1, term: 1 }));
   }
+});
+
+test('a snapshot that is or contains a promise is reported as asynchronous', (t) => {
+  const promise = Promise.resolve(new Uint8Array());
+  for (const snapshot of [promise, [promise], new ReadableStream()]) {
+    t.throws(() => snapshotOf(storeWith({ '': { snapshot: () => snapshot } })), {
+      code: 'RAFT_MACHINE_FAILED',
+      message: /snapshot\(\) must be synchronous/,
+    });
+  }
+});
+
+test('the stored outcome of an apply that returns a promise is that of earlier releases', (t) => {
+  t.like(apply(withClient({ apply: () => Promise.resolve() }), 2, by(1, 'a'))[0], {
+    outcome: 'result-lost',
+    result: 'value cannot be stored: a Promise has hidden state and cannot be cloned',
+  });
+});
+
+test('the context can be destructured, and its random numbers are those of earlier releases', (t) => {
+  const machine = withClient({
+    apply: (_command, _index, { nowMs, ...rest }) => [nowMs, ...[0, 1].map(rest.random)],
+  });
+
+  const [, second] = apply(machine, 2, { ...by(7, 'a', 'b'), timeMs: 50 });
+
+  // The seed is the index, the client, the first serial number and the position in the batch.
+  const prng = new Prng('2 1 7 1');
+  t.deepEqual(second.result, [50, prng.next(), prng.next()]);
 });

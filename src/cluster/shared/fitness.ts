@@ -71,16 +71,21 @@ async function machinesOf(options: ResolvedOptions): Promise<Map<string, Machine
 /** Loads a machine in a thread, as a node does. The result has its name and versions, and no code. */
 async function outlineOf(url: string, options: ResolvedOptions): Promise<Machine> {
   const body = `const module = await import(${JSON.stringify(url)});
+    const { types } = await import('node:util');
     const made = (module.createStateMachine ?? module.default?.createStateMachine)();
-    const methods = ${JSON.stringify(machineMethods)}.filter((m) => typeof made?.[m] === 'function');
+    if (types.isPromise(made)) made.catch(() => {});
+    const methods = ${JSON.stringify([...machineMethods, 'then'])}
+      .filter((method) => typeof made?.[method] === 'function')
+      .map((method) => [method, types.isAsyncFunction(made[method])]);
     return { name: made?.name, version: made?.version, replays: made?.replays, methods };`;
   const trial = { inheritance: await inheritanceOf(options), timeoutMs: options.startTimeoutMs };
   const found = await runTrial(body, trial).catch((cause: unknown) => {
     const message = `${url} gives no state machine: ${messageWithFlag(cause)}`;
     throw new RaftError('RAFT_MACHINE_FAILED', message, { cause });
   });
-  const { methods, ...fields } = found as { readonly methods: readonly string[] };
-  const stubs = methods.map((method) => [method, () => {}]);
+  const { methods, ...fields } = found as { readonly methods: readonly [string, boolean][] };
+  // The stubs keep what `checkMachine` looks for: `async` methods, and the `then` of a promise.
+  const stubs = methods.map(([method, isAsync]) => [method, isAsync ? async () => {} : () => {}]);
   return checkMachine(url, { ...fields, ...Object.fromEntries(stubs) });
 }
 

@@ -1,8 +1,10 @@
 /** Loads the module of a custom machine in the thread of a node, and makes the machine. */
+import { isAsyncFunction } from 'node:util/types';
 import { importHere } from '../../actor/host.js';
 import { RaftError } from '../../errors.js';
 import { describe } from '../../options/options.js';
 import type { Machine, MachineFactory } from '../../protocol/custom-machine.js';
+import { discardIfPromise, mustBeSynchronous } from '../../protocol/synchronous.js';
 import { messageWithFlag } from '../../runtime/permission.js';
 import { absentMachineOf, isAbsentMachine } from './absent-machine.js';
 
@@ -16,7 +18,7 @@ interface MachineModule {
 const bundleAdvice =
   '. If the program is bundled, the machine must be a file of its own: see docs/guide/bundlers.md';
 
-export const machineMethods: readonly (keyof Machine)[] = ['apply', 'query', 'snapshot', 'restore'];
+export const machineMethods = ['apply', 'query', 'snapshot', 'restore'] as const;
 
 /** Rejects with `RAFT_MACHINE_FAILED` if the module, its factory or the machine is not right. */
 export async function loadMachine(url: string): Promise<Machine> {
@@ -32,9 +34,14 @@ export async function loadMachineMaker(url: string): Promise<() => Machine> {
 
 /** Throws `RAFT_MACHINE_FAILED` unless this is a machine. */
 export function checkMachine(url: string, made: unknown): Machine {
+  if (discardIfPromise(made)) throw failed(`In ${url}, ${mustBeSynchronous('createStateMachine')}`);
   const machine = made as Partial<Machine> | null | undefined;
   const lacking = machineMethods.find((method) => typeof machine?.[method] !== 'function');
   if (lacking !== undefined) throw failed(`the machine of ${url} has no method ${lacking}`);
+  const asynchronous = machineMethods.find((method) => isAsyncFunction(machine?.[method]));
+  if (asynchronous !== undefined) {
+    throw failed(`In ${url}, ${mustBeSynchronous(asynchronous, "is declared 'async'")}`);
+  }
   const name: unknown = machine?.name;
   if (name === undefined || (typeof name === 'string' && name !== '')) return machine as Machine;
   throw failed(`the name of the machine of ${url} is ${describe(name)}; expected a text`);

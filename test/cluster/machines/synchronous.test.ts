@@ -1,0 +1,76 @@
+/** A state machine's factory and methods must be synchronous, and its module need not be. */
+import test from 'ava';
+import { createCluster, onceRange, openStore } from '../../../src/index.js';
+import { directoryOf } from '../../directory.js';
+
+/** A sum whose methods can be replaced. */
+function sumWith(methods = '', factory = 'create'): URL {
+  const source = `const zero = await Promise.resolve(0);
+    const late = () => Promise.reject(new Error('late'));
+    const create = (sum = zero) => ({
+      version: 1,
+      apply: (more) => (sum += more),
+      query: () => sum,
+      snapshot: () => Buffer.from(String(sum)),
+      restore: (bytes) => (sum = Number(String(bytes))),
+      ${methods}
+    });
+    export const createStateMachine = ${factory};`;
+  return new URL(`data:text/javascript,${encodeURIComponent(source)}`);
+}
+
+const open = (stateMachine, more = {}) =>
+  createCluster({ stateMachine, size: 1, threads: 0, requestTimeoutMs: 60_000, ...more });
+const naming = (name) => ({
+  code: 'RAFT_MACHINE_FAILED',
+  message: new RegExp(`${name}\\(\\) must be synchronous`),
+});
+
+const rejectedAtLoad = [
+  ['createStateMachine', sumWith('', 'late')],
+  ['restore', sumWith('async restore() {}')],
+  ['createStateMachine', sumWith('', 'async () => create()')],
+  ['apply', sumWith('apply: async () => {}')],
+  ['query', sumWith('async query() {}')],
+  ['snapshot', sumWith('async snapshot() {}')],
+  ['snapshot', sumWith('async *snapshot() {}')],
+];
+
+test('an async factory or method is rejected when the cluster starts', async (t) => {
+  for (const [name, url] of rejectedAtLoad) await t.throwsAsync(open(url), naming(name));
+});
+
+test('an async factory or method is rejected when joining a shared store @slow', async (t) => {
+  const directory = directoryOf(t);
+  const join = (stateMachine) => openStore(directory, { shared: true, size: 1, stateMachine });
+  await using _host = await join(sumWith());
+
+  for (const [name, url] of rejectedAtLoad.slice(0, 2))
+    await t.throwsAsync(join(url), naming(name));
+});
+
+test('a promise or thenable from apply or query fails that call', async (t) => {
+  for (const code of ['late', '() => new (class { then() {} })()']) {
+    await using cluster = await open(sumWith(`apply: ${code}, query: ${code}`));
+
+    for (const once of [undefined, 'key', 'key']) {
+      const { details } = await t.throwsAsync(cluster.submit(1, { once }), naming('apply'));
+      t.is(details.outcome, 'unknown');
+    }
+    await t.throwsAsync(cluster.query(1), naming('query'));
+    t.is(await cluster.count(onceRange), 1);
+  }
+});
+
+test('a promise from restore stops the start, and the data stays intact', async (t) => {
+  const dataDir = directoryOf(t);
+  {
+    await using cluster = await open(sumWith(), { dataDir });
+    await cluster.submit(100);
+  }
+
+  await t.throwsAsync(open(sumWith('restore: late'), { dataDir }), naming('restore'));
+
+  await using cluster = await open(sumWith(), { dataDir });
+  t.like(await cluster.submit(1), { result: 101 });
+});
