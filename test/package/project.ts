@@ -131,6 +131,7 @@ async function mirror(from: string, to: string): Promise<void> {
 export type LockedProject =
   | 'engines'
   | 'frameworks'
+  | 'machines'
   | 'next'
   | 'nitro'
   | 'orms'

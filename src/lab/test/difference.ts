@@ -1,7 +1,7 @@
 /** Compares two runs of one seed, and says what has probably made them differ. */
 import type { EndedCall } from './calls/call.js';
 import type { SeedResult } from './seed.js';
-import { messageOf } from './simulation-error.js';
+import { messageOf, originText } from './simulation-error.js';
 
 export interface Difference {
   /** Whether only keys and values differ. The same calls have ended at the same times. */
@@ -23,7 +23,7 @@ export function differenceOf(first: SeedResult, second: SeedResult): Difference 
   const cause = `${inModule}${first.timersLeft > 0 ? ` ${timerLeft}` : ''}\n${keptEarly}`;
   if (second.failure !== undefined) {
     const text = `it passed, and failed when it ran again: ${messageOf(second.failure.error)}`;
-    return { isOfValues: false, text: `${text}\n${cause}` };
+    return { isOfValues: false, text: `${text}${originText(second.failure.error)}\n${cause}` };
   }
   const ofCalls = firstChange(first, second, shapeOf);
   const found = ofCalls ?? firstChange(first, second, (call) => call.text);

@@ -10,7 +10,13 @@ import { FaultLog } from './faults/fault-log.js';
 import { SeededFaults } from './faults/seeded-faults.js';
 import { recordingOf } from './page.js';
 import { type Sim, simOf } from './sim.js';
-import { failureText, isAvaFailure, messageOf } from './simulation-error.js';
+import {
+  causeChain,
+  failureText,
+  isAvaFailure,
+  messageOf,
+  originText,
+} from './simulation-error.js';
 import { isHopeless, outsideOf, stuckError } from './stuck.js';
 import { type Kept, type SimulationSetup, TestBed } from './test-bed.js';
 
@@ -49,8 +55,6 @@ export interface SeedResult {
 
 /** After so many steps the driver looks whether the program can still go on. */
 const lookEvery = 256;
-/** A program may wrap the error of a call in so many others. */
-const causesMax = 8;
 /** A seed that has a signal lets the event loop turn so often, in real ms. */
 const turnEveryMs = 20;
 
@@ -100,7 +104,7 @@ class SeedRun {
     for (const error of bed.unhandled.values()) bed.fail(error);
     const own = bed.uncaught ?? stuck ?? (this.#end === 'passed' ? undefined : this.#end);
     await bed.machines.tryFreshModules(bed.world);
-    const { failure, notes } = this.#withMachines(own);
+    const { failure, notes } = await this.#withMachines(own);
     const call = this.#callOf(failure?.error);
     return {
       failure,
@@ -119,22 +123,27 @@ class SeedRun {
   }
 
   /** A mistake of a machine comes first, because it explains what else has gone wrong. */
-  #withMachines(own: SeedResult['failure']): Pick<SeedResult, 'failure'> & { notes: string[] } {
+  async #withMachines(
+    own: SeedResult['failure'],
+  ): Promise<Pick<SeedResult, 'failure'> & { notes: string[] }> {
     const { machines, world, test } = this.bed;
-    const check = (): RaftError | undefined => machines.check(world, own ? 'failed' : 'passed');
-    const error = machines.makers.size > 0 ? inside(test, check) : undefined;
+    const check = (): Promise<RaftError | undefined> =>
+      machines.check(world, own ? 'failed' : 'passed');
+    const error = machines.makers.size > 0 ? await inside(test, check) : undefined;
     if (error === undefined) return { failure: own, notes: [] };
-    if (isAvaFailure(own?.error)) return { failure: own, notes: [`Also, ${error.message}`] };
-    const notes = own && !world.violation ? [`The test fails, too: ${messageOf(own.error)}`] : [];
+    if (isAvaFailure(own?.error))
+      return { failure: own, notes: [`Also, ${error.message}${originText(error)}`] };
+    const notes =
+      own && !world.violation
+        ? [`The test fails, too: ${messageOf(own.error)}${originText(own.error)}`]
+        : [];
     return { failure: { error }, notes };
   }
 
   #callOf(error: unknown): BegunCall | undefined {
-    for (let one = Object(error), depth = 0; depth < causesMax; one = Object(one.cause)) {
-      if (this.bed.failedCalls.has(one)) return this.bed.failedCalls.get(one);
-      depth += 1;
-    }
-    return undefined;
+    return causeChain(error)
+      .map((one) => this.bed.failedCalls.get(one))
+      .find(Boolean);
   }
 
   async #drive(test: SimulatedTest): Promise<void> {

@@ -88,10 +88,10 @@ async function machineChecksOf(settings: SimulateSettings): Promise<Map<string, 
   const urls = stateMachine === undefined ? machines : { ...machines, '': stateMachine };
   const checks = new Map<string, MachineCheck>();
   for (const [name, url] of Object.entries(urls)) {
-    const make = await loadMachineMaker(url);
+    const check = new MachineCheck(name, url, await loadMachineMaker(url));
     // A module that makes no machine is not the failure of a seed.
-    make();
-    checks.set(name, new MachineCheck(name, url, make));
+    check.make();
+    checks.set(name, check);
   }
   return checks;
 }

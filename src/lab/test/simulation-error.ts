@@ -1,9 +1,13 @@
 /** The error of a seed that has failed. */
 
 import { stripVTControlCharacters } from 'node:util';
-import { packError, RaftError } from '../../errors.js';
+import { isRaftError, packError, RaftError } from '../../errors.js';
 import { describe } from '../../options/options.js';
 import { type BegunCall, placedText } from './calls/call.js';
+import { framesText, userFramesOf } from './calls/call-site.js';
+
+/** The longest chain of wrapped errors that is followed. */
+const causesMax = 8;
 
 /** What is known of a failed seed. */
 export interface SeedFailure {
@@ -34,10 +38,31 @@ export function failureText(thrown: unknown, call: BegunCall | undefined): strin
   return call === undefined ? message : `${call.client} calls ${placedText(call)}: ${message}`;
 }
 
+/** Returns a thrown value and its causes, outermost first. */
+export function causeChain(thrown: unknown): object[] {
+  const chain: object[] = [];
+  for (let one = thrown; one && chain.length < causesMax; one = Object(one).cause) {
+    chain.push(Object(one));
+  }
+  return chain;
+}
+
+/**
+ * Returns lines to append to a message, which say where the user's code threw the innermost cause.
+ * Some test runners, such as ava, do not print causes. Empty if the error comes only from balsa.
+ */
+export function originText(thrown: unknown): string {
+  const frames = causeChain(thrown)
+    .filter((error) => !isRaftError(error))
+    .map(userFramesOf)
+    .findLast(({ length }) => length > 0);
+  return framesText('Thrown', frames ?? []).replaceAll('\n', '\n  ');
+}
+
 export function simulationError(failure: SeedFailure, call?: BegunCall): SimulationError {
   const { seed, cause, faults, page, notes } = failure;
   const lines = [
-    `seed ${seed} fails: ${failureText(cause, call)}`,
+    `seed ${seed} fails: ${failureText(cause, call)}${originText(cause)}`,
     '',
     faults.length === 0 ? 'It fails without any drawn fault.' : 'Faults:',
     ...faults.map((sentence) => `  ${sentence}`),

@@ -137,7 +137,7 @@ export class TestBed implements ThreadHost {
     this.isTraced = keeps !== undefined;
     this.features = new Features(this, seed);
     const { size, requestTimeoutMs } = setup;
-    this.machines = new SeedMachines(setup.machineChecks);
+    this.machines = new SeedMachines(setup.machineChecks, seed);
     const { latencyMs, busyMsMax } = new Prng(seed).fork('pace').pick(paces);
     this.#busyMsMax = busyMsMax;
     this.world = new SimulatedCluster({

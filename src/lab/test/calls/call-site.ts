@@ -14,6 +14,10 @@ type Entry = (...args: never[]) => unknown;
 
 /** Enough to get past the frames of balsa and of an adapter. */
 const framesMax = 16;
+/** Enough to get past the frames of a large library, such as SQLite. */
+const deepFramesMax = 100;
+/** The number of frames that a message shows. */
+const shownFrames = 3;
 /** Code that is made while it runs could have any number of places. */
 const sitesMax = 10_000;
 
@@ -34,6 +38,27 @@ export function callSiteOf(entry: Entry): CallSite {
     sites.set(key, site);
   }
   return site;
+}
+
+/** Returns the frames of the user's code that are now on the stack, innermost first. */
+export function currentUserFrames(): string[] {
+  const stack = capture(currentUserFrames, Error.prepareStackTrace, deepFramesMax);
+  return userFramesOf({ stack }).filter((frame) => !frame.startsWith('async '));
+}
+
+/** Returns the frames of the user's code in an error's stack, such as `pay (/app/shop.js:12:5)`. */
+export function userFramesOf({ stack }: { readonly stack?: unknown }): string[] {
+  const [, ...frames] = describe(String(stack)).frames.split('\n    at ');
+  // The `async` frames at the end of a stack only lead back to the call of `simulate`.
+  return frames.filter((frame, at) => at === 0 || !frame.startsWith('async '));
+}
+
+/** Formats the innermost frames for a message. Each line starts with a line break. */
+export function framesText(event: string, frames: readonly string[]): string {
+  return frames
+    .slice(0, shownFrames)
+    .map((frame, at) => (at === 0 ? `\n${event} at ${frame}` : `\n  called from ${frame}`))
+    .join('');
 }
 
 function frameOf(entry: Entry, depth: number): NodeJS.CallSite | undefined {

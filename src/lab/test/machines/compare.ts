@@ -3,11 +3,15 @@ import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual, types } from 'node:util';
 import { deserialize } from 'node:v8';
 import { orNothing } from '../../../errors.js';
-import { decodeValue, type Value, valueToBytes } from '../../../protocol/value.js';
+import { type Value, valueToBytes } from '../../../protocol/value.js';
+import { decodeArgument } from '../../../store/machine-host.js';
 import { valueText } from '../calls/call.js';
 
-/** How `apply` or `query` has ended. A value is encoded, because it may be a part of the state. */
-export type Reply = Buffer | 'throws' | 'returns what cannot be sent';
+/**
+ * The outcome of `apply` or `query`. A value is encoded, because it may be part of the state.
+ * A query may draw random numbers. Its reply then `is random`, which equals any other reply.
+ */
+export type Reply = Buffer | 'throws' | 'returns what cannot be sent' | 'is random';
 
 /** `reordered`: the same bytes in another order, as from a `Map` that was filled differently. */
 export type Likeness = 'equal' | 'reordered' | 'different';
@@ -27,7 +31,7 @@ export function replyOf(call: () => Value): Reply {
 }
 
 export function decode(bytes: Buffer): Value {
-  return decodeValue(bytes, 0, bytes.length);
+  return decodeArgument(bytes, 0, bytes.length);
 }
 
 export function replyText(reply: Reply): string {
@@ -35,7 +39,7 @@ export function replyText(reply: Reply): string {
 }
 
 export function compareReplies(one: Reply, other: Reply): Likeness {
-  if (one === other) return 'equal';
+  if (one === other || one === 'is random' || other === 'is random') return 'equal';
   if (typeof one === 'string' || typeof other === 'string') return 'different';
   return one.equals(other) ? 'equal' : compareValues(decode(one), decode(other));
 }

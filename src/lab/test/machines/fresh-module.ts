@@ -35,12 +35,10 @@ const program = `
   });
   performance.now = process.uptime = () => 0;
   process.hrtime = Object.assign(() => [0, 0], { bigint: () => 0n });
-  let seed = 1;
-  Math.random = () => (seed = (seed * 48271) % 2147483647) / 2147483647;
   const { default: crypto } = await import('node:crypto');
   let hasDrawn = false;
-  for (const name of ['randomInt', 'randomBytes', 'randomFillSync', 'getRandomValues']) {
-    const owner = name in crypto.webcrypto ? crypto.webcrypto : crypto;
+  for (const name of ['random', 'randomInt', 'randomBytes', 'randomFillSync', 'getRandomValues']) {
+    const owner = [Math, crypto.webcrypto, crypto].find((one) => name in one);
     const real = owner[name].bind(owner);
     owner[name] = (...args) => ((hasDrawn = true), real(...args));
   }
@@ -48,25 +46,26 @@ const program = `
   const module = await import(url);
   const create = module.createStateMachine ?? module.default.createStateMachine;
   const read = () => deserialize(Buffer.from(input, 'base64'));
-  const make = () => ((seed = 1), create());
   const reply = (call) => {
-    seed = 1;
     try { return serialize(call()); } catch {}
   };
-  const ask = (machine) => read().questions.map((one) => reply(() => machine.query(one)));
+  const ask = (machine) => {
+    hasDrawn = false;
+    const answers = read().questions.map((one) => reply(() => machine.query(one)));
+    if (hasDrawn) throw new Error('a difference may be chance');
+    return answers;
+  };
   const run = (machine) => ({
     results: read().commands.map(({ value, index, nowMs, version, draws }) => {
-      const random = () => draws.shift() ?? Math.random();
+      let seed = 1;
+      const random = () => draws.shift() ?? (seed = (seed * 48271) % 2147483647) / 2147483647;
       return reply(() => machine.apply(value, index, { nowMs, version, random }));
     }),
     answers: ask(machine),
   });
-  hasDrawn = false;
-  const witness = make();
-  const [before, again, first] = [ask(witness), ask(witness), run(make())];
-  const seen = { idle: [before, again, ask(witness)], runs: [first, run(make())] };
-  if (hasDrawn) throw new Error('a difference may be chance');
-  return seen;`;
+  const witness = create();
+  const [before, again, first] = [ask(witness), ask(witness), run(create())];
+  return { idle: [before, again, ask(witness)], runs: [first, run(create())] };`;
 
 /** The evidence, as sentences. Rejects if a thread cannot load or judge the module. */
 export async function sharingInFreshModule(

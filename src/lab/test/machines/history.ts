@@ -3,6 +3,7 @@ import { crc32 } from 'node:zlib';
 import { orNothing } from '../../../errors.js';
 import type { Machine, MachineContext } from '../../../protocol/custom-machine.js';
 import { type Value, valueToBytes } from '../../../protocol/value.js';
+import { piecesOf } from '../../../store/machine-snapshot.js';
 import {
   areTwoForms,
   compareReplies,
@@ -12,6 +13,7 @@ import {
   replyOf,
   replyText,
 } from './compare.js';
+import { withRandom } from './random-numbers.js';
 
 export interface Command extends Pick<MachineContext, 'nowMs' | 'version'> {
   /** Encoded, because `apply` may keep or change what it gets. */
@@ -21,23 +23,6 @@ export interface Command extends Pick<MachineContext, 'nowMs' | 'version'> {
   readonly draws: readonly number[];
   /** That of the first node. */
   readonly reply: Reply;
-}
-
-/** As on a node, `random` is a method. So a machine that takes it off its object fails here, too. */
-export class Context implements MachineContext {
-  readonly nowMs: number;
-  readonly version: string | undefined;
-  readonly #draw: () => number;
-
-  constructor({ nowMs, version }: Omit<MachineContext, 'random'>, draw: () => number) {
-    this.nowMs = nowMs;
-    this.version = version;
-    this.#draw = draw;
-  }
-
-  random(): number {
-    return this.#draw();
-  }
 }
 
 export class MachineHistory {
@@ -57,14 +42,23 @@ export class MachineHistory {
   /** By the index, and the place in that entry. */
   readonly #known = new Map<string, Command>();
 
+  /** The random numbers of the state machine in this run, on the nodes and in the replays. */
+  readonly random: () => number;
+
+  constructor(random: () => number) {
+    this.random = random;
+  }
+
   /** The same for two seeds in which the machine has done the same. */
   get checksum(): number {
     const parts = this.commands.flatMap(({ bytes, reply }) => [bytes, reply]);
     return [...parts, ...this.questions.values()].reduce((sum, part) => crc32(part, sum), 0);
   }
 
-  /** What a node gets in place of this machine. */
-  record(machine: Machine, nodeId: string): Machine {
+  /** Creates the state machine of a node, in a wrapper that records its calls. */
+  record(make: () => Machine, nodeId: string): Machine {
+    const run = <T>(call: () => T): T => withRandom(this.random, call);
+    const machine = run(make);
     const { name, version, replays } = machine;
     this.#machines.set(nodeId, machine);
     let last = { index: 0, place: 0 };
@@ -78,7 +72,7 @@ export class MachineHistory {
         const random = (): number => draws[draws.push(context.random()) - 1] as number;
         let reply: Reply = 'throws';
         try {
-          const result = machine.apply(value, index, new Context(context, random));
+          const result = run(() => machine.apply(value, index, { nowMs, version, random }));
           reply = replyOf(() => result);
           return result;
         } finally {
@@ -89,12 +83,13 @@ export class MachineHistory {
       query: (question: Value) => {
         const bytes = valueToBytes(question);
         this.questions.set(crc32(bytes), bytes);
+        // A query may return a random result to the test, so its numbers must repeat with the seed.
         return machine.query(question);
       },
-      snapshot: () => machine.snapshot(),
+      snapshot: () => run(() => machine.snapshot()),
       restore: (bytes, writer) => {
         this.#restoredNodes.add(nodeId);
-        machine.restore(bytes, writer);
+        return run(() => machine.restore(bytes, writer));
       },
     };
   }
@@ -104,7 +99,8 @@ export class MachineHistory {
    * change an order. Returns whether the node's digest must equal theirs, too.
    */
   compare(nodeId: string, index: number): boolean {
-    const found = orNothing(() => bytesOf(this.#machines.get(nodeId)?.snapshot() ?? []));
+    const snapshot = (): Buffer => bytesOf(this.#machines.get(nodeId)?.snapshot() ?? []);
+    const found = orNothing(() => withRandom(this.random, snapshot));
     const hasRestored = this.#restoredNodes.has(nodeId);
     if (found === undefined) return !hasRestored;
     const known = this.#snapshots.get(index) ?? {};
@@ -138,6 +134,5 @@ export class MachineHistory {
 
 /** Copies, because a machine may use the memory of a piece for the next one. */
 function bytesOf(snapshot: Uint8Array | Iterable<Uint8Array>): Buffer {
-  const pieces = snapshot instanceof Uint8Array ? [snapshot] : snapshot;
-  return Buffer.concat(Array.from(pieces, (piece) => Buffer.from(piece)));
+  return Buffer.concat(Array.from(piecesOf(snapshot), (piece) => Buffer.from(piece)));
 }

@@ -1,53 +1,65 @@
-/** An instance of a custom machine that belongs to no node. Nothing that it does reaches a seed. */
+/** An instance of a custom state machine for replays. It runs outside the simulated cluster. */
 import { RaftError } from '../../../errors.js';
 import { Prng } from '../../../prng.js';
+import { bufferOf } from '../../../protocol/bytes.js';
 import type { Machine } from '../../../protocol/custom-machine.js';
+import { type MachineFunction, requireSynchronous } from '../../../protocol/synchronous.js';
 import { MachineHost } from '../../../store/machine-host.js';
-import { type Surroundings, within } from '../ambient/context.js';
+import { piecesOf } from '../../../store/machine-snapshot.js';
 import { messageOf } from '../simulation-error.js';
 import { decode, type Reply, replyOf } from './compare.js';
-import { type Command, Context } from './history.js';
+import { type ClockOffsets, Environment, type Inputs, type LogPosition } from './environment.js';
+import type { Command } from './history.js';
 
-/** What makes instances, and what they have cost: 1 for a call, and 1 for each KiB. */
-export interface Maker {
-  readonly make: () => Machine;
-  cost: number;
+/** Creates state machines and accounts for the work that they do. */
+export interface Maker extends Inputs {
+  make(): Machine;
+  /** Each call costs 1, and so does each KiB of data. */
+  spend(cost: number): void;
 }
 
-const nothing: Disposable = { [Symbol.dispose]: () => {} };
-const startMs = Date.UTC(2030, 0);
-
+/**
+ * All methods throw `RAFT_MACHINE_FAILED` if the state machine returns a promise, or if its
+ * `snapshot` or `restore` throws.
+ */
 export class Instance {
-  /** How much later its `apply` runs. It then also gets other numbers from `Math.random`. */
-  lateMs = 0;
-  /** Whether its last snapshot was an iterable. */
+  readonly environment: Environment;
+  /** Whether the latest snapshot was an iterable. */
   hasPieces = false;
+  /** The latest error that `apply` or `query` threw. */
+  thrown: unknown;
   readonly #maker: Maker;
   readonly #machine: Machine;
 
-  constructor(maker: Maker, madeAtMs = 0) {
+  constructor(maker: Maker, clockOffsets: ClockOffsets = {}) {
     this.#maker = maker;
-    this.#machine = this.#call(maker.make, madeAtMs);
+    this.environment = new Environment(maker);
+    this.environment.clockOffsets = clockOffsets;
+    this.#machine = this.#call('createStateMachine', () => maker.make());
   }
 
-  apply({ bytes, index, nowMs, version, draws }: Command): Reply {
+  apply(command: Command): Reply {
+    const { bytes, index, nowMs, version, draws } = command;
     const recorded = draws.values();
-    const further = lazyRandom(index);
-    const context = new Context({ nowMs, version }, () => recorded.next().value ?? further());
-    const apply = (): unknown => this.#machine.apply(decode(bytes), index, context);
-    return this.#call(() => replyOf(apply), index + this.lateMs);
+    let further: Prng | undefined;
+    const random = (): number => {
+      further ??= new Prng(index);
+      return recorded.next().value ?? further.next();
+    };
+    const context = { nowMs, version, random };
+    return this.#reply('apply', () => this.#machine.apply(decode(bytes), index, context), command);
   }
 
   query(question: Buffer): Reply {
-    return this.#call(() => replyOf(() => this.#machine.query(decode(question))));
+    const reply = this.#reply('query', () => this.#machine.query(decode(question)));
+    return this.environment.hasDrawnRandom ? 'is random' : reply;
   }
 
-  /** This and the next two methods throw `RAFT_MACHINE_FAILED`. */
   snapshot(): Buffer {
     return this.beginSnapshot()();
   }
 
-  /** Takes the first piece, as a node does. The result takes the others, and returns all. */
+  /** Reads the first piece, as a node does. The returned function completes the snapshot. */
   beginSnapshot(): () => Buffer {
     const pieces = this.#pieces();
     const first = this.#must('snapshot', () => pieces.next().value ?? Buffer.alloc(0));
@@ -56,23 +68,36 @@ export class Instance {
 
   restore(snapshot: Buffer): void {
     const { version } = new MachineHost(this.#machine);
-    this.#maker.cost += snapshot.length / 1024;
-    this.#must('restore', () => this.#machine.restore(Buffer.from(snapshot), version || undefined));
+    const bytes = bufferOf(new Uint8Array(snapshot));
+    this.#maker.spend(bytes.length / 1024);
+    const result = this.#must('restore', () => this.#machine.restore(bytes, version || undefined));
+    requireSynchronous('restore', result);
   }
 
-  /** Copies, because a machine may use the memory of a piece for the next one. */
   *#pieces(): Generator<Buffer, undefined> {
     const snapshot = this.#machine.snapshot();
     this.hasPieces = !(snapshot instanceof Uint8Array);
-    for (const piece of snapshot instanceof Uint8Array ? [snapshot] : snapshot) {
-      if (!(piece instanceof Uint8Array)) throw new TypeError(`it gave a ${typeof piece}`);
-      yield Buffer.from(piece);
-    }
+    for (const piece of piecesOf(snapshot)) yield Buffer.from(piece);
   }
 
-  #must<T>(method: keyof Machine, call: () => T): T {
+  #reply(method: MachineFunction, call: () => unknown, position?: LogPosition): Reply {
+    const reply = (): Reply => {
+      let result: unknown;
+      try {
+        result = call();
+      } catch (thrown) {
+        this.thrown = thrown;
+        return 'throws';
+      }
+      requireSynchronous(method, result);
+      return replyOf(() => result);
+    };
+    return this.#call(method, reply, position);
+  }
+
+  #must<T>(method: MachineFunction, call: () => T): T {
     try {
-      return this.#call(call);
+      return this.#call(method, call);
     } catch (cause) {
       throw new RaftError('RAFT_MACHINE_FAILED', `${method} throws: ${messageOf(cause)}`, {
         cause,
@@ -80,31 +105,9 @@ export class Instance {
     }
   }
 
-  #call<T>(call: () => T, atMs = 0): T {
-    const result = within(surroundingsAt(atMs), call);
-    this.#maker.cost += 1 + (Buffer.isBuffer(result) ? result.length / 1024 : 0);
+  #call<T>(method: MachineFunction, call: () => T, position?: LogPosition): T {
+    const result = this.environment.run(method, call, position);
+    this.#maker.spend(1 + (Buffer.isBuffer(result) ? result.length / 1024 : 0));
     return result;
   }
-}
-
-/** The same call of two instances sees the same time and random numbers. No timer fires. */
-function surroundingsAt(atMs: number): Surroundings {
-  return {
-    nowMs: () => atMs,
-    calendarMs: () => startMs + atMs,
-    random: lazyRandom(atMs),
-    setTimer: () => nothing,
-    stir: () => {},
-    fail: () => {},
-    unhandled: new Map(),
-    outside: () => nothing,
-  };
-}
-
-function lazyRandom(seed: number): () => number {
-  let prng: Prng | undefined;
-  return () => {
-    prng ??= new Prng(seed);
-    return prng.next();
-  };
 }

@@ -4,12 +4,21 @@ import { describe } from '../../../options/options.js';
 import type { Prng } from '../../../prng.js';
 import type { Machine } from '../../../protocol/custom-machine.js';
 import { mainProcess } from '../../../time/clock.js';
+import { originText } from '../simulation-error.js';
+import { blame } from './blame.js';
 import { sharingInFreshModule } from './fresh-module.js';
 import type { MachineHistory } from './history.js';
 import { Instance, type Maker } from './instance.js';
 import { applyText, Replay, type Script } from './replay.js';
-import { kindsOf, scriptOf } from './script.js';
-import { differentNodes, sharedState, stayIdle, type Trial, trials } from './trials.js';
+import { kindsOf, scriptOf, withComparableQueries } from './script.js';
+import {
+  type Diagnosis,
+  differentNodes,
+  sharedState,
+  stayIdle,
+  type Trial,
+  trials,
+} from './trials.js';
 
 /** What the checks may cost, in the units of `Maker`. It follows what the nodes spend. */
 const allowance = { first: 20_000, seed: 500, command: 3, stateKibibyte: 4 } as const;
@@ -20,9 +29,12 @@ const freshModules = 4;
 /** By URL: the first snapshot of a new instance in this process. It resets a shared state. */
 const firstSnapshots = new Map<string, Buffer>();
 
-export class MachineCheck implements Maker {
-  readonly make: () => Machine;
-  cost = 0;
+export class MachineCheck {
+  readonly #make: () => Machine;
+  #instanceCount = 0;
+  #cost = 0;
+  /** Whether the trials depend on the seed, because the state machine uses an `Input`. */
+  #usesInputs = false;
   readonly #title: string;
   readonly #url: string;
   /** It never gets a command. */
@@ -42,13 +54,31 @@ export class MachineCheck implements Maker {
   constructor(name: string, url: string, make: () => Machine) {
     this.#title = name === '' ? 'the state machine' : `the state machine ${describe(name)}`;
     this.#url = url;
-    this.make = make;
+    this.#make = make;
+  }
+
+  /** Creates a state machine. Throws `RAFT_MACHINE_FAILED`. */
+  make(): Machine {
+    try {
+      const machine = this.#make();
+      this.#instanceCount += 1;
+      return machine;
+    } catch (error) {
+      if (!isRaftError(error)) throw error;
+      const advice =
+        `\n  simulate had already created ${this.#instanceCount} instance(s). Instances must not ` +
+        'share a resource such as a database, and must release it when they are garbage-collected ' +
+        '(see docs/guide/state-machines.md#asynchronous-setup).';
+      // A later failure is that of a seed, whose message already says where it was thrown.
+      const more = this.#instanceCount > 0 ? advice : originText(error);
+      throw new RaftError(error.code, error.message + more, { cause: error.cause });
+    }
   }
 
   /** Called before the nodes of a seed start. */
-  begin(): void {
+  begin(history: MachineHistory): void {
     this.#witness ??= orNothing(() => {
-      const instance = new Instance(this);
+      const instance = new Instance(this.#makerFor(history));
       const snapshot = instance.snapshot();
       if (!firstSnapshots.has(this.#url)) firstSnapshots.set(this.#url, snapshot);
       return { instance, snapshot };
@@ -75,7 +105,11 @@ export class MachineCheck implements Maker {
    * A seed that has passed is left out if it brings nothing new, or if the checks have cost too
    * much. The first seed never is, nor any after a mistake. So a failed seed replays and shrinks.
    */
-  check(history: MachineHistory, prng: Prng, seed: 'passed' | 'failed'): RaftError | undefined {
+  async check(
+    history: MachineHistory,
+    prng: Prng,
+    seed: 'passed' | 'failed',
+  ): Promise<RaftError | undefined> {
     const { commands, questions, checksum, divergence } = history;
     if (history.hasTwoForms) {
       this.#warn(
@@ -86,23 +120,39 @@ export class MachineCheck implements Maker {
     this.#costMax += allowance.seed + allowance.command * commands.length;
     this.#costMax += (allowance.stateKibibyte * this.#stateBytes) / 1024;
     const isSuspect = seed === 'failed' || this.#hasFailed || divergence !== undefined;
-    const isTooDear = this.#stateBytes > 0 && this.cost > this.#costMax;
+    const isTooDear = this.#stateBytes > 0 && this.#cost > this.#costMax;
     if (!isSuspect && (isTooDear || this.#passed.has(checksum))) return undefined;
-    this.#stateBytes = this.#measure(history);
+    const maker = this.#makerFor(history);
+    this.#stateBytes = this.#measure(history, maker);
     const script = scriptOf(history, this.#stateBytes, prng);
-    const mistake = this.#firstMistake(history, script);
+    const comparable = orNothing(() => withComparableQueries(script, maker)) ?? script;
+    const mistake = await this.#firstMistake(history, comparable, maker);
     this.#hasFailed ||= mistake !== undefined;
     const isComplete =
       script.rounds.length > commands.length && script.questions.length >= questions.size;
-    if (isComplete) this.#passed.add(checksum);
+    if (isComplete && !this.#usesInputs) this.#passed.add(checksum);
     return mistake;
   }
 
+  #makerFor({ random }: MachineHistory): Maker {
+    return {
+      random,
+      make: () => this.make(),
+      spend: (cost) => {
+        this.#cost += cost;
+      },
+      isPinned: () => {
+        this.#usesInputs = true;
+        return false;
+      },
+    };
+  }
+
   /** About the largest that the state has been. A command may have emptied it since. */
-  #measure({ commands }: MachineHistory): number {
+  #measure({ commands }: MachineHistory, maker: Maker): number {
     const lengths = [1];
     orNothing(() => {
-      const instance = new Instance(this);
+      const instance = new Instance(maker);
       for (const [at, command] of commands.entries()) {
         if (at === commands.length >> 1) lengths.push(instance.snapshot().length);
         instance.apply(command);
@@ -112,16 +162,26 @@ export class MachineCheck implements Maker {
     return Math.max(...lengths);
   }
 
-  #firstMistake({ divergence }: MachineHistory, script: Script): RaftError | undefined {
+  async #firstMistake(
+    { divergence }: MachineHistory,
+    script: Script,
+    maker: Maker,
+  ): Promise<RaftError | undefined> {
     let reordering: string | undefined;
     const sharing: Trial = { ...sharedState, run: (replay) => this.#findSharing(replay) };
     for (const trial of [sharing, ...trials]) {
-      const replay = new Replay(this, script);
+      let replay: Replay | undefined;
       try {
-        trial.run(replay);
+        replay = new Replay(maker, script);
+        await trial.run(replay);
       } catch (error) {
-        if (isRaftError(error, 'RAFT_BROKEN_INVARIANT')) return this.#error(trial, error.message);
+        if (isRaftError(error, 'RAFT_BROKEN_INVARIANT')) {
+          // A trial of shared state changes that state, so repeating it would prove nothing.
+          const cause = trial === sharing ? undefined : await blame(trial, script, maker);
+          return this.#error(cause ?? trial, error.message);
+        }
         if (!isRaftError(error, 'RAFT_MACHINE_FAILED')) throw error;
+        if (replay === undefined) return error;
         const text = `in ${this.#title}, ${error.message}\n  That is for the state ${replay.place}.`;
         return new RaftError(error.code, text, { cause: error.cause });
       }
@@ -141,14 +201,13 @@ export class MachineCheck implements Maker {
   #findSharing(replay: Replay): void {
     const first = firstSnapshots.get(this.#url);
     if (first !== undefined) orNothing(() => replay.create().restore(first));
-    stayIdle(replay);
-    if (this.#witness === undefined) return;
+    if (!stayIdle(replay) || this.#witness === undefined) return;
     replay.event = `An instance gets no command. Another one is ${replay.place}.`;
     replay.expectSnapshot(this.#witness.snapshot, this.#witness.instance.snapshot());
   }
 
-  #error({ mistake, advice }: Omit<Trial, 'run'>, evidence: string): RaftError {
-    const text = `in ${this.#title}, ${mistake}\n${evidence}\n${advice}`;
+  #error({ mistake, location = '', advice }: Diagnosis, evidence: string): RaftError {
+    const text = `in ${this.#title}, ${mistake}\n${evidence}${location}\n${advice}`;
     return new RaftError('RAFT_BROKEN_INVARIANT', text.replaceAll('\n', '\n  '));
   }
 

@@ -13,6 +13,7 @@ import {
   type Reply,
   replyText,
 } from './compare.js';
+import type { ClockOffsets } from './environment.js';
 import type { Command } from './history.js';
 import { Instance, type Maker } from './instance.js';
 
@@ -22,6 +23,8 @@ export interface Script {
   /** Some commands once more. Their results show what the last round has left behind. */
   readonly repeats: readonly Command[];
   readonly questions: readonly Buffer[];
+  /** A number in [0, 1) that varies the trials' clock offsets from seed to seed. */
+  readonly jitter: number;
 }
 
 /** Its methods throw `RAFT_BROKEN_INVARIANT` at the first difference. */
@@ -45,13 +48,13 @@ export class Replay {
     this.subject = this.create();
   }
 
-  /** Where the control is. */
+  /** The last command that the control applied, as text. */
   get place(): string {
     return this.#last ? `after ${applyText(this.#last)}` : 'before the first command';
   }
 
-  create(atMs = 0): Instance {
-    return new Instance(this.#maker, atMs);
+  create(clockOffsets?: ClockOffsets): Instance {
+    return new Instance(this.#maker, clockOffsets);
   }
 
   /** Applies a command to the control alone. */

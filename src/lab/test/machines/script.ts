@@ -1,7 +1,9 @@
 /** Chooses where a replay compares states, and with which questions. A large state gets fewer. */
 import type { Prng } from '../../../prng.js';
 import { valueToBytes } from '../../../protocol/value.js';
+import { compareReplies } from './compare.js';
 import type { Command, MachineHistory } from './history.js';
+import { Instance, type Maker } from './instance.js';
 import type { Script } from './replay.js';
 
 const roundsMax = 32;
@@ -27,7 +29,30 @@ export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng
   const asked = [...history.questions.values()];
   const questions = sample(asked, Math.min(questionsMax, affordable), prng, kindOf);
   // Many machines have one answer for any question. Others throw, and do so on both instances.
-  return { rounds, repeats, questions: asked.length > 0 ? questions : [valueToBytes(undefined)] };
+  return {
+    rounds,
+    repeats,
+    questions: asked.length > 0 ? questions : [valueToBytes(undefined)],
+    jitter: prng.next(),
+  };
+}
+
+/**
+ * Removes the queries whose results cannot be compared, because they include a random value that
+ * `createStateMachine` drew, such as an id for diagnostics.
+ */
+export function withComparableQueries(script: Script, maker: Maker): Script {
+  const one = new Instance(maker);
+  if (!one.environment.hasDrawnRandom) return script;
+  const other = new Instance(maker);
+  let { questions } = script;
+  for (const round of script.rounds) {
+    for (const instance of [one, other]) for (const command of round) instance.apply(command);
+    questions = questions.filter(
+      (question) => compareReplies(one.query(question), other.query(question)) === 'equal',
+    );
+  }
+  return { ...script, questions };
 }
 
 /** The kinds of commands and questions that a seed has had. */

@@ -1,7 +1,7 @@
 /**
  * The custom machines of one seed. It only joins the parts:
  *
- *     nodes ──calls──> history.ts ──after the test──> machine-check.ts: script.ts, trials.ts
+ *     nodes ──calls──> history.ts ──after the test──> machine-check.ts: script.ts, trials.ts, blame.ts
  *       └── early-snapshots.ts
  */
 import type { RaftError } from '../../../errors.js';
@@ -11,6 +11,7 @@ import type { World } from '../../sim/world.js';
 import { EarlySnapshots } from './early-snapshots.js';
 import { MachineHistory } from './history.js';
 import type { MachineCheck } from './machine-check.js';
+import { unusedSequence } from './random-numbers.js';
 
 /** Followers apply an entry within a few heartbeats. */
 const catchUpMs = 200;
@@ -21,11 +22,12 @@ export class SeedMachines {
   readonly #histories = new Map<MachineCheck, MachineHistory>();
   #snapshots: EarlySnapshots | undefined;
 
-  constructor(checks: ReadonlyMap<string, MachineCheck>) {
+  constructor(checks: ReadonlyMap<string, MachineCheck>, seed: number) {
+    const random = unusedSequence(seed);
     for (const [name, check] of checks) {
-      const history = new MachineHistory();
+      const history = new MachineHistory(random);
       this.#histories.set(check, history);
-      this.makers.set(name, (nodeId) => history.record(check.make(), nodeId));
+      this.makers.set(name, (nodeId) => history.record(() => check.make(), nodeId));
     }
   }
 
@@ -38,7 +40,7 @@ export class SeedMachines {
       (index <= 16 || Number.isInteger(Math.log2(index))) &&
       world.nodes.some((node) => node.id === id && this.#compare(node));
     if (hasMachines) this.#snapshots = new EarlySnapshots(world);
-    for (const check of this.#histories.keys()) check.begin();
+    for (const [check, history] of this.#histories) check.begin(history);
   }
 
   /** See `EarlySnapshots.keepsLogs`. */
@@ -55,9 +57,9 @@ export class SeedMachines {
   }
 
   /** The first mistake of any machine. */
-  check(world: World, seed: 'passed' | 'failed'): RaftError | undefined {
+  async check(world: World, seed: 'passed' | 'failed'): Promise<RaftError | undefined> {
     for (const [check, history] of this.#histories) {
-      const mistake = check.check(history, world.prng.fork('machine check'), seed);
+      const mistake = await check.check(history, world.prng.fork('machine check'), seed);
       if (mistake !== undefined) return mistake;
     }
     return undefined;

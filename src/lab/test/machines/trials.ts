@@ -1,11 +1,22 @@
-/** What one node may meet and another not, and the mistake that it shows if that matters. */
+/**
+ * The experiments that `simulate` runs on a state machine. Each trial does something to one of two
+ * instances that can happen to one node of a cluster, and then expects both to behave the same.
+ */
+import { untilSettled } from '../../sim/virtual-time.js';
+import { framesText, userFramesOf } from '../calls/call-site.js';
 import { compareReplies, compareSnapshots } from './compare.js';
 import { applyText, queryText, type Replay } from './replay.js';
 
-export interface Trial {
+/** The explanation of a failure. */
+export interface Diagnosis {
   readonly mistake: string;
+  /** The lines of the user's code that are responsible, each after a line break. */
+  readonly location?: string;
   readonly advice: string;
-  run(replay: Replay): void;
+}
+
+export interface Trial extends Diagnosis {
+  run(replay: Replay): void | Promise<void>;
 }
 
 /** Enough for a second piece, if one has 1,024 rows or 64 KiB. */
@@ -14,20 +25,35 @@ const growth = { commands: 2_048, bytes: 2 ** 17, measuredEvery: 32 } as const;
 /** A day, an hour, a minute, a second and a millisecond. */
 const laterStartMs = 90_061_001;
 
-export const differentNodes: Omit<Trial, 'run'> = {
+const yearMs = 365 * 86_400_000;
+
+/** Lets a timer start further timers, as a debounced function or a countdown does. */
+const timerRounds = 3;
+
+export const differentNodes: Diagnosis = {
   mistake: 'two nodes differ after the same commands',
   advice:
     'Look for a variable of the module, a clock, a random number, a change in query, or a field that restore misses.',
 };
 
-export const sharedState: Omit<Trial, 'run'> = {
+export const sharedState: Diagnosis = {
   mistake: 'its instances share state, such as a variable of the module',
   advice: 'Make all state inside createStateMachine.',
 };
 
-const oldState: Omit<Trial, 'run'> = {
+const oldState: Diagnosis = {
   mistake: 'restore keeps old state',
   advice: 'Let restore replace all state, also indexes and caches.',
+};
+
+const readsClock: Diagnosis = {
+  mistake: 'apply reads the clock or random numbers',
+  advice: 'Use context.nowMs and context.random().',
+};
+
+const lateChange: Diagnosis = {
+  mistake: 'a callback changes the state after the method has returned',
+  advice: 'Make every change before the method returns, and not in a timer or promise callback.',
 };
 
 /** In this order, because a mistake may also fail the trials after its own. */
@@ -35,13 +61,13 @@ export const trials: readonly Trial[] = [
   {
     mistake: 'apply depends on something outside its instance, such as a variable of the module',
     advice: sharedState.advice,
-    run: (replay) => applyAlike(replay, 0),
+    run: (replay) => applyAlike(replay, 'A second instance applies the same commands'),
   },
-  {
-    mistake: 'apply reads the clock or random numbers',
-    advice: 'Use context.nowMs and context.random().',
-    run: (replay) => applyAlike(replay, 61_001),
-  },
+  // The control's clock shows the time of each command. The first two offsets put the subject after
+  // and before every deadline, on a random day and hour. The third is between 1 ms and a year.
+  { ...readsClock, run: (replay) => shiftClock(replay, (75 + replay.script.jitter) * yearMs) },
+  { ...readsClock, run: (replay) => shiftClock(replay, -(50 + replay.script.jitter) * yearMs) },
+  { ...readsClock, run: (replay) => shiftClock(replay, yearMs ** replay.script.jitter) },
   {
     mistake: 'createStateMachine reads the clock or random numbers',
     advice: 'Each node calls it at each start. Use context.nowMs and context.random() in apply.',
@@ -52,6 +78,7 @@ export const trials: readonly Trial[] = [
     advice: 'Only one node runs a query. Make the change in a command, or on a copy.',
     run: answerQuestions,
   },
+  { ...lateChange, run: (replay) => runCallbacks(replay, { restores: false }) },
   {
     mistake: 'apply changes the state and then throws',
     advice: 'The caller is told that nothing was done. Check a command before the first change.',
@@ -70,9 +97,11 @@ export const trials: readonly Trial[] = [
   { ...oldState, run: (replay) => lag(replay, 0) },
   { ...oldState, run: (replay) => lag(replay, 1) },
   { ...oldState, run: goBack },
+  { ...lateChange, run: (replay) => runCallbacks(replay, { restores: true }) },
 ];
 
-export function stayIdle(replay: Replay): void {
+/** Returns false if the trial proves nothing, because an idle instance is not stable anyway. */
+export function stayIdle(replay: Replay): boolean {
   const { subject, script } = replay;
   const answers = script.questions.map((question) => [question, subject.query(question)] as const);
   const blank = subject.snapshot();
@@ -80,18 +109,17 @@ export function stayIdle(replay: Replay): void {
   const isSteady =
     answers.every(([one, answer]) => compareReplies(subject.query(one), answer) === 'equal') &&
     compareSnapshots(subject.snapshot(), blank) === 'equal';
-  if (!isSteady) return;
+  if (!isSteady) return false;
   for (const round of script.rounds.slice(1)) {
     for (const command of round) replay.advance(command);
     replay.event = `An instance gets no command. Another one is ${replay.place}.`;
     for (const [question, answer] of answers) replay.expectAnswer(question, answer);
     replay.expectSnapshot(blank);
   }
+  return true;
 }
 
-function applyAlike(replay: Replay, lateMs: number): void {
-  const event = `A second instance applies the same commands${lateMs > 0 ? ' later' : ''}`;
-  replay.subject.lateMs = lateMs;
+function applyAlike(replay: Replay, event: string): void {
   for (const round of replay.script.rounds) {
     replay.event = `${event}.`;
     replay.apply(round);
@@ -101,9 +129,35 @@ function applyAlike(replay: Replay, lateMs: number): void {
   replay.apply(replay.script.repeats);
 }
 
+function shiftClock(replay: Replay, exactOffsetMs: number): void {
+  const offsetMs = Math.round(exactOffsetMs);
+  replay.subject.environment.clockOffsets = { apply: offsetMs, snapshot: offsetMs };
+  const when = offsetMs > 0 ? 'later' : 'with its clock set back';
+  applyAlike(replay, `A second instance applies the same commands ${when}`);
+}
+
+/** Promise callbacks also run on the control, so the expected state is read before they do. */
+async function runCallbacks(replay: Replay, { restores }: { restores: boolean }): Promise<void> {
+  const { script, subject, control } = replay;
+  for (const round of script.rounds) {
+    replay.apply(round);
+    if (restores) restore(replay, 'An instance');
+    const answers = script.questions.map((one) => [one, control.query(one)] as const);
+    const state = control.snapshot();
+    for (let count = 0; count < timerRounds; count += 1) {
+      subject.environment.fireTimers();
+      await untilSettled();
+    }
+    replay.event = `An instance's timers and callbacks run ${replay.place}.`;
+    for (const [question, answer] of answers) replay.expectAnswer(question, answer);
+    replay.expectSnapshot(state);
+  }
+  replay.apply(script.repeats);
+}
+
 /** Answers are not compared: they may tell of the instance, such as of its age. */
 function startLater(replay: Replay): void {
-  replay.subject = replay.create(laterStartMs);
+  replay.subject = replay.create({ createStateMachine: laterStartMs });
   replay.event = 'A second instance starts later, and applies the same commands.';
   replay.apply(replay.script.rounds.flat());
   replay.event = `A second instance starts later, and is ${replay.place}.`;
@@ -132,7 +186,10 @@ function skipFailures(replay: Replay): void {
     for (const command of round) {
       const reply = replay.advance(command);
       if (reply !== 'throws') replay.follow(command, reply);
-      else replay.event = `An instance leaves out ${applyText(command)}, which throws.`;
+      else {
+        const origin = framesText('Thrown', userFramesOf(Object(replay.control.thrown)));
+        replay.event = `An instance leaves out ${applyText(command)}, which throws.${origin}`;
+      }
     }
     if (replay.event !== '') replay.compareStates();
   }

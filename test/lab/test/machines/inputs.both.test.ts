@@ -1,0 +1,155 @@
+/** `simulate` names the line that uses the clock, a timer or random numbers, unless it is harmless. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { simulate } from '../../../../src/lab/test/index.js';
+import { directoryOf } from '../../../directory.js';
+import { sized, test, times } from '../../../soak.js';
+import { failureOf } from '../programs.js';
+
+/** Writes a seat reservation with extra code. It also logs, which must never be blamed. */
+function seatsWith(t, code) {
+  const { create = '', apply = '', query = '', snapshot = '', restore = '' } = code;
+  const source = `import { setTimeout as sleep } from 'node:timers/promises';
+    import { randomUUID } from 'node:crypto';
+    const files = new Set();
+    const open = (name) => { if (files.size === files.add(name).size) throw new Error('exists'); };
+    const log = () => {};
+    export function createStateMachine() {
+      let holds = {};
+      ${create}
+      return {
+        apply({ seat, user }, index, { nowMs, random }) {
+          const start = performance.now();
+          setImmediate(log, new Date().toISOString(), Math.random());
+          ${apply}
+          holds[seat] = { user, untilMs: nowMs + 900_000, code: random() };
+          log(performance.now() - start, Date.now() - nowMs);
+          return true;
+        },
+        query(seat) { ${query}; return holds[seat]?.user; },
+        snapshot() { ${snapshot}; return Buffer.from(JSON.stringify([holds])); },
+        restore(bytes) { [holds] = JSON.parse(bytes); ${restore} },
+      };
+    }`;
+  const path = join(directoryOf(t), 'seats.mjs');
+  writeFileSync(path, source);
+  const [first] = Object.values(code);
+  const line = source.slice(0, source.indexOf(first) + first.length).split('\n').length;
+  const options = { stateMachine: pathToFileURL(path), faults: 'none', size: 1, shrink: false };
+  return { options, at: `at .*seats\\.mjs:${line}:\\d+` };
+}
+
+async function reserve({ cluster }, pauseMs = 0) {
+  await cluster.submit({ seat: 'A1', user: 'ann' });
+  await sleep(pauseMs);
+  await cluster.submit({ seat: 'A1', user: 'bob' });
+  await cluster.query('A1');
+}
+
+const mistakes = {
+  'The clock is read': [
+    { apply: 'if (holds[seat]?.untilMs > Date.now()) return false;' },
+    { apply: 'user += new Date().toISOString().slice(0, 10);' },
+    { apply: 'user += new Date().getFullYear();' },
+    { apply: 'if (new Date().getDay() === 0) return false;' },
+    { apply: 'if (new Date().getHours() === 13) return false;' },
+    { apply: "if (new Date() > new Date('2099-12-31')) return false;" },
+    { apply: "if (new Date() < new Date('2000-01-01')) return false;" },
+    { apply: 'if (Math.abs(Date.now() - nowMs - 5e6) < 4e6) return false;' },
+    { apply: 'if (process.uptime() > 86_400) return false;' },
+    { apply: 'seat += Date.now();\nuser += Date.now();' },
+    { apply: 'user += Date.now();', create: 'open(Math.random());' },
+    { create: 'holds.day = new Date().toDateString();' },
+    { snapshot: 'return Buffer.from(JSON.stringify([holds, Date.now()]))' },
+  ],
+  'The timer is started': [
+    { apply: 'setTimeout(() => delete holds[seat], 900_000);' },
+    { apply: 'setTimeout(() => setTimeout(() => delete holds[seat], 9e5), 9e5).unref();' },
+    { apply: 'sleep(900_000).then(() => delete holds[seat]);' },
+    { apply: 'setImmediate(() => delete holds[seat]);' },
+    { apply: 'setInterval(() => holds[seat]?.untilMs < Date.now() && delete holds[seat], 9e5);' },
+    { create: 'setInterval(() => { holds = {}; }, 900_000).unref();' },
+    { restore: 'setTimeout(() => { holds = {}; }, 900_000);' },
+  ],
+  'The random number is drawn': [
+    { apply: 'user += randomUUID();', create: 'open(Math.random());' },
+    { create: 'holds.salt = Math.random();' },
+    { create: 'const salt = Math.random();', apply: 'user += salt;' },
+    { snapshot: 'return Buffer.from(JSON.stringify([holds, randomUUID()]))' },
+  ],
+};
+
+for (const [event, variants] of Object.entries(mistakes)) {
+  sized(`a failure names the responsible line: ${event} @slow`, async (t) => {
+    for (const code of variants.slice(0, times(1, variants.length))) {
+      const { options, at } = seatsWith(t, code);
+      t.log(code);
+
+      const { message } = await failureOf(options, reserve);
+
+      t.regex(message, new RegExp(`${event} ${at}`));
+    }
+  });
+}
+
+test('a deadline is found even if the test waits until it has passed @slow', async (t) => {
+  const apply = 'if (holds[seat]?.user !== user && holds[seat]?.untilMs > Date.now()) return 0;';
+  const { options, at } = seatsWith(t, { apply });
+
+  const { message } = await failureOf(options, (sim) => reserve(sim, 1_000_000));
+
+  t.regex(message, new RegExp(`The clock is read ${at}`));
+});
+
+test('a change in a promise callback is found @slow', async (t) => {
+  const { options } = seatsWith(t, { apply: 'Promise.resolve().then(() => delete holds[seat]);' });
+
+  t.regex((await failureOf(options, reserve)).message, /a callback changes the state after/);
+});
+
+const open = 'open(Math.random());';
+const harmless = [
+  { create: open, restore: open, apply: open, snapshot: open },
+  { create: 'open(randomUUID());' },
+  { create: 'let file;', query: `file ??= !${open}`, snapshot: `file ??= !${open}` },
+  { apply: 'clearTimeout(setTimeout(() => delete holds[seat], 100));' },
+  { create: 'setInterval(() => log(Date.now(), holds), 1_000).unref();' },
+  { create: 'const id = randomUUID();', query: 'return [id, holds]' },
+  { query: 'return holds[seat]?.untilMs > Date.now() && Math.random()' },
+];
+
+sized('logging, measuring and unique names pass, also when a seed runs again @slow', async (t) => {
+  for (const code of harmless.slice(0, times(1, harmless.length))) {
+    const options = { ...seatsWith(t, code).options, size: 3, seeds: times(1, 5) };
+    for (const _ of ['first', 'again']) {
+      await t.notThrowsAsync(simulate(options, reserve), JSON.stringify(code));
+    }
+  }
+});
+
+const functions = ['apply', 'restore', 'query', 'snapshot', 'create'];
+
+sized("a failure's message includes the frame that threw @slow", async (t) => {
+  const variants = [
+    ...functions.map((name) => ({ [name]: 'null.field;' })),
+    { apply: 'holds[seat] = 1; null.field;' },
+  ];
+  for (const code of variants.slice(0, times(2, variants.length))) {
+    const { options, at } = seatsWith(t, code);
+
+    await t.throwsAsync(simulate(options, reserve), { message: new RegExp(`Thrown ${at}`) });
+  }
+});
+
+sized('a method that returns a promise fails, even if the test ignores errors @slow', async (t) => {
+  for (const name of functions.slice(0, times(2, 4))) {
+    const { options } = seatsWith(t, { [name]: "return Promise.reject(new Error('late'));" });
+
+    const { cause } = await failureOf(options, (sim) => reserve(sim).catch(() => {}));
+
+    t.is(cause.code, 'RAFT_MACHINE_FAILED');
+    t.regex(cause.message, new RegExp(`${name}\\(\\) must be synchronous`));
+  }
+});

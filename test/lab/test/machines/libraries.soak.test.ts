@@ -1,0 +1,85 @@
+/** State machines built on the real sql.js and Immer, from test/projects/machines. */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import test from 'ava';
+import { createCluster } from '../../../../src/index.js';
+import { simulate } from '../../../../src/lab/test/index.js';
+import { directoryOf } from '../../../directory.js';
+import { exampleFiles } from '../../../markdown.js';
+import { addPackages, emptyProject } from '../../../package/project.js';
+import { failureOf } from '../programs.js';
+
+const onSqlite = exampleFiles['seats.mjs'];
+const onImmer = `import { enableMapSet, freeze, produce } from 'immer';
+  enableMapSet();
+  export function createStateMachine() {
+    let seats = freeze(new Map());
+    return {
+      apply({ seat, user }, _index, { nowMs }) {
+        const before = seats;
+        seats = produce(seats, (draft) => {
+          if (!draft.has(seat)) draft.set(seat, { user, atMs: nowMs });
+        });
+        return seats !== before;
+      },
+      query: (seat) => seats.get(seat)?.user,
+      snapshot: () => Buffer.from(JSON.stringify([...seats])),
+      restore: (bytes) => (seats = freeze(new Map(JSON.parse(bytes)), true)),
+    };
+  }`;
+
+async function moduleOf(t, source: string): Promise<URL> {
+  t.timeout(300_000);
+  const cwd = emptyProject(t, { 'seats.mjs': source });
+  await addPackages(cwd, 'machines');
+  return pathToFileURL(join(cwd, 'seats.mjs'));
+}
+
+async function reserve(sim): Promise<void> {
+  const users = ['ann', 'bob'];
+  const replies = await Promise.all(
+    users.map((user) => sim.run(user, (store) => store.submit({ seat: 'A1', user }))),
+  );
+  const winners = users.filter((_, at) => replies[at].result);
+  if (String(winners) !== (await sim.cluster.query('A1'))) throw new Error('wrong owner');
+}
+
+for (const [library, source] of Object.entries({ 'sql.js': onSqlite, Immer: onImmer })) {
+  test.serial(`a correct state machine on ${library} passes simulate twice`, async (t) => {
+    const stateMachine = await moduleOf(t, source);
+    for (const seeds of [100, 5]) {
+      t.like(await simulate({ stateMachine, retry: true, seeds }, reserve), { seeds });
+    }
+  });
+
+  test.serial(`a state machine on ${library} survives a crash and a restart`, async (t) => {
+    // With a version, closing the cluster saves a snapshot, so the second start calls `restore`.
+    const versioned = source
+      .replace('return {', '$& version: 1,')
+      .replace('Seats {', '$& version = 1;');
+    const stateMachine = await moduleOf(t, versioned);
+    const options = { stateMachine, dataDir: directoryOf(t), retry: true };
+    for (const user of ['ann', 'bob']) {
+      await using cluster = await createCluster(options);
+      await cluster.submit({ seat: 'A1', user });
+      await cluster.crash('all');
+      await cluster.waitForConverged();
+      t.is(await cluster.query('A1'), 'ann');
+    }
+  });
+}
+
+for (const [mistake, source, right, wrong] of [
+  ['CURRENT_DATE in SQL', onSqlite, '(?, ?, ?)', '(?, ?, ? || CURRENT_DATE)'],
+  ['Math.random() in a SQL parameter', onSqlite, 'nowMs]', 'Math.random()]'],
+  ['Date.now() in an Immer recipe', onImmer, 'atMs: nowMs', 'isOpen: nowMs + 9e5 > Date.now()'],
+]) {
+  test.serial(`simulate names the line with ${mistake}`, async (t) => {
+    const stateMachine = await moduleOf(t, source.replace(right, wrong));
+
+    const { message } = await failureOf({ stateMachine, retry: true }, reserve);
+
+    const line = source.slice(0, source.indexOf(right)).split('\n').length;
+    t.regex(message, new RegExp(`is (read|drawn) at .*seats\\.mjs:${line}:`));
+  });
+}
