@@ -6,6 +6,7 @@ import type { Machine } from '../../../protocol/custom-machine.js';
 import { mainProcess } from '../../../time/clock.js';
 import { originText } from '../simulation-error.js';
 import { blame } from './blame.js';
+import type { Input } from './environment.js';
 import { sharingInFreshModule } from './fresh-module.js';
 import type { MachineHistory } from './history.js';
 import { Instance, type Maker } from './instance.js';
@@ -33,8 +34,8 @@ export class MachineCheck {
   readonly #make: () => Machine;
   #instanceCount = 0;
   #cost = 0;
-  /** Whether the trials depend on the seed, because the state machine uses an `Input`. */
-  #usesInputs = false;
+  /** The inputs that the state machine has used in any trial. */
+  readonly #usedInputs = new Set<Input>();
   readonly #title: string;
   readonly #url: string;
   /** It never gets a command. */
@@ -130,7 +131,8 @@ export class MachineCheck {
     this.#hasFailed ||= mistake !== undefined;
     const isComplete =
       script.rounds.length > commands.length && script.questions.length >= questions.size;
-    if (isComplete && !this.#usesInputs) this.#passed.add(checksum);
+    // Clock offsets and random numbers vary with the seed, so the same history may fail next time.
+    if (isComplete && this.#usedInputs.size === 0) this.#passed.add(checksum);
     return mistake;
   }
 
@@ -141,8 +143,8 @@ export class MachineCheck {
       spend: (cost) => {
         this.#cost += cost;
       },
-      isPinned: () => {
-        this.#usesInputs = true;
+      isPinned: (input) => {
+        this.#usedInputs.add(input);
         return false;
       },
     };
@@ -170,6 +172,7 @@ export class MachineCheck {
     let reordering: string | undefined;
     const sharing: Trial = { ...sharedState, run: (replay) => this.#findSharing(replay) };
     for (const trial of [sharing, ...trials]) {
+      if (trial.requires && !this.#usedInputs.has(trial.requires)) continue;
       let replay: Replay | undefined;
       try {
         replay = new Replay(maker, script);

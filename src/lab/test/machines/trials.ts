@@ -5,6 +5,7 @@
 import { untilSettled } from '../../sim/virtual-time.js';
 import { framesText, userFramesOf } from '../calls/call-site.js';
 import { compareReplies, compareSnapshots } from './compare.js';
+import type { Input } from './environment.js';
 import { applyText, queryText, type Replay } from './replay.js';
 
 /** The explanation of a failure. */
@@ -16,6 +17,8 @@ export interface Diagnosis {
 }
 
 export interface Trial extends Diagnosis {
+  /** The trial is skipped unless an earlier one saw the state machine use this input. */
+  readonly requires?: Input;
   run(replay: Replay): void | Promise<void>;
 }
 
@@ -66,8 +69,16 @@ export const trials: readonly Trial[] = [
   // The control's clock shows the time of each command. The first two offsets put the subject after
   // and before every deadline, on a random day and hour. The third is between 1 ms and a year.
   { ...readsClock, run: (replay) => shiftClock(replay, (75 + replay.script.jitter) * yearMs) },
-  { ...readsClock, run: (replay) => shiftClock(replay, -(50 + replay.script.jitter) * yearMs) },
-  { ...readsClock, run: (replay) => shiftClock(replay, yearMs ** replay.script.jitter) },
+  {
+    ...readsClock,
+    requires: 'clock',
+    run: (replay) => shiftClock(replay, -(50 + replay.script.jitter) * yearMs),
+  },
+  {
+    ...readsClock,
+    requires: 'clock',
+    run: (replay) => shiftClock(replay, yearMs ** replay.script.jitter),
+  },
   {
     mistake: 'createStateMachine reads the clock or random numbers',
     advice: 'Each node calls it at each start. Use context.nowMs and context.random() in apply.',
@@ -97,7 +108,7 @@ export const trials: readonly Trial[] = [
   { ...oldState, run: (replay) => lag(replay, 0) },
   { ...oldState, run: (replay) => lag(replay, 1) },
   { ...oldState, run: goBack },
-  { ...lateChange, run: (replay) => runCallbacks(replay, { restores: true }) },
+  { ...lateChange, requires: 'timer', run: (replay) => runCallbacks(replay, { restores: true }) },
 ];
 
 /** Returns false if the trial proves nothing, because an idle instance is not stable anyway. */
