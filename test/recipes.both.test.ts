@@ -65,6 +65,7 @@ test('every example that is a file has a test that runs it', (t) => {
     'pay.test.mjs', // lab/test/machines/ runs it.
     'payments.mjs',
     'payments.test.mjs',
+    'seats.mjs', // lab/test/machines/libraries.soak.test.ts runs it.
     'server.mjs',
     'session.test.js', // It needs Vitest, which host/test-runners.test.ts installs.
     'transfers.mjs',
