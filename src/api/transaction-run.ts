@@ -112,6 +112,18 @@ export class TransactionRun implements BalsaTransaction {
     this.#locker = locker;
     this.#known = known;
     this.#from = known.from;
+    // The callback may destructure `tx`. Getters could bind on demand, but spies need plain
+    // properties. Closures are several times cheaper to create than the results of `bind`.
+    const methods = TransactionRun.prototype;
+    this.info = () => methods.info.call(this);
+    this.get = (key, mode) => methods.get.call(this, key, mode) as never;
+    this.getMany = (keys) => methods.getMany.call(this, keys) as never;
+    this.entries = (range, options) => methods.entries.call(this, range, options) as never;
+    this.keys = (range, options) => methods.keys.call(this, range, options);
+    this.count = (range, options) => methods.count.call(this, range, options);
+    this.set = (key, value, options, mode) => methods.set.call(this, key, value, options, mode);
+    this.delete = (key, extra) => methods.delete.call(this, key, extra);
+    this.increment = (key, by, options) => methods.increment.call(this, key, by, options);
   }
 
   info(): StoreInfo {

@@ -13,6 +13,7 @@ import { testArguments } from './suite/arguments.js';
 import { testAtomic } from './suite/atomic.js';
 import { testCalls } from './suite/calls.js';
 import { testConditions } from './suite/conditions.js';
+import { testDestructuring } from './suite/destructuring.js';
 import { testExpiry } from './suite/expiry.js';
 import { testFences } from './suite/fences.js';
 import { testHistory } from './suite/history.js';
@@ -86,4 +87,5 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testOrder(fact);
   testCalls(fact);
   testArguments(fact);
+  testDestructuring(fact);
 }
