@@ -79,6 +79,11 @@ export class LiveContext implements ActorContext {
     this.space = this.#loop.space;
     this.mailbox = new Mailbox(this.space, this.id, this.incarnation);
     this.messenger = new Messenger(clock, (peer) => this.link(peer));
+    // An actor may destructure its context.
+    this.link = this.link.bind(this);
+    this.peers = this.peers.bind(this);
+    this.monitor = this.monitor.bind(this);
+    this.wake = this.wake.bind(this);
     this.tell = this.messenger.tell.bind(this.messenger);
     this.ask = this.messenger.ask.bind(this.messenger);
     for (const buffers of record.links) this.#open(buffers);

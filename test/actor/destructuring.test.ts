@@ -1,0 +1,25 @@
+/** Actors in threads and guests have the same kind of context. */
+import test from 'ava';
+import { actorRef, messageActor, openGuest, Supervisor } from '../../src/actor/index.js';
+import { callDestructured, membersOf } from '../destructuring.js';
+
+test('every method of an actor context can be destructured', async (t) => {
+  await using supervisor = new Supervisor();
+  await using peer = await openGuest(
+    supervisor.openPort([]),
+    messageActor(() => ({ ping() {} })),
+  );
+  const { id } = peer.context;
+  await using guest = await openGuest(supervisor.openPort([id]));
+  const message = [actorRef(id), { kind: 'ping' }];
+
+  await callDestructured(t, guest.context, membersOf('balsa/actor ActorContext'), {
+    tell: message,
+    ask: message,
+    link: [id],
+    peers: [],
+    monitor: [id, () => {}],
+    wake: [],
+    exit: [],
+  });
+});
