@@ -1,5 +1,6 @@
 /** A user's workload: a module whose default export makes one call. */
 import type { ReadOptions } from '../../api/store.js';
+import { bindMethods } from '../../client/bound-methods.js';
 import type { Prng } from '../../prng.js';
 import { isThenable } from '../../runtime/promises.js';
 import { nextTurn } from '../../time/clock.js';
@@ -41,6 +42,7 @@ export function customCallOf(
   workload: CustomWorkload,
   { store, prng, loadId, readOptions }: Caller,
 ): CustomCall {
+  bindMethods(store);
   const own = prng.fork('workload');
   const random = (): number => own.next();
   let [serial, callsInTurn] = [0, 0];

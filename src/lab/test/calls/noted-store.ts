@@ -1,6 +1,7 @@
 /** A store whose calls are noted: for faults, for the page, and to say what a program waits for. */
 import { methodsWhere } from '../../../api/method-table.js';
 import { tryGet } from '../../../api/refusal.js';
+import { bindMethods } from '../../../client/bound-methods.js';
 import type { Client } from '../../../client/client.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
 import { isPlain } from '../../../options/fields.js';
@@ -84,6 +85,7 @@ class NotedStore {
       if (thread.isSilent) throw tryGet('a fault has cut this client off from the nodes');
       return bed.operator.store.peek(key as string);
     });
+    bindMethods(store);
   }
 
   /** `hasOwnArguments`: those of the call only describe it, and the method gets the given ones. */

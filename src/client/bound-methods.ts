@@ -1,0 +1,22 @@
+/** Binds the methods of a client that is passed to a user's callback, which may destructure it. */
+import { methodTable } from '../api/method-table.js';
+
+const names = [
+  ...Object.keys(methodTable),
+  'readIndex',
+  'machine',
+  'submit',
+  'query',
+  'stop',
+  'toString',
+];
+
+/** Binds the inherited public methods in place. Own properties are left as they are. */
+export function bindMethods(client: object): void {
+  for (const name of names) {
+    const method: unknown = Reflect.get(client, name);
+    if (typeof method !== 'function' || Object.hasOwn(client, name)) continue;
+    const value = method.bind(client);
+    Object.defineProperty(client, name, { value, writable: true, configurable: true });
+  }
+}
