@@ -79,6 +79,21 @@ export function rejectSoon(reason: unknown): Promise<never> {
   return new Promise((_, reject) => void inMicrotask(() => reject(reason)));
 }
 
+/**
+ * Runs `check` immediately, and returns a function that returns its result or throws its error. An
+ * iterator uses it to copy its arguments within the call, but report errors from the first `next`.
+ */
+export function deferError<T>(check: () => T): () => T {
+  try {
+    const result = check();
+    return () => result;
+  } catch (error) {
+    return () => {
+      throw error;
+    };
+  }
+}
+
 /** The promise of a call, which rejects if the call throws. */
 export function orRejected<T>(call: () => Promise<T>): Promise<T> {
   try {

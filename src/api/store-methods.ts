@@ -48,7 +48,7 @@ import type {
 } from './operation.js';
 import { type Hold, oneEntry, pagesOf } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
-import { orRejected } from './refusal.js';
+import { deferError, orRejected } from './refusal.js';
 import type * as api from './store.js';
 import type { Key, KeyRange, Value } from './store.js';
 import { newInfo } from './store-info.js';
@@ -205,6 +205,11 @@ export abstract class StoreMethods implements BalsaStore {
 
   async has(key: Key, options?: api.ReadOptions): Promise<boolean> {
     const call = checkOption(this.common.options.read, '', options);
+    return await this.exists(key, call);
+  }
+
+  /** Implements `has` for options that are already checked. */
+  protected async exists(key: Key, call: CheckedRead): Promise<boolean> {
     const query = oneEntry(spanOfKey(keyBytes(key, this.common)), call.revision);
     return (await this.readPage({ ...query, what: 'keys' }, call)).entries.length > 0;
   }
@@ -236,19 +241,15 @@ export abstract class StoreMethods implements BalsaStore {
     return (await values) as (T | undefined)[];
   }
 
-  async *entries<T = Value>(
+  entries<T = Value>(
     range?: api.ReadRange,
     options?: api.RangeOptions,
   ): AsyncIterableIterator<api.StoreEntry<T>> {
-    for await (const { entries } of this.#pages(range, options, 'entries')) {
-      for (const entry of entries) yield entry as api.StoreEntry<T>;
-    }
+    return entriesIn<T>(deferError(() => this.#pages(range, options, 'entries')));
   }
 
-  async *keys(range?: api.ReadRange, options?: api.RangeOptions): AsyncIterableIterator<string> {
-    for await (const { entries } of this.#pages(range, options, 'keys')) {
-      for (const { key } of entries) yield key;
-    }
+  keys(range?: api.ReadRange, options?: api.RangeOptions): AsyncIterableIterator<string> {
+    return keysIn(deferError(() => this.#pages(range, options, 'keys')));
   }
 
   async count(range?: api.ReadRange, options?: api.RangeOptions): Promise<number> {
@@ -438,5 +439,17 @@ export abstract class StoreMethods implements BalsaStore {
       });
     }
     return { span: spanOfRange(ends, this.common), call };
+  }
+}
+
+async function* entriesIn<T>(pages: () => AsyncIterable<Page>): AsyncGenerator<api.StoreEntry<T>> {
+  for await (const { entries } of pages()) {
+    for (const entry of entries) yield entry as api.StoreEntry<T>;
+  }
+}
+
+async function* keysIn(pages: () => AsyncIterable<Page>): AsyncGenerator<string> {
+  for await (const { entries } of pages()) {
+    for (const { key } of entries) yield key;
   }
 }

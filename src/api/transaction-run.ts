@@ -29,10 +29,16 @@ import type { Page, PageQuery, RawEntry } from './operation.js';
 import { optionalRead, optionalWrite } from './optional-read.js';
 import { type Hold, type Holder, oneEntry, pagesOf, type ReadPage } from './pages.js';
 import type { ReadBudget } from './read-budget.js';
-import { rejectSoon } from './refusal.js';
+import { deferError, rejectSoon } from './refusal.js';
 import type { ExpiryOptions, IncrementOptions, Key, StoreEntry, Value } from './store.js';
 import { decodeAt } from './stored-value.js';
-import { type Found, lockOfRange, RangeRead, rangeQueryOf } from './transaction-range.js';
+import {
+  type Found,
+  lockOfRange,
+  type RangeQuery,
+  RangeRead,
+  rangeQueryOf,
+} from './transaction-range.js';
 import { folded, valueAfter, type Write } from './transaction-writes.js';
 import { bytesOfWrite, tooLarge, type WriteLimits } from './write-limits.js';
 
@@ -188,22 +194,27 @@ export class TransactionRun implements BalsaTransaction {
     return await Promise.all(list.map((key) => this.get<T>(key)));
   }
 
-  async *entries<T = Value>(
+  entries<T = Value>(
     range?: TransactionRange,
     options?: TransactionRangeOptions,
   ): AsyncIterableIterator<StoreEntry<T>> {
-    const read = this.#beginRange(range, options);
+    return this.#entries<T>(this.#queryOf(range, options));
+  }
+
+  async *#entries<T>(query: () => RangeQuery): AsyncGenerator<StoreEntry<T>> {
+    const read = this.#beginRange(query);
     for await (const found of read.merge(this.#pages(read, 'entries'))) {
       yield this.#entryOf<T>(found);
       this.#checkOpen();
     }
   }
 
-  async *keys(
-    range?: TransactionRange,
-    options?: TransactionRangeOptions,
-  ): AsyncIterableIterator<string> {
-    const read = this.#beginRange(range, options);
+  keys(range?: TransactionRange, options?: TransactionRangeOptions): AsyncIterableIterator<string> {
+    return this.#keys(this.#queryOf(range, options));
+  }
+
+  async *#keys(query: () => RangeQuery): AsyncGenerator<string> {
+    const read = this.#beginRange(query);
     for await (const { key } of read.merge(this.#pages(read, 'keys'))) {
       yield key;
       this.#checkOpen();
@@ -211,7 +222,7 @@ export class TransactionRun implements BalsaTransaction {
   }
 
   async count(range?: TransactionRange, options?: TransactionRangeOptions): Promise<number> {
-    const read = this.#beginRange(range, options);
+    const read = this.#beginRange(this.#queryOf(range, options));
     let count = 0;
     if (read.isPlain)
       for await (const page of this.#pages(read, 'count')) count = read.counted(page);
@@ -330,9 +341,13 @@ export class TransactionRun implements BalsaTransaction {
     return keyBytes(key, this.#engine);
   }
 
-  #beginRange(range: unknown, options: TransactionRangeOptions | undefined): RangeRead {
+  #queryOf(range: unknown, options: TransactionRangeOptions | undefined): () => RangeQuery {
+    return deferError(() => rangeQueryOf(range, options, this.#engine));
+  }
+
+  #beginRange(query: () => RangeQuery): RangeRead {
     this.#checkOpen();
-    const read = new RangeRead(rangeQueryOf(range, options, this.#engine), this.writes);
+    const read = new RangeRead(query(), this.writes);
     if (!isEmptySpan(read.query.span)) this.ranges.push(read);
     return read;
   }

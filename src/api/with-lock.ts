@@ -1,4 +1,5 @@
 /** `withLock`: waits for a lock, runs code whose writes require it, and releases it. */
+import { orNothing } from '../errors.js';
 import { callback, checkOption, copyOptions, invalidOption } from '../options/options.js';
 import { CallDeadline } from '../time/call-deadline.js';
 import { cleanUp } from '../time/clean-up.js';
@@ -35,10 +36,13 @@ export async function withLock<T>(
     );
   }
   const beganMs = clock.nowMs();
-  const lock = await store.lock(name, options);
-  let endMs = beganMs + (options?.timeoutMs ?? Infinity);
+  const locking = store.lock(name, options);
+  // The caller may change its options during the wait. `lock` rejects those that cannot be read.
+  const limits = orNothing(() => ({ timeoutMs: options?.timeoutMs, signal: options?.signal }));
+  const lock = await locking;
+  let endMs = beganMs + (limits?.timeoutMs ?? Infinity);
   const underWay = new Set<Promise<unknown>>();
-  const signals = [lock, ...outer, options].map((one) => one?.signal);
+  const signals = [lock, ...outer, limits].map((one) => one?.signal);
   const end = new CallDeadline({ clock, signals, timeoutMs: undefined, late: () => {} });
   const release = async (): Promise<void> => {
     if (underWay.size > 0) await Promise.allSettled(underWay);
@@ -53,7 +57,7 @@ export async function withLock<T>(
     endMs = beganMs;
     throw error;
   } finally {
-    await cleanUp(release(), { clock, signal: options?.signal, timeoutMs: endMs - clock.nowMs() });
+    await cleanUp(release(), { clock, signal: limits?.signal, timeoutMs: endMs - clock.nowMs() });
   }
 }
 

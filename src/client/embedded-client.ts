@@ -179,7 +179,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
     const call = checkOption(this.common.options.read, '', options);
     const { memory } = this.#core;
     const own = this.#encoder.key(key);
-    const ask = (): Promise<boolean> => super.has(own, options);
+    const ask = (): Promise<boolean> => this.exists(own, call);
     return await (this.#mayLook(call)
       ? memory.read(call, (past) => memory.has(own, past), ask)
       : ask());

@@ -24,6 +24,7 @@ import { testMove } from './suite/move.js';
 import { testOnce } from './suite/once.js';
 import { testOrder } from './suite/order.js';
 import { testRanges } from './suite/ranges.js';
+import { testReuse } from './suite/reuse.js';
 import type { Fact, Supports } from './suite/stage.js';
 import { testTransactionRanges } from './suite/transaction-ranges.js';
 import { testTransactionWrites } from './suite/transaction-writes.js';
@@ -88,4 +89,5 @@ export function testStore(name: string, given: StoreUnderTest): void {
   testCalls(fact);
   testArguments(fact);
   testDestructuring(fact);
+  testReuse(fact);
 }
