@@ -24,6 +24,8 @@ interface FinishParts {
   readonly callTimeoutMs: number | undefined;
 }
 
+type CopiedResult = ReturnType<typeof withResult> & { readonly hasValue: boolean };
+
 /** As much of its attempt as it needs. */
 export interface FinishOwner {
   readonly stored: StoredJob;
@@ -101,7 +103,12 @@ export class Finish {
 
   /** For a kept job. `result` waits for this as long as the worker lives, so it does not give up. */
   async storeResult(value: unknown): Promise<void> {
-    for (const key of this.#keys) await persist(this.#presence, () => this.#storeAt(key, value));
+    // The value is copied before any wait, because the program may reuse it.
+    const result = {
+      ...withResult(this.#ledger, this.#owner.record, value),
+      hasValue: value !== undefined,
+    };
+    for (const key of this.#keys) await persist(this.#presence, () => this.#storeAt(key, result));
   }
 
   /**
@@ -199,7 +206,7 @@ export class Finish {
     return value;
   }
 
-  async #storeAt(key: string, value: unknown): Promise<void> {
+  async #storeAt(key: string, { record, refusal, hasValue }: CopiedResult): Promise<void> {
     const ledger = this.#ledger;
     const { store, records } = ledger;
     const path = ledger.pathOf(key);
@@ -214,14 +221,13 @@ export class Finish {
       if (pointer.value === path) atomic.set(pointer.key, records.toValue(path), { ttlMs });
       return atomic.commit(options);
     };
-    const { record, refusal } = withResult(ledger, this.#owner.record, value);
     try {
       await write(record, noReserve);
       if (refusal) this.#presence.report(refusal);
     } catch (error) {
       if (!isStoreFull(error)) throw error;
       await write(withoutResult(record), reserve);
-      if (value !== undefined) this.#presence.report(fullStoreError(ledger, 'result', error));
+      if (hasValue) this.#presence.report(fullStoreError(ledger, 'result', error));
     }
   }
 

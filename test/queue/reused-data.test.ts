@@ -1,0 +1,34 @@
+/** A program may reuse the objects that it gives to a queue. Time is virtual. */
+import test from 'ava';
+import { virtually } from './helpers.js';
+
+test.serial('addMany accepts a generator that reuses its object', (t) =>
+  virtually(async ({ queue }) => {
+    function* rows() {
+      for (const row = { n: 1 }; row.n <= 2; row.n += 1) yield row;
+    }
+
+    await queue.addMany(rows());
+
+    t.like((await queue.jobs('waiting')).jobs, [{ data: { n: 1 } }, { data: { n: 2 } }]);
+  }),
+);
+
+for (const callsFinish of [false, true]) {
+  test.serial(
+    `a result is copied when the handler returns ${callsFinish ? 'after' : 'without'} finish`,
+    (t) =>
+      virtually(async ({ queue }) => {
+        const result = [1];
+        await using _ = queue.work(async (job) => {
+          if (callsFinish) await job.finish(() => {});
+          setImmediate(() => result.fill(2));
+          return result;
+        });
+
+        const { id } = await queue.add(0, { keepMs: 60_000 });
+
+        t.deepEqual(await queue.result(id, { timeoutMs: 60_000 }), [1]);
+      }),
+  );
+}
