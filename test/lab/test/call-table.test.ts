@@ -45,3 +45,20 @@ test('a held call keeps its keys and values as they were', (t) => {
 
   t.deepEqual(copies, [[['a']], [[['a', { n: 1 }]]]]);
 });
+
+test('a held call keeps the bytes of its range, its fingerprint and its list of locks', (t) => {
+  const lock = { name: 'l' };
+  const newArguments = () => [
+    { prefix: Uint8Array.of(1) },
+    { lock: [lock], once: { key: 'k', fingerprint: { ids: [1] } } },
+  ];
+  const [range, options] = newArguments();
+
+  const copies = copyArguments(call('delete', range, options), codecs.json);
+  range.prefix.fill(2);
+  options.lock.pop();
+  options.once.fingerprint.ids.pop();
+
+  t.deepEqual(copies, newArguments());
+  t.is(copies[1].lock[0], lock);
+});

@@ -3,7 +3,7 @@
  * Only writes to one key keep their order.
  */
 import { AsyncResource } from 'node:async_hooks';
-import type { Codec } from '../../../api/codec.js';
+import { type Codec, codecs } from '../../../api/codec.js';
 import { isPlain } from '../../../options/fields.js';
 import type { Value } from '../../../protocol/value.js';
 import type { Clock } from '../../../time/clock.js';
@@ -104,6 +104,14 @@ export function copyArguments({ method, args }: Step, codec: Codec): unknown[] |
 function copy(arg: unknown): unknown {
   if (arg instanceof Uint8Array) return Uint8Array.from(arg);
   if (typeof arg !== 'object' || arg === null || Array.isArray(arg) || !isPlain(arg)) return arg;
-  const { once } = arg as { once?: unknown };
-  return typeof once === 'object' ? { ...arg, once: copy(once) } : { ...arg };
+  return Object.fromEntries(
+    Object.entries(arg).map(([name, field]) => [name, copyField(name, field)]),
+  );
+}
+
+/** Locks and signals keep their identity. */
+function copyField(name: string, field: unknown): unknown {
+  if (name === 'fingerprint') return codecs.balsa.decode(codecs.balsa.encode(field));
+  if (Array.isArray(field)) return [...field];
+  return name === 'once' || field instanceof Uint8Array ? copy(field) : field;
 }
