@@ -143,7 +143,7 @@ export class Cluster implements BalsaStore, EventSource<ClusterEvent>, AsyncDisp
 
   /** The names of all nodes, whether they run or not. */
   get nodes(): readonly NodeId[] {
-    return this.#assembly.members.table.ids;
+    return [...this.#assembly.members.table.ids];
   }
 
   /** The running leader of the newest term; `undefined` while there is none. */

@@ -90,7 +90,9 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
     heal: (options) => network.heal(options),
   };
   const extend = (store: Client): SimCluster =>
-    Object.defineProperty(Object.assign(store, methods), 'nodes', { get: () => world.members.ids });
+    Object.defineProperty(Object.assign(store, methods), 'nodes', {
+      get: () => [...world.members.ids],
+    });
   // A program may use `createCluster`, and call `waitForLeader` or `status`.
   bed.open = (thread, options, target) => extend(openSimulated(bed, thread, options, target));
   return extend(notedStore(bed, bed.test));

@@ -1,0 +1,35 @@
+/** A cluster shares no mutable object with its caller. */
+import test from 'ava';
+import { createCluster } from '../../src/index.js';
+import { virtually } from '../queue/helpers.js';
+
+test.serial('modifying the array of cluster.nodes does not affect the cluster', async (t) => {
+  await using cluster = await createCluster({ threads: 0 });
+
+  cluster.nodes.reverse().pop();
+
+  t.deepEqual(cluster.nodes, ['n1', 'n2', 'n3']);
+});
+
+test.serial('has keeps its options when a delayed read has to ask a node @slow', async (t) => {
+  await using cluster = await createCluster({ threads: 0 });
+  const { revision } = await cluster.set('other', 0);
+  await cluster.set('a', 1);
+  await cluster.crash(cluster.nodes, { restart: false });
+  const options = { timeoutMs: 60_000 };
+
+  // So many reads exceed the budget of one turn, and the last ones find no leader in memory.
+  const reads = Array.from({ length: 5_000 }, () => cluster.has('a', options));
+  options.revision = revision;
+  await cluster.restart(cluster.nodes);
+
+  t.false((await Promise.all(reads)).includes(false));
+});
+
+test.serial('modifying the array of sim.cluster.nodes does not affect the simulation', (t) =>
+  virtually(({ sim }) => {
+    sim.cluster.nodes.reverse();
+
+    t.deepEqual(sim.cluster.nodes, ['n1', 'n2', 'n3']);
+  }),
+);
