@@ -196,8 +196,11 @@ export function machineThrew(message: string, cause?: Error): RaftError {
 
 /** A custom machine has done a command, but the caller cannot get the result. */
 export function resultLost(message: string, revision: number): RaftError {
-  const reason = message === storedPromiseResult ? mustBeSynchronous('apply') : message;
-  return new RaftError('RAFT_MACHINE_FAILED', `done, but its result is lost: ${reason}`, {
+  const text =
+    message === storedPromiseResult
+      ? mustBeSynchronous('apply')
+      : `done, but its result is lost: ${message}`;
+  return new RaftError('RAFT_MACHINE_FAILED', text, {
     details: { outcome: 'unknown' },
     settle: async () => ({ done: true, revision }),
   });

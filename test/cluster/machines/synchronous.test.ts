@@ -74,3 +74,12 @@ test('a promise from restore stops the start, and the data stays intact', async 
   await using cluster = await open(sumWith(), { dataDir });
   t.like(await cluster.submit(1), { result: 101 });
 });
+
+test('an export reports a promise from snapshot, and does not try the other nodes', async (t) => {
+  await using cluster = await open(sumWith('snapshot: late'), { size: 3 });
+  const file = `${directoryOf(t)}/export.balsa`;
+
+  await t.throwsAsync(cluster.exportSnapshot(file, { timeoutMs: 20_000 }), naming('snapshot'));
+
+  t.like(await cluster.submit(1, { once: 'key' }), { result: 1 });
+});
