@@ -2,7 +2,7 @@
 import type { VirtualTime } from './virtual-time.js';
 
 /** The calendar when a scenario begins, in ms since 1970. It can be set back by years. */
-const firstCalendarMs = 1_800_000_000_000;
+export const firstCalendarMs = 1_800_000_000_000;
 
 /** A change of the calendar. Times are virtual. */
 export interface Jump {

@@ -21,6 +21,8 @@ const shownFrames = 3;
 /** Code that is made while it runs could have any number of places. */
 const sitesMax = 10_000;
 
+const framePattern = /\n {4}at .*:\d+:\d+\)?/g;
+
 const sites = new Map<string, CallSite>();
 let lastId = 0;
 let ownFolders: readonly string[] | undefined;
@@ -40,10 +42,21 @@ export function callSiteOf(entry: Entry): CallSite {
   return site;
 }
 
-/** Returns the frames of the user's code that are now on the stack, innermost first. */
-export function currentUserFrames(): string[] {
-  const stack = capture(currentUserFrames, Error.prepareStackTrace, deepFramesMax);
-  return userFramesOf({ stack }).filter((frame) => !frame.startsWith('async '));
+/** The part of a stack that a user needs to see. */
+export interface UserStack {
+  /** The frames of the user's code, innermost first. */
+  readonly frames: readonly string[];
+  /** Whether the innermost frame outside balsa and Node.js belongs to an installed package. */
+  readonly isInLibrary: boolean;
+}
+
+export function currentStack(): UserStack {
+  const stack = String(capture(currentStack, Error.prepareStackTrace, deepFramesMax));
+  const innermost = stack.match(framePattern)?.find((frame) => !isOfPlatform(frame)) ?? '';
+  return {
+    frames: userFramesOf({ stack }).filter((frame) => !frame.startsWith('async ')),
+    isInLibrary: !isOfProgram(innermost),
+  };
 }
 
 /** Returns the frames of the user's code in an error's stack, such as `pay (/app/shop.js:12:5)`. */
@@ -68,17 +81,19 @@ function frameOf(entry: Entry, depth: number): NodeJS.CallSite | undefined {
 }
 
 function describe(stack: string): Omit<CallSite, 'id'> {
-  const frames = (stack.match(/\n {4}at .*:\d+:\d+\)?/g) ?? []).filter(isOfProgram);
+  const frames = (stack.match(framePattern) ?? []).filter(isOfProgram);
   const line = /(?<![^/\\( ])([^/\\( ]+:\d+):\d+\)?$/.exec(frames[0] ?? '')?.[1];
   return { line, frames: frames.join('') };
 }
 
 function isOfProgram(file: string): boolean {
+  return !file.includes('node_modules') && !isOfPlatform(file);
+}
+
+/** Whether the file belongs to Node.js or to balsa. */
+function isOfPlatform(file: string): boolean {
   ownFolders ??= findOwnFolders();
-  return (
-    !/(?:^|[( ])node:|node_modules/.test(file) &&
-    !ownFolders.some((folder) => file.includes(folder))
-  );
+  return /(?:^|[( ])node:/.test(file) || ownFolders.some((folder) => file.includes(folder));
 }
 
 /** The folder `src` of balsa, as it is and after a source map. It may be outside `node_modules`. */

@@ -6,64 +6,92 @@
  * the lines apart, the trial is repeated with one line at a time pinned, so that the line has the
  * same effect on all instances. If the trial then passes, that line is the cause.
  */
-
 import { isRaftError } from '../../../errors.js';
 import type { MachineFunction } from '../../../protocol/synchronous.js';
-import { currentUserFrames, framesText } from '../calls/call-site.js';
+import { currentStack, framesText, type UserStack } from '../calls/call-site.js';
 import type { Input } from './environment.js';
 import type { Maker } from './instance.js';
 import { Replay, type Script } from './replay.js';
-import type { Diagnosis, Trial } from './trials.js';
+import { type Diagnosis, plainReplay, type Trial } from './trials.js';
+
+export interface FailedTrial {
+  readonly trial: Trial;
+  readonly script: Script;
+  readonly maker: Maker;
+  /** The random numbers of the failed run, in order. */
+  readonly draws: readonly number[];
+}
 
 /** A place where a state machine uses an input. */
-interface Use {
+interface Use extends UserStack {
   readonly input: Input;
   readonly caller: MachineFunction;
-  readonly frames: readonly string[];
 }
 
 /** Each suspect costs up to two runs of the trial. */
 const suspectsMax = 32;
 
-/** Explains a failed trial. Resolves to `undefined` if no use of an input is the cause. */
-export async function blame(
-  trial: Trial,
-  script: Script,
-  maker: Maker,
-): Promise<Diagnosis | undefined> {
-  const uses = new Map<string, Use>();
-  const passesWithPinned = async (keys: readonly string[]): Promise<boolean> => {
-    const isPinned = (input: Input, caller: MachineFunction): boolean => {
-      const use = { input, caller, frames: currentUserFrames() };
-      const key = JSON.stringify(use);
-      uses.set(key, use);
-      return keys.includes(key);
-    };
-    try {
-      await trial.run(new Replay({ ...maker, isPinned }, script));
-      return true;
-    } catch (error) {
-      if (isRaftError(error)) return false;
-      throw error;
-    }
-  };
-
-  await passesWithPinned([]);
-  const suspects = [...uses].sort(([, a], [, b]) => rank(a) - rank(b)).slice(0, suspectsMax);
+/** Explains a failure. If no use of an input is the cause, the trial's own diagnosis applies. */
+export async function blame(failed: FailedTrial): Promise<Diagnosis> {
+  const { uses, hasPassed } = await repeat(failed, []);
+  const suspects = hasPassed ? [] : [...uses].filter(([, use]) => !isLibraryDraw(use));
+  suspects.sort(([, a], [, b]) => Number(mayBeUniqueName(a)) - Number(mayBeUniqueName(b)));
+  const passes = async (keys: string[]): Promise<boolean> => (await repeat(failed, keys)).hasPassed;
   const tried: string[] = [];
-  for (const [key, use] of suspects) {
+  for (const [key, use] of suspects.slice(0, suspectsMax)) {
     tried.push(key);
-    if (await passesWithPinned([key])) return diagnosisOf(use);
     // If several lines have the mistake, the trial passes only when all of them are pinned.
-    if (tried.length > 1 && (await passesWithPinned(tried))) return diagnosisOf(use);
+    if ((await passes([key])) || (tried.length > 1 && (await passes(tried))))
+      return diagnosisOf(use);
   }
-  return undefined;
+  const libraryDraw = [...uses.values()].findLast(isLibraryDraw);
+  const mayBeChance = hasPassed || failed.trial === plainReplay;
+  if (libraryDraw === undefined || !mayBeChance) return failed.trial;
+  const location = framesText('One possible cause is the random number drawn', libraryDraw.frames);
+  return { ...plainReplay, location };
 }
 
-/** Random numbers come last, because a library that needs unique ones fails if they are pinned. */
-function rank({ input, caller }: Use): number {
-  if (input !== 'random') return 0;
-  return caller === 'apply' ? 1 : 2;
+/** A library may need unique random numbers (`random-numbers.ts`), so they are never repeated. */
+function isLibraryDraw({ input, isInLibrary }: Use): boolean {
+  return input === 'random' && isInLibrary;
+}
+
+/** The user's own code may also need unique numbers, mostly to set up. They are pinned last. */
+function mayBeUniqueName({ input, caller, isInLibrary }: Use): boolean {
+  return input === 'random' && (isInLibrary || caller !== 'apply');
+}
+
+/** Runs the trial again with some uses pinned, and collects all uses by their keys. */
+async function repeat(
+  { trial, script, maker, draws }: FailedTrial,
+  pinned: readonly string[],
+): Promise<{ uses: Map<string, Use>; hasPassed: boolean }> {
+  const uses = new Map<string, Use>();
+  const recorded = draws.values();
+  let needsNewNumber = false;
+  const isPinned = (input: Input, caller: MachineFunction): boolean => {
+    // Only the subject calls `restore`, so any input that is used there can explain a difference.
+    if (input !== 'random' && input !== trial.varies && caller !== 'restore') return false;
+    const use = { input, caller, ...currentStack() };
+    const key = JSON.stringify(use);
+    uses.set(key, use);
+    needsNewNumber = mayBeUniqueName(use);
+    return pinned.includes(key);
+  };
+  // With other numbers than in the failed run, the trial could pass by chance.
+  const random = (): number => {
+    const { value } = recorded.next();
+    return needsNewNumber || value === undefined ? maker.random() : value;
+  };
+  try {
+    await trial.run(
+      new Replay({ ...maker, isPinned, random }, script, trial.clockOffsetMs?.(script)),
+    );
+    return { uses, hasPassed: true };
+  } catch (error) {
+    if (isRaftError(error)) return { uses, hasPassed: false };
+    throw error;
+  }
 }
 
 function diagnosisOf({ input, caller, frames }: Use): Diagnosis {

@@ -7,11 +7,8 @@ import { type Value, valueToBytes } from '../../../protocol/value.js';
 import { decodeArgument } from '../../../store/machine-host.js';
 import { valueText } from '../calls/call.js';
 
-/**
- * The outcome of `apply` or `query`. A value is encoded, because it may be part of the state.
- * A query may draw random numbers. Its reply then `is random`, which equals any other reply.
- */
-export type Reply = Buffer | 'throws' | 'returns what cannot be sent' | 'is random';
+/** The outcome of `apply` or `query`. A value is encoded, because it may be part of the state. */
+export type Reply = Buffer | 'throws' | 'returns what cannot be sent';
 
 /** `reordered`: the same bytes in another order, as from a `Map` that was filled differently. */
 export type Likeness = 'equal' | 'reordered' | 'different';
@@ -39,7 +36,7 @@ export function replyText(reply: Reply): string {
 }
 
 export function compareReplies(one: Reply, other: Reply): Likeness {
-  if (one === other || one === 'is random' || other === 'is random') return 'equal';
+  if (one === other) return 'equal';
   if (typeof one === 'string' || typeof other === 'string') return 'different';
   return one.equals(other) ? 'equal' : compareValues(decode(one), decode(other));
 }

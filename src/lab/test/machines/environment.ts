@@ -5,6 +5,7 @@
 import { orNothing } from '../../../errors.js';
 import { Prng } from '../../../prng.js';
 import type { MachineFunction } from '../../../protocol/synchronous.js';
+import { firstCalendarMs } from '../../sim/process-host.js';
 import { type Surroundings, within } from '../ambient/context.js';
 
 /** An input that does not come from the log, and can therefore differ between nodes. */
@@ -15,45 +16,47 @@ export interface Inputs {
   /** A sequence that is never restarted (see `random-numbers.ts`). */
   random(): number;
   /**
-   * Called when a state machine uses an input that differs between instances. If it returns true,
-   * this use is pinned: it has the same effect on every instance.
+   * Called when a state machine uses an input. If it returns true, this use is pinned: it
+   * has the same effect on every instance.
    */
   isPinned(input: Input, caller: MachineFunction): boolean;
 }
 
-/** Times in milliseconds to add to the clock, for each function of the state machine. */
-export type ClockOffsets = Readonly<Partial<Record<MachineFunction, number>>>;
+export const dayMs = 86_400_000;
+export const yearMs: number = 365 * dayMs;
 
-/** The position and time of the command that is being applied. */
-export interface LogPosition {
-  readonly index: number;
-  readonly nowMs: number;
-}
-
-/** Calls other than `apply` all happen at this time, so a query may include it in its result. */
-const outsideLog: LogPosition = { index: 0, nowMs: Date.UTC(2030, 0) };
+/** By default, deadlines have passed, so a `query` or `restore` that deletes expired data does so. */
+const defaultOffsetMs = 3 * yearMs;
 
 const nothing: Disposable = { [Symbol.dispose]: () => {} };
 
 export class Environment implements Surroundings {
-  clockOffsets: ClockOffsets = {};
+  /**
+   * How far the clock is ahead of the log. Set large offsets at creation: metrics with a rolling
+   * window would loop once for each interval that the clock has jumped.
+   */
+  clockOffsetMs: number;
   /** Whether the latest call drew a random number. */
   hasDrawnRandom = false;
   readonly unhandled: Map<object, unknown> = new Map();
   readonly #inputs: Inputs;
   readonly #timers = new Set<() => void>();
   #caller: MachineFunction = 'createStateMachine';
-  #position = outsideLog;
+  #logTimeMs = firstCalendarMs;
   #pinnedRandom: Prng | undefined;
 
-  constructor(inputs: Inputs) {
+  constructor(inputs: Inputs, clockOffsetMs: number = defaultOffsetMs) {
+    this.clockOffsetMs = clockOffsetMs;
     this.#inputs = inputs;
   }
 
-  /** Calls a function of the state machine in this environment. */
-  run<T>(caller: MachineFunction, call: () => T, position: LogPosition = outsideLog): T {
+  /**
+   * Calls a function of the state machine in this environment. Only commands have a time in the log.
+   * All queries see the same time, so that their results may include it.
+   */
+  run<T>(caller: MachineFunction, call: () => T, logTimeMs: number = firstCalendarMs): T {
     this.#caller = caller;
-    this.#position = position;
+    this.#logTimeMs = logTimeMs;
     this.#pinnedRandom = undefined;
     this.hasDrawnRandom = false;
     return within(this, call);
@@ -65,24 +68,32 @@ export class Environment implements Surroundings {
   }
 
   nowMs(): number {
-    return this.#position.index + Math.abs(this.#clockOffsetMs());
+    return this.#logTimeMs - firstCalendarMs + Math.max(0, this.#offsetMs());
   }
 
   calendarMs(): number {
-    return this.#position.nowMs + this.#clockOffsetMs();
+    return this.#logTimeMs + this.#offsetMs();
   }
 
   random(): number {
     this.hasDrawnRandom = true;
-    if (!this.#inputs.isPinned('random', this.#caller)) return this.#inputs.random();
-    this.#pinnedRandom ??= new Prng(this.#position.index);
+    // A query may return a random result, so all instances get the same numbers there.
+    if (this.#caller !== 'query') {
+      const isPinned = this.#inputs.isPinned('random', this.#caller);
+      // A pinned use consumes its number too, so that pinning it does not affect the other uses.
+      const number = this.#inputs.random();
+      if (!isPinned) return number;
+    }
+    this.#pinnedRandom ??= new Prng('pinned');
     return this.#pinnedRandom.next();
   }
 
-  setTimer(_delayMs: number, callback: () => void): Disposable {
+  setTimer(delayMs: number, callback: () => void): Disposable {
     const caller = this.#caller;
     if (this.#inputs.isPinned('timer', caller)) return nothing;
-    const timer = (): void => this.run(caller, callback);
+    // A timer fires late, so that a periodic cleanup finds expired data.
+    const firedAtMs = this.#logTimeMs + delayMs + dayMs;
+    const timer = (): void => this.run(caller, callback, firedAtMs);
     this.#timers.add(timer);
     return { [Symbol.dispose]: () => this.#timers.delete(timer) };
   }
@@ -97,8 +108,7 @@ export class Environment implements Surroundings {
     return nothing;
   }
 
-  #clockOffsetMs(): number {
-    const offsetMs = this.clockOffsets[this.#caller] ?? 0;
-    return offsetMs === 0 || this.#inputs.isPinned('clock', this.#caller) ? 0 : offsetMs;
+  #offsetMs(): number {
+    return this.#inputs.isPinned('clock', this.#caller) ? 0 : this.clockOffsetMs;
   }
 }

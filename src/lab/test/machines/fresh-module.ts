@@ -35,10 +35,14 @@ const program = `
   });
   performance.now = process.uptime = () => 0;
   process.hrtime = Object.assign(() => [0, 0], { bigint: () => 0n });
+  const sequence = (seed = 1) => () => (seed = (seed * 48271) % 2147483647) / 2147483647;
+  const realRandom = Math.random;
+  let queryRandom;
+  Math.random = () => (queryRandom ?? realRandom)();
   const { default: crypto } = await import('node:crypto');
   let hasDrawn = false;
-  for (const name of ['random', 'randomInt', 'randomBytes', 'randomFillSync', 'getRandomValues']) {
-    const owner = [Math, crypto.webcrypto, crypto].find((one) => name in one);
+  for (const name of ['randomInt', 'randomBytes', 'randomFillSync', 'getRandomValues']) {
+    const owner = name in crypto.webcrypto ? crypto.webcrypto : crypto;
     const real = owner[name].bind(owner);
     owner[name] = (...args) => ((hasDrawn = true), real(...args));
   }
@@ -51,14 +55,18 @@ const program = `
   };
   const ask = (machine) => {
     hasDrawn = false;
-    const answers = read().questions.map((one) => reply(() => machine.query(one)));
+    const answers = read().questions.map((one) => {
+      queryRandom = sequence();
+      return reply(() => machine.query(one));
+    });
+    queryRandom = undefined;
     if (hasDrawn) throw new Error('a difference may be chance');
     return answers;
   };
   const run = (machine) => ({
     results: read().commands.map(({ value, index, nowMs, version, draws }) => {
-      let seed = 1;
-      const random = () => draws.shift() ?? (seed = (seed * 48271) % 2147483647) / 2147483647;
+      const further = sequence();
+      const random = () => draws.shift() ?? further();
       return reply(() => machine.apply(value, index, { nowMs, version, random }));
     }),
     answers: ask(machine),

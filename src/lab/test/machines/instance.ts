@@ -8,11 +8,13 @@ import { MachineHost } from '../../../store/machine-host.js';
 import { piecesOf } from '../../../store/machine-snapshot.js';
 import { messageOf } from '../simulation-error.js';
 import { decode, type Reply, replyOf } from './compare.js';
-import { type ClockOffsets, Environment, type Inputs, type LogPosition } from './environment.js';
+import { Environment, type Input, type Inputs } from './environment.js';
 import type { Command } from './history.js';
 
 /** Creates state machines and accounts for the work that they do. */
 export interface Maker extends Inputs {
+  /** The inputs that any instance has used so far. */
+  readonly usedInputs: ReadonlySet<Input>;
   make(): Machine;
   /** Each call costs 1, and so does each KiB of data. */
   spend(cost: number): void;
@@ -30,16 +32,16 @@ export class Instance {
   thrown: unknown;
   readonly #maker: Maker;
   readonly #machine: Machine;
+  /** Whether no method has run since the state was created or restored. */
+  #isUnused = true;
 
-  constructor(maker: Maker, clockOffsets: ClockOffsets = {}) {
+  constructor(maker: Maker, clockOffsetMs?: number) {
     this.#maker = maker;
-    this.environment = new Environment(maker);
-    this.environment.clockOffsets = clockOffsets;
+    this.environment = new Environment(maker, clockOffsetMs);
     this.#machine = this.#call('createStateMachine', () => maker.make());
   }
 
-  apply(command: Command): Reply {
-    const { bytes, index, nowMs, version, draws } = command;
+  apply({ bytes, index, nowMs, version, draws }: Command): Reply {
     const recorded = draws.values();
     let further: Prng | undefined;
     const random = (): number => {
@@ -47,12 +49,13 @@ export class Instance {
       return recorded.next().value ?? further.next();
     };
     const context = { nowMs, version, random };
-    return this.#reply('apply', () => this.#machine.apply(decode(bytes), index, context), command);
+    return this.#reply('apply', () => this.#machine.apply(decode(bytes), index, context), nowMs);
   }
 
   query(question: Buffer): Reply {
-    const reply = this.#reply('query', () => this.#machine.query(decode(question)));
-    return this.environment.hasDrawnRandom ? 'is random' : reply;
+    // A database that is opened on first use needs a unique random name, which a query cannot draw.
+    if (this.#isUnused && this.#maker.usedInputs.has('random')) this.snapshot();
+    return this.#reply('query', () => this.#machine.query(decode(question)));
   }
 
   snapshot(): Buffer {
@@ -80,7 +83,7 @@ export class Instance {
     for (const piece of piecesOf(snapshot)) yield Buffer.from(piece);
   }
 
-  #reply(method: MachineFunction, call: () => unknown, position?: LogPosition): Reply {
+  #reply(method: MachineFunction, call: () => unknown, logTimeMs?: number): Reply {
     const reply = (): Reply => {
       let result: unknown;
       try {
@@ -92,7 +95,7 @@ export class Instance {
       requireSynchronous(method, result);
       return replyOf(() => result);
     };
-    return this.#call(method, reply, position);
+    return this.#call(method, reply, logTimeMs);
   }
 
   #must<T>(method: MachineFunction, call: () => T): T {
@@ -105,8 +108,9 @@ export class Instance {
     }
   }
 
-  #call<T>(method: MachineFunction, call: () => T, position?: LogPosition): T {
-    const result = this.environment.run(method, call, position);
+  #call<T>(method: MachineFunction, call: () => T, logTimeMs?: number): T {
+    this.#isUnused = method === 'createStateMachine' || method === 'restore';
+    const result = this.environment.run(method, call, logTimeMs);
     this.#maker.spend(1 + (Buffer.isBuffer(result) ? result.length / 1024 : 0));
     return result;
   }

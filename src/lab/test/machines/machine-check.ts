@@ -70,7 +70,7 @@ export class MachineCheck {
         `\n  simulate had already created ${this.#instanceCount} instance(s). Instances must not ` +
         'share a resource such as a database, and must release it when they are garbage-collected ' +
         '(see docs/guide/state-machines.md#asynchronous-setup).';
-      // A later failure is that of a seed, whose message already says where it was thrown.
+      // The first instance is created before any seed. For the others, `simulationError` adds the frame.
       const more = this.#instanceCount > 0 ? advice : originText(error);
       throw new RaftError(error.code, error.message + more, { cause: error.cause });
     }
@@ -139,6 +139,7 @@ export class MachineCheck {
   #makerFor({ random }: MachineHistory): Maker {
     return {
       random,
+      usedInputs: this.#usedInputs,
       make: () => this.make(),
       spend: (cost) => {
         this.#cost += cost;
@@ -172,16 +173,18 @@ export class MachineCheck {
     let reordering: string | undefined;
     const sharing: Trial = { ...sharedState, run: (replay) => this.#findSharing(replay) };
     for (const trial of [sharing, ...trials]) {
-      if (trial.requires && !this.#usedInputs.has(trial.requires)) continue;
+      if (trial.varies && !this.#usedInputs.has(trial.varies)) continue;
+      const draws: number[] = [];
+      const random = (): number => draws[draws.push(maker.random()) - 1] as number;
       let replay: Replay | undefined;
       try {
-        replay = new Replay(maker, script);
+        replay = new Replay({ ...maker, random }, script, trial.clockOffsetMs?.(script));
         await trial.run(replay);
       } catch (error) {
         if (isRaftError(error, 'RAFT_BROKEN_INVARIANT')) {
           // A trial of shared state changes that state, so repeating it would prove nothing.
-          const cause = trial === sharing ? undefined : await blame(trial, script, maker);
-          return this.#error(cause ?? trial, error.message);
+          const cause = trial === sharing ? trial : await blame({ trial, script, maker, draws });
+          return this.#error(cause, error.message);
         }
         if (!isRaftError(error, 'RAFT_MACHINE_FAILED')) throw error;
         if (replay === undefined) return error;

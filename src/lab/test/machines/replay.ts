@@ -13,7 +13,6 @@ import {
   type Reply,
   replyText,
 } from './compare.js';
-import type { ClockOffsets } from './environment.js';
 import type { Command } from './history.js';
 import { Instance, type Maker } from './instance.js';
 
@@ -41,11 +40,12 @@ export class Replay {
   readonly #maker: Maker;
   #last: Command | undefined;
 
-  constructor(maker: Maker, script: Script) {
+  /** With `clockOffsetMs`, the control's clock follows the log and the subject's is shifted. */
+  constructor(maker: Maker, script: Script, clockOffsetMs?: number) {
     this.#maker = maker;
     this.script = script;
-    this.control = this.create();
-    this.subject = this.create();
+    this.control = this.create(clockOffsetMs === undefined ? undefined : 0);
+    this.subject = this.create(clockOffsetMs);
   }
 
   /** The last command that the control applied, as text. */
@@ -53,8 +53,8 @@ export class Replay {
     return this.#last ? `after ${applyText(this.#last)}` : 'before the first command';
   }
 
-  create(clockOffsets?: ClockOffsets): Instance {
-    return new Instance(this.#maker, clockOffsets);
+  create(clockOffsetMs?: number): Instance {
+    return new Instance(this.#maker, clockOffsetMs);
   }
 
   /** Applies a command to the control alone. */

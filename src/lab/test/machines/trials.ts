@@ -5,8 +5,8 @@
 import { untilSettled } from '../../sim/virtual-time.js';
 import { framesText, userFramesOf } from '../calls/call-site.js';
 import { compareReplies, compareSnapshots } from './compare.js';
-import type { Input } from './environment.js';
-import { applyText, queryText, type Replay } from './replay.js';
+import { dayMs, type Input, yearMs } from './environment.js';
+import { applyText, queryText, type Replay, type Script } from './replay.js';
 
 /** The explanation of a failure. */
 export interface Diagnosis {
@@ -17,20 +17,17 @@ export interface Diagnosis {
 }
 
 export interface Trial extends Diagnosis {
-  /** The trial is skipped unless an earlier one saw the state machine use this input. */
-  readonly requires?: Input;
+  /** The input that differs. The trial is skipped unless an earlier one saw that input in use. */
+  readonly varies?: Input;
+  /** Returns the initial offset of the subject's clock from the time in the log. */
+  clockOffsetMs?(script: Script): number;
   run(replay: Replay): void | Promise<void>;
 }
 
 /** Enough for a second piece, if one has 1,024 rows or 64 KiB. */
 const growth = { commands: 2_048, bytes: 2 ** 17, measuredEvery: 32 } as const;
 
-/** A day, an hour, a minute, a second and a millisecond. */
-const laterStartMs = 90_061_001;
-
-const yearMs = 365 * 86_400_000;
-
-/** Lets a timer start further timers, as a debounced function or a countdown does. */
+/** Lets a timer start further timers, as a debounced function does. */
 const timerRounds = 3;
 
 export const differentNodes: Diagnosis = {
@@ -49,9 +46,20 @@ const oldState: Diagnosis = {
   advice: 'Let restore replace all state, also indexes and caches.',
 };
 
-const readsClock: Diagnosis = {
+/** Both instances are treated alike, apart from their random numbers. */
+export const plainReplay: Trial = {
+  mistake: 'apply depends on something outside its instance, such as a variable of the module',
+  advice:
+    'Create all state inside createStateMachine. If a library generates random values, ' +
+    "as uuid, nanoid and SQLite's random() do, pass them in the command instead.",
+  run: applyAlike,
+};
+
+const readsClock: Trial = {
   mistake: 'apply reads the clock or random numbers',
   advice: 'Use context.nowMs and context.random().',
+  varies: 'clock',
+  run: driftClock,
 };
 
 const lateChange: Diagnosis = {
@@ -61,35 +69,20 @@ const lateChange: Diagnosis = {
 
 /** In this order, because a mistake may also fail the trials after its own. */
 export const trials: readonly Trial[] = [
-  {
-    mistake: 'apply depends on something outside its instance, such as a variable of the module',
-    advice: sharedState.advice,
-    run: (replay) => applyAlike(replay, 'A second instance applies the same commands'),
-  },
-  // The control's clock shows the time of each command. The first two offsets put the subject after
-  // and before every deadline, on a random day and hour. The third is between 1 ms and a year.
-  { ...readsClock, run: (replay) => shiftClock(replay, (75 + replay.script.jitter) * yearMs) },
-  {
+  plainReplay,
+  { ...readsClock, clockOffsetMs: () => 0 },
+  // These offsets put the subject after and before the deadlines, on a random day and hour. The
+  // simulated clock starts in 2027, so they reach from 1970 to beyond 2100.
+  ...[0, -57, 75].map((years) => ({
     ...readsClock,
-    requires: 'clock',
-    run: (replay) => shiftClock(replay, -(50 + replay.script.jitter) * yearMs),
-  },
-  {
-    ...readsClock,
-    requires: 'clock',
-    run: (replay) => shiftClock(replay, yearMs ** replay.script.jitter),
-  },
-  {
-    mistake: 'createStateMachine reads the clock or random numbers',
-    advice: 'Each node calls it at each start. Use context.nowMs and context.random() in apply.',
-    run: startLater,
-  },
+    clockOffsetMs: ({ jitter }: Script) => Math.round((years + jitter) * yearMs),
+  })),
   {
     mistake: 'query changes the state',
     advice: 'Only one node runs a query. Make the change in a command, or on a copy.',
     run: answerQuestions,
   },
-  { ...lateChange, run: (replay) => runCallbacks(replay, { restores: false }) },
+  { ...lateChange, varies: 'timer', run: (replay) => runCallbacks(replay, { restores: false }) },
   {
     mistake: 'apply changes the state and then throws',
     advice: 'The caller is told that nothing was done. Check a command before the first change.',
@@ -108,7 +101,8 @@ export const trials: readonly Trial[] = [
   { ...oldState, run: (replay) => lag(replay, 0) },
   { ...oldState, run: (replay) => lag(replay, 1) },
   { ...oldState, run: goBack },
-  { ...lateChange, requires: 'timer', run: (replay) => runCallbacks(replay, { restores: true }) },
+  { ...lateChange, varies: 'timer', run: (replay) => runCallbacks(replay, { restores: true }) },
+  { ...lateChange, run: (replay) => runCallbacks(replay, { restores: false }) },
 ];
 
 /** Returns false if the trial proves nothing, because an idle instance is not stable anyway. */
@@ -130,7 +124,8 @@ export function stayIdle(replay: Replay): boolean {
   return true;
 }
 
-function applyAlike(replay: Replay, event: string): void {
+function applyAlike(replay: Replay): void {
+  const event = 'A second instance applies the same commands';
   for (const round of replay.script.rounds) {
     replay.event = `${event}.`;
     replay.apply(round);
@@ -140,39 +135,41 @@ function applyAlike(replay: Replay, event: string): void {
   replay.apply(replay.script.repeats);
 }
 
-function shiftClock(replay: Replay, exactOffsetMs: number): void {
-  const offsetMs = Math.round(exactOffsetMs);
-  replay.subject.environment.clockOffsets = { apply: offsetMs, snapshot: offsetMs };
-  const when = offsetMs > 0 ? 'later' : 'with its clock set back';
-  applyAlike(replay, `A second instance applies the same commands ${when}`);
+/**
+ * Before each round, the subject's clock gains between 1 ms and two days. Queries are not compared,
+ * because they may report the time.
+ */
+function driftClock(replay: Replay): void {
+  const { script, subject, control } = replay;
+  const event = 'A second instance applies the same commands at a different time';
+  for (const round of [...script.rounds, script.repeats]) {
+    subject.environment.clockOffsetMs += Math.round((2 * dayMs) ** script.jitter);
+    replay.event = `${event}.`;
+    replay.apply(round);
+    replay.event = `${event}, and is ${replay.place}.`;
+    replay.expectSnapshot(control.snapshot());
+  }
 }
 
-/** Promise callbacks also run on the control, so the expected state is read before they do. */
+/**
+ * Promise callbacks also run on the control, so the expected state is read before they do. Queries
+ * are not compared, because they may report metrics that a timer collects.
+ */
 async function runCallbacks(replay: Replay, { restores }: { restores: boolean }): Promise<void> {
   const { script, subject, control } = replay;
+  replay.mayReorder = restores;
   for (const round of script.rounds) {
     replay.apply(round);
-    if (restores) restore(replay, 'An instance');
-    const answers = script.questions.map((one) => [one, control.query(one)] as const);
     const state = control.snapshot();
+    if (restores) subject.restore(state);
     for (let count = 0; count < timerRounds; count += 1) {
       subject.environment.fireTimers();
       await untilSettled();
     }
     replay.event = `An instance's timers and callbacks run ${replay.place}.`;
-    for (const [question, answer] of answers) replay.expectAnswer(question, answer);
     replay.expectSnapshot(state);
   }
   replay.apply(script.repeats);
-}
-
-/** Answers are not compared: they may tell of the instance, such as of its age. */
-function startLater(replay: Replay): void {
-  replay.subject = replay.create({ createStateMachine: laterStartMs });
-  replay.event = 'A second instance starts later, and applies the same commands.';
-  replay.apply(replay.script.rounds.flat());
-  replay.event = `A second instance starts later, and is ${replay.place}.`;
-  replay.expectSnapshot(replay.control.snapshot());
 }
 
 function answerQuestions(replay: Replay): void {

@@ -61,6 +61,12 @@ const mistakes = {
     { apply: 'if (process.uptime() > 86_400) return false;' },
     { apply: 'seat += Date.now();\nuser += Date.now();' },
     { apply: 'user += Date.now();', create: 'open(Math.random());' },
+    {
+      apply: 'const now = Date.now(); if (now - last > 9e5) return; last = now;',
+      create: 'let last;',
+    },
+    { create: 'const year = new Date().getFullYear();', apply: 'user += year;' },
+    { restore: 'if (holds.A1?.untilMs < Date.now()) delete holds.A1;' },
     { create: 'holds.day = new Date().toDateString();' },
     { snapshot: 'return Buffer.from(JSON.stringify([holds, Date.now()]))' },
   ],
@@ -71,10 +77,12 @@ const mistakes = {
     { apply: 'setImmediate(() => delete holds[seat]);' },
     { apply: 'setInterval(() => holds[seat]?.untilMs < Date.now() && delete holds[seat], 9e5);' },
     { create: 'setInterval(() => { holds = {}; }, 900_000).unref();' },
+    { apply: 'setInterval(() => performance.now() > start + 9e5 && delete holds[seat], 6e4);' },
     { restore: 'setTimeout(() => { holds = {}; }, 900_000);' },
   ],
   'The random number is drawn': [
     { apply: 'user += randomUUID();', create: 'open(Math.random());' },
+    { apply: 'if (Math.random() < 0.02) return false;' },
     { create: 'holds.salt = Math.random();' },
     { create: 'const salt = Math.random();', apply: 'user += salt;' },
     { snapshot: 'return Buffer.from(JSON.stringify([holds, randomUUID()]))' },
@@ -85,11 +93,10 @@ for (const [event, variants] of Object.entries(mistakes)) {
   sized(`a failure names the responsible line: ${event} @slow`, async (t) => {
     for (const code of variants.slice(0, times(1, variants.length))) {
       const { options, at } = seatsWith(t, code);
-      t.log(code);
 
       const { message } = await failureOf(options, reserve);
 
-      t.regex(message, new RegExp(`${event} ${at}`));
+      t.regex(message, new RegExp(`${event} ${at}`), JSON.stringify(code));
     }
   });
 }
@@ -109,6 +116,13 @@ test('a change in a promise callback is found @slow', async (t) => {
   t.regex((await failureOf(options, reserve)).message, /a callback changes the state after/);
 });
 
+test('a query that draws a random number for a log is still compared @slow', async (t) => {
+  const query = 'log(Math.random()); return count';
+  const { options } = seatsWith(t, { create: 'let count = 0;', apply: 'count += 1;', query });
+
+  t.regex((await failureOf(options, reserve)).message, /snapshot lacks a part of the state/);
+});
+
 const open = 'open(Math.random());';
 const harmless = [
   { create: open, restore: open, apply: open, snapshot: open },
@@ -116,6 +130,9 @@ const harmless = [
   { create: 'let file;', query: `file ??= !${open}`, snapshot: `file ??= !${open}` },
   { apply: 'clearTimeout(setTimeout(() => delete holds[seat], 100));' },
   { create: 'setInterval(() => log(Date.now(), holds), 1_000).unref();' },
+  { create: 'let ticks = 0; setInterval(() => ticks++, 1_000).unref();', query: 'return ticks' },
+  // A rolling metric loops over the elapsed time, so one instance must not see years go by.
+  { create: 'const born = Date.now();', apply: 'if (Date.now() - born > 1e10) throw 0;' },
   { create: 'const id = randomUUID();', query: 'return [id, holds]' },
   { query: 'return holds[seat]?.untilMs > Date.now() && Math.random()' },
 ];

@@ -83,3 +83,17 @@ for (const [mistake, source, right, wrong] of [
     t.regex(message, new RegExp(`is (read|drawn) at .*seats\\.mjs:${line}:`));
   });
 }
+
+test.serial('the search for a mistake never opens one sql.js file twice', async (t) => {
+  const source = onSqlite
+    .replace('class Seats {', 'export const names = []; $& #count = 0;')
+    .replace('constructor() {', '$& names.push(this.#state.db.filename);')
+    .replace('=== 1;', '=== 1 || ++this.#count;');
+  const stateMachine = await moduleOf(t, source);
+
+  const { message } = await failureOf({ stateMachine, retry: true }, reserve);
+
+  const { names } = await import(stateMachine.href);
+  t.regex(message, /snapshot lacks a part of the state/);
+  t.is(new Set(names).size, names.length);
+});
