@@ -10,13 +10,7 @@
 import { isUint8Array } from 'node:util/types';
 import { RaftError } from '../errors.js';
 import { copyFields, fieldNames, isPlain, isRecord, isValueObject } from '../options/fields.js';
-import {
-  checkOption,
-  invalidOption,
-  invalidValue,
-  isList,
-  type Option,
-} from '../options/options.js';
+import { checkOption, invalidOption, invalidValue, type Option } from '../options/options.js';
 import { keyText } from '../protocol/key-text.js';
 import { afterPrefix } from '../protocol/prefix.js';
 import { isWellFormed, leastByteLength, utf8Of } from '../protocol/text.js';
@@ -43,16 +37,6 @@ export function checkedKeyText(key: unknown, options: KeyOptions): string {
   const isShort = key.length > 0 && 3 * key.length <= (options.keyBytesMax ?? keyBytesMaxDefault);
   if (!isShort || !isWellFormed(key)) keyBytes(key, options);
   return key;
-}
-
-/** The keys of `getMany`. A generator may reuse its buffer, so bytes are copied as they are yielded. */
-export function keyList(keys: Iterable<Key>, options: KeyOptions): readonly Key[] {
-  const copy = (key: Key): Key => (typeof key === 'string' ? key : keyBytes(key, options));
-  const accept = (): Key[] | undefined => {
-    if (Array.isArray(keys)) return Array.from(keys);
-    return isList(keys) ? Array.from(keys, copy) : undefined;
-  };
-  return checkOption({ expected: 'a list of keys', accept }, 'keys', keys);
 }
 
 /** How to check a key. */

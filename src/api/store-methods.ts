@@ -8,7 +8,7 @@
  */
 
 import { type ErrorCode, isRaftError } from '../errors.js';
-import { checkOption, copyOptions } from '../options/options.js';
+import { anyList, checkOption, copyOptions } from '../options/options.js';
 import { storeClasses } from '../runtime/simulated.js';
 import { cleanUp } from '../time/clean-up.js';
 import type { Clock } from '../time/clock.js';
@@ -36,7 +36,7 @@ import { Contention } from './contention.js';
 import { Deadlines } from './deadlines.js';
 import { type EngineBounds, engineBounds } from './engine-bounds.js';
 import { KeyLocks, type Observation } from './key-locks.js';
-import { fieldsOfRange, keyBytes, keyList, spanOfKey, spanOfRange } from './key-range.js';
+import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.js';
 import { Nesting } from './nesting.js';
 import type {
   CommitCall,
@@ -234,7 +234,7 @@ export abstract class StoreMethods implements BalsaStore {
     options?: api.ReadOptions,
   ): Promise<(T | undefined)[]> {
     const call = checkOption(this.common.options.read, '', options);
-    const list = keyList(keys, this.common);
+    const list = checkOption(anyList<Key>('keys'), 'keys', keys);
     const spans = list.map((key) => spanOfKey(keyBytes(key, this.common)));
     const read = (left: CheckedRead): Promise<unknown[]> => this.#valuesAt(spans, left);
     const values = call.revision === 0 ? this.#despite('RAFT_COMPACTED', call, read) : read(call);

@@ -12,7 +12,7 @@
  */
 
 import { isRaftError, type RaftError } from '../errors.js';
-import { checkOption, invalidOption, refuseExtra } from '../options/options.js';
+import { anyList, checkOption, invalidOption, refuseExtra } from '../options/options.js';
 import { step } from './atomic.js';
 import type {
   BalsaTransaction,
@@ -24,7 +24,7 @@ import type { CheckedCall, MethodOptions, ReadCall } from './call-options.js';
 import { checkValue } from './codec.js';
 import type { EngineBounds } from './engine-bounds.js';
 import { type KeyLocker, type Observation, observationOf } from './key-locks.js';
-import { checkedKeyText, isEmptySpan, keyBytes, keyList, keyText, spanOfKey } from './key-range.js';
+import { checkedKeyText, isEmptySpan, keyBytes, keyText, spanOfKey } from './key-range.js';
 import type { Page, PageQuery, RawEntry } from './operation.js';
 import { optionalRead, optionalWrite } from './optional-read.js';
 import { type Hold, type Holder, oneEntry, pagesOf, type ReadPage } from './pages.js';
@@ -190,7 +190,7 @@ export class TransactionRun implements BalsaTransaction {
   }
 
   async getMany<T = Value>(keys: Iterable<Key>): Promise<(T | undefined)[]> {
-    const list = keyList(keys, this.#engine);
+    const list = checkOption(anyList<Key>('keys'), 'keys', keys);
     return await Promise.all(list.map((key) => this.get<T>(key)));
   }
 

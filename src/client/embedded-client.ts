@@ -15,7 +15,7 @@ import type { Watch } from '../api/balsa-store.js';
 import type { CheckedCall, CheckedLease, ReadCall } from '../api/call-options.js';
 import { checkValue } from '../api/codec.js';
 import type { Observation } from '../api/key-locks.js';
-import { keyList, watchedSpanOf } from '../api/key-range.js';
+import { watchedSpanOf } from '../api/key-range.js';
 import type {
   CommitCall,
   CommitResult,
@@ -29,7 +29,7 @@ import type * as api from '../api/store.js';
 import type { Key, KeyRange } from '../api/store.js';
 import { StoreMethods } from '../api/store-methods.js';
 import type { StoreSize } from '../memory/size-board.js';
-import { checkOption, whole } from '../options/options.js';
+import { anyList, checkOption, type Option, whole } from '../options/options.js';
 import { op } from '../protocol/command.js';
 import { outcome } from '../protocol/outcome.js';
 import { EncodedValue, type Value } from '../protocol/value.js';
@@ -57,6 +57,7 @@ import { CommitSender } from './writes/commit-sender.js';
 
 type BatchCall = CommitCall & Partial<ReadCall> & Begun;
 
+const listOfKeys: Option<readonly Key[]> = anyList('keys');
 const compactable = whole({ min: 1 });
 
 export class EmbeddedClient extends StoreMethods implements Client {
@@ -190,7 +191,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   ): Promise<(T | undefined)[]> {
     try {
       const call = checkOption(this.common.options.read, '', options);
-      const list = keyList(keys, this.common);
+      const list = checkOption(listOfKeys, 'keys', keys);
       if (list.length === 0) return this.#core.memory.noValues();
       const mayLook = !this.isClosed && !this.#messages.isNeededFor(call);
       // Bytes are copied, because the read may wait.

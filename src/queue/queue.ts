@@ -6,12 +6,12 @@ import { isRaftError, RaftError } from '../errors.js';
 import { nowMs } from '../feature/ambient.js';
 import { boundsOf, type CheckedChange, changeOf, nameOption } from '../feature/arguments.js';
 import {
+  anyList,
   callback,
   checkOption,
   group,
   invalidOption,
   invalidValue,
-  isList,
 } from '../options/options.js';
 import { Adder, type NewJob } from './adder.js';
 import type {
@@ -29,7 +29,6 @@ import { isPending, workerPath } from './keys.js';
 import type { Ledger, StoredJob, WorkerRecord } from './ledger.js';
 import { metricsOf } from './metrics.js';
 import * as tables from './options.js';
-import type { SizedBody } from './records.js';
 import { Replacer } from './replacer.js';
 import { endOf, resultOf } from './results.js';
 import { changeRules, ignoredBy, isCurrent, isOld, readRules, refuseOldWorkers } from './rules.js';
@@ -73,18 +72,18 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     if (extra !== undefined) throw invalidValue('the third argument', extra, 'add(data, options)');
     const call = checkOption(known.add, '', options);
     const { id, replace, tx } = call;
-    const jobs = newJobs([this.#ledger.records.bodyOf(data, call)], call, id);
-    if (!replace) return this.#add(jobs, call).then(first);
+    if (!replace) return this.#add(this.#newJobs([data], call, id), call).then(first);
     if (id === undefined)
       throw invalidOption('id', 'is missing beside replace', 'the id to replace');
-    const job = jobs[0] as NewJob;
+    const job = this.#newJobs([data], call, id)[0] as NewJob;
     await this.#limit.run((one) => this.#replacer.replace(id, job, tx, one), boundsOfAdd(call));
     return { id, added: true };
   }
 
   async addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
+    const all = checkOption(anyList<T>('the data of each job'), 'list', list);
     const call = checkOption(known.addMany, '', options);
-    return (await this.#add(newJobs(this.#bodiesOf(list, call), call), call)).map(({ id }) => id);
+    return (await this.#add(this.#newJobs(all, call), call)).map(({ id }) => id);
   }
 
   work(
@@ -229,20 +228,24 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
     return this.#limit.run((call) => this.#adder.add(jobs, options.tx, call), boundsOfAdd(options));
   }
 
-  /** Copies each item before it takes the next one, because a generator may reuse its object. */
-  #bodiesOf(list: Iterable<T>, call: tables.CheckedAddMany): SizedBody[] {
-    const bodyOf = (data: T, at: number): SizedBody => {
+  #newJobs(list: readonly T[], call: tables.CheckedAddMany, id?: string): NewJob[] {
+    const { priority, delayMs } = call;
+    const [addedAt, isDelayed] = [nowMs(), delayMs > 0];
+    const fields = {
+      addedAt,
+      ...(id !== undefined && { id }),
+      ...(isDelayed && { dueAt: addedAt + delayMs }),
+    };
+    return list.map((data, at) => {
       try {
-        return this.#ledger.records.bodyOf(data, call);
+        const { body, bytes } = this.#ledger.records.bodyOf(data, call);
+        return { body, bytes, priority, fields, isDelayed };
       } catch (error) {
-        if ((Array.isArray(list) && list.length === 1) || !isRaftError(error)) throw error;
+        if (list.length === 1 || !isRaftError(error)) throw error;
         const details = { ...error.details, index: at };
         throw new RaftError(error.code, `list[${at}]: ${error.message}`, { details });
       }
-    };
-    const accept = (): SizedBody[] | undefined =>
-      isList(list) ? Array.from(list, bodyOf) : undefined;
-    return checkOption({ expected: 'a list of the data of each job', accept }, 'list', list);
+    });
   }
 
   #edit(
@@ -257,17 +260,6 @@ export class StoreQueue<T, R> implements BalsaQueue<T, R> {
       return await editWithin({ tx, signal: call.signal }, ledger, id, decideIn(ledger));
     }, bounds);
   }
-}
-
-function newJobs(bodies: readonly SizedBody[], call: tables.CheckedAddMany, id?: string): NewJob[] {
-  const { priority, delayMs } = call;
-  const [addedAt, isDelayed] = [nowMs(), delayMs > 0];
-  const fields = {
-    addedAt,
-    ...(id !== undefined && { id }),
-    ...(isDelayed && { dueAt: addedAt + delayMs }),
-  };
-  return bodies.map(({ body, bytes }) => ({ body, bytes, priority, fields, isDelayed }));
 }
 
 /** The living worker that runs the job, if one does. */

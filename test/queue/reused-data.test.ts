@@ -2,10 +2,14 @@
 import test from 'ava';
 import { virtually } from './helpers.js';
 
-test.serial('addMany accepts a generator that reuses its object', (t) =>
+test.serial('addMany accepts a generator that fills in an object after yielding it', (t) =>
   virtually(async ({ queue }) => {
     function* rows() {
-      for (const row = { n: 1 }; row.n <= 2; row.n += 1) yield row;
+      for (const n of [1, 2]) {
+        const row = { n: 0 };
+        yield row;
+        row.n = n;
+      }
     }
 
     await queue.addMany(rows());

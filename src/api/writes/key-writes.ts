@@ -4,7 +4,7 @@ import { step } from '../atomic.js';
 import { isOnceKey, type MethodOptions, timeToLive, type WriteCall } from '../call-options.js';
 import { checkValue } from '../codec.js';
 import { deletedSpanOf, isRange, type KeyOptions, keyBytes, spanOfKey } from '../key-range.js';
-import { lastValues, YieldedValue } from '../last-values.js';
+import { lastValues } from '../last-values.js';
 import type { StoreOperation } from '../operation.js';
 import type * as api from '../store.js';
 import type { Key, KeyRange, Value } from '../store.js';
@@ -162,7 +162,7 @@ export class KeyWrites {
   encode(value: Value): Uint8Array {
     const { codec, valueBytesMax, outstanding } = this.#engine;
     outstanding.admit();
-    return YieldedValue.is(value) ? value.bytes() : codec.encode(value, valueBytesMax);
+    return codec.encode(value, valueBytesMax);
   }
 
   #endAfter(key: Key, ttlMs: number | undefined, options?: api.WriteOptions): Promise<boolean> {

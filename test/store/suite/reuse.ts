@@ -1,12 +1,6 @@
 /** A program may reuse its arguments as soon as a call returns, and may modify any result. */
 import { all, type Fact } from './stage.js';
 
-/** Yields one buffer, which holds each of these one-byte keys in turn. */
-function* inOneBuffer(keys: string): Generator<Buffer> {
-  const buffer = Buffer.alloc(1);
-  for (const key of keys) yield buffer.fill(key);
-}
-
 /** Each calls `reuse` right after the call that takes the key and the value. */
 const writes = {
   set: (store, key, value, reuse) => reuse(store.set(key, value)),
@@ -27,7 +21,6 @@ async function inBoth(store, read): Promise<void> {
 
 export function testReuse(fact: Fact): void {
   testReusedArguments(fact);
-  testReusedItems(fact);
 
   fact(
     'each read and each watch gets its own copy of a value',
@@ -95,26 +88,5 @@ function testReusedArguments(fact: Fact): void {
     options.signal = AbortSignal.abort();
 
     t.false(await isAborted);
-  });
-}
-
-function testReusedItems(fact: Fact): void {
-  fact('setMany accepts a generator that reuses its key and its value', async (t, { store }) => {
-    function* entries() {
-      const value = { name: '' };
-      for (const key of inOneBuffer('ab')) yield [key, Object.assign(value, { name: `${key}` })];
-    }
-
-    await store.setMany(entries());
-
-    t.deepEqual(await store.getMany(['a', 'b']), [{ name: 'a' }, { name: 'b' }]);
-  });
-
-  fact('getMany accepts a generator that reuses its key', async (t, { store }) => {
-    await store.setMany(Object.entries({ a: 1, b: 2 }));
-
-    await inBoth(store, async (reader) =>
-      t.deepEqual(await reader.getMany(inOneBuffer('ab')), [1, 2]),
-    );
   });
 }
