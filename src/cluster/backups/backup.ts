@@ -73,10 +73,15 @@ export async function exportSnapshot(
       return await exportAt(parts.assembly, { nodeId, minIndex, target }, deadline.signal);
     } catch (error) {
       deadline.throwIfReached();
-      // The state machine would fail on the next leader too, and stop that node as well.
-      const failure = parts.assembly.failures.get(nodeId);
-      if (failure?.code === 'RAFT_MACHINE_FAILED') throw failure.error;
       if (!passing.some((code) => isRaftError(error, code))) throw error;
+    }
+    const failure = parts.assembly.failures.get(nodeId);
+    if (failure?.code === 'RAFT_MACHINE_FAILED') {
+      // That node has stopped. Unlike the wait for a leader, a read fails fast if too few are left.
+      await parts.client.readIndex(left()).catch(() => {
+        signal?.throwIfAborted();
+        throw failure.error;
+      });
     }
     await sleep(limitClock, backoff.next(), { signal: deadline.signal });
   }

@@ -75,11 +75,11 @@ test('a promise from restore stops the start, and the data stays intact', async 
   t.like(await cluster.submit(1), { result: 101 });
 });
 
-test('an export reports a promise from snapshot, and does not try the other nodes', async (t) => {
-  await using cluster = await open(sumWith('snapshot: late'), { size: 3 });
-  const file = `${directoryOf(t)}/export.balsa`;
+test('an export reports a promise from snapshot instead of timing out', async (t) => {
+  for (const size of [1, 3]) {
+    await using cluster = await open(sumWith('snapshot: late'), { size });
+    const file = `${directoryOf(t)}/export.balsa`;
 
-  await t.throwsAsync(cluster.exportSnapshot(file, { timeoutMs: 20_000 }), naming('snapshot'));
-
-  t.like(await cluster.submit(1, { once: 'key' }), { result: 1 });
+    await t.throwsAsync(cluster.exportSnapshot(file, { timeoutMs: 20_000 }), naming('snapshot'));
+  }
 });
