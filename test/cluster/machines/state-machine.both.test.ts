@@ -244,7 +244,7 @@ test.serial(
     ]);
     await t.throwsAsync(cluster.submit({ kind: 'throw' }), { message: /as it was told/ });
     await t.throwsAsync(cluster.query('throw'), { message: /no answer to that/ });
-    await t.throwsAsync(cluster.submit({ kind: 'promise' }), { message: /Promise.*cloned/ });
+    await t.throwsAsync(cluster.submit({ kind: 'promise' }), { message: /must be synchronous/ });
     t.deepEqual(await cluster.query('state'), { total: 1, entries: 3 });
     await cluster.waitForConverged();
   },

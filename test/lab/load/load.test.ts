@@ -448,7 +448,7 @@ test('Zipf keys are drawn in proportion to 1 / rank', async (t) => {
 
 test('a workload that never waits lets timers run, and gets each id once @slow', async (t) => {
   const ids = new Set();
-  const caller = { store: undefined, prng: new Prng(1), loadId: 1 };
+  const caller = { store: {}, prng: new Prng(1), loadId: 1 };
   const customCall = customCallOf(async (_, { id }) => ids.add(id), caller);
 
   const report = await runLoad({
