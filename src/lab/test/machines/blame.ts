@@ -48,7 +48,8 @@ export async function blame(failed: FailedTrial): Promise<Diagnosis> {
   const mayBeChance = hasPassed || failed.trial === plainReplay;
   if (libraryDraw === undefined || !mayBeChance) return failed.trial;
   const location = framesText('One possible cause is the random number drawn', libraryDraw.frames);
-  return { ...plainReplay, location };
+  const mistake = `${libraryDraw.caller} uses random numbers from a library, or the state depends on a variable of the module`;
+  return { mistake, location, advice: plainReplay.advice };
 }
 
 /** A library may need unique random numbers (`random-numbers.ts`), so they are never repeated. */

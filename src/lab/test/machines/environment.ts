@@ -25,7 +25,10 @@ export interface Inputs {
 export const dayMs = 86_400_000;
 export const yearMs: number = 365 * dayMs;
 
-/** By default, deadlines have passed, so a `query` or `restore` that deletes expired data does so. */
+/**
+ * The clock offset in trials that do not vary the clock. Most deadlines have passed by then, which
+ * exposes a `query` or `restore` that deletes expired data.
+ */
 const defaultOffsetMs = 3 * yearMs;
 
 const nothing: Disposable = { [Symbol.dispose]: () => {} };
@@ -43,6 +46,7 @@ export class Environment implements Surroundings {
   readonly #timers = new Set<() => void>();
   #caller: MachineFunction = 'createStateMachine';
   #logTimeMs = firstCalendarMs;
+  #latestLogTimeMs = firstCalendarMs;
   #pinnedRandom: Prng | undefined;
 
   constructor(inputs: Inputs, clockOffsetMs: number = defaultOffsetMs) {
@@ -51,12 +55,13 @@ export class Environment implements Surroundings {
   }
 
   /**
-   * Calls a function of the state machine in this environment. Only commands have a time in the log.
-   * All queries see the same time, so that their results may include it.
+   * Calls a function of the state machine in this environment. The clock never goes back, except
+   * that all queries see the same time, so that their results may include it.
    */
   run<T>(caller: MachineFunction, call: () => T, logTimeMs: number = firstCalendarMs): T {
     this.#caller = caller;
-    this.#logTimeMs = logTimeMs;
+    this.#latestLogTimeMs = Math.max(this.#latestLogTimeMs, logTimeMs);
+    this.#logTimeMs = caller === 'query' ? logTimeMs : this.#latestLogTimeMs;
     this.#pinnedRandom = undefined;
     this.hasDrawnRandom = false;
     return within(this, call);
@@ -65,6 +70,11 @@ export class Environment implements Surroundings {
   /** Runs each pending timer once, regardless of its delay. Timers never fire otherwise. */
   fireTimers(): void {
     for (const timer of [...this.#timers]) if (this.#timers.delete(timer)) orNothing(timer);
+  }
+
+  /** Advances the clock as far as timers have advanced that of another instance. */
+  catchUpWith(other: Environment): void {
+    this.#latestLogTimeMs = other.#latestLogTimeMs;
   }
 
   nowMs(): number {

@@ -53,7 +53,8 @@ export class Instance {
   }
 
   query(question: Buffer): Reply {
-    // A database that is opened on first use needs a unique random name, which a query cannot draw.
+    // A state machine may open its database on first use, under a random name. Queries get the same
+    // random numbers on all instances, so a snapshot is taken to make that first use.
     if (this.#isUnused && this.#maker.usedInputs.has('random')) this.snapshot();
     return this.#reply('query', () => this.#machine.query(decode(question)));
   }

@@ -47,7 +47,12 @@ export function withComparableQueries(script: Script, maker: Maker): Script {
   const other = new Instance(maker);
   let { questions } = script;
   for (const round of script.rounds) {
-    for (const instance of [one, other]) for (const command of round) instance.apply(command);
+    for (const command of round) {
+      one.apply(command);
+      // From here on, a difference could be a mistake in `apply`.
+      if (one.environment.hasDrawnRandom) return { ...script, questions };
+      other.apply(command);
+    }
     questions = questions.filter(
       (question) => compareReplies(one.query(question), other.query(question)) === 'equal',
     );

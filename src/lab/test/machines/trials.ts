@@ -166,6 +166,7 @@ async function runCallbacks(replay: Replay, { restores }: { restores: boolean })
       subject.environment.fireTimers();
       await untilSettled();
     }
+    control.environment.catchUpWith(subject.environment);
     replay.event = `An instance's timers and callbacks run ${replay.place}.`;
     replay.expectSnapshot(state);
   }

@@ -83,6 +83,11 @@ const mistakes = {
   'The random number is drawn': [
     { apply: 'user += randomUUID();', create: 'open(Math.random());' },
     { apply: 'if (Math.random() < 0.02) return false;' },
+    {
+      apply: 'token = randomUUID();',
+      create: 'let token; open(Math.random());',
+      query: 'return token',
+    },
     { create: 'holds.salt = Math.random();' },
     { create: 'const salt = Math.random();', apply: 'user += salt;' },
     { snapshot: 'return Buffer.from(JSON.stringify([holds, randomUUID()]))' },
@@ -133,6 +138,7 @@ const harmless = [
   { create: 'let ticks = 0; setInterval(() => ticks++, 1_000).unref();', query: 'return ticks' },
   // A rolling metric loops over the elapsed time, so one instance must not see years go by.
   { create: 'const born = Date.now();', apply: 'if (Date.now() - born > 1e10) throw 0;' },
+  { create: 'let last = 0;', apply: 'if (start < last) throw 0; last = start;' },
   { create: 'const id = randomUUID();', query: 'return [id, holds]' },
   { query: 'return holds[seat]?.untilMs > Date.now() && Math.random()' },
 ];
