@@ -1,5 +1,7 @@
 /** Joins the runs of a point: rates and percentiles by their median, and counts by their sum. */
 import { type Spread, spreadOf } from '../../src/format/spread.js';
+import type { Downtime } from '../../src/lab/load/downtime.js';
+import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import { roundRate, sum } from '../../src/lab/load/windows.js';
 import { baselineOf, type Throughput } from './run.js';
 
@@ -7,6 +9,10 @@ type Range = Pick<Spread, 'min' | 'median' | 'max'>;
 
 export interface JoinedRuns extends Throughput {
   readonly runs: number;
+  /** How long writes were unavailable, over the runs. Absent without faults or without writes. */
+  readonly downtimeMs?: Readonly<Record<'p50' | 'p99' | 'max', number>>;
+  /** The runs that ended before writes recovered. If there are any, `downtimeMs` is a lower bound. */
+  readonly unrecoveredRuns?: number;
   readonly spread: {
     readonly opsPerSecond: Range;
     readonly latencyMicros: Readonly<Record<'p50' | 'p99', Range>>;
@@ -25,10 +31,14 @@ export function joinRuns(runs: readonly Throughput[]): JoinedRuns {
   const all = <Name extends keyof Throughput>(name: Name): Throughput[Name][] =>
     runs.map((run) => run[name]);
   const [latencies, verdicts] = [all('latencyMicros'), all('verified')];
+  const reads = runs.flatMap((run) => run.readLatencyMicros ?? []);
+  const writes = runs.flatMap((run) => run.writeLatencyMicros ?? []);
   const joined: Throughput = {
     ...first,
     opsPerSecond: roundRate(median(all('opsPerSecond'))),
-    latencyMicros: { ...fieldsBy(median, latencies), max: fieldsBy(largest, latencies).max },
+    latencyMicros: joinLatencies(latencies),
+    ...(reads.length > 0 && { readLatencyMicros: joinLatencies(reads) }),
+    ...(writes.length > 0 && { writeLatencyMicros: joinLatencies(writes) }),
     cpuSeconds: sum(all('cpuSeconds')),
     seconds: sum(all('seconds')),
     rssBytes: largest(all('rssBytes')),
@@ -52,8 +62,23 @@ export function joinRuns(runs: readonly Throughput[]): JoinedRuns {
   return {
     ...joined,
     baseline: first.baseline && baselineOf(joined, first.baseline),
+    ...joinDowntimes(runs.flatMap((run) => run.downtimeSamples ?? [])),
     runs: runs.length,
     spread: { opsPerSecond: rangeOf(all('opsPerSecond')), latencyMicros },
+  };
+}
+
+function joinLatencies(runs: readonly LatencyMicros[]): LatencyMicros {
+  return { ...fieldsBy(median, runs), max: fieldsBy(largest, runs).max };
+}
+
+function joinDowntimes(samples: readonly Downtime[]): Partial<JoinedRuns> {
+  if (samples.length === 0) return {};
+  const { median: p50, p99, max } = spreadOf(samples.map(({ ms }) => ms));
+  return {
+    downtimeMs: { p50, p99, max },
+    downtimeSamples: samples,
+    unrecoveredRuns: samples.filter(({ isLowerBound }) => isLowerBound).length,
   };
 }
 

@@ -21,8 +21,8 @@ interface Compiler {
 }
 
 export class Modules implements Disposable {
-  /** What any thread can import. */
-  readonly urls: { machine?: string; workload?: string } = {};
+  /** What any thread can import, and the machine's own `name` (empty if it has none). */
+  readonly urls: { machine?: string; workload?: string; machineName?: string } = {};
   #directory: ScratchDirectory | undefined;
 
   /** Rejects with `RAFT_INVALID_OPTION`. */
@@ -54,7 +54,8 @@ export class Modules implements Disposable {
       this.#directory ??= new ScratchDirectory();
       url = await compile(compiler, file, join(this.#directory.path, `${kind}.mjs`));
     }
-    await kinds[kind].load(url);
+    const { name = '' } = await kinds[kind].load(url);
+    if (kind === 'machine') this.urls.machineName = name;
     return url;
   }
 

@@ -42,6 +42,9 @@ export function notesOf(point: Point, run: Throughput): string[] {
       : 'No short cut after a crash: the nodes find it by their election timeout.';
     notes.push(reads[readMode], crashes);
   }
+  if (run.downtimeSamples?.some(({ isLowerBound }) => isLowerBound)) {
+    notes.push('Writes had not recovered when a run ended, so the downtime is a lower bound.');
+  }
   if (limit !== undefined) notes.push(limits[limit]);
   if (run.cpu.otherProcesses > 0.25) {
     notes.push('Other processes took more than a quarter of the CPUs.');

@@ -117,6 +117,7 @@ export function loadOf(
     readOptions: isWeak ? { consistency: readMode } : undefined,
     hasTimeline: fault !== undefined,
     workloadUrl: urls.workload,
+    machineName: urls.machineName,
   };
 }
 

@@ -106,7 +106,7 @@ export class Sweep {
     const { cluster, signal } = testbed;
     if (urls.workload !== undefined) {
       const trial = { store: cluster.client, seed, timeoutMs: cluster.options.requestTimeoutMs };
-      await untilAborted(tryWorkload(urls.workload, { ...loadOf(point), ...trial }), signal);
+      await untilAborted(tryWorkload(urls.workload, { ...loadOf(point, urls), ...trial }), signal);
     }
     tell(0.05, 'warming up');
     const sharers = [...this.#runs.keys()].filter((one) => testbedKey(one) === key);

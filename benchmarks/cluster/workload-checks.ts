@@ -31,11 +31,19 @@ export async function tryWorkload(url: string, trial: Trial): Promise<void> {
   const attempt = (left: number): Promise<unknown> =>
     call('key0', new Uint8Array(valueBytes), readRatio === 1).catch((cause: unknown) => {
       if (left > 1) return attempt(left - 1);
-      const hint = Object(cause).code === 'RAFT_WRONG_MACHINE' ? ', with --machine for submit' : '';
+      const isWrongMachine = Object(cause).code === 'RAFT_WRONG_MACHINE';
+      const expected = isWrongMachine ? machineAdvice(trial) : 'a call that succeeds';
       const found = `has failed in each of its first ${trials} calls: ${thrownText(cause)}`;
-      throw invalidOption('--workload', found, `a call that succeeds${hint}`, cause);
+      throw invalidOption('--workload', found, expected, cause);
     });
   await within(2 * timeoutMs, attempt(trials));
+}
+
+function machineAdvice({ machineName }: Trial): string {
+  if (machineName === undefined) return 'a state machine, given with --machine';
+  if (machineName === '')
+    return 'store.submit or store.query, because the machine has no name property';
+  return `store.machine('${machineName}'), store.submit or store.query`;
 }
 
 /** These clients, which reject with `RAFT_INVALID_OPTION` instead of waiting for ever. */

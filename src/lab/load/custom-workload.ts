@@ -5,6 +5,7 @@ import type { Prng } from '../../prng.js';
 import { isThenable } from '../../runtime/promises.js';
 import { nextTurn } from '../../time/clock.js';
 import type { CustomCall, LoadTarget } from './load.js';
+import { aliasMachine } from './machine-alias.js';
 
 /** What the load has drawn for one call. */
 interface Draw {
@@ -24,6 +25,7 @@ interface Caller {
   readonly store: LoadTarget;
   readonly prng: Prng;
   readonly loadId: number;
+  readonly machineName?: string | undefined;
   readonly readOptions?: ReadOptions | undefined;
 }
 
@@ -40,9 +42,10 @@ export async function importWorkload(url: string): Promise<CustomWorkload> {
 
 export function customCallOf(
   workload: CustomWorkload,
-  { store, prng, loadId, readOptions }: Caller,
+  { store, prng, loadId, readOptions, machineName }: Caller,
 ): CustomCall {
   bindMethods(store);
+  if (machineName) aliasMachine(store, machineName);
   const own = prng.fork('workload');
   const random = (): number => own.next();
   let [serial, callsInTurn] = [0, 0];

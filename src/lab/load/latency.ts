@@ -41,6 +41,13 @@ export function countLatency({ fine, coarse }: LatencyCounts, latencyMs: number,
   }
 }
 
+export function addLatencies(one: LatencyCounts, other: LatencyCounts): LatencyCounts {
+  return {
+    fine: one.fine.map((times, at) => times + (other.fine[at] ?? 0)),
+    coarse: one.coarse.map((times, at) => times + (other.coarse[at] ?? 0)),
+  };
+}
+
 /** The percentiles of all counts together. */
 export function summarizeLatencies(all: readonly LatencyCounts[]): LatencyMicros {
   const counted = all.flatMap(({ fine, coarse }) => [

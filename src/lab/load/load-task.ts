@@ -15,6 +15,8 @@ export interface LoadSpec
     Pick<LoadOptions, 'readOptions' | 'hasTimeline'> {
   /** The URL of a module that makes the calls. Default: sets and gets. */
   readonly workloadUrl?: string | undefined;
+  /** The `name` of the cluster's state machine: empty if it has none, absent without a machine. */
+  readonly machineName?: string | undefined;
 }
 
 /** One client's load, for a thread of a pool. */

@@ -26,7 +26,8 @@ import {
 } from '../../options/options.js';
 import type { Prng } from '../../prng.js';
 import { type Clock, systemClock, type Timer } from '../../time/clock.js';
-import { countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
+import { type WriteGap, WriteGaps } from './downtime.js';
+import { addLatencies, countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
 import { acknowledge, emptyLedger, type LoadLedger, stampBytes, writeStamp } from './ledger.js';
 import { thrownText } from './thrown-text.js';
 import { countDone, countWait, emptyTimeline, type TimelineCounts } from './timeline.js';
@@ -71,7 +72,7 @@ export interface LoadOptions extends Partial<LoadSize> {
   readonly readOptions?: ReadOptions | undefined;
   /** Makes each call instead of a set or a get. The ledger then stays empty. */
   readonly customCall?: CustomCall | undefined;
-  /** Whether the report has a timeline. That needs `seconds`. Default false. */
+  /** Whether the report has a timeline and `writeGaps`. That needs `seconds`. Default false. */
   readonly hasTimeline?: boolean;
   /** Draws the keys, and which calls are reads. Default: every key is written in turn. */
   readonly prng?: Prng;
@@ -93,6 +94,12 @@ export interface LoadReport {
   readonly seconds: number;
   /** Of the calls in `operations`, those that failed, and those that were due but found no slot. */
   readonly latencies: LatencyCounts;
+  /** The reads among `latencies`. Absent if there were none. */
+  readonly readLatencies?: LatencyCounts | undefined;
+  /** The writes among `latencies`. Absent if there were none. */
+  readonly writeLatencies?: LatencyCounts | undefined;
+  /** The input for `downtimeOf`. */
+  readonly writeGaps?: readonly WriteGap[] | undefined;
   readonly timeline?: TimelineCounts | undefined;
   /** Calls that failed, by code or by what was said, in all of the run. */
   readonly errors: Readonly<Record<string, number>>;
@@ -159,13 +166,15 @@ class Load {
   readonly #timeline: TimelineCounts | undefined;
   readonly #drawKey: (() => number) | undefined;
   readonly #size: LoadSize;
-  readonly #latencies = emptyLatencies();
+  readonly #writeGaps: WriteGaps | undefined;
   readonly #choices: Uint32Array;
   readonly #stamp: Uint32Array;
   readonly #startMs: number;
   readonly #errors: Record<string, number> = {};
   readonly #idle: Slot[] = [];
   readonly #endMs: number;
+  #reads: LatencyCounts | undefined;
+  #writes: LatencyCounts | undefined;
   /** When the load was ended early. */
   #cutMs: number | undefined;
   #nextChoice = 0;
@@ -204,6 +213,7 @@ class Load {
     this.#startMs = this.clock.nowMs();
     this.#endMs = this.#startMs + seconds * 1_000;
     this.#timeline = options.hasTimeline ? emptyTimeline(this.#startMs, seconds) : undefined;
+    this.#writeGaps = options.hasTimeline ? new WriteGaps() : undefined;
   }
 
   async run(): Promise<LoadReport> {
@@ -222,10 +232,15 @@ class Load {
     await finished;
     signal?.removeEventListener('abort', cut);
     const endMs = this.#cutMs ?? this.clock.nowMs();
+    const [reads, writes] = [this.#reads, this.#writes];
     return {
       operations: this.#operations,
       seconds: (endMs - this.#startMs) / 1_000,
-      latencies: this.#latencies,
+      latencies:
+        reads && writes ? addLatencies(reads, writes) : (reads ?? writes ?? emptyLatencies()),
+      readLatencies: reads,
+      writeLatencies: writes,
+      writeGaps: this.#writeGaps?.finish(endMs),
       timeline: this.#timeline,
       errors: this.#errors,
       ledger: this.ledger,
@@ -236,7 +251,8 @@ class Load {
   done(slot: Slot): void {
     const nowMs = this.clock.nowMs();
     if (this.#cutMs === undefined) {
-      this.#count(slot.startMs, nowMs, 1);
+      this.#count(slot, nowMs, 1);
+      if (!slot.isRead) this.#writeGaps?.succeeded(nowMs);
       if (this.#timeline) countDone(this.#timeline, 'succeeded', nowMs);
       this.#options.onDone?.(slot.startMs, nowMs);
       this.#operations += 1;
@@ -256,7 +272,8 @@ class Load {
     if (this.#cutMs === undefined) {
       // Otherwise a stall would vanish as soon as it is longer than the timeout.
       const nowMs = this.clock.nowMs();
-      this.#count(slot.startMs, nowMs, 1);
+      this.#count(slot, nowMs, 1);
+      if (!slot.isRead) this.#writeGaps?.failed(nowMs);
       if (this.#timeline) countDone(this.#timeline, 'failed', nowMs);
     }
     // A call that is refused at once must not keep the event loop from everything else.
@@ -266,8 +283,18 @@ class Load {
     });
   }
 
-  #count(startMs: number, endMs: number, times: number): void {
-    countLatency(this.#latencies, endMs - startMs, times);
+  #count(
+    { startMs, isRead }: Pick<Slot, 'startMs' | 'isRead'>,
+    endMs: number,
+    times: number,
+  ): void {
+    let counts = isRead ? this.#reads : this.#writes;
+    if (counts === undefined) {
+      counts = emptyLatencies();
+      if (isRead) this.#reads = counts;
+      else this.#writes = counts;
+    }
+    countLatency(counts, endMs - startMs, times);
     if (this.#timeline) countWait(this.#timeline, startMs, endMs, times);
   }
 
@@ -298,6 +325,7 @@ class Load {
     slot.isRead = choice >= choiceIsRead;
     this.#made += 1;
     this.#outstanding += 1;
+    if (!slot.isRead) this.#writeGaps?.started(startMs);
     // A custom call may use its value after an await, so that gets no stamp.
     if (!slot.isRead && !this.customCall) {
       this.#lastSerial += 1;
@@ -332,7 +360,9 @@ class Load {
     // The calls that found no slot have waited at least until now.
     const step = Math.ceil((due - this.#made) / unmadeGroupsMax);
     for (let call = this.#made; call < due; call += step) {
-      this.#count(Math.min(nowMs, this.#dueMs(call, rate)), nowMs, Math.min(step, due - call));
+      const startMs = Math.min(nowMs, this.#dueMs(call, rate));
+      const isRead = (this.#choices[call % this.#choices.length] ?? 0) >= choiceIsRead;
+      this.#count({ startMs, isRead }, nowMs, Math.min(step, due - call));
     }
     this.#stop();
   }

@@ -1,6 +1,7 @@
 /** Measures windows of load, and what they cost the process. */
 import { systemClock } from '../../time/clock.js';
 import type { Clients } from './clients.js';
+import { type Downtime, downtimeOf } from './downtime.js';
 import { type LatencyCounts, type LatencyMicros, summarizeLatencies } from './latency.js';
 import type { LoadLedger } from './ledger.js';
 import type { LoadReport } from './load.js';
@@ -9,6 +10,12 @@ import type { LoadReport } from './load.js';
 export interface WindowsSummary {
   readonly opsPerSecond: number;
   readonly latencyMicros: LatencyMicros;
+  /** Absent without reads. */
+  readonly readLatencyMicros?: LatencyMicros | undefined;
+  /** Absent without writes. */
+  readonly writeLatencyMicros?: LatencyMicros | undefined;
+  /** One sample for each window that has a timeline and writes. Absent if there is none. */
+  readonly downtimeSamples?: readonly Downtime[] | undefined;
   /** CPU time of the whole process, user and system, within the windows. */
   readonly cpuSeconds: number;
   /** Wall-clock time of the windows. */
@@ -31,6 +38,9 @@ export class Windows {
   readonly ledgers: LoadLedger[] = [];
   readonly #clients: Clients;
   readonly #latencies: LatencyCounts[] = [];
+  readonly #reads: LatencyCounts[] = [];
+  readonly #writes: LatencyCounts[] = [];
+  readonly #downtimes: Downtime[] = [];
   readonly #perWindow: number[] = [];
   readonly #errors: Record<string, number> = {};
   #seconds = 0;
@@ -64,6 +74,10 @@ export class Windows {
     this.#seconds += (systemClock.nowMs() - beganMs) / 1_000;
     this.#note(reports);
     this.#latencies.push(...reports.map(({ latencies }) => latencies));
+    this.#reads.push(...reports.flatMap(({ readLatencies }) => readLatencies ?? []));
+    this.#writes.push(...reports.flatMap(({ writeLatencies }) => writeLatencies ?? []));
+    const downtime = downtimeOf(reports.map(({ writeGaps = [] }) => writeGaps));
+    if (downtime !== undefined) this.#downtimes.push(downtime);
     const speeds = reports.map((report) => report.operations / report.seconds);
     this.#perWindow.push(sum(speeds));
     return reports;
@@ -73,6 +87,9 @@ export class Windows {
     return {
       opsPerSecond: roundRate(sum(this.#perWindow) / this.#perWindow.length),
       latencyMicros: summarizeLatencies(this.#latencies),
+      ...(this.#reads.length > 0 && { readLatencyMicros: summarizeLatencies(this.#reads) }),
+      ...(this.#writes.length > 0 && { writeLatencyMicros: summarizeLatencies(this.#writes) }),
+      ...(this.#downtimes.length > 0 && { downtimeSamples: this.#downtimes }),
       cpuSeconds: this.#cpuMicros / 1e6,
       seconds: this.#seconds,
       rssBytes: this.#rssBytes,
