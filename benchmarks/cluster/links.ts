@@ -35,10 +35,10 @@ export function delaysOf(point: Point): DelayOf {
 
 /** What to give to `cluster.link`. Links without any effect are left out. */
 export function linksOf(point: Point): LinkOptions[] {
-  const { jitterMs = 0, lossRate = 0, bytesPerSecond } = point;
+  const { jitterMs = 0, lossRate = 0, bytesPerSecond, clientDelayMs = 0 } = point;
   const [ids, delayOf] = [nodeIdsOf(point), delaysOf(point)];
   const pairs = ids.flatMap((from, at) => ids.slice(at + 1).map((to) => ({ from, to })));
-  return pairs.flatMap(({ from, to }) => {
+  const links = pairs.flatMap(({ from, to }) => {
     const minMs = delayOf(from, to);
     const effects: LinkOptions = {
       ...(minMs > 0 && { delayMs: minMs }),
@@ -49,4 +49,6 @@ export function linksOf(point: Point): LinkOptions[] {
     const between = { from, to, bothWays: true };
     return Object.keys(effects).length === 0 ? [] : { ...effects, between };
   });
+  const between = { from: 'clients', to: 'nodes', bothWays: true };
+  return clientDelayMs === 0 ? links : [...links, { delayMs: clientDelayMs, between }];
 }

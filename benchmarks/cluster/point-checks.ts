@@ -2,20 +2,25 @@
 import { ms } from '../../src/format/figures.js';
 import { invalidOption } from '../../src/options/options.js';
 import { assertFits } from '../harness/settings.js';
+import { resendIntervalOf } from './cluster-options.js';
 import { faultPlanOf } from './fault-steps.js';
 import { electionTimeoutOf, nodeIdsOf, type Point } from './point.js';
-import { advisedTimeoutMs, slowTripMs, timeoutAdvice } from './theory.js';
+import { checkRaftFlags } from './raft-checks.js';
+import { advisedTimeoutMs, slowCallMs, slowTripMs, timeoutAdvice } from './theory.js';
 
 /** Throws `RAFT_INVALID_OPTION`. */
 export function checkPoints(points: readonly Point[]): void {
   for (const point of points) checkPoint(point);
-  const slow = points.filter((point) => slowTripMs(point) >= electionTimeoutOf(point));
+  const isTripSlow = (point: Point): boolean => slowTripMs(point) >= electionTimeoutOf(point);
+  const slow = points.filter((one) => isTripSlow(one) || slowCallMs(one) >= resendIntervalOf(one));
   const [worst] = slow.sort((one, other) => advisedTimeoutMs(other) - advisedTimeoutMs(one));
   if (worst === undefined) return;
+  const time = isTripSlow(worst)
+    ? `${ms(slowTripMs(worst))} to a majority and back`
+    : `${ms(slowCallMs(worst))} to answer a client`;
   throw invalidOption(
-    'the network',
-    `needs up to ${ms(slowTripMs(worst))} to a majority and back, which is too slow for the ` +
-      `election timeout of ${ms(electionTimeoutOf(worst))}`,
+    worst.syncMs ? 'the network with --sync-ms' : 'the network',
+    `needs up to ${time}, which is too slow for the election timeout of ${ms(electionTimeoutOf(worst))}`,
     `a longer one: ${timeoutAdvice(worst)}`,
   );
 }
@@ -24,6 +29,7 @@ function checkPoint(point: Point): void {
   const { outstanding, clients, nodes, threads = 0, leader = 'n1', machine, workload } = point;
   const ids = nodeIdsOf(point);
   assertFits(point);
+  checkRaftFlags(point);
   if (outstanding < clients) {
     throw invalidOption(
       '--outstanding',

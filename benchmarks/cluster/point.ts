@@ -4,16 +4,26 @@ import { type Setting, setting } from '../../src/options/setting.js';
 import * as settings from '../harness/settings.js';
 
 type ReadMode = 'memory' | 'read-index' | 'lease' | 'stale';
+type Switch = 'on' | 'off';
 
 export interface PointOptions extends settings.Durability {
+  readonly virtualTime: boolean;
   readonly nodes: number;
   readonly threads: number | undefined;
   readonly electionTimeoutMs: number | undefined;
+  readonly heartbeatMs: number | undefined;
+  readonly preVote: Switch | undefined;
+  readonly checkQuorum: Switch | undefined;
+  readonly entryBytesMax: number | undefined;
+  readonly inflightEntriesMax: number | undefined;
+  readonly inflightBytesMax: number | undefined;
   readonly delayMs: number | undefined;
   readonly pairDelayMs: string | undefined;
   readonly jitterMs: number | undefined;
   readonly lossRate: number | undefined;
   readonly bytesPerSecond: number | undefined;
+  readonly clientDelayMs: number | undefined;
+  readonly syncMs: number | undefined;
   readonly leader: string | undefined;
   readonly outstanding: number;
   readonly valueBytes: number;
@@ -41,9 +51,14 @@ export interface Point extends PointOptions {
 export const delayMsMax = 1_000;
 export const electionTimeoutMsMax = 600_000;
 const delay = optional(decimal({ min: 0, max: delayMsMax }));
+const onOrOff = optional(oneOf<Switch>(['on', 'off']));
 
 export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<PointOptions[Name]> } =
   {
+    virtualTime: setting(
+      'run on the simulator: results depend only on the flags and --seed, and CPU time is not modelled',
+      flag(false),
+    ),
     nodes: settings.nodes,
     threads: setting(
       'threads for the nodes; by default one for each',
@@ -51,7 +66,31 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     ),
     electionTimeoutMs: setting(
       'the shortest election timeout, which is half of the longest; by default 150',
-      optional(whole({ min: 100, max: electionTimeoutMsMax })),
+      optional(whole({ min: 20, max: electionTimeoutMsMax })),
+    ),
+    heartbeatMs: setting(
+      'heartbeat interval; by default 50, or a third of an election timeout below 100 (at least 10)',
+      optional(whole({ min: 10, max: electionTimeoutMsMax / 2 })),
+    ),
+    preVote: setting(
+      'whether a node checks that it can win before it starts an election; by default on',
+      onOrOff,
+    ),
+    checkQuorum: setting(
+      'whether a leader steps down when it cannot reach a majority; by default on',
+      onOrOff,
+    ),
+    entryBytesMax: setting(
+      'maximum size of a log entry, which holds a batch of writes; by default 1 MiB',
+      optional(whole({ min: 4_096, max: 2 ** 24 })),
+    ),
+    inflightEntriesMax: setting(
+      'maximum unacknowledged entries per follower; by default 1,024, and at most --entry-bytes-max / 32',
+      optional(whole({ min: 1, max: 2 ** 19 })),
+    ),
+    inflightBytesMax: setting(
+      'maximum unacknowledged bytes per follower; by default, and at most, twice --entry-bytes-max rounded up to a power of two',
+      optional(whole({ min: 1, max: 2 ** 25 })),
     ),
     delayMs: setting('one-way delay between the nodes', delay),
     pairDelayMs: setting(
@@ -61,11 +100,16 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     jitterMs: setting('adds a random delay, from 0 to this, to each message', delay),
     lossRate: setting(
       'share of the messages between nodes that are lost',
-      optional(decimal({ min: 0, max: 0.5 })),
+      optional(decimal({ min: 0, max: 0.9 })),
     ),
     bytesPerSecond: setting(
       'bandwidth of each link, in each direction',
       optional(whole({ min: 10_000, max: 1e12 })),
+    ),
+    clientDelayMs: setting('one-way delay between the clients and the nodes', delay),
+    syncMs: setting(
+      'time that a node needs to sync its log; with --data-dir, it is added to that of the real disk',
+      delay,
     ),
     leader: setting(
       'who leads at the start; with a network or faults by default n1',
@@ -111,7 +155,14 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     },
   };
 
-const networkNames = ['delayMs', 'pairDelayMs', 'jitterMs', 'lossRate', 'bytesPerSecond'] as const;
+const networkNames = [
+  'delayMs',
+  'pairDelayMs',
+  'jitterMs',
+  'lossRate',
+  'bytesPerSecond',
+  'clientDelayMs',
+] as const;
 
 /** A delay of 0 describes a network, too. So the points of a sweep can be compared. */
 export function hasNetwork(point: PointOptions): boolean {

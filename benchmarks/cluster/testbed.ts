@@ -8,9 +8,10 @@ import type { Cluster } from '../../src/cluster/cluster.js';
 import { clientHere, type LoadPool, openLoadPool } from '../../src/lab/load/clients.js';
 import type { Context } from '../harness/benchmark.js';
 import { Subject } from '../harness/subject.js';
+import { clusterOptionsOf } from './cluster-options.js';
 import { linksOf } from './links.js';
 import type { Modules } from './modules.js';
-import { electionTimeoutOf, type Point } from './point.js';
+import type { Point } from './point.js';
 
 export interface Testbed extends AsyncDisposable, Pick<Subject, 'disk' | 'signal'> {
   readonly cluster: Cluster;
@@ -19,17 +20,16 @@ export interface Testbed extends AsyncDisposable, Pick<Subject, 'disk' | 'signal
 
 /** Points with the same key can share a testbed. */
 export function testbedKey(point: Point): string {
-  const { nodes, threads, electionTimeoutMs, syncPolicy, clients, keys, valueBytes } = point;
-  return [nodes, threads, electionTimeoutMs, syncPolicy, clients, keys, valueBytes].join();
+  const { syncPolicy, clients, keys, valueBytes } = point;
+  return JSON.stringify([clusterOptionsOf(point), syncPolicy, clients, keys, valueBytes]);
 }
 
 export async function openTestbed(
   point: Point,
   context: Context & Pick<Modules, 'urls'>,
 ): Promise<Testbed> {
-  const { nodes: size, threads, clients } = point;
+  const { clients } = point;
   const { machine, workload } = context.urls;
-  const minMs = electionTimeoutOf(point);
   const preloads = Preloads.ofThisThread();
   const subject = new Subject(point, context);
   let cluster: Cluster | undefined;
@@ -41,11 +41,7 @@ export async function openTestbed(
   };
   try {
     cluster = await subject.open({
-      size,
-      electionTimeout: { minMs },
-      // A call outlasts two elections.
-      requestTimeoutMs: Math.max(5_000, 5 * minMs),
-      ...(threads !== undefined && { threads }),
+      ...clusterOptionsOf(point),
       ...(machine !== undefined && { stateMachine: new URL(machine) }),
     });
     if (clients > 1) pool = openLoadPool(clients, workload ? preloads.only(preloads.loaders) : {});

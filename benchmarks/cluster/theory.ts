@@ -1,5 +1,6 @@
 /** What the network of a point allows at best, and which election timeout it needs. */
 import { majorityOf } from '../../src/raft/quorum.js';
+import { heartbeatOf } from './cluster-options.js';
 import { delaysOf } from './links.js';
 import { electionTimeoutMsMax, electionTimeoutOf, nodeIdsOf, type Point } from './point.js';
 
@@ -13,10 +14,13 @@ export interface Bounds {
 
 /** The best that any of these leaders can do. */
 export function boundsOf(point: Point, leaders: readonly string[]): Bounds {
-  const { readMode, readRatio } = point;
+  const { readMode, readRatio, syncMs = 0, clientDelayMs = 0 } = point;
   const tripMs = Math.min(...leaders.map((leader) => majorityTripMs(point, leader)));
-  const write = 1_000 * (tripMs + sendMs(point, knownBytesOf(point)));
-  const read = readMode === 'read-index' ? 1_000 * tripMs : 0;
+  const clientTripMs = 2 * clientDelayMs;
+  // The leader syncs in parallel with its followers (dissertation §10.2.1), so one sync counts.
+  const write = 1_000 * (clientTripMs + tripMs + syncMs + sendMs(point, knownBytesOf(point)));
+  const quorumMs = readMode === 'read-index' ? tripMs : 0;
+  const read = readMode === 'memory' ? 0 : 1_000 * (clientTripMs + quorumMs);
   return { write, read, call: readRatio > 0 ? read : write };
 }
 
@@ -37,15 +41,21 @@ function sendMs({ nodes, bytesPerSecond = Infinity }: Point, bytes: number): num
 
 /** How long a leader may wait for a majority for one write. After a fault, any node may lead. */
 export function slowTripMs(point: Point): number {
-  const { nodes, jitterMs = 0, leader = 'n1', fault } = point;
+  const { nodes, jitterMs = 0, syncMs = 0, leader = 'n1', fault } = point;
   const leaders = fault === undefined ? [leader] : nodeIdsOf(point);
   const tripMs = Math.max(...leaders.map((id) => majorityTripMs(point, id)));
-  return nodes === 1 ? 0 : tripMs + 2 * jitterMs + sendMs(point, knownBytesOf(point));
+  // A message may wait for a sync in progress before its own. A vote also takes two syncs.
+  return nodes === 1 ? 0 : tripMs + 2 * (jitterMs + syncMs) + sendMs(point, knownBytesOf(point));
+}
+
+/** How long a client may wait for one write. */
+export function slowCallMs(point: Point): number {
+  const { clientDelayMs = 0, syncMs = 0 } = point;
+  return 2 * clientDelayMs + Math.max(syncMs, slowTripMs(point));
 }
 
 /** More than a write has beside its value. */
 const overheadBytes = 100;
-const heartbeatMs = 50;
 
 /** An election timeout with which the leader stays. It is at least twice the present one. */
 export function advisedTimeoutMs(point: Point): number {
@@ -54,7 +64,8 @@ export function advisedTimeoutMs(point: Point): number {
   const queueMs = sendMs(point, outstanding * (valueBytes + overheadBytes));
   // So many heartbeats in a row, or their answers, are lost once in a million times.
   const heartbeats = Math.log(1e-6) / Math.log(1 - (1 - lossRate) ** 2);
-  const neededMs = 5 * slowTripMs(point) + 3 * queueMs + heartbeats * heartbeatMs;
+  const heartbeatMs = heartbeatOf({ ...point, electionTimeoutMs: undefined });
+  const neededMs = 5 * slowCallMs(point) + 3 * queueMs + heartbeats * heartbeatMs;
   const timeoutMs = Math.max(neededMs, 2 * electionTimeoutOf(point), 1_000);
   return Math.min(electionTimeoutMsMax, Math.ceil(timeoutMs / 100) * 100);
 }

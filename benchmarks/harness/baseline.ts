@@ -7,7 +7,8 @@ import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import { builtFile } from '../../src/built-file.js';
 import type { Client } from '../../src/client/client.js';
 import { openClient } from '../../src/client/port.js';
-import { bulkBytesOf, serialWindowOf } from '../../src/cluster/node-spec.js';
+import { bulkBytesOf } from '../../src/cluster/inflight-window.js';
+import { serialWindowOf } from '../../src/cluster/node-spec.js';
 import { type ClusterOptions, resolveOptions } from '../../src/cluster/options.js';
 import { createMemberTable } from '../../src/memory/member-table.js';
 

@@ -42,19 +42,12 @@ import { Elections } from './elections.js';
 import { stopThreadsForExit } from './exit-stop.js';
 import { NetworkFaults } from './faults/network-faults.js';
 import { GatewayThread } from './gateway-thread.js';
+import { bulkBytesOf } from './inflight-window.js';
 import { deposeNode } from './lost-claim.js';
 import { ClusterMembers, type MemberNode } from './members.js';
 import type { ReportedMembership } from './membership/member-list.js';
 import { inheritanceOf } from './node-preloads.js';
-import {
-  bulkBytesOf,
-  hostsOf,
-  isNew,
-  type SharedParts,
-  serialWindowOf,
-  specOf,
-  threadOf,
-} from './node-spec.js';
+import { hostsOf, isNew, type SharedParts, serialWindowOf, specOf, threadOf } from './node-spec.js';
 import { OnceWarning } from './once-warning.js';
 import type { ResolvedOptions } from './options.js';
 import { waitForReplay } from './replay-wait.js';

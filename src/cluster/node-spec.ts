@@ -70,11 +70,6 @@ const partialBytesMin = 2 ** 16;
 /** Client batches that one follower may pass on at the same time. */
 const forwardsMax = 65_536;
 
-/** Capacity of the bulk ring of a link: room for several of the largest frames. */
-export function bulkBytesOf({ entryBytesMax }: LogCapacity): number {
-  return 2 ** Math.ceil(Math.log2(4 * entryBytesMax));
-}
-
 /** Commands that a client may have under way in one session. The nodes remember as many. */
 export function serialWindowOf({ outstandingMax }: ResolvedOptions): number {
   return outstandingMax;
@@ -243,10 +238,8 @@ function raftOptionsOf(options: ResolvedOptions): NodeRecord['raft'] {
     checkQuorum: options.checkQuorum,
     leaseDriftTicks: Math.min(electionTicksMin, Math.ceil(leaseDriftMs / tickMs)),
     appendBytesMax: entryBytesMax,
-    // In a frame each entry has a header, even one without bytes, and a frame must fit into the
-    // ring.
-    inflightEntriesMax: Math.min(1024, Math.floor(entryBytesMax / 32)),
-    inflightBytesMax: bulkBytesOf(options) / 2,
+    inflightEntriesMax: options.inflightEntriesMax,
+    inflightBytesMax: options.inflightBytesMax,
     uncommittedBytesMax: Math.min(2 ** 26, options.logBytesMax / 4),
   };
 }

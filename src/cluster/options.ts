@@ -26,6 +26,7 @@ import { defaultHistoryLimits as history } from '../store/keys/history.js';
 import { checkCase } from './directories/case-check.js';
 import type { Layout } from './directories/layout.js';
 import { withinProcess } from './fitting.js';
+import { inflightBytesMax, inflightEntriesMax } from './inflight-window.js';
 import { votersMax } from './membership/plan.js';
 import type { MemoryLimit } from './memory-limit.js';
 
@@ -113,6 +114,16 @@ export interface ClusterOptions {
   readonly valueBytesMax?: number;
   /** The maximum payload of a log entry, in bytes. 4 KiB to 16 MiB, default 1 MiB. */
   readonly entryBytesMax?: number;
+  /**
+   * The maximum number of unacknowledged entries in flight to one follower. From 1, which disables
+   * pipelining, to `entryBytesMax / 32`. Default: 1,024, or that maximum if it is lower.
+   */
+  readonly inflightEntriesMax?: number;
+  /**
+   * The maximum unacknowledged payload in flight to one follower, in bytes. One entry always fits.
+   * From 1 to the default, which is twice `entryBytesMax` rounded up to a power of two (2 MiB).
+   */
+  readonly inflightBytesMax?: number;
   /**
    * Log bytes that one node may hold. Default: 256 MiB; with a `dataDir`, twice the size of its
    * snapshot if that is more. Memory is used only as the log grows, and with a `dataDir` only for
@@ -313,6 +324,8 @@ export const clusterOptions: OptionTable<CheckedOptions> = {
   ...clientLimits,
   sessionsMax: whole({ min: 1, max: 1_000_000, default: 10_000 }),
   entryBytesMax: whole({ min: 4_096, max: 16 * mebibyte, default: mebibyte }),
+  inflightEntriesMax,
+  inflightBytesMax,
   valueBytesMax: ({ entryBytesMax }) => {
     const max = Math.floor(entryBytesMax / 2);
     const bytes = whole({ min: 64, max, default: Math.min(mebibyte / 2, max) });

@@ -1,8 +1,9 @@
 import test from 'ava';
 import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
 import { allocateSpace, Space } from '../../src/actor/space.js';
+import { bulkBytesOf } from '../../src/cluster/inflight-window.js';
 import type { ClusterMembers, MemberNode } from '../../src/cluster/members.js';
-import { bulkBytesOf, specOf } from '../../src/cluster/node-spec.js';
+import { specOf } from '../../src/cluster/node-spec.js';
 import { resolveOptions } from '../../src/cluster/options.js';
 import { createMemberTable } from '../../src/memory/member-table.js';
 import type { NodeRecord } from '../../src/replica/node/node.js';

@@ -25,6 +25,7 @@ const pointsMax = 200;
 /** These have one value for all points. `pairDelayMs` has lists of its own kind. */
 const unlisted: readonly string[] = [
   ...['pairDelayMs', 'machine', 'workload', 'fault', 'announceCrashes', 'baseline', 'dataDir'],
+  'virtualTime',
 ];
 
 const listed = Object.entries(pointSettings).map(([name, one]) => {
@@ -35,7 +36,7 @@ export const sweepSettings: { readonly [Name in keyof SweepFlags]: Setting<Sweep
   ...Object.fromEntries(listed),
   runs: setting(
     'runs of each point; by default 1, or 3 in a sweep',
-    optional(whole({ min: 1, max: 100 })),
+    optional(whole({ min: 1, max: 10_000 })),
   ),
   csv: setting(
     'write a row for each point, or for each step of a timeline',
@@ -47,12 +48,14 @@ export const sweepSettings: { readonly [Name in keyof SweepFlags]: Setting<Sweep
 export const sweepHelp: Readonly<Record<'description' | 'examples', string>> = {
   description:
     'Each number except --runs and --seed can be a list, such as --nodes 3,5,7. So can --leader, ' +
-    '--read-mode and --sync-policy. Such a sweep measures each combination, at most ' +
+    '--pre-vote, --check-quorum, --read-mode and --sync-policy. Such a sweep measures each combination, at most ' +
     `${pointsMax} points. docs/guide/benchmark.md explains networks, faults and workloads.`,
   examples: `
   balsa bench --nodes 5 --delay-ms 5 --jitter-ms 1 --loss-rate 0.01
   balsa bench --nodes 3,5,7 --delay-ms 0,0.25,5,40 --html sweep.html --csv sweep.csv
   balsa bench --rate 20000 --fault isolate-leader@3s,heal@6s --html timeline.html
+  balsa bench --virtual-time --nodes 3,5,7 --delay-ms 1,5,40 --sync-ms 0,2 --outstanding 1
+  balsa bench --virtual-time --delay-ms 5 --pre-vote on,off --fault crash-leader@1s --runs 200
   balsa bench --machine ./order-book.ts --workload ./orders.ts`,
 };
 

@@ -1,0 +1,52 @@
+/** Translates a point into cluster and client options, for real threads and virtual time alike. */
+import type { ClusterOptions } from '../../src/cluster/options.js';
+import { electionTimeoutOf, type Point } from './point.js';
+
+/** The default heartbeat, tick and lease drift are too coarse for shorter election timeouts. */
+const usualTimeoutMsMin = 100;
+
+export function clusterOptionsOf(point: Point): ClusterOptions {
+  const { threads, entryBytesMax, inflightEntriesMax, inflightBytesMax } = point;
+  const minMs = electionTimeoutOf(point);
+  return {
+    size: point.nodes,
+    electionTimeout: { minMs },
+    heartbeatMs: heartbeatOf(point),
+    tickMs: tickOf(point),
+    preVote: point.preVote !== 'off',
+    checkQuorum: point.checkQuorum !== 'off',
+    requestTimeoutMs: requestTimeoutOf(point),
+    // The same proportion as the defaults, 20 ms of 150 ms.
+    ...(minMs < usualTimeoutMsMin && { leaseDriftMs: Math.floor((minMs * 20) / 150) }),
+    ...(threads !== undefined && { threads }),
+    ...(entryBytesMax !== undefined && { entryBytesMax }),
+    ...(inflightEntriesMax !== undefined && { inflightEntriesMax }),
+    ...(inflightBytesMax !== undefined && { inflightBytesMax }),
+  };
+}
+
+/** The heartbeat interval in milliseconds. */
+export function heartbeatOf(point: Point): number {
+  const timeoutMs = electionTimeoutOf(point);
+  const defaultMs = timeoutMs < usualTimeoutMsMin ? Math.max(10, Math.floor(timeoutMs / 3)) : 50;
+  return point.heartbeatMs ?? defaultMs;
+}
+
+/** The timeout of a call in milliseconds, which is long enough for two elections. */
+export function requestTimeoutOf(point: Point): number {
+  return Math.max(5_000, 5 * electionTimeoutOf(point));
+}
+
+/**
+ * How long a client waits before it resends a call, in milliseconds. An isolated leader steps down
+ * within this time, and resending earlier would only add traffic to a slow link.
+ */
+export function resendIntervalOf(point: Point): number {
+  return Math.max(500, 2 * electionTimeoutOf(point));
+}
+
+/** Nodes count time in ticks, so the tick must divide the heartbeat interval. */
+function tickOf(point: Point): number {
+  if (electionTimeoutOf(point) < usualTimeoutMsMin) return 1;
+  return [10, 5, 2].find((tickMs) => heartbeatOf(point) % tickMs === 0) ?? 1;
+}
