@@ -49,7 +49,7 @@ function plotsOf(
   const note = noteOf(section, measured);
   const first = measured[0]?.runs[0];
   const lines = first && section.linePlot?.(first);
-  if (lines) return [{ ...lines, svg: `${drawLinePlot(lines, plotWidth.wide, note)}\n` }];
+  if (lines) return [{ ...lines, svg: `${drawLinePlot(lines, plotWidth.narrow, note)}\n` }];
   return section
     .plots(measured)
     .filter((plot) => plot.rows.length > 0)

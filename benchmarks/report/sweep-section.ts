@@ -39,7 +39,6 @@ export const sweep: Section = {
 };
 
 function plotOf(all: readonly SweptPoint[]): LinePlot {
-  const delays = [...new Set(all.map(({ config }) => config.delayMs))];
   const loads = new Set(all.map(({ config }) => config.outstanding));
   return {
     name: 'sweep',
@@ -47,8 +46,7 @@ function plotOf(all: readonly SweptPoint[]): LinePlot {
     x: {
       label: 'one-way delay between the nodes',
       scale: 'linear',
-      ticks: [...delays.keys()],
-      show: (at) => `${delays[at]} ms`,
+      show: (delayMs) => `${Number(delayMs.toPrecision(3))} ms`,
     },
     y: { label: 'log scale', scale: 'log', show: count },
     series: Array.from(loads, (load) => ({
@@ -57,7 +55,7 @@ function plotOf(all: readonly SweptPoint[]): LinePlot {
         .filter(({ config }) => config.outstanding === load)
         .map(({ config, spread }) => {
           const { median: y, min, max } = spread.opsPerSecond;
-          return { x: delays.indexOf(config.delayMs), y, min, max };
+          return { x: config.delayMs, y, min, max };
         }),
     })),
   };

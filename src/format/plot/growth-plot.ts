@@ -26,9 +26,8 @@ interface Panel {
   readonly points: readonly Point[];
 }
 
-const columns = 2;
-const top = 66;
-const panelWidth = (plotWidth.wide - 2 * margin) / columns;
+const top = 82;
+const panelWidth = plotWidth.narrow - 2 * margin;
 const panelHeight = 190;
 /** Room in a panel around its points, for their labels. */
 const inset = { left: 30, right: 50, top: 34, bottom: 56 };
@@ -40,13 +39,12 @@ export function growthPlotFile(plot: Plot, note: string): string {
   });
   const span = Math.max(1, ...panels.map(({ points }) => spanOf(points.flatMap(heightsOf))));
   const drawn = panels.map((panel, at) => {
-    const [x, y] = [(at % columns) * panelWidth, Math.floor(at / columns) * panelHeight];
-    return markup`<g transform="translate(${round(margin + x)} ${top + y})">
+    return markup`<g transform="translate(${margin} ${top + at * panelHeight})">
 ${panelMarkup(panel, span)}</g>\n`;
   });
-  const height = top + Math.ceil(panels.length / columns) * panelHeight + 24;
+  const height = top + panels.length * panelHeight;
   const description = panels.map(sentenceOf).join(' ');
-  const frame = { width: plotWidth.wide, height, description, note };
+  const frame = { width: plotWidth.narrow, height, description, note };
   return `${framed(plot, frame, markup`${legend()}${drawn}`)}\n`;
 }
 
@@ -82,10 +80,10 @@ function legend(): Markup {
   return markup`${[
     line('faint', [margin, 44], [margin + 26, 44]),
     text('grows as the data does', { x: margin + 34, y: 48 }),
-    shape(0, 240, 44),
-    text('grows no faster', { x: 252, y: 48 }),
-    shape(1, 400, 44),
-    text('grows faster', { x: 412, y: 48 }),
+    shape(0, 20, 63),
+    text('grows no faster', { x: 32, y: 67 }),
+    shape(1, 170, 63),
+    text('grows faster', { x: 182, y: 67 }),
   ]}`;
 }
 

@@ -8,10 +8,11 @@
  *           0   5   10
  */
 import { type Markup, markup } from '../markup.js';
-import { framed, letterWidth, margin, round, shape, text, tickText } from './plot.js';
+import { framed, letterWidth, margin, round, rowHeight, shape, text, tickText } from './plot.js';
 import { digitWidth } from './plot-labels.js';
 import { stylesCount } from './plot-style.js';
 import { type Scale, type ScaleKind, scaleBetween, scaleOf } from './scale.js';
+import { wrappedLines } from './wrapped-lines.js';
 
 export interface LinePoint {
   readonly x: number;
@@ -62,7 +63,6 @@ interface Area {
   readonly yOf: (value: number) => number;
 }
 
-const rowHeight = 19;
 const markerRowsMax = 5;
 /** A screen reader gets about so many points of a series. */
 const spokenPoints = 12;
@@ -97,7 +97,7 @@ export function drawLinePlot(plot: LinePlot, width: number, note?: string): Mark
     }),
     plot.series.map((series, place) => seriesMarkup(series, styleOf(series, place), area)),
   ]}`;
-  const height = bottom + (note === undefined ? 50 : 74);
+  const height = bottom + 50;
   return framed(plot, { width, height, description: descriptionOf(plot), note }, content);
 }
 
@@ -122,8 +122,11 @@ function legendOf({ series }: LinePlot, width: number): { entries: Markup[]; bot
     const [at, style] = [round(x), styleOf(one, place)];
     x += room + 10;
     const mark = one.hasMarks === false ? '' : shape(style, at + 11, y);
-    const name = text(one.name, { x: at + 28, y: y + 4 });
-    return markup`${curve(one, style, `M${at} ${y}h22`)}${mark}${name}`;
+    const sample = curve(one, style, `M${at} ${y}h22`);
+    const lines = wrappedLines(one.name, (width - margin - 30) / letterWidth);
+    const name = lines.map((line, row) => text(line, { x: at + 28, y: y + 4 + row * rowHeight }));
+    y += (lines.length - 1) * rowHeight;
+    return markup`${sample}${mark}${name}`;
   });
   return { entries, bottom: entries.length === 0 ? 26 : y + 6 };
 }

@@ -13,6 +13,7 @@ import { Markup, markup } from '../markup.js';
 import { apart, digitWidth } from './plot-labels.js';
 import { plotStyle } from './plot-style.js';
 import { type Scale, type ScaleKind, scaleOf } from './scale.js';
+import { wrappedLines } from './wrapped-lines.js';
 
 /** What a mark shows: the median, and the smallest and the largest value. */
 export interface PlotMark {
@@ -46,18 +47,21 @@ export interface Plot {
 /** Widths, in pixels. The text keeps its size where a page shows a plot as wide as it is. */
 export const plotWidth = { wide: 720, narrow: 350 } as const;
 
+/** A file uses the narrow layout, which is legible on a phone, and enlarges it where there is room. */
+const fileZoom = 1.3;
+
 /** A plot in a file of its own. The note is the last line, such as where the figures come from. */
 export function plotFile(plot: Plot, note: string): string {
-  return `${drawPlot(plot, plotWidth.wide, note)}\n`;
+  return `${drawPlot(plot, plotWidth.narrow, note)}\n`;
 }
 
 /** A plot for a page that has `plotStyle`, or with a note one that stands alone. */
 export function drawPlot(plot: Plot, width: number, note?: string): Markup {
   const frame = frameOf(plot, width);
   const { seriesNames, top, bottom } = frame;
-  const height = bottom + (note === undefined ? 30 : 54);
+  const height = bottom + 30;
   const description = plot.rows.map(sentenceOf(plot)).join(' ');
-  const content = markup`${seriesNames.length > 1 ? legend(seriesNames) : ''}\
+  const content = markup`${seriesNames.length > 1 ? legend(seriesNames, width).entries : ''}\
 ${grid(frame, plot.show)}
 ${plot.rows.map((row, place) => rowMarkup(plot, frame, { row, y: top + place * frame.step }))}`;
   return framed(plot, { width, height, description, note }, content);
@@ -65,6 +69,7 @@ ${plot.rows.map((row, place) => rowMarkup(plot, frame, { row, y: top + place * f
 
 interface Paper {
   readonly width: number;
+  /** With one line for the title, and without the note. */
   readonly height: number;
   /** For screen readers. */
   readonly description: string;
@@ -73,18 +78,23 @@ interface Paper {
 
 /** The SVG element around what is drawn, with the title and the note. */
 export function framed(plot: Pick<Plot, 'name' | 'title'>, paper: Paper, content: Markup): Markup {
-  const { width, height, description, note } = paper;
+  const { width, description, note } = paper;
+  const titles = wrappedLines(plot.title, (width - 2 * margin) / titleLetterWidth);
+  const notes = wrappedLines(note ?? '', (width - 2 * margin) / digitWidth);
+  const shift = (titles.length - 1) * rowHeight;
+  const height = paper.height + shift + notes.length * rowHeight;
+  const zoom = note === undefined ? 1 : fileZoom;
   const id = `${plot.name}-${width}`;
-  return markup`<svg class="plot" xmlns="http://www.w3.org/2000/svg" width="${width}" \
-height="${height}" viewBox="0 0 ${width} ${height}" role="img" \
+  return markup`<svg class="plot" xmlns="http://www.w3.org/2000/svg" width="${round(width * zoom)}" \
+height="${round(height * zoom)}" viewBox="0 0 ${width} ${height}" role="img" \
 aria-labelledby="${id}-title ${id}-text">
 <title id="${id}-title">${plot.title}</title>
 <desc id="${id}-text">${description}</desc>
 ${note === undefined ? '' : new Markup(`<style>${plotStyle}</style>\n`)}\
 <rect class="paper" width="${width}" height="${height}" rx="6"/>
-<text class="title" x="${margin}" y="24">${plot.title}</text>
-${content}\
-${note === undefined ? '' : text(note, { x: margin, y: height - 12, kind: 'faint' })}</svg>`;
+${titles.map((line, at) => text(line, { x: margin, y: 24 + at * rowHeight, kind: 'title' }))}\
+${shift > 0 ? markup`<g transform="translate(0 ${shift})">${content}</g>` : content}\
+${notes.map((line, at) => text(line, { x: margin, y: paper.height + shift + 9 + at * rowHeight, kind: 'faint' }))}</svg>`;
 }
 
 /** Where everything stands. */
@@ -105,6 +115,8 @@ interface Frame {
 export const margin = 14;
 /** A generous guess: there is no font here to measure with. */
 export const letterWidth = 7.4;
+const titleLetterWidth = 9;
+export const rowHeight = 19;
 
 function frameOf({ rows, scale: kind, show }: Plot, width: number): Frame {
   const marks = rows.flatMap((row) => Object.values(row.marks));
@@ -114,7 +126,7 @@ function frameOf({ rows, scale: kind, show }: Plot, width: number): Frame {
   const labelWidth = letterWidth * Math.max(...rows.map(({ label }) => label.length)) + 10;
   const valueWidth = digitWidth * Math.max(...marks.map((mark) => textOf(mark, show).length));
   const step = (areBars ? 26 : 40) + (isNarrow ? 18 : 0);
-  const top = seriesNames.length > 1 ? 62 : 40;
+  const top = seriesNames.length > 1 ? legend(seriesNames, width).bottom : 40;
   return {
     ...{ seriesNames, areBars, isNarrow, step, top },
     left: margin + (isNarrow ? 0 : labelWidth) + (areBars ? 0 : valueWidth / 2),
@@ -154,23 +166,28 @@ export function text(
 ${content}</text>\n`;
 }
 
-function legend(names: readonly string[]): Markup {
-  let x = margin + 5;
+function legend(names: readonly string[], width: number): { entries: Markup; bottom: number } {
+  const start = margin + 5;
+  let [x, y] = [start, 44];
   const entries = names.map((name, series) => {
+    const room = 12 + name.length * letterWidth;
+    if (x > start && x + room > width) [x, y] = [start, y + rowHeight];
     const at = x;
-    x += 30 + name.length * letterWidth;
-    return [shape(series, at, 44), text(name, { x: at + 12, y: 48 })];
+    x += room + 18;
+    return [shape(series, at, y), text(name, { x: at + 12, y: y + 4 })];
   });
-  return markup`${entries}`;
+  return { entries: markup`${entries}`, bottom: y + 18 };
 }
 
 function grid({ scale, left, right, top, bottom }: Frame, show: Plot['show']): Markup {
-  const lines = scale.ticks.map((tick) => {
+  const widest = Math.max(...scale.ticks.map((tick) => tickText(show, tick).length));
+  const every = Math.ceil(((digitWidth * widest + 4) * (scale.ticks.length - 1)) / (right - left));
+  const lines = scale.ticks.map((tick, at) => {
     const x = round(left + scale.at(tick) * (right - left));
     const label = tickText(show, tick);
     return [
       markup`<line class="grid" x1="${x}" y1="${top}" x2="${x}" y2="${bottom}"/>`,
-      text(label, { x, y: bottom + 17, anchor: 'middle', kind: 'faint' }),
+      at % every > 0 ? '' : text(label, { x, y: bottom + 17, anchor: 'middle', kind: 'faint' }),
     ];
   });
   return markup`${lines}`;
