@@ -1,4 +1,5 @@
 /** What a reader must know to judge the figures of a point. */
+import { faultPlanOf } from './fault-steps.js';
 import { hasNetwork, type Point } from './point.js';
 import type { Throughput } from './run.js';
 import { timeoutAdvice } from './theory.js';
@@ -19,53 +20,73 @@ export function limitOf(point: Point, run: Throughput): Limit | undefined {
 }
 
 const limits: Readonly<Record<Limit, string>> = {
-  cpu: 'The CPUs were the limit. All nodes and clients share the cores of this machine.',
-  bandwidth: 'The bandwidth was the limit.',
+  cpu: 'Throughput was limited by the CPUs, which all nodes and clients share.',
+  bandwidth: 'Throughput was limited by the bandwidth.',
   outstanding:
-    'The number of calls under way was the limit. More --outstanding gives more throughput.',
+    'Throughput was limited by the number of concurrent calls. Raise --outstanding to increase it.',
 };
 
 const reads: Readonly<Record<Point['readMode'], string>> = {
-  memory: 'Short cut: gets read shared memory, whatever the network does.',
-  'read-index': 'No short cut through shared memory: a get takes a round trip (ReadIndex).',
-  lease: 'No short cut through shared memory: a get asks the leader, which trusts its lease.',
-  stale: 'No short cut through shared memory: a get asks one node, and may be stale.',
+  memory: 'Gets read shared memory and bypass the network.',
+  'read-index':
+    'Reads use ReadIndex: the leader confirms its leadership with a majority before it responds.',
+  lease: 'Reads use a lease: the leader responds without contacting its followers.',
+  stale: 'Reads are served by a single node and may be stale.',
 };
 
+/** A note, or `false` if it does not apply. */
+type Note = string | false;
+
 export function notesOf(point: Point, run: Throughput): string[] {
-  const { fault, rate, readMode, announceCrashes, seconds } = point;
-  const notes: string[] = [];
+  const notes = [...setupNotes(point), ...loadNotes(point, run), ...faultNotes(point, run)];
+  return notes.filter((note) => note !== false);
+}
+
+function setupNotes(point: Point): Note[] {
+  const { fault, readRatio, readMode, announceCrashes, nodes } = point;
+  const isDistributed = nodes > 1 && (hasNetwork(point) || fault !== undefined);
+  const hasCrash = faultPlanOf(point).some((step) => step.fault.kind === 'crash');
+  const crashes = announceCrashes
+    ? 'Crashes are announced, so followers do not wait for their election timeout.'
+    : 'Crashes are not announced, so followers detect a crashed leader by their election timeout.';
+  return [isDistributed && readRatio > 0 && reads[readMode], isDistributed && hasCrash && crashes];
+}
+
+function loadNotes(point: Point, run: Throughput): Note[] {
+  const { rate, seconds, fault } = point;
   const limit = limitOf(point, run);
-  if (hasNetwork(point) || fault !== undefined) {
-    const crashes = announceCrashes
-      ? 'Short cut: a crash is announced, so no node waits for its election timeout.'
-      : 'No short cut after a crash: the nodes find it by their election timeout.';
-    notes.push(reads[readMode], crashes);
-  }
-  if (run.downtimeSamples?.some(({ isLowerBound }) => isLowerBound)) {
-    notes.push('Writes had not recovered when a run ended, so the downtime is a lower bound.');
-  }
-  if (limit !== undefined) notes.push(limits[limit]);
-  if (run.cpu.otherProcesses > 0.25) {
-    notes.push('Other processes took more than a quarter of the CPUs.');
-  }
-  if (fault !== undefined && rate === undefined) {
-    notes.push('Without --rate no call is due during a stall, so the percentiles understate it.');
-  }
-  if (Object.keys(run.errors).length > 0) {
-    notes.push('The percentiles include failed calls. Those that fail at once lower them.');
-  }
   // The time of a run includes the wait for its last call.
   const tail = 1 + (run.boundMicros?.write ?? 0) / 1e6 / seconds;
-  if (rate !== undefined && run.opsPerSecond * tail < 0.9 * rate) {
-    notes.push('The rate was not reached. Calls queued up, so latency grows with --seconds.');
+  const isBehind = rate !== undefined && run.opsPerSecond * tail < 0.9 * rate;
+  const hasErrors = Object.keys(run.errors).length > 0;
+  const backlog =
+    fault === undefined && !hasErrors ? ' Calls queued up, so latency grows with --seconds.' : '';
+  return [
+    limit !== undefined && limits[limit],
+    run.cpu.otherProcesses > 0.25 && 'Other processes used more than a quarter of the CPU time.',
+    hasErrors &&
+      'The latency percentiles include failed calls, so calls that fail immediately lower them.',
+    isBehind && `The requested rate was not reached.${backlog}`,
+  ];
+}
+
+function faultNotes(point: Point, run: Throughput): Note[] {
+  const { fault, rate, readRatio, outstanding } = point;
+  if (fault === undefined) {
+    const deposed = 'A leader stepped down because messages were late or lost.';
+    return [run.stepDowns > 0 && `${deposed} To keep it, ${timeoutAdvice(point)}`];
   }
-  if (fault === undefined && run.stepDowns > 0) {
-    const advice = timeoutAdvice(point);
-    notes.push(`A leader was deposed, because messages came too late. To keep it, ${advice}`);
-  }
-  if (run.timeline?.events.some(({ kind }) => kind === 'missed')) {
-    notes.push('A fault found no node to act on, and was left out.');
-  }
-  return notes;
+  const { downtimeSamples: samples = [], timeline } = run;
+  // The chance that all concurrent calls are reads, so that no write is waiting during an outage.
+  const mayMissOutage = samples.length > 0 && readRatio ** outstanding > 0.01;
+  return [
+    samples.some(({ isLowerBound }) => isLowerBound) &&
+      'Writes had not recovered when a run ended, so the downtime is a lower bound.',
+    mayMissOutage &&
+      'Stalled reads can keep the load from making any write, which understates the downtime. Raise --outstanding to avoid that.',
+    rate === undefined &&
+      'Without --rate, no new calls are made during a stall, so the latency percentiles understate it.',
+    (timeline?.events ?? []).some(({ kind }) => kind === 'missed') &&
+      'A fault was skipped because no node matched it.',
+  ];
 }

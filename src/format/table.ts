@@ -35,5 +35,5 @@ export function withoutEmpty({ head, rows }: Table): Table {
 
 /** The first column is, and all others in which something else than a figure stands. */
 function isText(rows: Table['rows'], at: number): boolean {
-  return at === 0 || rows.some((row) => /^[^\d-]/.test(row[at] ?? ''));
+  return at === 0 || rows.some((row) => /^[^\d≥-]/.test(row[at] ?? ''));
 }

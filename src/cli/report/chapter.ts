@@ -78,7 +78,7 @@ export function tableMarkup({
   readonly head: Table['head'];
   readonly rows: readonly (readonly (string | Markup)[])[];
 }): Markup {
-  const isFigure = head.map((_, at) => rows.every((row) => /^([\d>-]|$)/.test(String(row[at]))));
+  const isFigure = head.map((_, at) => rows.every((row) => /^([\d>≥-]|$)/.test(String(row[at]))));
   const kind = (at: number): string => (isFigure[at] ? 'figure' : 'text');
   const heads = head.map((cell, at) => markup`<th scope="col" class="${kind(at)}">${cell}</th>`);
   const cellOf = (cell: string | Markup, at: number): Markup =>

@@ -80,9 +80,9 @@ test.serial('a sweep runs its points in turn, and none beats its bound @slow', a
   t.like(far, { config: { delayMs: 5, lossRate: 0.0001 }, runs: 2, boundMicros: { call: 10_000 } });
   t.like(far.verified, { lost: 0, digestsEqual: true });
   t.true(far.spread.latencyMicros.p50.min >= 10_000);
-  t.regex(far.notes.join(), /No short cut through shared memory.*No short cut after a crash/);
+  t.regex(far.notes.join(), /Reads use ReadIndex/);
   t.regex(readFileSync(csv, 'utf8'), /^nodes,.*\n3,.*,true\n3,.*,true\n$/);
-  t.regex(readFileSync(html, 'utf8'), /<svg.*bound of theory.*<\/html>\n$/s);
+  t.regex(readFileSync(html, 'utf8'), /<svg.*theoretical bound.*<\/html>\n$/s);
   t.notRegex(readFileSync(html, 'utf8'), /NaN|undefined|<script|href=|src=/);
 });
 
@@ -210,7 +210,7 @@ for (const flags of ['--delay-ms 5', '--delay-ms 5 --fault isolate-n3@0s']) {
 }
 
 soak('the JSON of one point says that Ctrl-C has ended its runs', async (t) => {
-  const running = start(wordsOf('--runs 100'));
+  const running = start(wordsOf('--runs 20'));
   await lineWith(running, 'run 2 of', 'stderr');
 
   running.process.kill('SIGINT');

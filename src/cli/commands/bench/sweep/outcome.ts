@@ -22,9 +22,29 @@ export function headOf(name: PointName): string {
   return flagOf(name).slice(2);
 }
 
+/** Returns the value of an option as it is written on the command line. */
+export function valueText(point: Point, name: PointName): string {
+  return String(point[name]);
+}
+
+export function hasReadsAndWrites(figures: Throughput): boolean {
+  return figures.readLatencyMicros !== undefined && figures.writeLatencyMicros !== undefined;
+}
+
+/** A larger sweep omits its timelines from the text, and collapses them on the page. */
+export const timelinesMax = 2;
+
 /** `nodes 3, delay-ms 5`. */
 export function labelOf(point: Point, names: readonly PointName[]): string {
-  return names.map((name) => `${headOf(name)} ${point[name]}`).join(', ');
+  return names.map((name) => `${headOf(name)} ${valueText(point, name)}`).join(', ');
+}
+
+export function timelineTitle(
+  point: Point,
+  { varied, runs }: Pick<Outcome, 'varied' | 'runs'>,
+): string {
+  const which = varied.length === 0 ? '' : `: ${labelOf(point, varied)}`;
+  return `Timeline${runs > 1 ? ' of the first run' : ''}${which}`;
 }
 
 export function configOf(point: Point, { seed }: Outcome): Record<string, unknown> {
@@ -60,15 +80,19 @@ export function remarksOf({ measured, varied, runs, isComplete }: Outcome): stri
   const notes = [...new Set(measured.flatMap(({ figures }) => figures.notes))].map((note) => {
     const meant = measured.filter(({ figures }) => figures.notes.includes(note));
     if (meant.length === measured.length) return note;
-    const values = meant.map(({ point }) => varied.map((name) => point[name]).join('/'));
+    const values = meant.map(({ point }) => varied.map((name) => valueText(point, name)).join('/'));
     return `At ${varied.map(headOf).join('/')} ${values.join(', ')}: ${note}`;
   });
-  const bound = 'The bound of theory is the least time that a call needs on this network.';
-  const medians = `Figures are medians of ${isComplete ? '' : 'up to '}${runs} runs; ± is half their range.`;
+  const bound = 'The bound is the lowest latency that is theoretically possible in this setup.';
+  const medians = `Throughput and latencies are medians of ${isComplete ? '' : 'up to '}${runs} runs; ± is half their range.`;
+  const downtime =
+    'The downtime of a run is the longest period in which writes were waiting or failing and none succeeded.';
+  const all = measured.map(({ figures }) => figures);
   return [
-    ...(isComplete ? [] : ['The benchmark has ended early. These are its finished runs.']),
-    ...(runs > 1 ? [medians] : []),
-    ...(measured[0].figures.boundMicros ? [bound] : []),
+    ...(isComplete ? [] : ['The benchmark ended early. Only the finished runs are shown.']),
+    ...(all.some((one) => one.downtimeMs) ? [downtime] : []),
+    ...(all.some((one) => one.runs > 1) ? [medians] : []),
+    ...(all.some((one) => one.boundMicros) ? [bound] : []),
     ...notes,
   ];
 }

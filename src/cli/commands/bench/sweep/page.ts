@@ -8,22 +8,26 @@ import type { Table } from '../../../../format/table.js';
 import { webFile } from '../../../../lab/check/page/web-page.js';
 import { tableMarkup, verdictMarkup } from '../../../report/chapter.js';
 import { commandText, configText, machineText, verdictText } from '../bench-output.js';
+import { downtimeCharts } from './downtime-plot.js';
 import {
-  labelOf,
   type Outcome,
   problemsOf,
   remarksOf,
   sharedConfigOf,
+  timelinesMax,
+  timelineTitle,
   totalsOf,
 } from './outcome.js';
 import { type Chart, sweepCharts, timelineCharts } from './plots.js';
-import { eventsTable, pointsTable } from './tables.js';
+import { eventsTable, pointsTables } from './tables.js';
 
 /** On a phone the points stay rows, so that they can be compared, and the table scrolls. */
 const style = `h1{margin-bottom:16px}h2{margin-top:36px}pre{margin-bottom:14px}
 p,li{overflow-wrap:anywhere}ul{padding-left:1.2em;font-size:14px}
 #summary dl{grid-template-columns:repeat(auto-fill,minmax(130px,1fr));gap:8px}.tile b{font-size:19px}
-.rows{overflow-x:auto}.rows :is(table,thead,tbody,tr,td){display:revert}.rows td::before{content:none}
+@media screen and (max-width:700px){.wide{display:none}.narrow{display:block}}
+summary{padding:8px 0;cursor:pointer;overflow-wrap:anywhere}
+.rows{overflow-x:auto;margin-bottom:20px}.rows :is(table,thead,tbody,tr,td){display:revert}.rows td::before{content:none}
 .rows :is(td,th){padding:5px 8px 5px 0;white-space:nowrap}.rows th{white-space:normal}
 .rows .text{text-align:left;padding-left:8px}td[data-head="±"]{color:var(--faint);font-size:11px;vertical-align:middle}`;
 
@@ -41,11 +45,16 @@ export function pageOf(outcome: Outcome, commit: string | undefined): string {
   const timelines = measured.map(({ point, figures }, at) => {
     const { timeline } = figures;
     if (timeline === undefined) return '';
-    const which = varied.length === 0 ? '' : `: ${labelOf(point, varied)}`;
-    return markup`<h2>Timeline${runs > 1 ? ' of the first run' : ''}${which}</h2>
-${figuresOf(timelineCharts(timeline, figures), `timeline-${at}`)}${rowsOf(eventsTable(timeline))}`;
+    const title = timelineTitle(point, outcome);
+    const content = [
+      figuresOf(timelineCharts(timeline, figures), `timeline-${at}`),
+      rowsOf(eventsTable(timeline)),
+    ];
+    return measured.length > timelinesMax
+      ? markup`<details><summary>${title}</summary>\n${content}</details>\n`
+      : markup`<h2>${title}</h2>\n${content}`;
   });
-  const table = pointsTable(outcome);
+  const isSingleRun = varied.length === 0 && runs === 1;
   const plots = markup`<h2>${varied.length === 0 ? 'Percentiles' : 'Plots'}</h2>
 ${figuresOf(sweepCharts(outcome), 'sweep')}`;
   return String(markup`<!doctype html>
@@ -61,8 +70,9 @@ ${figuresOf(sweepCharts(outcome), 'sweep')}`;
 <h1>Benchmark of a cluster</h1>
 <pre>${commandText()}</pre>
 <p>${verdict}</p>
-${varied.length === 0 && runs === 1 ? tilesOf(table) : rowsOf(table)}
+${pointsTables(outcome).map(isSingleRun ? tilesOf : rowsOf)}
 <ul>${[...remarksOf(outcome), ...failures].map((remark) => markup`<li>${remark}</li>\n`)}</ul>
+${isSingleRun ? '' : figuresOf(downtimeCharts(outcome), 'downtime')}
 ${varied.length === 0 ? [timelines, plots] : [plots, timelines]}
 <h2>Setup</h2>
 <p>${configText(config)}</p>

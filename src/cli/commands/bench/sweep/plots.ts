@@ -3,23 +3,19 @@ import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.js';
 import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
 import type { Axis, LinePlot, LinePoint, LineSeries } from '../../../../format/plot/line-plot.js';
 import { stylesCount } from '../../../../format/plot/plot-style.js';
-import type { PointName } from './flags.js';
-import { headOf, labelOf, type Outcome } from './outcome.js';
+import { categoryAxis, compact, flagAxis, numericAxis, type Unit } from './axes.js';
+import { hasReadsAndWrites, headOf, labelOf, type Outcome, valueText } from './outcome.js';
 import { significant } from './tables.js';
 
 /** The page gives each plot its name. */
 export type Chart = Omit<LinePlot, 'name'>;
 
-type Unit = Pick<Axis, 'label' | 'show'>;
 type Group = readonly [name: string, points: readonly MeasuredPoint[]];
 
-const compact = (value: number): string =>
-  value.toLocaleString('en-US', { notation: 'compact', maximumSignificantDigits: 3 });
-
-const speed: Unit = { label: 'operations a second', show: compact };
+const speed: Unit = { label: 'operations per second', show: compact };
 const latency: Unit = { label: 'latency', show: (micros) => `${significant(micros / 1_000)} ms` };
 const boundStyle = {
-  name: 'bound of theory',
+  name: 'theoretical bound',
   line: 'dashed',
   hasMarks: false,
   style: stylesCount - 1,
@@ -27,93 +23,124 @@ const boundStyle = {
 /** The last style is that of the bound. */
 const groupsPerPlot = stylesCount - 1;
 
+const kinds = ['read', 'write'] as const;
+const percentiles = ['p50', 'p99'] as const;
+
 export function sweepCharts({ measured, varied }: Outcome): Chart[] {
-  const valuesOf = (name: PointName): unknown[] => [
-    ...new Set(measured.map(({ point }) => point[name])),
-  ];
-  const longest = varied.toSorted((one, other) => valuesOf(one).length - valuesOf(other).length);
-  const across = varied.includes('rate') ? 'rate' : longest.at(-1);
-  if (across === undefined) return [percentileChart(measured[0].figures)];
-  const values = valuesOf(across).sort((one, other) => Number(one) - Number(other) || 0);
-  const placeOf = ({ point }: MeasuredPoint): number => values.indexOf(point[across]);
-  const others = varied.filter((name) => name !== across);
-  const groups = new Map<string, MeasuredPoint[]>();
-  for (const one of measured.toSorted((a, b) => placeOf(a) - placeOf(b))) {
-    const name = labelOf(one.point, others);
-    groups.set(name, [...(groups.get(name) ?? []), one]);
-  }
-  const labels = values.map((value) =>
-    Number(value) >= 1e4 ? compact(Number(value)) : String(value),
+  const flags = varied.map((name) => {
+    const values = [...new Set(measured.map(({ point }) => valueText(point, name)))];
+    return { name, values, ...flagAxis(`--${headOf(name)}`, values) };
+  });
+  flags.sort(
+    (a, b) => a.values.length - b.values.length || Number(a.isNumeric) - Number(b.isNumeric),
   );
-  const steps = { x: stepsAxis(`--${headOf(across)}`, labels), xOf: placeOf };
+  const across = flags.find(({ name }) => name === 'rate') ?? flags.at(-1);
+  if (across === undefined) return [percentileChart(measured[0].figures)];
+  const { name, values, axis, places } = across;
+  const xOf = ({ point }: MeasuredPoint): number =>
+    places[values.indexOf(valueText(point, name))] ?? 0;
+  const others = varied.filter((other) => other !== name);
+  const groups = new Map<string, MeasuredPoint[]>();
+  for (const one of measured.toSorted((a, b) => xOf(a) - xOf(b))) {
+    const label = labelOf(one.point, others);
+    groups.set(label, [...(groups.get(label) ?? []), one]);
+  }
+  const steps = { x: axis, xOf, isLinearTime: name.endsWith('Ms') && axis.scale === 'linear' };
   const curve: Across = {
     x: { ...speed, scale: 'linear' },
     xOf: (one) => one.figures.opsPerSecond,
   };
-  const plots = Math.ceil(groups.size / groupsPerPlot);
-  const length = Math.ceil(groups.size / plots);
-  return Array.from({ length: plots }, (_, at) => {
-    return chartsOf(
-      [...groups].slice(at * length, (at + 1) * length),
-      steps,
-      across === 'rate' ? curve : steps,
-    );
-  }).flat();
+  return evenChunks([...groups], groupsPerPlot).flatMap((chunk) => [
+    ...latencyCharts(chunk, name === 'rate' ? curve : steps),
+    ...throughputCharts(chunk, steps),
+  ]);
+}
+
+/** Splits items into as few chunks as possible, of similar length. */
+export function evenChunks<T>(items: readonly T[], lengthMax: number): T[][] {
+  const chunks = Math.ceil(items.length / lengthMax);
+  const length = Math.ceil(items.length / chunks);
+  return Array.from({ length: chunks }, (_, at) => items.slice(at * length, (at + 1) * length));
 }
 
 interface Across {
   readonly x: Axis;
   readonly xOf: (one: MeasuredPoint) => number;
+  readonly isLinearTime?: boolean;
 }
 
-function chartsOf(groups: readonly Group[], steps: Across, forLatency: Across): Chart[] {
-  const lines = ({ xOf }: Across, of: (figures: Figures) => Omit<LinePoint, 'x'>): LineSeries[] =>
-    groups.map(([name, all], style) => {
-      return { name, style, points: all.map((one) => ({ x: xOf(one), ...of(one.figures) })) };
-    });
-  const ranged = ({ median: y, min, max }: Figures['spread']['opsPerSecond']) => ({ y, min, max });
+type Reading = (figures: Figures) => Omit<LinePoint, 'x'>;
+
+const ranged = ({ median: y, min, max }: Figures['spread']['opsPerSecond']) => ({ y, min, max });
+
+function linesOf(groups: readonly Group[], { xOf }: Across, of: Reading): LineSeries[] {
+  const lines = groups.map(([name, all], style) => {
+    return { name, style, points: all.map((one) => ({ x: xOf(one), ...of(one.figures) })) };
+  });
+  return lines.filter(hasValues);
+}
+
+function latencyCharts(groups: readonly Group[], across: Across): Chart[] {
+  const isCurve = across.x.label === speed.label;
   // Lines that begin at the same place have their dashes at the same places.
   const whole = (points: readonly LinePoint[]): readonly LinePoint[] =>
-    forLatency === steps
-      ? points
-      : [{ x: 0, y: points[0]?.y }, ...points].sort((a, b) => a.x - b.x);
-  const bounds = lines(forLatency, ({ boundMicros }) => ({ y: boundMicros?.call || undefined }))
-    .filter(hasValues)
-    .map(({ points }, at) => ({
+    isCurve ? [{ x: 0, y: points[0]?.y }, ...points].sort((a, b) => a.x - b.x) : points;
+  const chartOf = (what: string, kind: 'call' | 'read' | 'write', of: Reading): Chart => {
+    const lines = linesOf(groups, across, of);
+    const bounds = linesOf(groups, across, (one) => ({
+      y: one.boundMicros?.[kind] || undefined,
+    })).map(({ points }, at) => ({
       ...boundStyle,
       points: whole(points),
       ...(at > 0 && { name: '' }),
     }));
-  const against = forLatency === steps ? '' : ' against throughput';
-  const latencies = (['p50', 'p99'] as const).map((name) => {
-    const series = lines(forLatency, ({ spread }) => ranged(spread.latencyMicros[name]));
-    return chart(`${name} latency${against}`, forLatency.x, latency, [...series, ...bounds]);
-  });
+    const title = `${what} latency${isCurve ? ' against throughput' : ''}`;
+    const plain = chart(title, across.x, latency, [...lines, ...bounds]);
+    if (!across.isLinearTime) return plain;
+    // Latency grows linearly with a delay, and a log axis would bend that line. So only the span
+    // between the lines counts, not the span within one.
+    const peaks = lines.map(({ points }) => Math.max(...points.map(({ y = 0 }) => y)));
+    return { ...plain, y: numericAxis(latency, peaks) };
+  };
+  const isMixed = groups.some(([, all]) => all.some(({ figures }) => hasReadsAndWrites(figures)));
+  return percentiles.flatMap((name) => [
+    chartOf(name, 'call', ({ spread }) => ranged(spread.latencyMicros[name])),
+    ...(isMixed ? kinds : []).map((kind) =>
+      chartOf(`${name} ${kind}`, kind, (one) => ({ y: one[`${kind}LatencyMicros`]?.[name] })),
+    ),
+  ]);
+}
+
+function throughputCharts(groups: readonly Group[], steps: Across): Chart[] {
   const unit = groups[0]?.[1][0]?.point.workload === undefined ? 'write' : 'call';
   const cost = (what: string, name: 'messagesPerWrite' | 'bytesPerWrite'): Chart => {
-    const series = lines(steps, ({ traffic }) => ({ y: traffic[name] }));
+    const series = linesOf(groups, steps, ({ traffic }) => ({ y: traffic[name] }));
     return chart(
-      `${what} for each ${unit}`,
+      `${what} per ${unit}`,
       steps.x,
       { label: 'between all nodes', show: compact },
       series,
     );
   };
-  const speeds = lines(steps, ({ spread }) => ranged(spread.opsPerSecond));
+  const speeds = linesOf(groups, steps, ({ spread }) => ranged(spread.opsPerSecond));
   return [
-    ...latencies,
     chart('Throughput', steps.x, speed, speeds),
     cost('Messages', 'messagesPerWrite'),
     cost('Bytes', 'bytesPerWrite'),
   ].filter(({ series }) => series.length > 0);
 }
 
-function percentileChart({ latencyMicros, boundMicros }: Figures): Chart {
-  const points = Object.values(latencyMicros).map((y, x) => ({ x, y }));
-  const bound = points.map(({ x }) => ({ x, y: boundMicros?.call || undefined }));
-  const x = stepsAxis('percentile', ['p50', 'p90', 'p99', 'p99.9', 'max']);
+function percentileChart(figures: Figures): Chart {
+  const pointsOf = (times: object = {}): LinePoint[] =>
+    Object.values(times).map((y, x) => ({ x, y }));
+  const points = pointsOf(figures.latencyMicros);
+  const bound = points.map(({ x }) => ({ x, y: figures.boundMicros?.call || undefined }));
+  const x = categoryAxis('percentile', ['p50', 'p90', 'p99', 'p99.9', 'max']);
   return chart('Latency', x, latency, [
-    { name: 'measured', points },
+    { name: 'all calls', points },
+    ...(hasReadsAndWrites(figures) ? kinds : []).map((kind) => {
+      return { name: `${kind}s`, points: pointsOf(figures[`${kind}LatencyMicros`]) };
+    }),
     { ...boundStyle, points: bound },
   ]);
 }
@@ -148,23 +175,10 @@ export function timelineCharts(
   ];
 }
 
-/** Equal steps, because a list such as 0, 0.25, 5, 40 fits neither a linear nor a log axis. */
-function stepsAxis(label: string, labels: readonly string[]): Axis {
-  return { label, scale: 'linear', ticks: [...labels.keys()], show: (at) => labels[at] ?? '' };
-}
-
-/** Values that differ by more than this factor get a logarithmic axis. */
-const linearSpanMax = 20;
-
-function chart(title: string, x: Axis, { label, show }: Unit, all: readonly LineSeries[]): Chart {
+function chart(title: string, x: Axis, unit: Unit, all: readonly LineSeries[]): Chart {
   const series = all.filter(hasValues);
   const values = series.flatMap(({ points }) => points.flatMap(({ y }) => y ?? []));
-  const least = Math.min(...values);
-  const isLog = least > 0 && Math.max(...values) > linearSpanMax * least;
-  const y: Axis = isLog
-    ? { label: `${label}, log scale`, show, scale: 'log' }
-    : { label, show, scale: 'linear' };
-  return { title, x, y, series };
+  return { title, x, y: numericAxis(unit, values), series };
 }
 
 function hasValues({ points }: LineSeries): boolean {

@@ -23,10 +23,13 @@ import {
   problemsOf,
   remarksOf,
   sharedConfigOf,
+  timelinesMax,
+  timelineTitle,
   totalsOf,
+  valueText,
 } from './outcome.js';
 import { pageOf } from './page.js';
-import { csvText, eventsTable, pointsTable, timelineTable } from './tables.js';
+import { csvText, eventsTable, pointsTables, timelineTable } from './tables.js';
 
 interface Flags extends SweepFlags {
   readonly seed: number;
@@ -70,7 +73,9 @@ export async function runSweep(
   return problems.length === 0 ? exitCode.ok : exitCode.failed;
 }
 
-/** Shows a bar on a terminal. Elsewhere, each of several runs gets a line. */
+const progressLinesMax = 20;
+
+/** Shows a progress bar on a terminal, and a limited number of progress lines elsewhere. */
 async function measure(
   sweep: Sweep,
   { points, varied, runs, seed }: ReturnType<typeof pointsOf> & Pick<Outcome, 'runs' | 'seed'>,
@@ -86,7 +91,7 @@ async function measure(
     if (total > 1 && run === 1) {
       // This also shows that `0,25` was read as two values.
       const lists = varied.map((name) => {
-        return ` (${headOf(name)} ${[...new Set(points.map((one) => one[name]))].join(' | ')})`;
+        return ` (${headOf(name)} ${[...new Set(points.map((one) => valueText(one, name)))].join(' | ')})`;
       });
       const what = `${counted(points.length, 'point')}${lists.join('')}, ${counted(runs, 'run')} each`;
       stderr.write(`${what}: about ${left}. Ctrl-C keeps the finished runs.\n`);
@@ -94,7 +99,8 @@ async function measure(
     bar ??= createProgress(stderr);
     if (total === 1) return;
     status = `run ${run} of ${total}, ${left} left  ${labelOf(point, varied)}`.trimEnd();
-    if (!stderr.isTerminal) stderr.write(`${status}\n`);
+    const isShown = (run - 1) % Math.ceil(total / progressLinesMax) === 0;
+    if (!stderr.isTerminal && isShown) stderr.write(`${status}\n`);
   };
   const tell = (done: number, what: string): void => bar?.update(done, status ?? what);
   const run = (signal: AbortSignal): Promise<void> =>
@@ -112,13 +118,19 @@ function jsonOf(outcome: Outcome, commit: string | undefined): object {
   return reportOf({ config, varied, runs, isComplete, ...totalsOf(outcome), points }, commit);
 }
 
-function sweepText(outcome: Outcome, stdout: Output, pointers: readonly string[]): string {
-  const { measured, varied } = outcome;
+function timelineBlocks({ measured, varied, runs }: Outcome): string[][] {
   const blocks = measured.flatMap(({ point, figures: { timeline } }) => {
     if (timeline === undefined) return [];
     const tables = [timelineTable(timeline), eventsTable(timeline)].map(alignedLines);
-    return varied.length === 0 ? tables : [[labelOf(point, varied)], ...tables];
+    return [[timelineTitle(point, { varied, runs })], ...tables];
   });
+  if (blocks.length === 0 || measured.length <= timelinesMax) return blocks;
+  return [['The timeline of each point is in the output of --html, --csv and --json.']];
+}
+
+function sweepText(outcome: Outcome, stdout: Output, pointers: readonly string[]): string {
+  const { measured, varied } = outcome;
+  const [table, ...tables] = pointsTables(outcome);
   // A flag stays on one line with its value, so that both can be copied.
   const notes = remarksOf(outcome).flatMap((note) =>
     note.split(/ (?=To keep it)/).flatMap(wrapped),
@@ -126,8 +138,10 @@ function sweepText(outcome: Outcome, stdout: Output, pointers: readonly string[]
   const isPlain = varied.length === 0 && measured[0].point.leader === undefined;
   const presentation = {
     question: throughput.question,
-    table: pointsTable(outcome),
-    remarks: [...blocks, notes].flatMap((lines) => (lines.length === 0 ? [] : [...lines, ''])),
+    table,
+    remarks: [...tables.map(alignedLines), ...timelineBlocks(outcome), notes].flatMap((lines) =>
+      lines.length === 0 ? [] : [...lines, ''],
+    ),
     footer: isPlain ? ['', ...pointers] : [],
   };
   return textOf(presentation, { config: sharedConfigOf(outcome), ...totalsOf(outcome) }, stdout);

@@ -3,10 +3,10 @@ import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.js';
 import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
 import { throughput } from '../../../../../benchmarks/throughput.js';
 import { type CsvRecord, csvOf } from '../../../../format/csv.js';
-import { count, fixed, micros, rounded } from '../../../../format/figures.js';
+import { count, fixed, micros, ms, rounded } from '../../../../format/figures.js';
 import { type Table, withoutEmpty } from '../../../../format/table.js';
 import { sum } from '../../../../lab/load/windows.js';
-import { configOf, headOf, type Outcome } from './outcome.js';
+import { configOf, hasReadsAndWrites, headOf, type Outcome, valueText } from './outcome.js';
 
 type Cell = readonly [head: string, text: string];
 
@@ -17,32 +17,69 @@ export function significant(value: number): string {
 
 const rateText = (rate: number): string => (rate < 1 ? significant(rate) : count(rate));
 
-/** One row for each point. */
-export function pointsTable({ measured, varied, runs }: Outcome): Table {
-  const rows = measured.map((one): Cell[] => {
-    if (varied.length === 0 && runs === 1) return singleCells(one);
-    const { figures, point } = one;
-    const { opsPerSecond, latencyMicros } = figures.spread;
-    const spread = (head: string, range: typeof opsPerSecond, show: typeof count): Cell[] => {
-      const share = (range.max - range.min) / 2 / (range.median || 1);
-      return [
-        [head, show(range.median)],
-        ['±', figures.runs > 1 ? `${count(100 * share)} %` : ''],
-      ];
-    };
-    const failed = sum(Object.values(figures.errors));
+/** Returns tables with a row for each point. A sweep gets several, so that each stays narrow. */
+export function pointsTables({ measured, varied, runs }: Outcome): [Table, ...Table[]] {
+  const parts = [
+    ...(measured.some(({ figures }) => figures.downtimeMs)
+      ? [(one: MeasuredPoint) => downtimeCells(one, runs)]
+      : []),
+    varied.length === 0 && runs === 1 ? singleCells : spreadCells,
+    ...(measured.some(({ figures }) => hasReadsAndWrites(figures)) ? [readWriteCells] : []),
+  ];
+  const tableOf = (cellsOf: (one: MeasuredPoint) => Cell[]): Table => {
+    const rows = measured.map((one) => [
+      ...varied.map((name): Cell => [headOf(name), valueText(one.point, name)]),
+      ...cellsOf(one),
+    ]);
+    const head = rows[0]?.map(([name]) => name) ?? [];
+    return withoutEmpty({ head, rows: rows.map((row) => row.map(([, text]) => text)) });
+  };
+  if (measured.length === 1) return [tableOf((one) => parts.flatMap((cellsOf) => cellsOf(one)))];
+  return parts.map(tableOf) as [Table, ...Table[]];
+}
+
+function downtimeCells({ figures }: MeasuredPoint, runs: number): Cell[] {
+  const { downtimeMs, unrecoveredRuns } = figures;
+  const show = (name: 'p50' | 'p99' | 'max'): string =>
+    downtimeMs ? `${unrecoveredRuns ? '≥ ' : ''}${ms(downtimeMs[name])}` : '';
+  if (runs === 1) return [['downtime', show('max')]];
+  return [
+    ['downtime p50', show('p50')],
+    ['downtime p99', show('p99')],
+    ['downtime max', show('max')],
+    ['unrecovered runs', unrecoveredRuns ? count(unrecoveredRuns) : ''],
+  ];
+}
+
+function readWriteCells({ figures }: MeasuredPoint): Cell[] {
+  return (['read', 'write'] as const).flatMap((kind): Cell[] => {
+    const times = figures[`${kind}LatencyMicros`];
     return [
-      ...varied.map((name): Cell => [headOf(name), String(point[name])]),
-      ...spread('operations/s', opsPerSecond, rateText),
-      ...spread('p50', latencyMicros.p50, micros),
-      ...spread('p99', latencyMicros.p99, micros),
-      ...boundCells(one),
-      ...costCells(one),
-      ['failed', failed === 0 ? '' : count(failed)],
+      [`${kind} p50`, times ? micros(times.p50) : ''],
+      [`${kind} p99`, times ? micros(times.p99) : ''],
     ];
   });
-  const head = rows[0]?.map(([name]) => name) ?? [];
-  return withoutEmpty({ head, rows: rows.map((row) => row.map(([, text]) => text)) });
+}
+
+function spreadCells(one: MeasuredPoint): Cell[] {
+  const { figures } = one;
+  const { opsPerSecond, latencyMicros } = figures.spread;
+  const spread = (head: string, range: typeof opsPerSecond, show: typeof count): Cell[] => {
+    const share = (range.max - range.min) / 2 / (range.median || 1);
+    return [
+      [head, show(range.median)],
+      ['±', figures.runs > 1 ? `${count(100 * share)} %` : ''],
+    ];
+  };
+  const failed = sum(Object.values(figures.errors));
+  return [
+    ...spread('operations/s', opsPerSecond, rateText),
+    ...spread('p50', latencyMicros.p50, micros),
+    ...spread('p99', latencyMicros.p99, micros),
+    ...boundCells(one),
+    ...costCells(one),
+    ['failed', failed === 0 ? '' : count(failed)],
+  ];
 }
 
 function singleCells(one: MeasuredPoint): Cell[] {
@@ -61,18 +98,18 @@ function boundCells({ point, figures: { boundMicros } }: MeasuredPoint): Cell[] 
   const { call, write } = boundMicros;
   return [
     ['bound', call === 0 ? '0' : micros(call)],
-    ['bound of a write', write > call && point.readRatio < 1 ? micros(write) : ''],
+    ['write bound', write > call && point.readRatio < 1 ? micros(write) : ''],
   ];
 }
 
-function costCells({ point, figures: { traffic, leaders } }: MeasuredPoint): Cell[] {
+function costCells({ point, figures: { traffic, leaders, runs } }: MeasuredPoint): Cell[] {
   const { messagesPerWrite, bytesPerWrite } = traffic;
   const unit = point.workload === undefined ? 'write' : 'call';
   const hasMoved = point.leader !== undefined && leaders.join() !== point.leader;
   return [
     [`messages/${unit}`, messagesPerWrite === undefined ? '' : fixed(messagesPerWrite, 3)],
     [`bytes/${unit}`, bytesPerWrite === undefined ? '' : count(bytesPerWrite)],
-    ['leaders', hasMoved ? leaders.join(' ') : ''],
+    ['leaders', hasMoved ? (runs > 1 ? leaders.toSorted() : leaders).join(' ') : ''],
   ];
 }
 
@@ -116,11 +153,29 @@ export function csvText(outcome: Outcome): string {
     const rows = figures.timeline ? stepRecords(figures.timeline) : [pointRecord(figures)];
     const verified = (figures.verified.problem ?? figures.problem) === undefined;
     return rows.map((row) => {
-      const cells = Object.entries(row).map(([name, value]) => [name, rounded(name, value)]);
+      const cells = Object.entries({ ...row, ...summaryRecord(figures) }).map(([name, value]) => [
+        name,
+        rounded(name, value),
+      ]);
       return { ...configOf(point, outcome), ...Object.fromEntries(cells), verified };
     });
   });
   return csvOf(records);
+}
+
+/** These columns describe the whole point, so each step of a timeline repeats them. */
+function summaryRecord(figures: Figures): CsvRecord {
+  const { readLatencyMicros: reads, writeLatencyMicros: writes, downtimeMs } = figures;
+  return {
+    ...{ readP50Micros: reads?.p50, readP99Micros: reads?.p99 },
+    ...{ writeP50Micros: writes?.p50, writeP99Micros: writes?.p99 },
+    ...(figures.timeline && {
+      downtimeP50Ms: downtimeMs?.p50,
+      downtimeP99Ms: downtimeMs?.p99,
+      downtimeMaxMs: downtimeMs?.max,
+      unrecoveredRuns: figures.unrecoveredRuns,
+    }),
+  };
 }
 
 function pointRecord(figures: Figures): CsvRecord {

@@ -1,0 +1,71 @@
+import test from 'ava';
+import fc from 'fast-check';
+import { type Downtime, downtimeOf, WriteGaps } from '../../../src/lab/load/downtime.js';
+import { propertySeed } from '../../seeds.js';
+
+interface Write {
+  readonly startMs: number;
+  readonly takesMs: number;
+  readonly outcome: 'succeeded' | 'failed';
+}
+
+/** Writes that end later are still pending when the load is interrupted. */
+const endMs = 60;
+
+function gapsOf(writes: readonly Write[]) {
+  const gaps = new WriteGaps();
+  for (let nowMs = 0; nowMs <= endMs; nowMs += 1) {
+    for (const { startMs, takesMs, outcome } of writes) {
+      if (startMs === nowMs) gaps.started(nowMs);
+      if (startMs + takesMs === nowMs) gaps[outcome](nowMs);
+    }
+  }
+  return gaps.finish(endMs);
+}
+
+/** Steps through each millisecond, with the writes of all clients in view. */
+function model(writes: readonly Write[]): Downtime | undefined {
+  let ms = 0;
+  let downSinceMs: number | undefined;
+  for (let nowMs = 1; nowMs <= endMs; nowMs += 1) {
+    const waiting = writes.filter(
+      (one) => one.startMs < nowMs && nowMs <= one.startMs + one.takesMs,
+    );
+    if (waiting.length === 0) continue;
+    downSinceMs ??= nowMs - 1;
+    ms = Math.max(ms, nowMs - downSinceMs);
+    const ended = waiting.filter((one) => one.startMs + one.takesMs === nowMs);
+    if (ended.some((one) => one.outcome === 'succeeded')) downSinceMs = undefined;
+  }
+  return writes.length === 0 ? undefined : { ms, isLowerBound: downSinceMs !== undefined };
+}
+
+test('the downtime of generated histories of several clients matches a model', (t) => {
+  const write = fc.record<Write>({
+    startMs: fc.nat(endMs - 10),
+    takesMs: fc.integer({ min: 1, max: 20 }),
+    outcome: fc.constantFrom('succeeded', 'failed'),
+  });
+  const histories = fc.array(fc.array(write, { maxLength: 6 }), { maxLength: 3 });
+
+  fc.assert(
+    fc.property(histories, (clients) =>
+      t.deepEqual(downtimeOf(clients.map(gapsOf)), model(clients.flat())),
+    ),
+    { seed: propertySeed(), numRuns: 500 },
+  );
+});
+
+test('the record of write gaps does not grow with the throughput', (t) => {
+  const gaps = new WriteGaps();
+
+  for (let call = 0; call < 2_000; call += 1) {
+    gaps.started(call / 10);
+    gaps[call < 1_000 ? 'succeeded' : 'failed']((call + 0.5) / 10);
+  }
+
+  t.deepEqual(
+    gaps.finish(200).map(({ waits }) => waits.length),
+    [1, 1],
+  );
+});
