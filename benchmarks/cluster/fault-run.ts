@@ -1,13 +1,13 @@
 /** Carries out the faults of a point during a load, and makes a timeline of both. */
-import type { Cluster } from '../../src/cluster/cluster.js';
 import { type FaultNews, type FaultTarget, Nemesis } from '../../src/lab/faults/nemesis.js';
 import { faultSentence } from '../../src/lab/faults/sentence.js';
 import type { LoadReport } from '../../src/lab/load/load.js';
 import { summarizeTimeline, type TimelineStep } from '../../src/lab/load/timeline.js';
 import { Prng } from '../../src/prng.js';
-import { nextTurn, systemClock } from '../../src/time/clock.js';
+import { nextTurn } from '../../src/time/clock.js';
 import { faultPlanOf, type NamedFault } from './fault-steps.js';
 import type { Point } from './point.js';
+import type { Testbed } from './testbed.js';
 
 export interface TimelineEvent {
   /** From the start of the measured time. */
@@ -27,29 +27,33 @@ export interface Timeline {
 
 /** When it resolves, all faults of the plan have ended. Other faults of the cluster stay. */
 export async function underFaults(
-  cluster: Cluster,
+  testbed: Testbed,
   point: Point,
+  seed: number,
   measure: () => Promise<readonly LoadReport[]>,
 ): Promise<Timeline> {
+  const { cluster, clock, virtual } = testbed;
   const events: TimelineEvent[] = [];
   const end = new AbortController();
   const note = (event: Omit<TimelineEvent, 'atMs'>): void => {
-    if (!end.signal.aborted) events.push({ atMs: systemClock.nowMs(), ...event });
+    if (!end.signal.aborted) events.push({ atMs: clock.nowMs(), ...event });
   };
-  using _ = cluster.on('leader-elected', ({ nodeId, term }) => {
+  using _ = cluster.onAny((event) => {
+    if (event.kind !== 'leader-elected') return;
+    const { nodeId, term } = event;
     note({ kind: 'election', name: `${nodeId} elected`, text: `${nodeId} leads in term ${term}` });
   });
   const nemesis = new Nemesis({
-    target: targetOf(cluster, point, end.signal),
-    clock: systemClock,
+    target: targetOf(testbed, point, end.signal),
+    clock,
     plan: faultPlanOf(point),
-    prng: new Prng(cluster.options.seed),
+    prng: new Prng(seed),
     onFault: (news) => note(eventOf(news)),
   });
   const [reports] = await Promise.all([
     measure().finally(() => end.abort()),
     // The load draws its keys before its time begins.
-    nextTurn().then(() => nemesis.run(end.signal)),
+    virtual ? nemesis.run(end.signal) : nextTurn().then(() => nemesis.run(end.signal)),
   ]);
   const counts = reports.flatMap(({ timeline }) => timeline ?? []);
   const { startMs = 0, stepMs = 0 } = counts[0] ?? {};
@@ -67,7 +71,7 @@ function eventOf({ what, planned, victims, details }: FaultNews): Omit<TimelineE
   return { kind: 'missed', name: `${name} missed`, text: details };
 }
 
-function targetOf(cluster: Cluster, point: Point, signal: AbortSignal): FaultTarget {
+function targetOf({ cluster, setSyncMs }: Testbed, point: Point, signal: AbortSignal): FaultTarget {
   return {
     status: () => cluster.status(),
     partition: (shape, options) => cluster.partition(shape, options),
@@ -75,8 +79,13 @@ function targetOf(cluster: Cluster, point: Point, signal: AbortSignal): FaultTar
     pause: (ids) => cluster.pause(ids),
     resume: (ids) => cluster.resume(ids),
     crash: (ids, options) => cluster.crash(ids, { ...options, announce: point.announceCrashes }),
-    restart: (ids) => cluster.restart(ids),
-    disk: (ids, faults) => cluster.disk(ids, faults),
+    restart: async (ids) => {
+      await cluster.restart(ids);
+      // A restart clears the disk faults of a node.
+      if (point.syncMs) await setSyncMs(point.syncMs);
+    },
+    // `--fault` has no steps for disks.
+    disk: () => {},
     // The next step must not wait for it. The timeline shows whether an election follows.
     transferLeadership: (to) => void cluster.transferLeadership(to, { signal }).catch(() => {}),
   };

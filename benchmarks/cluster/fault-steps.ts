@@ -5,7 +5,7 @@ import { cutLinks, type PartitionShape } from '../../src/network/partition.js';
 import { resolve, roles } from '../../src/network/selector.js';
 import { invalidOption } from '../../src/options/options.js';
 import { Prng } from '../../src/prng.js';
-import { delayMsMax, nodeIdsOf, type Point } from './point.js';
+import { delayMsMax, msOf, nodeIdsOf, type Point } from './point.js';
 
 export interface NamedFault extends PlannedFault {
   /** The step that begins it, without its time. */
@@ -62,12 +62,6 @@ function stepOf(word: string, { seconds }: Point): { name: string; at: number } 
   if (Number.isNaN(at)) throw refusal(word, 'a step with its time, such as heal@6s or heal@500ms');
   if (at < seconds * 1_000) return { name, at };
   throw refusal(word, `a time before the end at ${seconds} s, or more --seconds`);
-}
-
-/** `NaN` for what is no time. */
-function msOf(time: string): number {
-  const [, digits, unit] = /^(\d*\.?\d+)(m?s)$/.exec(time) ?? [];
-  return Number(digits) * (unit === 's' ? 1_000 : 1);
 }
 
 function faultOf(name: string): FaultSpec {

@@ -1,9 +1,8 @@
 /** What the measured windows of a run cost: messages and bytes between the nodes, and CPU time. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism, cpus } from 'node:os';
-import type { Cluster } from '../../src/cluster/cluster.js';
 import { sum } from '../../src/lab/load/windows.js';
-import { systemClock } from '../../src/time/clock.js';
+import type { Testbed } from './testbed.js';
 
 /** All that the nodes sent each other, also heartbeats and what was lost. */
 export interface Traffic {
@@ -28,11 +27,11 @@ export interface CpuUse {
 type Readings = Record<'messages' | 'bytes' | 'threadMs' | 'timeMs', Record<string, number>>;
 
 export class Meter {
-  readonly #cluster: Cluster;
+  readonly #testbed: Testbed;
   readonly #totals: Readings = { messages: {}, bytes: {}, threadMs: {}, timeMs: {} };
 
-  constructor(cluster: Cluster) {
-    this.#cluster = cluster;
+  constructor(testbed: Testbed) {
+    this.#testbed = testbed;
   }
 
   async during<T>(work: () => Promise<T>): Promise<T> {
@@ -69,20 +68,18 @@ export class Meter {
   }
 
   #read(): Readings {
-    const links = this.#cluster.traffic();
+    const { cluster, clock, virtual } = this.#testbed;
+    const links = cluster.traffic();
     const byLink = (name: 'messages' | 'bytes'): Record<string, number> =>
       Object.fromEntries(links.map((one) => [`${one.source} ${one.destination}`, one[name] ?? 0]));
+    const traffic = { messages: byLink('messages'), bytes: byLink('bytes') };
+    if (virtual) return { ...traffic, threadMs: {}, timeMs: { wall: clock.nowMs() } };
     const { user, system } = process.cpuUsage();
     const busy = cpus().map(({ times }) => times.user + times.nice + times.sys + times.irq);
     // In a container, most cores may belong to others.
     const machine = busy.length === availableParallelism() ? sum(busy) : 0;
-    const timeMs = { wall: systemClock.nowMs(), own: (user + system) / 1_000, machine };
-    return {
-      messages: byLink('messages'),
-      bytes: byLink('bytes'),
-      threadMs: threadTimes(),
-      timeMs,
-    };
+    const timeMs = { wall: clock.nowMs(), own: (user + system) / 1_000, machine };
+    return { ...traffic, threadMs: threadTimes(), timeMs };
   }
 }
 

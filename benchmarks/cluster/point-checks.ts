@@ -7,6 +7,7 @@ import { faultPlanOf } from './fault-steps.js';
 import { electionTimeoutOf, nodeIdsOf, type Point } from './point.js';
 import { checkRaftFlags } from './raft-checks.js';
 import { advisedTimeoutMs, slowCallMs, slowTripMs, timeoutAdvice } from './theory.js';
+import { checkVirtualPoint } from './virtual/checks.js';
 
 /** Throws `RAFT_INVALID_OPTION`. */
 export function checkPoints(points: readonly Point[]): void {
@@ -44,6 +45,7 @@ function checkPoint(point: Point): void {
   if (machine !== undefined && workload === undefined) {
     throw invalidOption('--machine', 'would get no command', '--workload beside it');
   }
+  if (point.virtualTime) checkVirtualPoint(point);
   const hasCrash = faultPlanOf(point).some(({ fault }) => fault.kind === 'crash');
   if (point.announceCrashes && !hasCrash) {
     throw invalidOption('--announce-crashes', 'has no effect', 'a crash in --fault');

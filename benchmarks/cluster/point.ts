@@ -1,5 +1,13 @@
 /** A point: one cluster, one network and one load, as the flags of `balsa bench` describe them. */
-import { decimal, flag, oneOf, optional, text, whole } from '../../src/options/options.js';
+import {
+  checkOption,
+  decimal,
+  flag,
+  oneOf,
+  optional,
+  text,
+  whole,
+} from '../../src/options/options.js';
 import { type Setting, setting } from '../../src/options/setting.js';
 import * as settings from '../harness/settings.js';
 
@@ -25,7 +33,7 @@ export interface PointOptions extends settings.Durability {
   readonly clientDelayMs: number | undefined;
   readonly syncMs: number | undefined;
   readonly leader: string | undefined;
-  readonly outstanding: number;
+  readonly outstanding: number | undefined;
   readonly valueBytes: number;
   readonly keys: number;
   readonly zipf: number | undefined;
@@ -44,6 +52,7 @@ export interface PointOptions extends settings.Durability {
 
 /** With the defaults that depend on other options. */
 export interface Point extends PointOptions {
+  readonly outstanding: number;
   readonly readMode: ReadMode;
   readonly seconds: number;
 }
@@ -115,7 +124,10 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
       'who leads at the start; with a network or faults by default n1',
       optional(text('a node')),
     ),
-    outstanding: settings.outstanding,
+    outstanding: setting(
+      `${settings.outstanding.help}; by default 1,024`,
+      optional(settings.outstanding),
+    ),
     valueBytes: settings.valueBytes,
     keys: settings.keys,
     zipf: setting(
@@ -129,7 +141,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     ),
     rate: setting(
       'calls a second, each timed from when it was made, or from 2 ms after it was due if that is ' +
-        'earlier; by default each call follows an answer',
+        'earlier; by default each call follows an answer, but 100 with --virtual-time and --fault unless --outstanding is given',
       optional(whole({ min: 1, max: 100_000_000 })),
     ),
     clients: setting(
@@ -146,12 +158,12 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     baseline: setting('do not measure the store without consensus', flag(true)),
     ...settings.durability,
     seconds: setting(
-      'time that is measured in a run; by default 10, or 2 in a sweep without faults',
+      'time that is measured in a run; by default 10, or 2 in a sweep without faults; with --virtual-time 2, or until 1 s and four election timeouts after the last fault',
       optional(settings.seconds),
     ),
     warmup: {
       ...settings.warmup,
-      help: `${settings.warmup.help}, or half of that in a sweep without faults`,
+      help: `${settings.warmup.help}, or half of that in a sweep without faults; 0.1 with --virtual-time`,
     },
   };
 
@@ -166,7 +178,7 @@ const networkNames = [
 
 /** A delay of 0 describes a network, too. So the points of a sweep can be compared. */
 export function hasNetwork(point: PointOptions): boolean {
-  return networkNames.some((name) => point[name] !== undefined);
+  return point.virtualTime || networkNames.some((name) => point[name] !== undefined);
 }
 
 export function pointOf(
@@ -174,7 +186,8 @@ export function pointOf(
   { isInSweep = false }: { isInSweep?: boolean } = {},
 ): Point {
   const defaults = Object.entries(pointSettings).map(([name, one]) => [name, one.default]);
-  const point: PointOptions = { ...Object.fromEntries(defaults), ...given };
+  const stated: PointOptions = { ...Object.fromEntries(defaults), ...given };
+  const point = stated.virtualTime ? withVirtualDefaults(stated) : stated;
   const { delayMs = 0, jitterMs = 0, lossRate = 0, fault } = point;
   const isBrief = isInSweep && fault === undefined;
   const { seconds = isBrief ? 2 : 10 } = point;
@@ -182,6 +195,7 @@ export function pointOf(
   return {
     ...point,
     ...(hasNetwork(point) && { delayMs, jitterMs, lossRate }),
+    outstanding: checkOption(settings.outstanding, '--outstanding', point.outstanding),
     leader: point.leader ?? (isDistributed ? 'n1' : undefined),
     readMode: point.readMode ?? (isDistributed ? 'read-index' : 'memory'),
     // The store without consensus knows only sets and gets.
@@ -191,10 +205,32 @@ export function pointOf(
   };
 }
 
+/** A simulation costs real time for each call, so runs are short, and light when they have faults. */
+function withVirtualDefaults(point: PointOptions): PointOptions {
+  const { fault, outstanding } = point;
+  const stepTimes = fault?.split(',').map((step) => msOf(step.trim().replace(/.*@/, '')) || 0);
+  // Four of the shortest timeouts leave time for two elections.
+  const runMs = stepTimes ? Math.max(...stepTimes) + 1_000 + 4 * electionTimeoutOf(point) : 2_000;
+  return {
+    ...point,
+    baseline: false,
+    rate: point.rate ?? (fault !== undefined && outstanding === undefined ? 100 : undefined),
+    seconds: point.seconds ?? Math.min(3_600, runMs / 1_000),
+    // Nothing needs compiling, but the clients have to open their sessions.
+    warmup: point.warmup ?? 0.1,
+  };
+}
+
 export function nodeIdsOf({ nodes }: Point): string[] {
   return Array.from({ length: nodes }, (_, at) => `n${at + 1}`);
 }
 
-export function electionTimeoutOf({ electionTimeoutMs = 150 }: Point): number {
+export function electionTimeoutOf({ electionTimeoutMs = 150 }: PointOptions): number {
   return electionTimeoutMs;
+}
+
+/** Parses a time such as `3s` or `500ms`. Returns `NaN` if it is invalid. */
+export function msOf(time: string): number {
+  const [, digits, unit] = /^(\d*\.?\d+)(m?s)$/.exec(time) ?? [];
+  return Number(digits) * (unit === 's' ? 1_000 : 1);
 }

@@ -1,7 +1,5 @@
 import type { Store } from '../../src/api/store.js';
-import { openClient } from '../../src/client/port.js';
-import type { Cluster } from '../../src/cluster/cluster.js';
-import { clientHere, clientsOn } from '../../src/lab/load/clients.js';
+import { clientHere } from '../../src/lab/load/clients.js';
 import { verifyLoad } from '../../src/lab/load/ledger.js';
 import { type LoadReport, writeKeys } from '../../src/lab/load/load.js';
 import type { LoadSpec } from '../../src/lab/load/load-task.js';
@@ -12,6 +10,7 @@ import { createBaseline } from '../harness/baseline.js';
 import type { Context } from '../harness/benchmark.js';
 import type { DiskFigures } from '../harness/disk.js';
 import { warmupOf } from '../harness/settings.js';
+import { requestTimeoutOf } from './cluster-options.js';
 import { type Timeline, underFaults } from './fault-run.js';
 import { faultPlanOf } from './fault-steps.js';
 import { linksOf } from './links.js';
@@ -33,7 +32,7 @@ export interface Throughput extends WindowsSummary {
   readonly leaders: readonly string[];
   /** How often a leader stepped down under load. */
   readonly stepDowns: number;
-  /** Absent without a network. */
+  /** Absent without a network or `syncMs`. */
   readonly boundMicros: Bounds | undefined;
   readonly traffic: Traffic;
   readonly cpu: CpuUse;
@@ -66,43 +65,38 @@ export async function runPoint(
   outer: RunContext,
 ): Promise<Throughput> {
   const { keys, valueBytes, leader } = point;
-  const { cluster, pool, disk, signal } = testbed;
+  const { cluster, clock, disk, signal } = testbed;
   const context = { ...outer, signal };
   const { seed, machine, urls, loadId } = context;
-  const { requestTimeoutMs: timeoutMs } = cluster.options;
-  const memoryReads = point.readMode === 'memory';
-  // A leader that is cut off resigns by then. An earlier repeat would only add to a slow link.
-  const resendMs = Math.max(500, cluster.options.electionTimeout.maxMs);
-  const ports = { port: () => cluster.port({ memoryReads, resendMs }) };
+  const timeoutMs = requestTimeoutOf(point);
   await using solo = point.baseline ? await createBaseline({ seed }) : undefined;
-  await using asking =
-    memoryReads && !hasNetwork(point) ? undefined : await openClient(await ports.port());
-  const store = asking ?? (urls.workload === undefined ? cluster : cluster.client);
   const load = loadOf(point, urls);
-  const calls = pool
-    ? clientsOn(pool, ports, load, context, loadId + 1)
-    : clientHere(store, load, context, loadId + 1);
-  const measured = new Windows(urls.workload === undefined ? calls : bounded(calls, timeoutMs));
+  await using clients = await testbed.openClients(point, { load, seed, firstLoadId: loadId + 1 });
+  const calls =
+    urls.workload === undefined ? clients.calls : bounded(clients.calls, clock, timeoutMs);
+  const measured = new Windows(calls, clock);
   const without = solo && new Windows(clientHere(solo.client, load, context));
   if (urls.workload === undefined && point.readRatio > 0) {
     // A missing key would cost less to read.
-    await writeKeys({ store: cluster, loadId, keys, valueBytes, calls: keys, signal });
-    if (solo) await writeKeys({ store: solo.client, keys, valueBytes, calls: keys, signal });
+    const all = { keys, valueBytes, calls: keys, signal, clock, isVirtual: point.virtualTime };
+    await writeKeys({ ...all, store: cluster.client, loadId });
+    if (solo) await writeKeys({ ...all, store: solo.client });
   }
   if (leader !== undefined) await cluster.transferLeadership(leader, { signal, timeoutMs });
   const before = await cluster.metrics();
   // Under a fault, the last calls of a load may wait for their timeout. Ctrl-C does not.
   const seen = await untilAborted(
-    alternate({ cluster, measured, without }, point, context),
+    alternate({ testbed, measured, without }, point, context),
     signal,
   );
   context.tell(0.9, 'reading everything back');
   if (solo) await assertKept(solo.client, without?.ledgers ?? [], signal);
-  const verified = await verify(cluster, measured, context);
+  const verified = await verify(testbed, point, measured, context);
   const elections = 1 + (await cluster.metrics()).elections - before.elections;
   const summary = measured.summary();
   const baseline = without && baselineOf(summary, without.summary());
-  const boundMicros = hasNetwork(point) ? boundsOf(point, seen.leaders) : undefined;
+  const boundMicros =
+    hasNetwork(point) || point.syncMs !== undefined ? boundsOf(point, seen.leaders) : undefined;
   return { ...summary, baseline, machine, disk, verified, elections, boundMicros, ...seen };
 }
 
@@ -122,18 +116,19 @@ export function loadOf(
 }
 
 interface Contest {
-  readonly cluster: Cluster;
+  readonly testbed: Testbed;
   readonly measured: Windows;
   readonly without: Windows | undefined;
 }
 
 /** Installs the network, and runs the windows of both in turn. */
 async function alternate(
-  { cluster, measured, without }: Contest,
+  { testbed, measured, without }: Contest,
   point: Point,
-  { tell, signal }: Context,
+  { tell, signal, seed }: Context,
 ): Promise<Pick<Throughput, 'leaders' | 'stepDowns' | 'traffic' | 'cpu' | 'timeline'>> {
   const { seconds, fault, workload } = point;
+  const { cluster } = testbed;
   const leaders = new Set([await cluster.waitForLeader({ signal })]);
   const { currentTerm: firstTerm } = cluster.status();
   let [stepDowns, writes] = [0, 0];
@@ -147,13 +142,14 @@ async function alternate(
     cluster.link({ delayMs: 0.01 }).release();
   }
   for (const link of linksOf(point)) cluster.link(link);
+  if (point.syncMs) await testbed.setSyncMs(point.syncMs);
   tell(0.1, 'warming up');
   // The cluster comes last. After a pause, its timeline would begin with a peak.
   await without?.warmUp(warmupOf(point) * baselineShare);
   await measured.warmUp(Math.max(warmupOf(point), fault === undefined ? 0 : startSeconds));
   const count = Math.max(1, Math.floor(seconds / windowSecondsMin));
   const windows = without === undefined || fault !== undefined ? 1 : Math.min(windowsMax, count);
-  const meter = new Meter(cluster);
+  const meter = new Meter(testbed);
   const measure = async (): Promise<readonly LoadReport[]> => {
     const reports = await meter.during(() => measured.measure(seconds / windows));
     writes += sum(reports.map((one) => (workload ? one.operations : one.ledger.acknowledged)));
@@ -164,7 +160,7 @@ async function alternate(
     const done = 0.3 + (0.6 * at) / windows;
     tell(done, 'measuring the cluster');
     if (fault === undefined) await measure();
-    else timeline = await underFaults(cluster, point, measure);
+    else timeline = await underFaults(testbed, point, seed, measure);
     if (without !== undefined) tell(done, 'measuring without consensus');
     await without?.measure((seconds / windows) * baselineShare);
   }
@@ -174,18 +170,20 @@ async function alternate(
 
 /** On a sound network, so that a slow one neither delays nor fails the check. */
 async function verify(
-  cluster: Cluster,
+  { cluster, setSyncMs }: Testbed,
+  point: Point,
   { ledgers }: Windows,
   context: RunContext,
 ): Promise<LoadVerdict> {
   const { signal, urls } = context;
   cluster.heal();
+  if (point.syncMs) await setSyncMs(0);
   // The corruption check stops a node that differs, and `judge` compares only those that run.
   const stopped = (): string[] =>
     cluster
       .status()
       .nodes.flatMap(({ id, failure }) => (failure ? `${id} has stopped: ${failure.message}` : []));
-  const timeoutMs = 6 * cluster.options.requestTimeoutMs;
+  const timeoutMs = 6 * requestTimeoutOf(point);
   if (stopped().length === 0) await cluster.waitForLeader({ signal, timeoutMs });
   const verdict = await judge(cluster, urls.workload === undefined ? ledgers : [], signal);
   const [problem] = stopped();

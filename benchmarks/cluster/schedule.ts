@@ -29,6 +29,8 @@ const openBytesMax = 2 ** 28;
 const primeSecondsMax = 10;
 /** About the time to prepare a load, and to verify it. */
 const overheadSeconds = 0.4;
+/** A first guess at the real time of a run in virtual time. */
+const simulatedRunSeconds = 0.2;
 
 export function scheduleOf(points: readonly Point[], rounds: number): PlannedRun[] {
   const groups = groupsOf(points);
@@ -39,14 +41,16 @@ export function scheduleOf(points: readonly Point[], rounds: number): PlannedRun
     const runOf = (point: Point, at: number, round: number): PlannedRun => {
       const twin = ordered[loads.indexOf(JSON.stringify(loadOf(point)))] ?? point;
       const baseline = point.baseline && round === 0 && twin === point;
-      // A crash leaves a cold node behind.
-      const isAlone = point.fault !== undefined;
+      // A crash leaves a cold node behind, and a simulated run must not depend on earlier ones.
+      const isAlone = point.virtualTime || point.fault !== undefined;
       const isFirst = isAlone || (round === 0 && keys.indexOf(testbedKey(point)) === at);
       const isLast =
         isAlone || (round === rounds - 1 && keys.lastIndexOf(testbedKey(point)) === at);
       const primeSeconds = primeSecondsOf(point, points.length * rounds);
       const loadSeconds = (point.seconds + warmupOf(point)) * (baseline ? 1 + baselineShare : 1);
-      const seconds = loadSeconds + overheadSeconds + (isFirst ? primeSeconds + 1 : 0);
+      const seconds = point.virtualTime
+        ? simulatedRunSeconds
+        : loadSeconds + overheadSeconds + (isFirst ? primeSeconds + 1 : 0);
       return { point, round, twin, baseline, primeSeconds, isLast, seconds };
     };
     return Array.from({ length: rounds }, (_, round) =>

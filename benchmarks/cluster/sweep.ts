@@ -1,8 +1,12 @@
 /** Measures points, each in several runs. A single run is a sweep of one point and one round. */
 import { sum } from '../../src/lab/load/windows.js';
+import { Prng } from '../../src/prng.js';
 import { untilAborted } from '../../src/time/call-deadline.js';
+import { systemClock } from '../../src/time/clock.js';
+import { unsimulated } from '../../src/time/real-timers.js';
 import type { Context, Result } from '../harness/benchmark.js';
 import { measureRing, measureRoundTrip } from '../mailbox.js';
+import { requestTimeoutOf } from './cluster-options.js';
 import { type JoinedRuns, joinRuns } from './joined-runs.js';
 import { Modules } from './modules.js';
 import { type Limit, limitOf, notesOf } from './notes.js';
@@ -10,7 +14,9 @@ import { type Point, type PointOptions, pointOf } from './point.js';
 import { checkPoints } from './point-checks.js';
 import { loadOf, type RunContext, runPoint, type Throughput } from './run.js';
 import { type PlannedRun, scheduleOf } from './schedule.js';
-import { openTestbed, prime, type Testbed, testbedKey } from './testbed.js';
+import { type Testbed, testbedKey } from './testbed.js';
+import { openThreadedTestbed } from './threaded-testbed.js';
+import { openSimulatedTestbed } from './virtual/simulated-testbed.js';
 import { tryWorkload } from './workload-checks.js';
 
 export interface Figures extends JoinedRuns {
@@ -63,6 +69,8 @@ export class Sweep {
   async run(context: Context, onRun?: (progress: SweepProgress) => void): Promise<void> {
     const points = [...this.#runs.keys()];
     const first = points[0] as Point;
+    // A module may keep a reference to `Math.random` or `Date.now` when it is loaded.
+    if (first.virtualTime && first.workload !== undefined) await import('./virtual/user-code.js');
     using modules = new Modules();
     await untilAborted(modules.load(first), context.signal);
     const shared = {
@@ -71,14 +79,22 @@ export class Sweep {
       machine: await measureMachine(first, context),
     };
     const plan = scheduleOf(points, this.#rounds);
+    const startMs = systemClock.nowMs();
+    let secondsLeft = sum(plan.map((one) => one.seconds));
     try {
       for (const [at, planned] of plan.entries()) {
-        const { point, round } = planned;
+        const { point } = planned;
         context.signal.throwIfAborted();
-        onRun?.({ point, run: at + 1, secondsLeft: sum(plan.slice(at).map((one) => one.seconds)) });
-        const tell: Context['tell'] = (done, what) => context.tell((at + done) / plan.length, what);
-        const seed = (context.seed + round) % 2 ** 32;
-        await this.#runOne(planned, { ...shared, seed, tell, loadId: at * loadsPerRun });
+        onRun?.({ point, run: at + 1, secondsLeft });
+        // The progress bar needs real timers, even while those of a workload are simulated.
+        const tell: Context['tell'] = (done, what) =>
+          unsimulated(() => context.tell((at + done) / plan.length, what));
+        const loadId = point.virtualTime ? 0 : at * loadsPerRun;
+        await this.#runOne(planned, { ...shared, seed: seedOf(planned, context), tell, loadId });
+        const meanSeconds = (systemClock.nowMs() - startMs) / 1_000 / (at + 1);
+        secondsLeft = point.virtualTime
+          ? meanSeconds * (plan.length - at - 1)
+          : secondsLeft - planned.seconds;
       }
     } finally {
       await Promise.all([...this.#testbeds.values()].map((one) => one[Symbol.asyncDispose]()));
@@ -89,9 +105,11 @@ export class Sweep {
     const { point, twin, baseline, isLast } = planned;
     const key = testbedKey(point);
     const testbed = this.#testbeds.get(key) ?? (await this.#open(planned, context));
-    const run = await runPoint(testbed, { ...point, baseline }, context);
+    const run = await testbed.run(() => runPoint(testbed, { ...point, baseline }, context));
     const [measure = run] = this.#runs.get(twin) ?? [];
-    this.#runs.get(point)?.push({ ...run, baseline: measure.baseline });
+    // Only the timeline of the first run is reported.
+    const timeline = planned.round === 0 ? run.timeline : undefined;
+    this.#runs.get(point)?.push({ ...run, timeline, baseline: measure.baseline });
     // What has gone wrong in one run must not fail the next.
     if (!isLast && run.verified.problem === undefined) return;
     this.#testbeds.delete(key);
@@ -101,18 +119,33 @@ export class Sweep {
   async #open({ point, primeSeconds }: PlannedRun, context: RunContext): Promise<Testbed> {
     const { urls, seed, tell } = context;
     const key = testbedKey(point);
-    const testbed = await openTestbed(point, context);
+    const open = point.virtualTime ? openSimulatedTestbed : openThreadedTestbed;
+    const testbed = await open(point, context);
     this.#testbeds.set(key, testbed);
-    const { cluster, signal } = testbed;
-    if (urls.workload !== undefined) {
-      const trial = { store: cluster.client, seed, timeoutMs: cluster.options.requestTimeoutMs };
-      await untilAborted(tryWorkload(urls.workload, { ...loadOf(point, urls), ...trial }), signal);
+    const { cluster, signal, virtual } = testbed;
+    const { workload } = urls;
+    if (workload !== undefined) {
+      const trial = {
+        ...loadOf(point, urls),
+        store: cluster.client,
+        seed,
+        virtual,
+        timeoutMs: requestTimeoutOf(point),
+      };
+      await testbed.run(() => untilAborted(tryWorkload(workload, trial), signal));
     }
     tell(0.05, 'warming up');
     const sharers = [...this.#runs.keys()].filter((one) => testbedKey(one) === key);
-    await prime(testbed, sharers, primeSeconds);
+    await testbed.prime?.(sharers, primeSeconds);
     return testbed;
   }
+}
+
+/** In virtual time, consecutive values of `--seed` must not share runs: these would be identical. */
+function seedOf({ point, round }: PlannedRun, { seed }: Context): number {
+  return point.virtualTime
+    ? new Prng(seed).fork(round).int(0, 2 ** 31 - 1)
+    : (seed + round) % 2 ** 32;
 }
 
 /** One run of one point. */
@@ -129,6 +162,7 @@ async function measureMachine(
   point: Point,
   { tell, signal }: Context,
 ): Promise<Throughput['machine']> {
+  if (point.virtualTime) return { roundTripMicros: 0, ringMessagesPerSecond: 0 };
   tell(0, 'what threads and rings can do');
   const seconds = Math.min(0.5, point.seconds / 4);
   return {

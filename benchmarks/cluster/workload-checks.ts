@@ -2,15 +2,16 @@
 import type { Clients } from '../../src/lab/load/clients.js';
 import { customCallOf, importWorkload } from '../../src/lab/load/custom-workload.js';
 import type { LoadTarget } from '../../src/lab/load/load.js';
-import type { LoadSpec } from '../../src/lab/load/load-task.js';
+import type { LoadSpec, VirtualLoad } from '../../src/lab/load/load-task.js';
 import { thrownText } from '../../src/lab/load/thrown-text.js';
 import { invalidOption } from '../../src/options/options.js';
 import { Prng } from '../../src/prng.js';
-import { systemClock } from '../../src/time/clock.js';
+import { type Clock, systemClock } from '../../src/time/clock.js';
 
 interface Trial extends LoadSpec {
   readonly store: LoadTarget;
   readonly seed: number;
+  readonly virtual?: VirtualLoad | undefined;
   /** Of one request. */
   readonly timeoutMs: number;
 }
@@ -22,11 +23,12 @@ const timeoutsPerCall = 6;
 
 /** Calls the workload until a call succeeds. Rejects with `RAFT_INVALID_OPTION` if none does. */
 export async function tryWorkload(url: string, trial: Trial): Promise<void> {
-  const { seed, valueBytes = 0, readRatio, timeoutMs } = trial;
-  const call = customCallOf(await importWorkload(url), {
+  const { seed, valueBytes = 0, readRatio, timeoutMs, virtual } = trial;
+  const call = customCallOf(virtual?.workload ?? (await importWorkload(url)), {
     ...trial,
     prng: new Prng(seed),
     loadId: 0,
+    isVirtual: virtual !== undefined,
   });
   const attempt = (left: number): Promise<unknown> =>
     call('key0', new Uint8Array(valueBytes), readRatio === 1).catch((cause: unknown) => {
@@ -36,7 +38,7 @@ export async function tryWorkload(url: string, trial: Trial): Promise<void> {
       const found = `has failed in each of its first ${trials} calls: ${thrownText(cause)}`;
       throw invalidOption('--workload', found, expected, cause);
     });
-  await within(2 * timeoutMs, attempt(trials));
+  await within(virtual?.clock ?? systemClock, 2 * timeoutMs, attempt(trials));
 }
 
 function machineAdvice({ machineName }: Trial): string {
@@ -47,15 +49,16 @@ function machineAdvice({ machineName }: Trial): string {
 }
 
 /** These clients, which reject with `RAFT_INVALID_OPTION` instead of waiting for ever. */
-export function bounded(clients: Clients, timeoutMs: number): Clients {
-  return (seconds) => within(1_000 * seconds + timeoutsPerCall * timeoutMs, clients(seconds));
+export function bounded(clients: Clients, clock: Clock, timeoutMs: number): Clients {
+  return (seconds) =>
+    within(clock, 1_000 * seconds + timeoutsPerCall * timeoutMs, clients(seconds));
 }
 
-function within<T>(limitMs: number, work: Promise<T>): Promise<T> {
+function within<T>(clock: Clock, limitMs: number, work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     const found = `has a call that has not ended after ${limitMs / 1_000} s`;
     const giveUp = (): void => reject(invalidOption('--workload', found, 'a promise that settles'));
-    const timer = systemClock.setTimer(limitMs, giveUp, { keepsAlive: false });
+    const timer = clock.setTimer(limitMs, giveUp, { keepsAlive: false });
     work.then(resolve, reject).finally(() => timer[Symbol.dispose]());
   });
 }

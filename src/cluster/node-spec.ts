@@ -66,9 +66,9 @@ async function loadHere({ href }: URL): Promise<StartActor<never>> {
 /** Bytes of entries that a replica applies in one turn before it looks at its mailbox again. */
 const applyBytesMax = 2 ** 18;
 /** Fewer bytes of keys are quickly copied into a snapshot. */
-const partialBytesMin = 2 ** 16;
+export const partialBytesMin: number = 2 ** 16;
 /** Client batches that one follower may pass on at the same time. */
-const forwardsMax = 65_536;
+export const forwardsMax = 65_536;
 
 /** Commands that a client may have under way in one session. The nodes remember as many. */
 export function serialWindowOf({ outstandingMax }: ResolvedOptions): number {
@@ -226,7 +226,12 @@ function deviceOf(directory: string): number | undefined {
   }
 }
 
-function raftOptionsOf(options: ResolvedOptions): NodeRecord['raft'] {
+type Derived = 'preVote' | 'checkQuorum' | 'leaseDriftTicks' | 'inflightEntriesMax';
+
+/** The options of the Raft core, with times converted to ticks. */
+export function raftOptionsOf(
+  options: ResolvedOptions,
+): NodeRecord['raft'] & Required<Pick<NodeRecord['raft'], Derived>> {
   const { tickMs, electionTimeout, heartbeatMs, leaseDriftMs, entryBytesMax } = options;
   const heartbeatTicks = Math.max(1, Math.round(heartbeatMs / tickMs));
   const electionTicksMin = Math.max(heartbeatTicks + 1, Math.ceil(electionTimeout.minMs / tickMs));

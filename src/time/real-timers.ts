@@ -35,7 +35,8 @@ export function simulations(): Simulations | undefined {
   return (globalThis as { [simulationsKey]?: Simulations })[simulationsKey];
 }
 
-function unsimulated<T>(run: () => T): T {
+/** Runs code with real timers and clocks, even if simulated code has called it. */
+export function unsimulated<T>(run: () => T): T {
   const running = simulations();
   return running === undefined ? run() : running.leave(run);
 }

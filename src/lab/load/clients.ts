@@ -6,8 +6,9 @@ import type { WorkerOptions } from 'node:worker_threads';
 import { Piscina } from 'piscina';
 import { builtFile, poolOptions } from '../../built-file.js';
 import type { Cluster } from '../../cluster/cluster.js';
+import { Prng } from '../../prng.js';
 import type { LoadReport, LoadSize, LoadTarget } from './load.js';
-import { type LoadSpec, type LoadTask, runLoadSpec } from './load-task.js';
+import { type LoadSpec, type LoadTask, runLoadSpec, type VirtualLoad } from './load-task.js';
 
 interface LoadContext {
   readonly seed: number;
@@ -61,13 +62,45 @@ export function openLoadPool(
   });
 }
 
+type SharedLoad = Pick<LoadSize, 'outstanding' | 'rate'> & LoadSpec;
+
+/** The part of a load that one of several clients makes. */
+function shareOf(load: SharedLoad, { at, of }: Record<'at' | 'of', number>): LoadSpec {
+  const { outstanding, rate, phase = 0 } = load;
+  const own = Math.floor(outstanding / of) + (at < outstanding % of ? 1 : 0);
+  return { ...load, outstanding: own, rate: rate && rate / of, phase: (at + phase) / of };
+}
+
+/** Simulated clients that share a load. The seed decides the phase of an open loop. */
+export function clientsInVirtualTime(
+  stores: readonly LoadTarget[],
+  size: SharedLoad,
+  { seed, signal, virtual }: LoadContext & { readonly virtual: VirtualLoad },
+  firstLoadId: number,
+): Clients {
+  const prng = new Prng(seed).fork('phase');
+  let loadId = firstLoadId - 1;
+  return async (seconds) => {
+    // The first call stays within the load, however low the rate is.
+    const phase = prng.next() * Math.min(1, seconds * (size.rate ?? 0));
+    const loads = stores.map((store, at) => {
+      loadId += 1;
+      const load = { ...shareOf({ ...size, phase }, { at, of: stores.length }), loadId, seconds };
+      return runLoadSpec(store, { load, seed: seed + at }, signal, virtual);
+    });
+    const reports = await Promise.all(loads);
+    signal.throwIfAborted();
+    return reports;
+  };
+}
+
 let lastSeries = 0;
 
 /** One client on each thread of a pool, which share the calls that are under way, and the rate. */
 export function clientsOn(
   pool: LoadPool,
   cluster: Pick<Cluster, 'port'>,
-  { outstanding, rate, ...size }: Pick<LoadSize, 'outstanding' | 'rate'> & LoadSpec,
+  size: SharedLoad,
   { seed, signal }: LoadContext,
   firstLoadId = 1,
 ): Clients {
@@ -78,9 +111,7 @@ export function clientsOn(
   return async (seconds) => {
     const tasks = Array.from({ length: of }, async (_, at) => {
       loads += 1;
-      const own = Math.floor(outstanding / of) + (at < outstanding % of ? 1 : 0);
-      const share = { outstanding: own, rate: rate && rate / of, phase: at / of };
-      const load = { ...size, ...share, loadId: loads, seconds };
+      const load = { ...shareOf(size, { at, of }), loadId: loads, seconds };
       const port = await cluster.port();
       return pool.run({ port, series, load, seed: seed + at }, { signal });
     });

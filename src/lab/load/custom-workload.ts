@@ -19,12 +19,14 @@ interface Draw {
   readonly random: () => number;
 }
 
-type CustomWorkload = (store: LoadTarget, draw: Draw) => unknown;
+export type CustomWorkload = (store: LoadTarget, draw: Draw) => unknown;
 
 interface Caller {
   readonly store: LoadTarget;
   readonly prng: Prng;
   readonly loadId: number;
+  /** In virtual time, a call must never wait for the real event loop. */
+  readonly isVirtual?: boolean;
   readonly machineName?: string | undefined;
   readonly readOptions?: ReadOptions | undefined;
 }
@@ -42,7 +44,7 @@ export async function importWorkload(url: string): Promise<CustomWorkload> {
 
 export function customCallOf(
   workload: CustomWorkload,
-  { store, prng, loadId, readOptions, machineName }: Caller,
+  { store, prng, loadId, readOptions, machineName, isVirtual }: Caller,
 ): CustomCall {
   bindMethods(store);
   if (machineName) aliasMachine(store, machineName);
@@ -54,7 +56,7 @@ export function customCallOf(
     callsInTurn = 0;
   };
   return async (key, value, isRead) => {
-    if (callsInTurn === 0) turn = nextTurn().then(endTurn);
+    if (callsInTurn === 0 && !isVirtual) turn = nextTurn().then(endTurn);
     callsInTurn += 1;
     if (callsInTurn > callsPerTurnMax) await turn;
     serial += 1;

@@ -1,7 +1,7 @@
 /** A load as plain data, which any thread can run. */
 import { type ClientPort, openClient } from '../../client/port.js';
 import { Prng } from '../../prng.js';
-import { customCallOf, importWorkload } from './custom-workload.js';
+import { type CustomWorkload, customCallOf, importWorkload } from './custom-workload.js';
 import {
   type LoadOptions,
   type LoadReport,
@@ -17,6 +17,11 @@ export interface LoadSpec
   readonly workloadUrl?: string | undefined;
   /** The `name` of the cluster's state machine: empty if it has none, absent without a machine. */
   readonly machineName?: string | undefined;
+}
+
+/** What a load needs in virtual time, where it cannot wait for an import. */
+export interface VirtualLoad extends Required<Pick<LoadOptions, 'clock' | 'onDone'>> {
+  readonly workload: CustomWorkload | undefined;
 }
 
 /** One client's load, for a thread of a pool. */
@@ -43,9 +48,18 @@ export async function runLoadSpec(
   store: LoadTarget,
   { load, seed }: Pick<LoadTask, 'load' | 'seed'>,
   signal?: AbortSignal,
+  virtual?: VirtualLoad,
 ): Promise<LoadReport> {
-  const options = { ...load, store, prng: new Prng(seed).fork(load.loadId) };
+  const options = {
+    ...load,
+    ...virtual,
+    isVirtual: virtual !== undefined,
+    store,
+    prng: new Prng(seed).fork(load.loadId),
+  };
   const { workloadUrl: url } = load;
-  const customCall = url ? customCallOf(await importWorkload(url), options) : undefined;
+  const customCall = url
+    ? customCallOf(virtual?.workload ?? (await importWorkload(url)), options)
+    : undefined;
   return await runLoad({ ...options, customCall, ...(signal && { signal }) });
 }

@@ -84,6 +84,8 @@ export interface LoadOptions extends Partial<LoadSize> {
   readonly signal?: AbortSignal;
   /** Default: the clock of the machine. */
   readonly clock?: Clock;
+  /** Whether `clock` is virtual, so that the load must not wait for the event loop. Default false. */
+  readonly isVirtual?: boolean;
 }
 
 /** What came of it. Structured-cloneable. */
@@ -128,6 +130,8 @@ export async function writeKeys(
 
 /** The errors of a custom call may all have different texts. */
 const errorKindsMax = 20;
+/** In virtual time, a failed call holds its slot at least this long, so that the clock advances. */
+const failureMsMin = 10;
 const progressMs = 250;
 /** An open loop makes the calls of this time together. */
 const paceMs = 1;
@@ -276,11 +280,14 @@ class Load {
       if (!slot.isRead) this.#writeGaps?.failed(nowMs);
       if (this.#timeline) countDone(this.#timeline, 'failed', nowMs);
     }
-    // A call that is refused at once must not keep the event loop from everything else.
-    setImmediate(() => {
+    const release = (): void => {
       this.#outstanding -= 1;
       this.#goOn(slot, this.clock.nowMs());
-    });
+    };
+    // A call that is rejected immediately must not starve the event loop.
+    if (!this.#options.isVirtual) setImmediate(release);
+    else
+      this.clock.setTimer(Math.max(0, slot.startMs + failureMsMin - this.clock.nowMs()), release);
   }
 
   #count(

@@ -10,12 +10,17 @@ export interface LoadVerdict extends Omit<Verification, 'samples'> {
   readonly problem?: string;
 }
 
+/** The methods of `Cluster` that the verification uses. */
+export interface JudgedCluster extends Pick<Cluster, 'getMany'> {
+  waitForConverged(options: { signal: AbortSignal; timeoutMs: number }): Promise<unknown>;
+}
+
 /** Each node reads its whole store for the digest, and all share the cores. */
 const compareMsMax = 300_000;
 
 /** Reads everything back and compares all nodes. The loads must have ended. */
 export async function judge(
-  cluster: Cluster,
+  cluster: JudgedCluster,
   ledgers: readonly LoadLedger[],
   signal: AbortSignal,
 ): Promise<LoadVerdict> {
@@ -36,7 +41,7 @@ export async function judge(
 
 /** How the nodes differ, or why that cannot be told; `undefined` if they are equal. */
 async function findDisagreement(
-  cluster: Cluster,
+  cluster: JudgedCluster,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   try {

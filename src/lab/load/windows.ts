@@ -1,5 +1,5 @@
 /** Measures windows of load, and what they cost the process. */
-import { systemClock } from '../../time/clock.js';
+import { type Clock, systemClock } from '../../time/clock.js';
 import type { Clients } from './clients.js';
 import { type Downtime, downtimeOf } from './downtime.js';
 import { type LatencyCounts, type LatencyMicros, summarizeLatencies } from './latency.js';
@@ -37,6 +37,7 @@ export class Windows {
   /** What every write came to, warm-up included. */
   readonly ledgers: LoadLedger[] = [];
   readonly #clients: Clients;
+  readonly #clock: Clock;
   readonly #latencies: LatencyCounts[] = [];
   readonly #reads: LatencyCounts[] = [];
   readonly #writes: LatencyCounts[] = [];
@@ -48,7 +49,9 @@ export class Windows {
   #rssBytes = 0;
   #rssBytesAtStart = 0;
 
-  constructor(clients: Clients) {
+  /** With a virtual clock, CPU time and memory are not measured and are reported as 0. */
+  constructor(clients: Clients, clock: Clock = systemClock) {
+    this.#clock = clock;
     this.#clients = clients;
   }
 
@@ -58,20 +61,11 @@ export class Windows {
   }
 
   async measure(seconds: number): Promise<readonly LoadReport[]> {
-    this.#sampleMemory();
-    this.#rssBytesAtStart ||= this.#rssBytes;
-    const cpuBefore = process.cpuUsage();
-    const beganMs = systemClock.nowMs();
-    const sample = (): void => {
-      this.#sampleMemory();
-      timer = systemClock.setTimer(sampleEveryMs, sample);
-    };
-    let timer = systemClock.setTimer(sampleEveryMs, sample);
-    const reports = await this.#clients(seconds).finally(() => timer[Symbol.dispose]());
-    this.#sampleMemory();
-    const { user, system } = process.cpuUsage(cpuBefore);
-    this.#cpuMicros += user + system;
-    this.#seconds += (systemClock.nowMs() - beganMs) / 1_000;
+    const beganMs = this.#clock.nowMs();
+    const reports = await (this.#clock === systemClock
+      ? this.#withUsage(seconds)
+      : this.#clients(seconds));
+    this.#seconds += (this.#clock.nowMs() - beganMs) / 1_000;
     this.#note(reports);
     this.#latencies.push(...reports.map(({ latencies }) => latencies));
     this.#reads.push(...reports.flatMap(({ readLatencies }) => readLatencies ?? []));
@@ -97,6 +91,23 @@ export class Windows {
       windows: this.#perWindow.map(roundRate),
       errors: this.#errors,
     };
+  }
+
+  /** Runs a window and records the CPU time and memory of the process. */
+  async #withUsage(seconds: number): Promise<readonly LoadReport[]> {
+    this.#sampleMemory();
+    this.#rssBytesAtStart ||= this.#rssBytes;
+    const cpuBefore = process.cpuUsage();
+    const sample = (): void => {
+      this.#sampleMemory();
+      timer = systemClock.setTimer(sampleEveryMs, sample);
+    };
+    let timer = systemClock.setTimer(sampleEveryMs, sample);
+    const reports = await this.#clients(seconds).finally(() => timer[Symbol.dispose]());
+    this.#sampleMemory();
+    const { user, system } = process.cpuUsage(cpuBefore);
+    this.#cpuMicros += user + system;
+    return reports;
   }
 
   #note(reports: readonly LoadReport[]): void {

@@ -54,14 +54,14 @@ export class SimNode {
   readonly disk: Disk;
   readonly clock: LocalClock;
   /** The keys of its store, which clients read. */
-  readonly memory: SharedArrayBuffer = spare.pop() ?? reserveStoreMemory(memoryBytesMax);
+  readonly memory: SharedArrayBuffer;
   /** How often its actor was started, also as an earlier node. */
   incarnation: number;
   /** Whether the node is down because of its storage. */
   isRefused = false;
   /** Whether it has ended for this run of its process. Its disk stays. */
   isShelved = false;
-  readonly #firstBytes = this.memory.byteLength;
+  readonly #firstBytes: number;
   readonly #world: NodeWorld;
   /** Draws how long it takes until a node that was woken runs. */
   readonly #prng: Prng;
@@ -78,6 +78,11 @@ export class SimNode {
 
   /** `clockRate` says how fast its clock runs, 1 being right. */
   constructor(world: NodeWorld, self: MemberRow, disk: Disk, clockRate: number) {
+    const { storeMemoryBytes = memoryBytesMax } = world.setup.options;
+    const used = spare.pop();
+    this.memory =
+      used?.maxByteLength === storeMemoryBytes ? used : reserveStoreMemory(storeMemoryBytes);
+    this.#firstBytes = this.memory.byteLength;
     this.#world = world;
     this.row = self;
     this.incarnation = self.incarnationsBefore ?? 0;
@@ -253,7 +258,8 @@ export class SimNode {
   wake(): void {
     if (this.#isWoken || this.isPaused || this.#booted === undefined) return;
     this.#isWoken = true;
-    this.#world.time.setTimer(wakeMsMax * this.#prng.next(), this.#wokenTurn);
+    const { time, setup } = this.#world;
+    time.setTimer(setup.options.wakeMs ?? wakeMsMax * this.#prng.next(), this.#wokenTurn);
   }
 
   /** Does something with the running node, which throws when it breaks. */

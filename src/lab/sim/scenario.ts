@@ -66,6 +66,16 @@ export interface ScenarioOptions {
   /** Room in a snapshot for answers that sessions keep, beside the usual room. Default 0. */
   readonly keptAnswerBytes?: number;
   readonly inflightEntriesMax: number;
+  /** Default: half of `bulkBytes`. */
+  readonly inflightBytesMax?: number;
+  /** The number of entries that a log can hold. Default: derived from `logBytesMax`. */
+  readonly logEntriesMax?: number;
+  /** The address space reserved for the keys of a node. Default: 256 MiB. */
+  readonly storeMemoryBytes?: number;
+  /** How long a node takes to wake up, above 0. Default: a random time of up to 0.1 ms. */
+  readonly wakeMs?: number;
+  /** Whether each node has a `BlockingDisk`. Do not combine with `syncMs` or `disk`. */
+  readonly hasBlockingDisk?: boolean;
   /** Limits of the store that are scaled down. Default: those of a real cluster. */
   readonly store?: StoreOptions;
   /** Default: that of a real cluster. */
@@ -182,7 +192,7 @@ export function recordOf(
       checkQuorum: options.checkQuorum,
       leaseDriftTicks: options.leaseDriftTicks,
       inflightEntriesMax: options.inflightEntriesMax,
-      inflightBytesMax: options.bulkBytes / 2,
+      inflightBytesMax: options.inflightBytesMax ?? options.bulkBytes / 2,
       appendBytesMax: options.entryBytesMax,
       uncommittedBytesMax: options.logBytesMax / 4,
     },
@@ -215,7 +225,7 @@ export function diskSizesOf(options: ScenarioOptions): DiskSizes {
   return {
     logBytesMax,
     entryBytesMax,
-    entriesMax: Math.max(entriesMin, logBytesMax / 128),
+    entriesMax: options.logEntriesMax ?? Math.max(entriesMin, logBytesMax / 128),
     snapshotBytesMax: storeBytesMax
       ? snapshotBytesFor(withReserve(storeBytesMax), { sessionBytes: keptAnswerBytes })
       : usualBytes + keptAnswerBytes,

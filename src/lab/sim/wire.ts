@@ -66,6 +66,8 @@ export class Wiring {
   readonly network: Network<SimFrame>;
   readonly options: WiringOptions;
   readonly space: Space;
+  /** How long an actor has been blocked in its current turn. Its next frame leaves that much later. */
+  blockedMs: (actor: ActorId) => number = () => 0;
   readonly #names = new Map<ActorId, string>();
   readonly #nodes = new Set<ActorId>();
   readonly #wires = new Map<number, Wire>();
@@ -190,6 +192,7 @@ export class Wire implements Channel, ClientLink {
   destinationIncarnation = 0;
   isDetoured = false;
   lastArrivalMs = 0;
+  readonly sent = { messages: 0, bytes: 0 };
   readonly #wiring: Wiring;
   readonly #source: ActorId;
   readonly #destination: ActorId;
@@ -265,12 +268,22 @@ export class Wire implements Channel, ClientLink {
     wiring.options.sent(frame);
     const { source, destination } = this.#link;
     this.isDetoured = !wiring.network.isClean(source, destination);
-    if (!this.isDetoured) {
+    this.sent.messages += 1;
+    this.sent.bytes += bodyBytes;
+    const blockedMs = wiring.blockedMs(this.#source);
+    if (blockedMs === 0) this.#transmit(frame);
+    else wiring.options.time.setTimer(blockedMs, () => this.#transmit(frame));
+  }
+
+  #transmit(frame: SimFrame): void {
+    const wiring = this.#wiring;
+    const { source, destination } = this.#link;
+    if (wiring.network.isClean(source, destination)) {
       wiring.carry(frame);
       return;
     }
     const kind = frameName(frame.kind);
-    const byteLength = bodyBytes;
+    const byteLength = frame.end - frame.start;
     const nowMs = wiring.options.time.nowMs();
     const content = (): unknown => decodeMessage(frame, source, destination);
     wiring.network.submit(

@@ -17,6 +17,7 @@ import { boundsOf } from './bounds.js';
 import { Invariants } from './checks/invariants.js';
 import type { Report } from './checks/ledger.js';
 import { type ClientWorld, SimClient } from './client.js';
+import { BlockingDisk } from './disk/blocking-disk.js';
 import { type Disk, MemoryDisk } from './disk/disk.js';
 import { FileDisk } from './disk/file-disk.js';
 import type { StorageWatch } from './disk/storage-incarnation.js';
@@ -59,6 +60,8 @@ export interface WorldOptions {
   readonly time?: VirtualTime;
   /** Gets a line for everything that happens. */
   readonly trace?: ((line: string) => void) | undefined;
+  /** Whether to check invariants at each step, which keeps a record of every entry. Default true. */
+  readonly checksInvariants?: boolean;
   /** Records everything. */
   readonly probe?: Probe | undefined;
 }
@@ -320,7 +323,7 @@ export class World implements NodeWorld, ClientWorld {
     const { commitIndex, currentTerm } = booted.raft;
     this.trace.turned(this.time.nowMs(), node.actor, commitIndex, currentTerm);
     if (this.setup.trace !== undefined) this.#remarkLeadership(node);
-    this.invariants.turned(node);
+    this.#checks?.turned(node);
     this.operators.turned(node);
     for (const look of this.#afterTurns) look();
   }
@@ -353,6 +356,10 @@ export class World implements NodeWorld, ClientWorld {
     this.report('a node never fails', `${node.id}: ${textOf(error)}`, error);
   }
 
+  get #checks(): Invariants | undefined {
+    return this.setup.checksInvariants === false ? undefined : this.invariants;
+  }
+
   #connect(): Wiring {
     const { options, seed, clientsMax } = this.setup;
     const { minMs, maxMs } = options.latencyMs;
@@ -378,7 +385,7 @@ export class World implements NodeWorld, ClientWorld {
       sent: (frame) => {
         const node = this.slots.withActor(frame.source);
         if (node === undefined) return this.onClientFrame?.(frame);
-        this.invariants.sent(node, frame, nameOf);
+        this.#checks?.sent(node, frame, nameOf);
         if (frame.destination >= firstClientActor) return;
         const ends = [node.id, nameOf(frame.destination)] as const;
         this.setup.probe?.sent(this.time.nowMs(), frame, frame, ends);
@@ -419,8 +426,8 @@ export class World implements NodeWorld, ClientWorld {
     const { minMs, maxMs } = options.syncMs ?? { minMs: 0, maxMs: 0 };
     const sizes = diskSizesOf(options);
     const watch: StorageWatch = {
-      append: (entries, storage) => this.invariants.append(nodeId, entries, storage),
-      recovered: (storage) => this.invariants.ledger.recovered(nodeId, storage),
+      append: (entries, storage) => this.#checks?.append(nodeId, entries, storage),
+      recovered: (storage) => this.#checks?.ledger.recovered(nodeId, storage),
       reached: (what) => this.reach(what),
     };
     if (options.disk !== undefined) {
@@ -428,7 +435,7 @@ export class World implements NodeWorld, ClientWorld {
       const bounds = boundsOf(options);
       return new FileDisk({ nodeId, sizes, bounds, ...options.disk, watch, prng, report });
     }
-    return new MemoryDisk({
+    return new (options.hasBlockingDisk ? BlockingDisk : MemoryDisk)({
       sizes,
       time: this.time,
       watch,

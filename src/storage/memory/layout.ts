@@ -109,13 +109,15 @@ export function createMemory(options: MemoryStorageOptions = {}): MemoryStorageB
   };
 }
 
+export const entriesMaxDefault = 262_144;
+
 /** The bytes that a payload occupies in a segment. An empty one has its own place, too. */
 export function footprint(byteLength: number): number {
   return Math.max(1, Math.ceil(byteLength / cellBytes)) * cellBytes;
 }
 
 const table: OptionTable<Required<MemoryStorageOptions>> = {
-  entriesMax: whole({ min: 1, max: 2 ** 24, default: 262_144 }),
+  entriesMax: whole({ min: 1, max: 2 ** 24, default: entriesMaxDefault }),
   entryBytesMax: whole({ min: cellBytes, max: 256 * mebi, default: mebi }),
   snapshotBytesMax: whole({ min: cellBytes, max: 4 * gibi, default: 256 * mebi }),
   logBytesMax: ({ entryBytesMax }) =>

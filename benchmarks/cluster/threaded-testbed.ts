@@ -1,0 +1,111 @@
+/**
+ * A cluster with the threads of its clients, which several runs use one after the other. Each thread
+ * compiles its own code, so a new cluster needs some ten seconds of load to reach its speed.
+ */
+import { tmpdir } from 'node:os';
+import { Preloads } from '../../src/actor/supervisor/preloads.js';
+import { openClient } from '../../src/client/port.js';
+import type { Cluster } from '../../src/cluster/cluster.js';
+import { clientHere, clientsOn, type LoadPool, openLoadPool } from '../../src/lab/load/clients.js';
+import { systemClock } from '../../src/time/clock.js';
+import type { Context } from '../harness/benchmark.js';
+import { Subject } from '../harness/subject.js';
+import { clusterOptionsOf, resendIntervalOf } from './cluster-options.js';
+import { linksOf } from './links.js';
+import type { Modules } from './modules.js';
+import { hasNetwork, type Point } from './point.js';
+import type { RunLoad, Testbed } from './testbed.js';
+
+interface Threads {
+  readonly cluster: Cluster;
+  readonly pool: LoadPool | undefined;
+  readonly signal: AbortSignal;
+}
+
+export async function openThreadedTestbed(
+  point: Point,
+  context: Context & Pick<Modules, 'urls'>,
+): Promise<Testbed> {
+  const { clients } = point;
+  const { machine, workload } = context.urls;
+  const preloads = Preloads.ofThisThread();
+  // The slow-disk fault needs files. Unless the user asks for a real disk, it replaces the fsync.
+  const isDiskEmulated = point.syncMs !== undefined && point.dataDir === undefined;
+  const subject = new Subject(
+    isDiskEmulated ? { dataDir: tmpdir(), syncPolicy: 'none' } : point,
+    context,
+  );
+  let cluster: Cluster | undefined;
+  let pool: LoadPool | undefined;
+  const close = async (): Promise<void> => {
+    using _subject = subject;
+    await using _cluster = cluster;
+    await pool?.destroy();
+  };
+  try {
+    cluster = await subject.open({
+      ...clusterOptionsOf(point),
+      ...(machine !== undefined && { stateMachine: new URL(machine) }),
+    });
+    if (clients > 1) pool = openLoadPool(clients, workload ? preloads.only(preloads.loaders) : {});
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  const threads = { cluster, pool, signal: subject.signal };
+  return {
+    cluster,
+    clock: systemClock,
+    disk: isDiskEmulated ? undefined : subject.disk,
+    signal: subject.signal,
+    run: (work) => work(),
+    prime: (points, seconds) => prime(threads, points, seconds),
+    openClients: (one, load) => openClients(threads, one, load),
+    // The fault stalls both the write and the fsync, if there is one.
+    setSyncMs: (syncMs) => stallDisks(threads, isDiskEmulated ? syncMs : syncMs / 2),
+    [Symbol.asyncDispose]: close,
+  };
+}
+
+async function openClients(
+  { cluster, pool, signal }: Threads,
+  point: Point,
+  { load, seed, firstLoadId }: RunLoad,
+): ReturnType<Testbed['openClients']> {
+  const memoryReads = point.readMode === 'memory';
+  const ports = { port: () => cluster.port({ memoryReads, resendMs: resendIntervalOf(point) }) };
+  const client =
+    memoryReads && !hasNetwork(point) ? undefined : await openClient(await ports.port());
+  const store = client ?? (load.workloadUrl === undefined ? cluster : cluster.client);
+  const calls = pool
+    ? clientsOn(pool, ports, load, { seed, signal }, firstLoadId)
+    : clientHere(store, load, { seed, signal }, firstLoadId);
+  return { calls, [Symbol.asyncDispose]: async () => await client?.[Symbol.asyncDispose]() };
+}
+
+async function stallDisks({ cluster }: Threads, stallMs: number): Promise<void> {
+  for (const { id, state } of cluster.status().nodes) {
+    if (state === 'running') await cluster.disk(id, stallMs > 0 ? { stallChance: 1, stallMs } : {});
+  }
+}
+
+/**
+ * Warms a new testbed up for these points. Their own load would not: at a low rate or with a long
+ * delay, too few messages pass. This one has many, on links with hardly any delay.
+ */
+async function prime(
+  { cluster, signal }: Threads,
+  points: readonly Point[],
+  seconds: number,
+): Promise<void> {
+  if (seconds === 0) return;
+  await using client = await openClient(await cluster.port({ memoryReads: false }));
+  const isRouted = points.some((point) => linksOf(point).length > 0);
+  using _ = isRouted ? cluster.link({ delayMs: 0.01 }) : undefined;
+  const readRatio = points.some((point) => point.readRatio > 0) ? 0.3 : 0;
+  const load = { keys: 100, keyPrefix: 'warm-up/', readRatio };
+  const context = { seed: 0, signal };
+  await clientHere(client, { ...load, outstanding: 1_024 }, context)(0.3 * seconds);
+  await clientHere(client, { ...load, outstanding: 2 }, context)(0.7 * seconds);
+  await client.delete({ prefix: load.keyPrefix }, { signal });
+}

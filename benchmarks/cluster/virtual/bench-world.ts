@@ -1,0 +1,105 @@
+/** The simulator with the settings of a production cluster, and without its own random delays. */
+import {
+  forwardsMax,
+  partialBytesMin,
+  raftOptionsOf,
+  serialWindowOf,
+} from '../../../src/cluster/node-spec.js';
+import { type ResolvedOptions, withDefaults } from '../../../src/cluster/options.js';
+import { SimClient } from '../../../src/lab/sim/client.js';
+import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
+import type { BlockingDisk } from '../../../src/lab/sim/disk/blocking-disk.js';
+import type { SimNode } from '../../../src/lab/sim/node.js';
+import type { ScenarioOptions } from '../../../src/lab/sim/scenario.js';
+import type { Machine } from '../../../src/protocol/custom-machine.js';
+import { failoverCandidate } from '../../../src/replica/failover.js';
+import type { ClusterEvent } from '../../../src/status/event.js';
+import { entriesMaxDefault } from '../../../src/storage/memory/layout.js';
+import { memoryBytesMax } from '../../../src/store/memory/memory.js';
+import { clusterOptionsOf, resendIntervalOf } from '../cluster-options.js';
+import type { Point } from '../point.js';
+
+/** How long a node or client takes to wake up. It is not 0, so a busy node cannot stop the clock. */
+const wakeMs = 0.001;
+/** On real threads, delayed frames wait in the router and take no room in the ring of their link. */
+const linkBytes = 2 ** 26;
+
+export class BenchWorld extends SimulatedCluster {
+  readonly listeners: Set<(event: ClusterEvent) => void> = new Set();
+  elections = 0;
+  readonly #point: Point;
+  readonly #leaders = new Set<SimNode>();
+
+  constructor(point: Point, seed: number, makeMachine: (() => Machine) | undefined) {
+    const options = withDefaults({ ...clusterOptionsOf(point), seed });
+    super({
+      seed,
+      nodes: options.nodes,
+      clients: 0,
+      clientsMax: point.clients + 1,
+      machines: new Map(makeMachine && [['', makeMachine]]),
+      options: scenarioOptionsOf(options),
+      checksInvariants: false,
+    });
+    this.#point = point;
+    this.wiring.blockedMs = (actor) =>
+      (this.slots.withActor(actor)?.disk as BlockingDisk | undefined)?.blockedMs ?? 0;
+  }
+
+  connect({ readsMemory }: { readonly readsMemory: boolean }): SimClient['store'] {
+    const limits = { resendMs: resendIntervalOf(this.#point) };
+    const options = { isMain: false, isNamed: true, readsMemory, limits, drawWakeMs: () => wakeMs };
+    const id = `c${this.clients.length + 1}`;
+    return this.addClient(id, (self) => new SimClient(this, self, options)).store;
+  }
+
+  setSyncMs(syncMs: number): void {
+    for (const { disk } of this.nodes) (disk as BlockingDisk).slowMs = syncMs;
+  }
+
+  /** Tells the running nodes that a term has no leader, and lets one of them campaign at once. */
+  callElection(endedTerm: number, candidate?: string): void {
+    const running = this.nodes.filter(({ isUp, isPaused }) => isUp && !isPaused);
+    const id =
+      candidate ?? failoverCandidate(running.flatMap(({ booted }) => booted?.raft.status() ?? []));
+    for (const node of running) {
+      node.tell(({ raft }) => raft.leaderEnded(endedTerm, { campaigns: node.id === id }));
+    }
+  }
+
+  /** The simulator delays or drops some announcements in order to find bugs. A supervisor does not. */
+  override tellDeath(endedTerm: number | undefined): void {
+    super.tellDeath(undefined);
+    for (const node of this.#leaders) if (!node.isUp) this.#leaders.delete(node);
+    if (endedTerm !== undefined) this.time.setTimer(wakeMs, () => this.callElection(endedTerm));
+  }
+
+  override turned(node: SimNode): void {
+    super.turned(node);
+    const { role, currentTerm: term = 0 } = node.booted?.raft ?? {};
+    const isLeader = role === 'leader';
+    if (isLeader === this.#leaders.has(node)) return;
+    if (isLeader) this.elections += 1;
+    if (isLeader) this.#leaders.add(node);
+    else this.#leaders.delete(node);
+    const kind = isLeader ? 'leader-elected' : 'leader-stepped-down';
+    for (const listener of this.listeners)
+      listener({ kind, nodeId: node.id, term, at: this.time.nowMs() });
+  }
+}
+
+function scenarioOptionsOf(options: ResolvedOptions): ScenarioOptions {
+  const { tickMs, entryBytesMax, logBytesMax, checkpointBytes, storeBytesMax } = options;
+  const { sessionsMax, requestTimeoutMs, corruptionCheckMs } = options;
+  return {
+    ...raftOptionsOf(options),
+    ...{ tickMs, entryBytesMax, logBytesMax, checkpointBytes, storeBytesMax, partialBytesMin },
+    ...{ sessionsMax, requestTimeoutMs, corruptionCheckMs, forwardsMax, wakeMs },
+    ...{ controlBytes: linkBytes, bulkBytes: linkBytes, answerBytes: linkBytes },
+    serialWindowMax: serialWindowOf(options),
+    logEntriesMax: entriesMaxDefault,
+    storeMemoryBytes: memoryBytesMax,
+    latencyMs: { minMs: 0, maxMs: 0 },
+    hasBlockingDisk: true,
+  };
+}

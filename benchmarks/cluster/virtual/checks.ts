@@ -1,0 +1,73 @@
+/**
+ * Rejects what cannot be measured in virtual time. CPU time is not modelled, so a loop of calls that
+ * wait for neither the network nor a disk would never reach the end of its run.
+ */
+import { invalidOption } from '../../../src/options/options.js';
+import type { Point } from '../point.js';
+import { boundsOf } from '../theory.js';
+
+/** Shorter calls count as instant: on real threads, CPU time would dominate their latency. */
+const callMsMin = 0.1;
+const tooFast = `take no time (less than ${callMsMin} ms), because CPU time is not modelled`;
+
+/** Throws `RAFT_INVALID_OPTION`. */
+export function checkVirtualPoint(point: Point): void {
+  const {
+    threads,
+    dataDir,
+    syncPolicy,
+    nodes,
+    readRatio,
+    readMode,
+    jitterMs = 0,
+    leader = 'n1',
+  } = point;
+  const realOnly = [
+    ['--threads', threads, 'only one of these flags'],
+    ['--data-dir', dataDir, '--sync-ms instead, which simulates a disk'],
+    ['--sync-policy', syncPolicy, '--sync-ms instead, which simulates a disk'],
+  ] as const;
+  for (const [flag, value, expected] of realOnly) {
+    if (value !== undefined)
+      throw invalidOption(flag, 'has no effect with --virtual-time', expected);
+  }
+  const { read, write } = boundsOf(point, [leader]);
+  const isReadOnly = readRatio === 1;
+  const needsQuorum = nodes > 1 && (!isReadOnly || readMode === 'read-index');
+  if ((isReadOnly ? read : write) / 1_000 + (needsQuorum ? jitterMs : 0) >= callMsMin) return;
+  const remedies = [
+    ...(needsQuorum && point.pairDelayMs === undefined ? ['--delay-ms 1'] : []),
+    ...(isReadOnly ? [] : ['--sync-ms 1']),
+    clientDelayAdvice(point),
+  ];
+  const found = `cannot measure ${isReadOnly ? 'reads' : 'writes'} that ${tooFast}`;
+  throw invalidOption(
+    '--virtual-time',
+    found,
+    `a delay at every point, such as ${remedies.join(' or ')}`,
+  );
+}
+
+/**
+ * Returns a listener for successful calls, which fails a closed loop of instant ones. A workload, or
+ * a new leader that is close to a majority, can cause such a loop even though the flags are valid.
+ */
+export function instantCallGuard(
+  point: Point,
+  fail: (error: unknown) => void,
+): (startMs: number, endMs: number) => void {
+  // A valid load may make many instant reads between two writes, for each outstanding call.
+  const streakMax = point.rate === undefined ? 100_000 + 200 * point.outstanding : Infinity;
+  const awaiting = point.workload === undefined ? '' : 'a workload that awaits the store, with ';
+  let streak = 0;
+  return (startMs, endMs) => {
+    streak = endMs - startMs < callMsMin ? streak + 1 : 0;
+    if (streak !== streakMax) return;
+    const expected = `${awaiting}${clientDelayAdvice(point)}, or a fixed --rate`;
+    fail(invalidOption('--virtual-time', `cannot measure calls that ${tooFast}`, expected));
+  };
+}
+
+function clientDelayAdvice({ readMode }: Point): string {
+  return `--client-delay-ms 1${readMode === 'memory' ? ' --read-mode lease' : ''}`;
+}

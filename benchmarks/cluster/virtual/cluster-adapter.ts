@@ -1,0 +1,86 @@
+/** Gives a simulated cluster the methods of `Cluster` that a run uses. */
+import { RaftError } from '../../../src/errors.js';
+import { leaderOf } from '../../../src/lab/sim/checks/agreement.js';
+import { type Clock, sleep } from '../../../src/time/clock.js';
+import type { TestedCluster } from '../testbed.js';
+import type { BenchWorld } from './bench-world.js';
+
+export function adaptCluster(world: BenchWorld, clock: Clock): TestedCluster {
+  const { nodes, wiring } = world;
+  const { tickMs, electionTicksMax, requestTimeoutMs } = world.setup.options;
+  const client = world.connect({ readsMemory: false });
+  const leaderId = (): string | undefined => leaderOf(nodes)?.id;
+  async function waitFor<T>(
+    what: string,
+    find: () => T | false | undefined,
+    timeoutMs = requestTimeoutMs,
+  ): Promise<T> {
+    for (const endMs = clock.nowMs() + timeoutMs; clock.nowMs() < endMs; ) {
+      const found = find();
+      if (found) return found;
+      await sleep(clock, tickMs);
+    }
+    throw new RaftError('RAFT_TIMEOUT', `timed out after ${timeoutMs} ms waiting for ${what}`);
+  }
+  return {
+    client,
+    getMany: client.getMany.bind(client),
+    status: () => ({
+      ...world.status(),
+      currentTerm: leaderOf(nodes)?.booted?.raft.currentTerm ?? 0,
+    }),
+    metrics: async () => ({ elections: world.elections }),
+    traffic: () => trafficOf(world),
+    onAny: (listener) => {
+      world.listeners.add(listener);
+      return { [Symbol.dispose]: () => void world.listeners.delete(listener) };
+    },
+    partition: (shape, options) => world.partition(shape, options),
+    link: (options) => world.link(options),
+    heal: () => wiring.network.heal(),
+    pause: (ids) => world.pause(ids),
+    resume: (ids) => world.resume(ids),
+    restart: (ids) => world.restart(ids),
+    crash: (ids, options) => {
+      for (const id of ids) world.slots.withId(id)?.crash(options);
+    },
+    transferLeadership: async (to, options) => {
+      let retryAtMs = 0;
+      const request = (): boolean => {
+        if (leaderId() === to || options?.signal?.aborted) return true;
+        if (leaderId() === undefined || clock.nowMs() < retryAtMs) return false;
+        retryAtMs = clock.nowMs() + 2 * electionTicksMax * tickMs;
+        leaderOf(nodes)?.tell(({ raft }) => raft.transferLeadership(to));
+        return false;
+      };
+      await waitFor(`${to} to become the leader`, request, options?.timeoutMs);
+    },
+    waitForLeader: (options) => waitFor('a leader', leaderId, options?.timeoutMs),
+    waitForConverged: async ({ timeoutMs }) => {
+      await waitFor('all nodes to apply the log', () => hasAppliedAll(world), timeoutMs);
+      const digests = nodes.map(({ booted }) => booted?.machine.digest());
+      if (new Set(digests).size === 1) return;
+      const found = nodes.map(({ id }, at) => `${id} ${digests[at]}`).join(', ');
+      throw new RaftError('RAFT_BROKEN_INVARIANT', `the nodes have different digests: ${found}`);
+    },
+  };
+}
+
+function hasAppliedAll({ nodes }: BenchWorld): boolean {
+  const lastIndex = leaderOf(nodes)?.booted?.raft.lastLogIndex;
+  return nodes.every(
+    ({ booted }) => booted && booted.replica.lastApplied === lastIndex && !booted.machine.isBusy,
+  );
+}
+
+function trafficOf({ nodes, wiring }: BenchWorld): ReturnType<TestedCluster['traffic']> {
+  return nodes.flatMap((from) =>
+    nodes
+      .filter((to) => to !== from)
+      .map((to) => ({
+        source: from.id,
+        destination: to.id,
+        ...wiring.wire(from.actor, to.actor).sent,
+      })),
+  );
+}

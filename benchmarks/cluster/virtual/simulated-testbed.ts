@@ -1,0 +1,112 @@
+/** A testbed in virtual time. Each run gets a new one, so it depends only on its point and seed. */
+import { RaftError } from '../../../src/errors.js';
+import { clientsInVirtualTime } from '../../../src/lab/load/clients.js';
+import { importWorkload } from '../../../src/lab/load/custom-workload.js';
+import { loadMachineMaker } from '../../../src/replica/node/machine-module.js';
+import { type Clock, nextTurn, sleep, systemClock } from '../../../src/time/clock.js';
+import type { Context } from '../../harness/benchmark.js';
+import { heartbeatOf } from '../cluster-options.js';
+import type { Modules } from '../modules.js';
+import type { Point } from '../point.js';
+import type { Testbed } from '../testbed.js';
+import { BenchWorld } from './bench-world.js';
+import { instantCallGuard } from './checks.js';
+import { adaptCluster } from './cluster-adapter.js';
+
+/** How often the simulation yields to the event loop, in real milliseconds, so that Ctrl-C works. */
+const yieldIntervalMs = 20;
+
+export async function openSimulatedTestbed(
+  point: Point,
+  context: Context & Pick<Modules, 'urls'>,
+): Promise<Testbed> {
+  const { urls } = context;
+  const workload = urls.workload ? await importWorkload(urls.workload) : undefined;
+  const makeMachine = urls.machine ? await loadMachineMaker(urls.machine) : undefined;
+  const userCode = workload && (await import('./user-code.js'));
+  const world = new BenchWorld(point, context.seed, makeMachine);
+  const clock = clockOf(world);
+  const failure = new AbortController();
+  const { signal } = failure;
+  const fail = (error: unknown): void => failure.abort(error);
+  const enter = userCode?.virtualize({ world, clock, fail }) ?? ((work) => work());
+  const virtual = { clock, workload, onDone: instantCallGuard(point, fail) };
+  const testbed: Testbed = {
+    ...{ cluster: adaptCluster(world, clock), clock, virtual, signal, disk: undefined },
+    run: async (work) => {
+      const result = await enter(() => drive(world, work, [context.signal, signal]));
+      signal.throwIfAborted();
+      return result;
+    },
+    openClients: async ({ clients: length, readMode }, { load, seed, firstLoadId }) => {
+      const stores = Array.from({ length }, () =>
+        world.connect({ readsMemory: readMode === 'memory' }),
+      );
+      const calls = clientsInVirtualTime(stores, load, { seed, signal, virtual }, firstLoadId);
+      return { calls, [Symbol.asyncDispose]: async () => {} };
+    },
+    setSyncMs: async (syncMs) => world.setSyncMs(syncMs),
+    [Symbol.asyncDispose]: () => world.close(),
+  };
+  await testbed.run(() => start(world, clock, point));
+  return testbed;
+}
+
+/** The world must let promises settle after each timer of this clock. */
+function clockOf(world: BenchWorld): Clock {
+  return {
+    nowMs: () => world.time.nowMs(),
+    setTimer: (delayMs, callback) =>
+      world.time.setTimer(delayMs, () => {
+        world.stir();
+        callback();
+      }),
+  };
+}
+
+/** The seed decides the phase of each node's ticks, and that of the run between two heartbeats. */
+async function start(world: BenchWorld, clock: Clock, point: Point): Promise<void> {
+  const { tickMs } = world.setup.options;
+  const prng = world.prng.fork('phases');
+  for (const node of world.nodes) clock.setTimer(tickMs * prng.next(), () => node.start());
+  await sleep(clock, tickMs);
+  world.callElection(0, point.leader);
+  await sleep(clock, tickMs + heartbeatOf(point) * prng.next());
+}
+
+/** Advances virtual time until the work has settled. The work must not wait for anything real. */
+async function drive<T>(
+  world: BenchWorld,
+  work: () => Promise<T>,
+  signals: readonly AbortSignal[],
+): Promise<T> {
+  let isSettled = false;
+  const settle = (): void => {
+    isSettled = true;
+  };
+  const result = work();
+  result.then(settle, settle);
+  world.stir();
+  while (!isSettled) {
+    const yieldAtMs = systemClock.nowMs() + yieldIntervalMs;
+    let mustYield = false;
+    await world.runWhile(() => {
+      mustYield = systemClock.nowMs() >= yieldAtMs;
+      return !isSettled && !mustYield;
+    });
+    await nextTurn();
+    for (const signal of signals) signal.throwIfAborted();
+    if (!isSettled && !mustYield) throw failureOf(world);
+  }
+  return await result;
+}
+
+function failureOf({ violation }: BenchWorld): RaftError {
+  if (violation?.error instanceof RaftError) return violation.error;
+  const reason = violation
+    ? `'${violation.invariant}' does not hold: ${violation.text}`
+    : 'no events are left';
+  return new RaftError('RAFT_BROKEN_INVARIANT', `the simulation stopped because ${reason}`, {
+    cause: violation?.error,
+  });
+}

@@ -1,0 +1,65 @@
+/**
+ * Makes the timers, clocks and random numbers of a workload and a machine follow the simulation.
+ * Importing this module wraps some globals, so it is loaded on demand, before the user's modules.
+ */
+import { thrownText } from '../../../src/lab/load/thrown-text.js';
+import type { World } from '../../../src/lab/sim/world.js';
+import {
+  inside,
+  installAmbient,
+  type Surroundings,
+} from '../../../src/lab/test/ambient/ambient.js';
+import { assertTimersAreVirtual } from '../../../src/lab/test/ambient/self-check.js';
+import { invalidOption } from '../../../src/options/options.js';
+import { assertNodeJs } from '../../../src/runtime/engine.js';
+import type { Clock } from '../../../src/time/clock.js';
+import type { Testbed } from '../testbed.js';
+
+interface Simulation {
+  readonly world: World;
+  readonly clock: Clock;
+  /** Ends the run with this error. */
+  readonly fail: (error: unknown) => void;
+}
+
+/** An immediate takes some time, or else a loop of them would stop the clock. */
+const immediateMs = 0.05;
+
+/** Returns a function that runs work, and everything that it starts, in the simulation. */
+export function virtualize({ world, clock, fail }: Simulation): Testbed['run'] {
+  assertNodeJs('--workload with --virtual-time', 'async hooks');
+  const prng = world.prng.fork('Math.random');
+  const failWith = (cause: unknown): void => {
+    const found = `has left an error unhandled: ${thrownText(cause)}`;
+    fail(invalidOption('--workload', found, 'an await for each of its calls', cause));
+  };
+  const surroundings: Surroundings = {
+    nowMs: clock.nowMs,
+    calendarMs: () => world.host.calendarMs,
+    random: () => prng.next(),
+    setTimer: (delayMs, callback) =>
+      clock.setTimer(delayMs || immediateMs, () => {
+        try {
+          callback();
+        } catch (error) {
+          failWith(error);
+        }
+      }),
+    stir: () => world.stir(),
+    fail: failWith,
+    unhandled: new Map(),
+    outside: (what) => {
+      const expected = 'only store calls and timers, or a run without --virtual-time';
+      fail(invalidOption('--workload', `waits for ${what}, which cannot be simulated`, expected));
+      return { [Symbol.dispose]: () => {} };
+    },
+  };
+  return async (work) => {
+    using _ = installAmbient();
+    assertTimersAreVirtual();
+    const result = await inside(surroundings, work);
+    const [rejection] = surroundings.unhandled;
+    if (rejection !== undefined) failWith(rejection[1]);
+    return result;
+  };
+}

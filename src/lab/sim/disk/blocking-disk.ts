@@ -1,0 +1,37 @@
+/**
+ * A disk whose sync blocks its node for `slowMs`, as fsync blocks the thread of a real node.
+ * Messages that arrive in the meantime are handled together and share the next sync.
+ */
+import type { Storage } from '../../../storage/index.js';
+import { MemoryDisk } from './disk.js';
+
+export class BlockingDisk extends MemoryDisk {
+  /** How long the node has been blocked so far in its current turn. */
+  blockedMs = 0;
+
+  override open(): Storage {
+    const storage = super.open();
+    const { append, saveHardState } = storage;
+    let isDirty = false;
+    storage.append = (entries) => {
+      isDirty ||= entries.length > 0;
+      return append.call(storage, entries);
+    };
+    storage.saveHardState = (hardState) => {
+      isDirty = true;
+      saveHardState.call(storage, hardState);
+    };
+    storage.sync = (done) => {
+      if (isDirty) this.blockedMs += this.slowMs;
+      isDirty = false;
+      done();
+    };
+    return storage;
+  }
+
+  override takeStalledMs(): number {
+    const { blockedMs } = this;
+    this.blockedMs = 0;
+    return blockedMs;
+  }
+}
