@@ -13,7 +13,7 @@ const busy = 0.85;
 export function limitOf(point: Point, run: Throughput): Limit | undefined {
   const { bytesPerSecond = Infinity, rate = Infinity, outstanding } = point;
   if (run.traffic.busiestLinkBytesPerSecond >= busy * bytesPerSecond) return 'bandwidth';
-  if (Math.max(run.cpu.allCores, run.cpu.busiestThread) >= busy) return 'cpu';
+  if (!point.virtualTime && Math.max(run.cpu.allCores, run.cpu.busiestThread) >= busy) return 'cpu';
   // Little's law: so many calls were waiting for the network alone.
   const waiting = (run.opsPerSecond * (run.boundMicros?.call ?? 0)) / 1e6;
   return waiting >= outstanding / 2 && run.opsPerSecond < busy * rate ? 'outstanding' : undefined;
@@ -49,7 +49,12 @@ function setupNotes(point: Point): Note[] {
   const crashes = announceCrashes
     ? 'Crashes are announced, so followers do not wait for their election timeout.'
     : 'Crashes are not announced, so followers detect a crashed leader by their election timeout.';
-  return [isDistributed && readRatio > 0 && reads[readMode], isDistributed && hasCrash && crashes];
+  return [
+    point.virtualTime &&
+      'CPU time is not modelled: in virtual time, only the network, the disk and timers take time.',
+    isDistributed && readRatio > 0 && reads[readMode],
+    isDistributed && hasCrash && crashes,
+  ];
 }
 
 function loadNotes(point: Point, run: Throughput): Note[] {
@@ -63,7 +68,9 @@ function loadNotes(point: Point, run: Throughput): Note[] {
     fault === undefined && !hasErrors ? ' Calls queued up, so latency grows with --seconds.' : '';
   return [
     limit !== undefined && limits[limit],
-    run.cpu.otherProcesses > 0.25 && 'Other processes used more than a quarter of the CPU time.',
+    !point.virtualTime &&
+      run.cpu.otherProcesses > 0.25 &&
+      'Other processes used more than a quarter of the CPU time.',
     hasErrors &&
       'The latency percentiles include failed calls, so calls that fail immediately lower them.',
     isBehind && `The requested rate was not reached.${backlog}`,

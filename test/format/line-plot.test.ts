@@ -39,3 +39,15 @@ test('the labels of close markers stand in different rows, as text', (t) => {
   const rows = [...svg.matchAll(/y="(\d+)"[^>]*"halo">&lt;b&gt;/g)].map(([, y]) => y);
   t.is(new Set(rows).size, 2);
 });
+
+test('a long title and a long legend entry wrap on a narrow plot', (t) => {
+  const name = 'election-timeout-ms 150, pre-vote off, check-quorum off, delay-ms 40';
+
+  const svg = draw({ title: name, series: [{ name, points: [] }] });
+
+  for (const kind of ['title', 'label']) {
+    const lines = svg.match(new RegExp(`(?<="${kind}">)[^<]*`, 'g'));
+    t.true(lines.length > 1);
+    t.is(lines.join(' '), name);
+  }
+});

@@ -124,6 +124,25 @@ soak('the example machine and its workload run as TypeScript, on threads', async
   t.deepEqual(errors, {});
 });
 
+test.serial('a workload reaches one machine with and without its name @slow', async (t) => {
+  const methods = `name: 'counter', apply: () => ++n, query: () => n, restore() {}, snapshot: () => Buffer.from(String(n))`;
+  const machine = fileWith(
+    t,
+    'm.mjs',
+    `export const createStateMachine = (n = 0) => ({ ${methods} })`,
+  );
+  const run = (name: string) => {
+    const text = `export default async ({ machine, query }) => {
+      const { result } = await machine('${name}').submit(1);
+      if ((await query(1)) < result) throw new Error('another machine');
+    }`;
+    return bench('--clients 2 --machine', machine, '--workload', fileWith(t, `${name}.mjs`, text));
+  };
+
+  t.deepEqual(JSON.parse((await run('counter')).stdout).errors, {});
+  t.regex((await run('wrong')).stderr, /machines: counter; expected store.machine\('counter'\)/);
+});
+
 soak('a machine that is not deterministic fails the run', async (t) => {
   const methods =
     'apply() { n = Math.random() }, query() {}, restore() {}, snapshot: () => Buffer.from(String(n))';

@@ -1,6 +1,11 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { type Downtime, downtimeOf, WriteGaps } from '../../../src/lab/load/downtime.js';
+import { summarizeLatencies } from '../../../src/lab/load/latency.js';
+import { type CustomCall, runLoad } from '../../../src/lab/load/load.js';
+import { Prng } from '../../../src/prng.js';
+import { nextTurn } from '../../../src/time/clock.js';
+import { ManualClock } from '../../client/manual-clock.js';
 import { propertySeed } from '../../seeds.js';
 
 interface Write {
@@ -69,3 +74,24 @@ test('the record of write gaps does not grow with the throughput', (t) => {
     [1, 1],
   );
 });
+
+for (const rate of [100, 1_000]) {
+  test(`at ${rate} calls per second, reads and idle time do not affect the downtime`, async (t) => {
+    const clock = new ManualClock();
+    const customCall: CustomCall = (_key, _value, isRead) =>
+      new Promise<void>((resolve) => void clock.setTimer(isRead ? 1 : 7, resolve));
+    const size = { rate, readRatio: 0.5, seconds: 0.1, hasTimeline: true };
+
+    const load = runLoad({ ...size, store: undefined, clock, customCall, prng: new Prng(1) });
+    for (let passedMs = 0; passedMs < 120; passedMs += 1) {
+      clock.advance(1);
+      await nextTurn();
+    }
+
+    const { writeGaps, readLatencies, writeLatencies, latencies } = await load;
+    t.deepEqual(downtimeOf([writeGaps]), { ms: 7, isLowerBound: false });
+    t.is(summarizeLatencies([readLatencies]).max, 1_000);
+    t.is(summarizeLatencies([writeLatencies]).p50, 7_000);
+    t.is(latencies.fine[1_000] + latencies.fine[7_000], rate / 10);
+  });
+}

@@ -72,7 +72,7 @@ export function textOf(
     '',
     ...remarks,
     ...(disk === undefined ? [] : [`disk      ${diskText(disk)}`]),
-    `machine   ${machineText()}`,
+    ...('virtualTime' in config && config.virtualTime ? [] : [`machine   ${machineText()}`]),
     ...failed,
     ...(verified === undefined ? [] : [`verified  ${paint(verdictText(verified, config))}`]),
     ...footer,

@@ -22,11 +22,6 @@ export function headOf(name: PointName): string {
   return flagOf(name).slice(2);
 }
 
-/** Returns the value of an option as it is written on the command line. */
-export function valueText(point: Point, name: PointName): string {
-  return String(point[name]);
-}
-
 export function hasReadsAndWrites(figures: Throughput): boolean {
   return figures.readLatencyMicros !== undefined && figures.writeLatencyMicros !== undefined;
 }
@@ -36,7 +31,7 @@ export const timelinesMax = 2;
 
 /** `nodes 3, delay-ms 5`. */
 export function labelOf(point: Point, names: readonly PointName[]): string {
-  return names.map((name) => `${headOf(name)} ${valueText(point, name)}`).join(', ');
+  return names.map((name) => `${headOf(name)} ${point[name]}`).join(', ');
 }
 
 export function timelineTitle(
@@ -56,6 +51,7 @@ export function sharedConfigOf(outcome: Outcome): Record<string, unknown> {
   const config = configOf(outcome.measured[0].point, outcome);
   for (const name of outcome.varied) config[name] = undefined;
   if (config['fault'] === undefined) config['announceCrashes'] = undefined;
+  config['virtualTime'] ||= undefined;
   // Its default follows `seconds`.
   if (outcome.measured.some(({ point }) => point.warmup !== config['warmup']))
     config['warmup'] = undefined;
@@ -80,7 +76,7 @@ export function remarksOf({ measured, varied, runs, isComplete }: Outcome): stri
   const notes = [...new Set(measured.flatMap(({ figures }) => figures.notes))].map((note) => {
     const meant = measured.filter(({ figures }) => figures.notes.includes(note));
     if (meant.length === measured.length) return note;
-    const values = meant.map(({ point }) => varied.map((name) => valueText(point, name)).join('/'));
+    const values = meant.map(({ point }) => varied.map((name) => point[name]).join('/'));
     return `At ${varied.map(headOf).join('/')} ${values.join(', ')}: ${note}`;
   });
   const bound = 'The bound is the lowest latency that is theoretically possible in this setup.';

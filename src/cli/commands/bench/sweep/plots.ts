@@ -4,7 +4,7 @@ import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/s
 import type { Axis, LinePlot, LinePoint, LineSeries } from '../../../../format/plot/line-plot.js';
 import { stylesCount } from '../../../../format/plot/plot-style.js';
 import { categoryAxis, compact, flagAxis, numericAxis, type Unit } from './axes.js';
-import { hasReadsAndWrites, headOf, labelOf, type Outcome, valueText } from './outcome.js';
+import { hasReadsAndWrites, headOf, labelOf, type Outcome } from './outcome.js';
 import { significant } from './tables.js';
 
 /** The page gives each plot its name. */
@@ -28,7 +28,7 @@ const percentiles = ['p50', 'p99'] as const;
 
 export function sweepCharts({ measured, varied }: Outcome): Chart[] {
   const flags = varied.map((name) => {
-    const values = [...new Set(measured.map(({ point }) => valueText(point, name)))];
+    const values = [...new Set(measured.map(({ point }) => String(point[name])))];
     return { name, values, ...flagAxis(`--${headOf(name)}`, values) };
   });
   flags.sort(
@@ -38,7 +38,7 @@ export function sweepCharts({ measured, varied }: Outcome): Chart[] {
   if (across === undefined) return [percentileChart(measured[0].figures)];
   const { name, values, axis, places } = across;
   const xOf = ({ point }: MeasuredPoint): number =>
-    places[values.indexOf(valueText(point, name))] ?? 0;
+    places[values.indexOf(String(point[name]))] ?? 0;
   const others = varied.filter((other) => other !== name);
   const groups = new Map<string, MeasuredPoint[]>();
   for (const one of measured.toSorted((a, b) => xOf(a) - xOf(b))) {

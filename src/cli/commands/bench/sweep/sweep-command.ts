@@ -26,7 +26,6 @@ import {
   timelinesMax,
   timelineTitle,
   totalsOf,
-  valueText,
 } from './outcome.js';
 import { pageOf } from './page.js';
 import { csvText, eventsTable, pointsTables, timelineTable } from './tables.js';
@@ -91,7 +90,7 @@ async function measure(
     if (total > 1 && run === 1) {
       // This also shows that `0,25` was read as two values.
       const lists = varied.map((name) => {
-        return ` (${headOf(name)} ${[...new Set(points.map((one) => valueText(one, name)))].join(' | ')})`;
+        return ` (${headOf(name)} ${[...new Set(points.map((one) => one[name]))].join(' | ')})`;
       });
       const what = `${counted(points.length, 'point')}${lists.join('')}, ${counted(runs, 'run')} each`;
       stderr.write(`${what}: about ${left}. Ctrl-C keeps the finished runs.\n`);

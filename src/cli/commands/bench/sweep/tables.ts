@@ -6,7 +6,7 @@ import { type CsvRecord, csvOf } from '../../../../format/csv.js';
 import { count, fixed, micros, ms, rounded } from '../../../../format/figures.js';
 import { type Table, withoutEmpty } from '../../../../format/table.js';
 import { sum } from '../../../../lab/load/windows.js';
-import { configOf, hasReadsAndWrites, headOf, type Outcome, valueText } from './outcome.js';
+import { configOf, hasReadsAndWrites, headOf, type Outcome } from './outcome.js';
 
 type Cell = readonly [head: string, text: string];
 
@@ -28,7 +28,7 @@ export function pointsTables({ measured, varied, runs }: Outcome): [Table, ...Ta
   ];
   const tableOf = (cellsOf: (one: MeasuredPoint) => Cell[]): Table => {
     const rows = measured.map((one) => [
-      ...varied.map((name): Cell => [headOf(name), valueText(one.point, name)]),
+      ...varied.map((name): Cell => [headOf(name), String(one.point[name])]),
       ...cellsOf(one),
     ]);
     const head = rows[0]?.map(([name]) => name) ?? [];
@@ -82,6 +82,8 @@ function spreadCells(one: MeasuredPoint): Cell[] {
   ];
 }
 
+const realTimeHeads = ['ratio', 'trips', 'cores', 'memory'];
+
 function singleCells(one: MeasuredPoint): Cell[] {
   const { head, rows } = throughput.table([{ ...one.figures }]);
   const cells = head.map(
@@ -90,7 +92,11 @@ function singleCells(one: MeasuredPoint): Cell[] {
       name === 'operations/s' ? rateText(one.figures.opsPerSecond) : (rows[0]?.[at] ?? ''),
     ],
   );
-  return [...cells.toSpliced(head.indexOf('max') + 1, 0, ...boundCells(one)), ...costCells(one)];
+  const all = [
+    ...cells.toSpliced(head.indexOf('max') + 1, 0, ...boundCells(one)),
+    ...costCells(one),
+  ];
+  return one.point.virtualTime ? all.filter(([name]) => !realTimeHeads.includes(name)) : all;
 }
 
 function boundCells({ point, figures: { boundMicros } }: MeasuredPoint): Cell[] {
@@ -148,16 +154,27 @@ function eventsIn({ events, stepMs, steps }: Timeline, step: number): string[] {
   return own.map(({ name }) => name);
 }
 
+/** These options follow the figures, whose positions are fixed for scripts that count columns. */
+const trailingOptions = [
+  ...['virtualTime', 'heartbeatMs', 'preVote', 'checkQuorum', 'entryBytesMax'],
+  ...['inflightEntriesMax', 'inflightBytesMax', 'clientDelayMs', 'syncMs'],
+];
+
 export function csvText(outcome: Outcome): string {
   const records = outcome.measured.flatMap(({ point, figures }) => {
-    const rows = figures.timeline ? stepRecords(figures.timeline) : [pointRecord(figures)];
+    const rows = figures.timeline
+      ? stepRecords(figures.timeline)
+      : [pointRecord({ point, figures })];
     const verified = (figures.verified.problem ?? figures.problem) === undefined;
+    const options = Object.entries(configOf(point, outcome));
+    const leading = options.filter(([name]) => !trailingOptions.includes(name));
+    const trailing = options.filter(([name]) => trailingOptions.includes(name));
     return rows.map((row) => {
       const cells = Object.entries({ ...row, ...summaryRecord(figures) }).map(([name, value]) => [
         name,
         rounded(name, value),
       ]);
-      return { ...configOf(point, outcome), ...Object.fromEntries(cells), verified };
+      return { ...Object.fromEntries([...leading, ...cells, ...trailing]), verified };
     });
   });
   return csvOf(records);
@@ -178,7 +195,7 @@ function summaryRecord(figures: Figures): CsvRecord {
   };
 }
 
-function pointRecord(figures: Figures): CsvRecord {
+function pointRecord({ point, figures }: MeasuredPoint): CsvRecord {
   const { runs, opsPerSecond, spread, traffic, limitedBy, stepDowns } = figures;
   const { p50, p99 } = spread.latencyMicros;
   const latencies = Object.entries(figures.latencyMicros).map(([name, time]) => [
@@ -196,7 +213,11 @@ function pointRecord(figures: Figures): CsvRecord {
       p99MicrosMax: p99.max,
     },
     ...{ messagesPerWrite: traffic.messagesPerWrite, bytesPerWrite: traffic.bytesPerWrite },
-    ...{ cores: figures.cpuSeconds / figures.seconds, limitedBy, stepDowns },
+    ...{
+      cores: point.virtualTime ? undefined : figures.cpuSeconds / figures.seconds,
+      limitedBy,
+      stepDowns,
+    },
     failed: sum(Object.values(figures.errors)),
   };
 }
