@@ -10,9 +10,8 @@
  * tick that it is quiescent. So after a write, one heartbeat brings both the commit and that news.
  * Once everybody has answered such a heartbeat, the leader sends no more.
  *
- * The timers of a quiescent follower stop just before the next heartbeat is due, so they depose
- * nobody. When somebody waits, they go on, and the leader sends that heartbeat at once. So a leader
- * that has gone is noticed no later than if it had sent heartbeats until then.
+ * The election timer of a quiescent follower stands still. When somebody waits, the timer resumes
+ * with its full timeout, and the leader immediately sends a heartbeat.
  *
  * No safety depends on this: a timer that stands still only prolongs the promise of a voter. Leases
  * use real time, and so they end during quiescence.
@@ -24,13 +23,9 @@ import type { LeaderState, RaftState } from './state.js';
 export function elapse(state: RaftState, ticks: number): void {
   const { timers, options } = state;
   timers.leaseNow += ticks;
-  if (ticks === 0) return;
-  const isAsleep = isQuiescent(state);
-  if (isAsleep && state.leadership !== undefined) return;
+  if (ticks === 0 || isQuiescent(state)) return;
   // No caller sleeps longer on purpose. More time is a stall, and that must depose nobody.
-  // A sleeper wakes within a tick, and that one will count in full.
-  const since = isAsleep ? Math.min(timers.electionResetAt - 1, timers.tickedAt) : timers.tickedAt;
-  timers.now = Math.max(timers.now, Math.min(timers.now + ticks, since + options.heartbeatTicks));
+  timers.now = Math.min(timers.now + ticks, timers.tickedAt + options.heartbeatTicks);
 }
 
 /** After how many ticks something is due here. Infinity: never, because this node is quiescent. */

@@ -136,13 +136,13 @@ test('a leader that is woken sends its heartbeats at once', (t) => {
   t.is(pass(quiescent(), 0, true), 4);
 });
 
-test('the sleep of a follower counts as a tick less than a heartbeat interval of its timeout', (t) => {
+test('a quiescent follower waits for its full election timeout after it wakes up', (t) => {
   const node = follower({ electionTicksMin: 10, electionTicksMax: 10, heartbeatTicks: 2 });
   node.step(heartbeat({ term: 1, isResting: true }));
   for (let i = 0; i < 10; i += 1) node.raft.tick(1_000, calm);
 
   node.raft.tick(0);
-  for (let i = 0; i < 8; i += 1) node.raft.tick(1);
+  for (let i = 0; i < 9; i += 1) node.raft.tick(1);
 
   t.is(node.raft.role, 'follower');
   node.raft.tick(1);

@@ -46,7 +46,7 @@ export class Timekeeper {
 
   constructor(options: TimekeeperOptions) {
     const { clock, tickMs, space, raft } = options;
-    // A quiescent follower has counted so much in advance, so it may hear that much later of a call.
+    // A slow call must wake quiescent followers within one heartbeat interval.
     space.setQuietMs(Math.min(usualQuietMs, ((raft.heartbeatTicks ?? 1) - 1) * tickMs));
     this.#options = options;
     this.#ticks = new TickCounter(tickMs, options.sinceMs ?? clock.nowMs());

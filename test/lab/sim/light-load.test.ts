@@ -114,7 +114,7 @@ for (const [how, hurt] of Object.entries({
 }
 
 for (const heartbeatTicks of [1, 2, 3]) {
-  test(`with a heartbeat of ${heartbeatTicks} ticks, a stalled sleeper loses its term a tick after the timeout at the latest`, async (t) => {
+  test(`with a heartbeat of ${heartbeatTicks} ticks, a stalled sleeper loses its term a heartbeat after the timeout at the latest`, async (t) => {
     const timers = { heartbeatTicks, electionTicksMin: 6, electionTicksMax: 7 };
     for (const seed of seeds) {
       const { store, pass, leader, term } = await asleep(t, { seed, timers });
@@ -123,7 +123,7 @@ for (const heartbeatTicks of [1, 2, 3]) {
 
       stall(leader);
       store.set('k', 'new').catch(() => {});
-      await pass((timers.electionTicksMin + 1) * options.tickMs);
+      await pass((timers.electionTicksMin + heartbeatTicks) * options.tickMs);
 
       t.true(term() > before, `seed ${seed}`);
     }
