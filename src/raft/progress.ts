@@ -31,12 +31,16 @@ export interface Progress {
   matchIndex: number;
   /** First index not sent yet (replicate), or the one tried next (probe). */
   nextIndex: number;
-  /** The one message of a probe is under way; cleared by its answer or by a heartbeat's. */
+  /** Whether the single AppendEntries of the `probe` state is waiting for its response. */
   probeSent: boolean;
-  /** An AppendEntries is due even if it must be empty: the tail may have been lost on the way. */
-  emptyDue: boolean;
-  /** One per heartbeat interval: the right to set `emptyDue` when the peer shows that it lives. */
-  probeCredit: boolean;
+  /** Whether sending has failed. Appends are paused until the peer responds. */
+  isUnreachable: boolean;
+  /** The AppendEntries that is due because earlier ones may have been lost (`retransmission.ts`). */
+  retry: 'none' | 'empty' | 'entries';
+  /** How many heartbeats in a row may resend unacknowledged entries. 0 on a reliable link. */
+  resendLimit: number;
+  /** How many have done so since the last new acknowledgement or rejection. */
+  resends: number;
   /** Highest commit index that the peer was told and could take. */
   commitSent: number;
   /** Set exactly while `state` is snapshot. */
@@ -57,7 +61,7 @@ interface Transfer {
   /** Where the part begins that is under way, or is sent next. */
   offset: number;
   isSent: boolean;
-  /** Tick of the leader at which it was sent. */
+  /** The tick at which the part was sent, or was last known to wait behind earlier messages. */
   sentAt: number;
 }
 
@@ -76,8 +80,10 @@ export function createProgress(id: NodeId, { nextIndex, now }: ProgressStart): P
     matchIndex: 0,
     nextIndex,
     probeSent: false,
-    emptyDue: false,
-    probeCredit: false,
+    isUnreachable: false,
+    retry: 'none',
+    resendLimit: 0,
+    resends: 0,
     commitSent: 0,
     transfer: undefined,
     heardAt: now,
@@ -98,7 +104,8 @@ export function becomeProbe(progress: Progress): void {
   progress.transfer = undefined;
   progress.nextIndex = progress.matchIndex + 1;
   progress.probeSent = false;
-  progress.emptyDue = false;
+  progress.isUnreachable = false;
+  progress.retry = 'none';
 }
 
 /** The logs meet at matchIndex: stream. */
@@ -107,22 +114,20 @@ export function becomeReplicate(progress: Progress): void {
   progress.transfer = undefined;
   progress.nextIndex = progress.matchIndex + 1;
   progress.probeSent = false;
-  progress.emptyDue = false;
+  progress.isUnreachable = false;
+  progress.retry = 'none';
 }
 
 /** True when a message can and should be sent to the peer now. */
 export function isSendDue(progress: Progress, log: Log, window: Window): boolean {
+  if (progress.retry !== 'none') return true;
   if (progress.state === 'probe') return !progress.probeSent;
   if (progress.state === 'snapshot') return progress.transfer?.isSent === false;
-  if (progress.emptyDue) return true;
   return progress.nextIndex <= lastIndex(log) && fits(progress, log, window, progress.nextIndex);
 }
 
-/**
- * The last index that the next message to the peer may carry; nextIndex - 1 when it must be empty.
- */
-export function lastToSend(progress: Progress, log: Log, window: Window): number {
-  const before = progress.nextIndex - 1;
+/** The last index that fits into a message whose entries follow the index `before`. */
+export function lastToSend(progress: Progress, log: Log, window: Window, before: number): number {
   const end = lastIndex(log);
   let last = before;
   while (last < end) {

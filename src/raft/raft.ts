@@ -26,7 +26,7 @@ import type {
 import { handleUnreachable } from './replication.js';
 import { campaign, succeed } from './roles/candidate.js';
 import { tickElection } from './roles/follower.js';
-import { propose, tickLeader, transferLeadership } from './roles/leader.js';
+import { hearsQuorum, propose, tickLeader, transferLeadership } from './roles/leader.js';
 import { becomeFollower } from './roles/transition.js';
 import { completeInstall, oldestTransfer, refuseInstall, restartTransfer } from './snapshot.js';
 import {
@@ -285,6 +285,12 @@ export class Raft {
   /** The peers that a leader has heard from recently. None if this node does not lead. */
   get heardPeers(): NodeId[] {
     return heardPeers(this.#state);
+  }
+
+  /** @internal Whether this node leads and a quorum has responded within an election timeout. */
+  get hasActiveQuorum(): boolean {
+    const { leadership } = this.#state;
+    return leadership !== undefined && hearsQuorum(this.#state, leadership);
   }
 
   /** The newest index after which the log still holds at least `byteLength` payload bytes. */

@@ -7,7 +7,8 @@ import type { MessageOf, NodeId } from './message.js';
 import { send } from './outbox.js';
 import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } from './progress.js';
 import { quorumValue } from './quorum.js';
-import { offerSnapshot, resendLostPart, sendSnapshotPart } from './snapshot.js';
+import { recordDuplicate, recordLoss } from './retransmission.js';
+import { handleMissingSnapshot, offerSnapshot, sendSnapshotPart } from './snapshot.js';
 import { hearPeer, type LeaderState, type RaftState } from './state.js';
 
 /** True when an AppendEntries could leave now. */
@@ -34,13 +35,17 @@ export function sendAppends(state: RaftState, leadership: LeaderState): void {
   }
 }
 
-/** Sends the peer its next entries, or none. */
+/** Sends the peer its next entries, or the retry that is due. */
 export function sendAppend(state: RaftState, peer: Progress): void {
-  const { log, commitIndex } = state;
-  const prevLogIndex = peer.nextIndex - 1;
+  const { log, commitIndex, options } = state;
+  const isProbe = peer.state === 'probe';
+  const isResend = peer.retry === 'entries' && !isProbe && peer.matchIndex >= log.baseIndex;
+  const prevLogIndex = isResend ? peer.matchIndex : peer.nextIndex - 1;
   const prevLogTerm = termAt(log, prevLogIndex);
   assert(prevLogTerm !== undefined, 'nextIndex lies within the log or right after it');
-  const last = lastToSend(peer, log, state.options);
+  // While replicating, new entries reveal a gap just as well as an empty message does.
+  const isEmpty = peer.retry === 'empty' && peer.probeSent;
+  const last = isEmpty ? prevLogIndex : lastToSend(peer, log, options, prevLogIndex);
   // Written out: `send` copies the fields, which takes longer than all else here.
   state.outbox.messages.push({
     kind: 'append-entries',
@@ -49,17 +54,17 @@ export function sendAppend(state: RaftState, peer: Progress): void {
     term: state.currentTerm,
     prevLogIndex,
     prevLogTerm,
-    entries: headersFrom(log, peer.nextIndex, last),
+    entries: headersFrom(log, prevLogIndex + 1, last),
     leaderCommit: commitIndex,
     replicatedByAll: state.replicatedByAll,
   });
-  peer.emptyDue = false;
+  peer.retry = 'none';
   peer.commitSent = Math.max(peer.commitSent, Math.min(commitIndex, last));
-  if (peer.state === 'probe') peer.probeSent = true;
-  else peer.nextIndex = last + 1;
+  if (isProbe) peer.probeSent = true;
+  else peer.nextIndex = Math.max(peer.nextIndex, last + 1);
 }
 
-/** Sends a heartbeat, and with it the news of the commit and the question under way. */
+/** Sends a heartbeat, which carries the commit index and the id of the pending ReadIndex request. */
 export function sendHeartbeat(state: RaftState, peer: Progress): void {
   // Never beyond matchIndex: a heartbeat proves nothing about what follows there.
   const leaderCommit = Math.min(peer.matchIndex, state.commitIndex);
@@ -83,25 +88,18 @@ export function handleAppendResponse(
   if (peer === undefined || state.leadership === undefined) return;
   // Also an append that was late or doubled has started the timers of that follower.
   state.leadership.announcedAt = undefined;
-  if (message.success) accept(state, peer, message.matchIndex);
+  if (message.success) accept(state, peer, message);
   else backtrack(state, peer, message);
 }
 
-/** A follower answered a heartbeat: it is alive, so a lost tail can be found now. */
-export function handlePeerAlive(state: RaftState, peer: Progress): void {
-  if (!peer.probeCredit) return;
-  peer.probeCredit = false;
-  nudge(state, peer);
+/** Resumes appends to a peer that was unreachable. */
+export function handleReachable(peer: Progress): void {
+  if (!peer.isUnreachable) return;
+  peer.isUnreachable = false;
+  peer.probeSent = false;
 }
 
-/** Lets one append through that may be empty: it finds out what the peer lacks. */
-export function nudge(state: RaftState, peer: Progress): void {
-  if (peer.state === 'probe') peer.probeSent = false;
-  else if (peer.state === 'snapshot') resendLostPart(state, peer);
-  else if (peer.matchIndex < lastIndex(state.log)) peer.emptyDue = true;
-}
-
-/** Sending failed: what is under way may be lost. Pauses until the peer answers a heartbeat. */
+/** Pauses appends after a failed send, until the peer responds to a heartbeat. */
 export function handleUnreachable(leadership: LeaderState, id: NodeId): void {
   const peer = leadership.progress.get(id);
   if (peer === undefined) return;
@@ -109,6 +107,8 @@ export function handleUnreachable(leadership: LeaderState, id: NodeId): void {
   if (peer.state === 'snapshot') return;
   if (peer.state === 'replicate') becomeProbe(peer);
   peer.probeSent = true;
+  peer.isUnreachable = true;
+  peer.retry = 'none';
 }
 
 /** Moves the commit index to what a quorum stores durably. */
@@ -129,9 +129,14 @@ export function advanceCommit(state: RaftState): void {
   state.replicatedByAll = Math.max(state.replicatedByAll, stored);
 }
 
-function accept(state: RaftState, peer: Progress, matchIndex: number): void {
+function accept(
+  state: RaftState,
+  peer: Progress,
+  { matchIndex, prevLogIndex }: MessageOf<'append-entries-response'>,
+): void {
   assert(matchIndex <= lastIndex(state.log), 'a follower acknowledges only what this leader sent');
   const isNews = matchIndex > peer.matchIndex;
+  if (!isNews && prevLogIndex < matchIndex) recordDuplicate(peer);
   // A stale acknowledgement, delayed or doubled, changes nothing.
   if (matchIndex < peer.matchIndex) return;
   peer.matchIndex = matchIndex;
@@ -141,6 +146,7 @@ function accept(state: RaftState, peer: Progress, matchIndex: number): void {
   const isInstalled = matchIndex >= (peer.transfer?.index ?? Number.POSITIVE_INFINITY);
   if (peer.state === 'probe' || isInstalled) becomeReplicate(peer);
   if (!isNews) return;
+  peer.resends = 0;
   advanceCommit(state);
   orderTakeover(state, peer);
 }
@@ -152,10 +158,15 @@ function backtrack(
   message: MessageOf<'append-entries-response'>,
 ): void {
   const { log } = state;
-  if (peer.state === 'snapshot') return;
+  if (peer.state === 'snapshot') {
+    handleMissingSnapshot(state, peer);
+    return;
+  }
   if (peer.state === 'replicate') {
-    // At or below matchIndex the logs are equal: a refusal of that was overtaken by its remedy.
-    if (message.prevLogIndex > peer.matchIndex) becomeProbe(peer);
+    // The logs are known to match up to matchIndex, so a rejection at or below it is stale.
+    if (message.prevLogIndex <= peer.matchIndex) return;
+    recordLoss(peer);
+    becomeProbe(peer);
     return;
   }
   // Only the answer to the probe under way counts.

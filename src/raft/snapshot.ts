@@ -29,7 +29,7 @@ import {
 /** The leader has forgotten what the peer needs: it gets the snapshot instead. */
 export function offerSnapshot(peer: Progress, { index, term, membership }: SavedSnapshot): void {
   peer.state = 'snapshot';
-  peer.emptyDue = false;
+  peer.retry = 'none';
   peer.probeSent = false;
   peer.transfer = { index, term, membership, offset: 0, isSent: false, sentAt: 0 };
 }
@@ -64,10 +64,34 @@ export function handleSnapshotResponse(
   transfer.isSent = false;
 }
 
-/** The peer lives but does not answer: the part, or the answer to it, may be lost. */
-export function resendLostPart({ timers, options }: RaftState, { transfer }: Progress): void {
-  if (transfer === undefined || !transfer.isSent) return;
-  if (timers.now - transfer.sentAt >= options.electionTicksMin) transfer.isSent = false;
+/**
+ * Finds out whether an overdue part was lost or is still crossing a slow link. An empty
+ * AppendEntries arrives after the part, and the peer rejects it unless the snapshot is installed.
+ */
+export function checkOverduePart(state: RaftState, { id, transfer }: Progress): void {
+  if (transfer === undefined || !isOverdue(state, transfer.sentAt)) return;
+  send(state, id, {
+    kind: 'append-entries',
+    prevLogIndex: transfer.index,
+    prevLogTerm: transfer.term,
+    entries: [],
+    leaderCommit: state.commitIndex,
+    replicatedByAll: state.replicatedByAll,
+  });
+}
+
+/**
+ * Handles a rejected AppendEntries during a transfer. If the current part is overdue, it or its
+ * response was lost. Otherwise the rejected message was sent before the part, which is yet to arrive.
+ */
+export function handleMissingSnapshot(state: RaftState, { transfer }: Progress): void {
+  if (transfer === undefined) return;
+  if (isOverdue(state, transfer.sentAt)) transfer.isSent = false;
+  else transfer.sentAt = state.timers.now;
+}
+
+function isOverdue({ timers, options }: RaftState, sentAt: number): boolean {
+  return timers.now - sentAt >= options.electionTicksMin;
 }
 
 /** The caller has this snapshot no longer: begins again with the newest. */
@@ -76,6 +100,7 @@ export function restartTransfer(state: RaftState, peer: Progress): void {
   if (peer.transfer?.index === state.snapshot.index) {
     becomeProbe(peer);
     peer.probeSent = true;
+    peer.isUnreachable = true;
     return;
   }
   offerSnapshot(peer, state.snapshot);

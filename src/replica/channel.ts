@@ -7,8 +7,6 @@ import type { Lane, Refusal } from '../actor/mailbox/link.js';
 import type { ActorId } from '../actor/space.js';
 
 export interface Channel {
-  /** Of a link between threads. */
-  readonly memory?: { readonly isRouted: boolean };
   /** After `begin`: the memory to write to, and where the body starts (8-aligned). */
   readonly bytes: Buffer;
   readonly offset: number;

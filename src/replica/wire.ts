@@ -151,9 +151,8 @@ function encodeAppend(
     if (term !== entry.term) return false;
     byteLength += entryHeaderBytes + align8(entry.byteLength);
   }
-  // On a slow link an empty append would overtake entries, and its refusal would repeat them all.
-  const lane = entries.length === 0 && !channel.memory?.isRouted ? 'control' : 'bulk';
-  if (!channel.begin(lane, messageCode['append-entries'], byteLength)) return false;
+  // An empty append also uses the bulk lane. If it overtook entries, they would appear to be lost.
+  if (!channel.begin('bulk', messageCode['append-entries'], byteLength)) return false;
   const { bytes, offset } = channel;
   const view = viewOf(bytes);
   view.setFloat64(offset, message.term, true);

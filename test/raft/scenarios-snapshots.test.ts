@@ -50,7 +50,8 @@ scenario('snapshot-part-lost', { partBytes: 48 }, (c) => {
   c.states();
   c.tell(
     'n1 cannot tell a lost part from a slow one, so it waits for an election timeout, ten ticks.',
-    'Heartbeats keep n3 from campaigning meanwhile. Then n1 repeats only the part that was lost.',
+    'Heartbeats keep n3 from campaigning meanwhile. Then n1 sends an empty append, which cannot',
+    'overtake the part. Its rejection proves the loss, and n1 resends only that part.',
   );
   net.heal();
   c.actQuietly('nine ticks pass', () => net.tick(9));

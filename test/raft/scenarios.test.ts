@@ -251,7 +251,7 @@ scenario(
       for (const text of ['a', 'b', 'c', 'd']) net.propose('n1', text);
     });
     c.tell(
-      'When n2 answers a heartbeat, n1 sends one empty AppendEntries. n2 refuses it,',
+      'With each heartbeat, n1 sends one empty AppendEntries. n2 rejects it,',
       'and so n1 learns which entries to send again.',
     );
     net.heal();

@@ -9,7 +9,8 @@ import { endQuiescence, isAnnouncementDue } from '../quiescence.js';
 import { quorumValue } from '../quorum.js';
 import { confirmReads } from '../reads/read-index.js';
 import type { ProposeResult, TransferResult } from '../ready.js';
-import { handlePeerAlive, nudge, orderTakeover, sendHeartbeat } from '../replication.js';
+import { handleReachable, orderTakeover, sendHeartbeat } from '../replication.js';
+import { scheduleRetry } from '../retransmission.js';
 import { hearPeer, type LeaderState, type RaftState } from '../state.js';
 import { becomeFollower } from './transition.js';
 
@@ -33,7 +34,7 @@ export function tickLeader(state: RaftState, leadership: LeaderState): void {
     leadership.heartbeatCommitIndex = state.commitIndex;
   }
   for (const peer of leadership.progress.values()) {
-    if (isHeartbeatDue) peer.probeCredit = true;
+    if (isHeartbeatDue) scheduleRetry(state, peer);
     const isCommitNews = peer.commitSent < Math.min(peer.matchIndex, state.commitIndex);
     if (isHeartbeatDue || isCommitNews) sendHeartbeat(state, peer);
   }
@@ -78,7 +79,8 @@ export function transferLeadership(state: RaftState, to: NodeId): TransferResult
   if (!leadership.isLeaving) leadership.transferStartedAt = timers.now;
   const peer = leadership.progress.get(to);
   if (peer !== undefined) {
-    nudge(state, peer);
+    handleReachable(peer);
+    scheduleRetry(state, peer);
     orderTakeover(state, peer);
   }
   return { accepted: true };
@@ -101,12 +103,12 @@ export function handleHeartbeatResponse(
   if (peer === undefined) return;
   peer.ackedSentAt = Math.max(peer.ackedSentAt, message.sentAt);
   peer.answeredQuestion = Math.max(peer.answeredQuestion, message.readId);
-  handlePeerAlive(state, peer);
+  handleReachable(peer);
   confirmReads(state);
 }
 
 /** True when a quorum was heard within the shortest election timeout (CheckQuorum). */
-function hearsQuorum(
+export function hearsQuorum(
   { id, configuration, timers, options }: RaftState,
   leadership: LeaderState,
 ): boolean {

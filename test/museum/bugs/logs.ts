@@ -114,8 +114,8 @@ export const logs: readonly Exhibit[] = [
     edits: [
       {
         file: 'raft/replication.js',
-        find: "if (peer.state === 'replicate') {\n        // At",
-        replace: 'if (false) {\n        // At',
+        find: "if (peer.state === 'replicate') {\n        // The",
+        replace: 'if (false) {\n        // The',
       },
       {
         file: 'raft/replication.js',
@@ -214,9 +214,9 @@ export const logs: readonly Exhibit[] = [
     scenario: drawScenario(67),
     edits: [
       {
-        file: 'raft/replication.js',
-        find: 'else if (peer.matchIndex < lastIndex(state.log))\n        peer.emptyDue = true;',
-        replace: '',
+        file: 'raft/retransmission.js',
+        find: 'peer.matchIndex < peer.nextIndex - 1',
+        replace: 'false',
       },
     ],
   },
@@ -227,9 +227,9 @@ export const logs: readonly Exhibit[] = [
     seen: 'openraft #1828, 6d53aa12',
     edits: [
       {
-        file: 'raft/replication.js',
-        find: "peer.probeSent = false;\n    else if (peer.state === 'snapshot')",
-        replace: "return;\n    else if (peer.state === 'snapshot')",
+        file: 'raft/retransmission.js',
+        find: '? peer.probeSent :',
+        replace: '? false :',
       },
     ],
   },

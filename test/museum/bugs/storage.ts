@@ -162,8 +162,8 @@ export const storage: readonly Exhibit[] = [
     edits: [
       {
         file: 'raft/snapshot.js',
-        find: 'if (timers.now - transfer.sentAt >= options.electionTicksMin)',
-        replace: 'if (options.electionTicksMin < 0)',
+        find: 'timers.now - sentAt >= options.electionTicksMin',
+        replace: 'false',
       },
     ],
   },

@@ -65,15 +65,15 @@ test('an entry larger than the window travels alone', (t) => {
   t.deepEqual(sentIndexes(node), [[3]]);
 });
 
-test('an answered heartbeat with a full window lets one empty probe through (etcd)', (t) => {
+test('with a full window, each heartbeat brings one empty append, and its responses none', (t) => {
   const node = streaming({ inflightEntriesMax: 2 });
   for (let i = 0; i < 4; i += 1) node.propose('x');
-  node.tick(2);
   node.sent();
 
+  node.tick(2);
   node.step(heartbeatAnswer({ term: 1 }), heartbeatAnswer({ term: 1 }));
 
-  const probes = only(node.sent(), 'append-entries');
+  const probes = only(node.sent(), 'append-entries').filter(({ to }) => to === 'n2');
   t.deepEqual(
     probes.map(({ prevLogIndex, entries }) => [prevLogIndex, entries.length]),
     [[3, 0]],

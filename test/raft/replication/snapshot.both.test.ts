@@ -61,6 +61,8 @@ test('pitfall 26: a part that was lost is sent again, and not before its time', 
     node.tick(2);
     node.step(heartbeatAnswer({ term: 2 }));
   }
+  t.deepEqual(partsOf(node), [], 'heartbeats can overtake the part');
+  node.step(appended({ ...refusal, prevLogIndex: 5 }));
   t.deepEqual(partsOf(node), [[5, 0]]);
 });
 

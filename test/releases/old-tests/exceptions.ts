@@ -6,6 +6,10 @@ export const exceptions: Record<string, string[]> = {
   'the way back: a later release may write a later format': [
     'the queue writes the keys and records of version 2 (balsa)',
   ],
+  'a wrong result: lost data was resent only after a heartbeat response, which proves no loss': [
+    'an answered heartbeat with a full window lets one empty probe through (etcd)',
+    'pitfall 26: a part that was lost is sent again, and not before its time',
+  ],
   'a wrong result: a command has run, and its result of 4,097 bytes was lost': [
     'what a machine throws fails its own call, and all nodes go on alike',
   ],
