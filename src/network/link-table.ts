@@ -110,6 +110,7 @@ export class LinkTable {
       destination,
       counters: createCounters(),
       tailMs: Number.NEGATIVE_INFINITY,
+      controlTailMs: Number.NEGATIVE_INFINITY,
       scheduled: 0,
       held: 0,
       rules: [],

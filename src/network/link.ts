@@ -29,6 +29,11 @@ export interface NetworkFrame<T> extends Link {
   readonly kind: string;
   /** The size on the wire: what bandwidth and queues are counted in. Whole bytes >= 0. */
   readonly byteLength: number;
+  /**
+   * Whether the frame uses the control lane of its mailbox, as heartbeats and votes do. On a link
+   * with limited bandwidth, such a frame does not queue behind data. Default: false.
+   */
+  readonly isControl?: boolean;
   /** Decodes the message, for rules with `content`. Valid only while the frame is submitted. */
   readonly content?: (() => unknown) | undefined;
   readonly payload: T;

@@ -10,9 +10,9 @@
  *                                                +--> held      --> released, or dropped
  *                                                +--> dropped (and counted)
  *
- * Order: frames of one link arrive in the order in which they were submitted. There are two
- * exceptions: a `reorder` rule releases frames from this order, and other frames overtake a held
- * one.
+ * Order: frames of one link arrive in the order in which they were submitted. There are three
+ * exceptions: a `reorder` rule releases frames from this order, other frames overtake a held one,
+ * and control frames overtake data that is queued by a `throttle` rule.
  *
  * Healing is disposing. Disposing a rule ends the delays that it added to frames on their way, and
  * releases the frames that it holds. Released frames are delivered, no earlier than their delays

@@ -3,7 +3,8 @@
  *
  * This file keeps the order of a link. A frame that keeps the order is due no earlier than the one
  * before it on its link, held ones included, and what is due at the same time leaves in the order
- * of submission; so a slow frame holds up those behind it, as TCP does.
+ * of submission; so a slow frame holds up those behind it, as TCP does. On a link with limited
+ * bandwidth, a control frame waits only for the control frames before it.
  *
  * Bounds: scheduled frames have a maximum number and a maximum of bytes, and so have held ones. A
  * frame that would exceed them is refused. A frame that is due at once is never refused.
@@ -32,6 +33,8 @@ export interface LinkOrder {
   readonly counters: TrafficCounters;
   /** When the last frame that keeps the order is due. */
   tailMs: number;
+  /** When the last control frame that keeps the order is due. */
+  controlTailMs: number;
   scheduled: number;
   held: number;
 }
@@ -97,7 +100,7 @@ export class Pending<T> {
       if (frame.dueMs > nowMs && !this.#fitsAmongDelayed(byteLength)) return false;
       this.#schedule(frame);
     }
-    if (!frame.isReordered) frame.link.tailMs = frame.dueMs;
+    extendTail(frame);
     return true;
   }
 
@@ -165,16 +168,16 @@ export class Pending<T> {
   /** Closes the gaps that removed frames leave: no frame waits behind one that is gone. */
   #close(removed: readonly PendingFrame<T>[]): void {
     if (removed.length === 0) return;
-    for (const { link } of removed) link.tailMs = Number.NEGATIVE_INFINITY;
+    for (const { link } of removed) clearTail(link);
     this.#restoreOrder();
   }
 
   #restoreOrder(): void {
     const all = this.all.sort(bySequence);
-    for (const { link } of all) link.tailMs = Number.NEGATIVE_INFINITY;
+    for (const { link } of all) clearTail(link);
     for (const frame of all) {
       frame.dueMs = dueMsOf(frame);
-      if (!frame.isReordered) frame.link.tailMs = frame.dueMs;
+      extendTail(frame);
     }
     this.#scheduled.restore();
   }
@@ -229,7 +232,22 @@ export class Pending<T> {
 function dueMsOf<T>(frame: PendingFrame<T>): number {
   let ownDueMs = frame.submittedMs;
   for (const { ms } of frame.delays) ownDueMs += ms;
-  return frame.isReordered ? ownDueMs : Math.max(ownDueMs, frame.link.tailMs);
+  if (frame.isReordered) return ownDueMs;
+  const hasPriority =
+    frame.frame.isControl && frame.delays.some(({ rule }) => rule.effect.kind === 'throttle');
+  return Math.max(ownDueMs, hasPriority ? frame.link.controlTailMs : frame.link.tailMs);
+}
+
+/** Makes the later frames of the link wait for this one. */
+function extendTail<T>({ frame, link, dueMs, isReordered }: PendingFrame<T>): void {
+  if (isReordered) return;
+  link.tailMs = Math.max(link.tailMs, dueMs);
+  if (frame.isControl) link.controlTailMs = dueMs;
+}
+
+function clearTail(link: LinkOrder): void {
+  link.tailMs = Number.NEGATIVE_INFINITY;
+  link.controlTailMs = Number.NEGATIVE_INFINITY;
 }
 
 function bySequence(some: { sequence: number }, other: { sequence: number }): number {

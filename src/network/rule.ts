@@ -62,7 +62,8 @@ export type Effect =
   /**
    * Each link carries `bytesPerSecond` (1 to 1e12). Frames that have to wait form a queue of at
    * most `queueBytesMax` (1 to 2^30, default 2^20). A frame that does not fit is dropped, unless
-   * the queue is empty.
+   * the queue is empty. Heartbeats, votes and acknowledgements share the bandwidth, but have a
+   * separate queue, so they do not wait behind log entries or snapshots.
    */
   | {
       readonly kind: 'throttle';

@@ -33,12 +33,15 @@ export interface RuleLane {
   frames: number;
   /** When the bandwidth is free again. */
   freeAtMs: number;
+  /** When the last control frame has been transmitted. */
+  controlFreeAtMs: number;
 }
 
 /** A frame as the rules see it. */
 interface FrameView {
   readonly kind: string;
   readonly byteLength: number;
+  readonly isControl?: boolean;
   readonly content?: (() => unknown) | undefined;
 }
 
@@ -96,7 +99,7 @@ export function hasTurned(rule: ActiveRule): boolean {
 /** The lane of a link, for a rule that is new to it. */
 export function createLane(rule: ActiveRule, source: string, destination: string): RuleLane {
   const key = keyOf(forkSeed(keyOf(forkSeed(rule.key, source)), destination));
-  return { key, frames: 0, freeAtMs: Number.NEGATIVE_INFINITY };
+  return { key, frames: 0, freeAtMs: -Infinity, controlFreeAtMs: -Infinity };
 }
 
 /** Those of `rules` that act on this frame, in their order. None of `rules` may be spent. */
@@ -168,7 +171,7 @@ export function treatmentOf(
         corruption = drawCorruption(frame.byteLength, effect.rate, draws) ?? corruption;
         break;
       case 'throttle': {
-        const exitMs = passThrottle(lane, effect, frame.byteLength, clearMs);
+        const exitMs = passThrottle(lane, effect, frame, clearMs);
         if (exitMs === undefined) {
           return { delays, isReordered, isThrottled: true, isDropped: true };
         }
@@ -206,17 +209,22 @@ function drawCorruption(byteLength: number, rate: number, draws: Prng): Corrupti
  * When the last byte has left a link of this bandwidth; `undefined` if the frame finds the queue
  * full. The frame that is being sent does not count as queued, so one larger than the queue passes
  * an idle link.
+ *
+ * A control frame waits only for other control frames, as if its packets were interleaved with
+ * those of the data. It still uses bandwidth, which delays the data that is submitted after it.
  */
 function passThrottle(
   lane: RuleLane,
   effect: CheckedEffect & { readonly kind: 'throttle' },
-  byteLength: number,
+  { byteLength, isControl }: FrameView,
   nowMs: number,
 ): number | undefined {
   const bytesPerMs = effect.bytesPerSecond / 1_000;
-  const startMs = Math.max(lane.freeAtMs, nowMs);
+  const startMs = Math.max(isControl ? lane.controlFreeAtMs : lane.freeAtMs, nowMs);
   const queuedBytes = (startMs - nowMs) * bytesPerMs;
   if (queuedBytes > 0 && queuedBytes + byteLength > effect.queueBytesMax) return undefined;
-  lane.freeAtMs = startMs + byteLength / bytesPerMs;
-  return lane.freeAtMs;
+  const sendMs = byteLength / bytesPerMs;
+  lane.freeAtMs = Math.max(lane.freeAtMs, nowMs) + sendMs;
+  if (isControl) lane.controlFreeAtMs = startMs + sendMs;
+  return startMs + sendMs;
 }

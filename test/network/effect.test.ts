@@ -212,6 +212,31 @@ test('a throttled link carries its bandwidth and no more', (t) => {
   t.like(network.totals(), { throttled: 4, delayed: 4 });
 });
 
+test('control frames overtake throttled data, keep their own order, and use bandwidth', (t) => {
+  const network = under({ kind: 'throttle', bytesPerSecond: 10_000, queueBytesMax: 1_300 });
+
+  submitAll(network, [1, 1], { byteLength: 1_000 });
+  submitAll(network, [2, 3], { isControl: true });
+  submitAll(network, [4, 5]);
+  submitAll(network, [6, 6], { isControl: true });
+
+  // Frame 5 finds the data queue full, which does not affect frame 6.
+  t.deepEqual(
+    network.due(1_000).map(({ frame, dueMs }) => `${frame.payload} at ${dueMs}`),
+    ['2 at 10', '3 at 20', '6 at 30', '1 at 100', '4 at 130'],
+  );
+});
+
+test('control frames do not overtake data on a link without a bandwidth limit', (t) => {
+  const network = createNetwork();
+  network.link({ delayMs: 50, kinds: ['append-entries'] });
+
+  submitAll(network, [1, 1]);
+  submitAll(network, [2, 2], { kind: 'heartbeat', isControl: true });
+
+  t.deepEqual(arrived(network, 50), [1, 2]);
+});
+
 test('a rule that is installed elsewhere sets no bandwidth free', (t) => {
   const network = under({ kind: 'throttle', bytesPerSecond: 10_000 });
   submitAll(network, [1, 1]);

@@ -287,7 +287,15 @@ export class Wire implements Channel, ClientLink {
     const nowMs = wiring.options.time.nowMs();
     const content = (): unknown => decodeMessage(frame, source, destination);
     wiring.network.submit(
-      { source, destination, kind, byteLength, content, payload: frame },
+      {
+        source,
+        destination,
+        kind,
+        byteLength,
+        isControl: lane === 'control',
+        content,
+        payload: frame,
+      },
       nowMs,
     );
   }

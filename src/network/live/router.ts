@@ -183,6 +183,7 @@ export class Router {
       destination,
       kind: kindOf(frame.kind),
       byteLength: frame.end - frame.start,
+      isControl: frame.lane === 'control',
       content: () => contentOf(frame, source, destination),
       payload,
     };
