@@ -6,6 +6,7 @@
  *     redirect-write  node -> leader   the same bytes; the correlation id is the forwarding node's
  *     read            client -> node   u32 consistency, u32 is for this node only, a get batch
  *     write-reply     node -> client   a write response (answer.ts)
+ *     write-pending   node -> client   empty: the write is in the leader's log, so do not resend it
  *     part-of-reply   node -> client   u32 offset, u32 total, then that part of a response: to a
  *                                      read always, to a write if it is long
  *     refusal         node -> client   u32 reason, u32 leader actor or `noActor`
@@ -27,6 +28,7 @@ export const clientFrame = {
   refusal: 69,
   leaderHint: 70,
   lockNews: 71,
+  writePending: 72,
   watch: 80,
   hold: 81,
 } as const;

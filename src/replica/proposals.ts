@@ -130,6 +130,13 @@ export class Proposals {
     return proposed.term === term ? { waiting: proposed.origins } : { lost: proposed.origins };
   }
 
+  /** Returns the origins that are waiting for entries up to `lastIndex`. */
+  waitingThrough(lastIndex: number): Origin[] {
+    return [...this.#proposed].flatMap(([index, { origins }]) =>
+      index <= lastIndex ? origins : [],
+    );
+  }
+
   /** Everybody who waits. This node no longer leads, so it will not learn the outcomes. */
   takeAll(): Origin[] {
     const all = [...this.#origins];

@@ -38,6 +38,7 @@ import { LeaderChanges } from './membership/leader-changes.js';
 import { NodeClock } from './node-clock.js';
 import type { ReplicaOptions } from './parts.js';
 import { PeerSender } from './peer-sender.js';
+import { PendingNotices } from './pending-notices.js';
 import { Proposals } from './proposals.js';
 import { Proposer } from './proposer.js';
 import { ReadGate } from './read-gate.js';
@@ -69,6 +70,7 @@ export class Replica {
   readonly #hints: LeaderHints;
 
   readonly #proposals: Proposals;
+  readonly #notices: PendingNotices;
   readonly #forwards: Forwards;
   readonly #requests: DuplicateFilter;
   readonly #replies: Replies;
@@ -131,6 +133,7 @@ export class Replica {
     this.usage = new UsageMonitor(options, checkpoint);
     this.#upkeep = new Upkeep(options, this.usage);
     const parts = { ...options, proposals: this.#proposals, replies: this.#replies };
+    this.#notices = new PendingNotices(parts);
     // A client that has freed space must see that in the gauges as soon as its call resolves.
     const beforeResponse = (): void => {
       if (this.usage.measureIfShrunk()) options.onSpaceFreed?.();
@@ -369,6 +372,7 @@ export class Replica {
     const oldest = this.#raft.ticks - this.#options.limits.patienceTicks;
     this.#forwards.giveUpOlderThan(oldest);
     this.#reads.giveUpOlderThan(oldest);
+    this.#notices.tick(this.clock.tickedMs);
     this.watches.askAgain(this.#raft.ticks);
     const { pace } = this;
     pace.tick(this.#raft, this.#waitsForBudget);

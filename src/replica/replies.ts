@@ -43,6 +43,7 @@ export function originOf({ source, sourceIncarnation, correlationId }: Frame): O
   return { actor: source, incarnation: sourceIncarnation, requestId: correlationId };
 }
 
+const emptyBody = new Uint8Array(0);
 const refusalBody = Buffer.alloc(refusalBytes);
 
 export class Replies {
@@ -90,6 +91,11 @@ export class Replies {
     if (queue) queue.push(waiting);
     else this.#waiting.set(actor, [waiting]);
     if (this.#mayHold(actor)) this.#exchange.hold(actor);
+  }
+
+  /** Sends an empty frame, or drops it if the link has no room. */
+  notify(origin: Origin, kind: number): void {
+    if (origin !== nobody) this.#trySend({ lane: 'control', kind, origin, body: emptyBody });
   }
 
   refuse(origin: Origin, reason: RefusalReason): void {

@@ -265,6 +265,7 @@ export class Requests {
     try {
       if (frame.kind === clientFrame.writeReply) this.#answered(batch, frame);
       else if (frame.kind === clientFrame.partOfReply) this.#answeredInPart(batch, frame);
+      else if (frame.kind === clientFrame.writePending) this.#sender.postponeResend(batch);
       else if (frame.kind === clientFrame.refusal) this.#refused(batch, nodeId, frame);
     } catch (error) {
       // A malformed answer fails its batch, not the client.

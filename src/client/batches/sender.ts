@@ -189,10 +189,15 @@ export class Sender {
     this.#renumber(batch);
   }
 
+  /** Restarts the resend timer, because a node is still working on the batch. */
+  postponeResend(batch: Batch): void {
+    deliveryOf(batch).sentAtMs = this.#parts.clock.nowMs();
+  }
+
   /** A long answer may take longer than the time after which a node counts as silent. */
   answeredInPart(batch: Batch, answerBytes: number): void {
     const { outbox, options } = batch;
-    deliveryOf(batch).sentAtMs = this.#parts.clock.nowMs();
+    this.postponeResend(batch);
     if (options.isRead) return;
     outbox.partAtMs = batch.delivery.sentAtMs;
     outbox.longestAnswer = Math.max(outbox.longestAnswer, answerBytes);

@@ -88,7 +88,7 @@ export class Relay {
     return true;
   }
 
-  /** Passes on a `write-reply`, `part-of-reply` or `refusal`. */
+  /** Passes on a `write-reply`, `write-pending`, `part-of-reply` or `refusal`. */
   answer(frame: Frame): void {
     const { kind, bytes, start, end, correlationId } = frame;
     const pending = this.#pending.get(correlationId);
@@ -98,7 +98,7 @@ export class Relay {
     const hasMore =
       kind === clientFrame.partOfReply &&
       bytes.readUInt32LE(start) + partBytes < bytes.readUInt32LE(start + 4);
-    if (hasMore) pending.sinceMs = this.#clock.nowMs();
+    if (hasMore || kind === clientFrame.writePending) pending.sinceMs = this.#clock.nowMs();
     else this.#forget(correlationId, pending);
   }
 

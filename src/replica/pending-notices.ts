@@ -1,0 +1,44 @@
+/**
+ * Tells clients that the leader is still replicating their writes.
+ *
+ * A client resends a write that gets no response, and every copy is appended to the log. On a
+ * saturated link or a slow disk, these copies would crowd out new writes. A `write-pending` notice
+ * restarts the client's resend timer, but not the timeout of its call. Notices may be lost.
+ */
+import { clientFrame } from '../protocol/frames.js';
+import type { ReplicaOptions } from './parts.js';
+import type { Proposals } from './proposals.js';
+import type { Replies } from './replies.js';
+
+/** Several notices fit into the default `resendMs` of a client. */
+const intervalMs = 100;
+
+interface NoticeParts extends Pick<ReplicaOptions, 'raft' | 'members'> {
+  readonly proposals: Proposals;
+  readonly replies: Replies;
+}
+
+export class PendingNotices {
+  readonly #parts: NoticeParts;
+  #dueMs = Number.NEGATIVE_INFINITY;
+  /** The end of the log in the previous round. Newer entries have not waited long enough. */
+  #lastIndex = 0;
+
+  constructor(parts: NoticeParts) {
+    this.#parts = parts;
+  }
+
+  /** Sends a round of notices if one is due. */
+  tick(nowMs: number): void {
+    if (nowMs < this.#dueMs) return;
+    const { raft, members, proposals, replies } = this.#parts;
+    // The clients of a leader that has lost its quorum should try another node.
+    const origins = raft.hasActiveQuorum ? proposals.waitingThrough(this.#lastIndex) : [];
+    for (const origin of origins) {
+      const isForwarded = members.withActor(origin.actor) !== undefined;
+      if (!isForwarded) replies.notify(origin, clientFrame.writePending);
+    }
+    this.#dueMs = nowMs + intervalMs;
+    this.#lastIndex = raft.lastLogIndex;
+  }
+}
