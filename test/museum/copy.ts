@@ -13,7 +13,7 @@ const unused = ['adapters', 'cli'];
 
 /** Some seeds are tests. This is their file below test/. A copy gets it, so that it imports its sources. */
 export function seedsTestOf(exhibit: Exhibit): string | undefined {
-  const kind = (['queue', 'cache', 'etcd'] as const).find((one) => exhibit[one]);
+  const kind = (['queue', 'cache', 'etcd', 'network'] as const).find((one) => exhibit[one]);
   return kind && `museum/${kind}-seeds.js`;
 }
 

@@ -36,6 +36,8 @@ export interface Exhibit {
   readonly cache?: true;
   /** The seeds of the simulated etcd look for it (`etcd-seeds.ts`). */
   readonly etcd?: true;
+  /** The seeds for bad networks look for it (`network-seeds.ts`). */
+  readonly network?: true;
   /** Why neither a seed nor a scenario may show it: another safeguard makes up for it. */
   readonly safeguard?: string;
   /** Shows the bug where random search takes long to reach it. */

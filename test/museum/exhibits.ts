@@ -12,6 +12,7 @@ import { everyday } from './bugs/everyday.js';
 import { logs } from './bugs/logs.js';
 import { members } from './bugs/members.js';
 import { memory } from './bugs/memory.js';
+import { network } from './bugs/network.js';
 import { outcomes } from './bugs/outcomes.js';
 import { ownership } from './bugs/ownership.js';
 import { queue } from './bugs/queue.js';
@@ -43,6 +44,7 @@ export const exhibits: readonly Exhibit[] = [
   ...queue,
   ...cache,
   ...etcd,
+  ...network,
 ];
 
 /** One share of a list. `'2/4'` is the second of four. Throws if the text names none. */

@@ -20,6 +20,7 @@ const kinds = [
   'queue',
   'cache',
   'etcd',
+  'network',
 ] as const;
 
 /** `npm run museum` does not renew these figures. */
@@ -82,6 +83,7 @@ export function pageOf(score: MuseumScore): string {
     '- queue: the [job queue](guide/queues.md) under `simulate` (`test/museum/queue-seeds.ts`)',
     '- cache: a [generated program](internals/generated-programs.md) of the [cache](guide/cache.md)',
     '- etcd: a generated program on [the simulated etcd](internals/simulated-etcd.md)',
+    '- network: speed and traffic on [bad networks](internals/replication.md) (`test/museum/network-seeds.ts`)',
     '',
     '| pitfall | bug | seen in | found by seed | what broke |',
     '| ---: | --- | --- | --- | --- |',

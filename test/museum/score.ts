@@ -132,6 +132,7 @@ async function scoreOf(pool: Piscina, exhibit: Exhibit): Promise<ScoredBug> {
     ...(exhibit.queue && { queue: true }),
     ...(exhibit.cache && { cache: true }),
     ...(exhibit.etcd && { etcd: true }),
+    ...(exhibit.network && { network: true }),
     simulatedMinutes: rounded(60 * simulatedHours),
     pinned: exhibit.scenario === undefined ? null : { invariant: pinned?.invariant ?? null },
     safeguard,

@@ -45,6 +45,8 @@ export interface ScoredBug {
   readonly cache?: true;
   /** The seeds are those of the simulated etcd. */
   readonly etcd?: true;
+  /** The seeds are those that measure a cluster on a bad network. */
+  readonly network?: true;
   /** Until that seed, or else of all seeds. */
   readonly simulatedMinutes: number;
   /** What the scenario of this bug broke, if anything. `null`: it has no scenario. */

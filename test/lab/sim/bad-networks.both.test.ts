@@ -1,0 +1,12 @@
+/** The speed and the traffic of a cluster on lossy, slow and narrow links, in virtual time. */
+import test from 'ava';
+import { experimentCount, runSeed } from '../../museum/network-seeds.js';
+import { seedsOf } from '../../seeds.js';
+
+for (const seed of seedsOf('bad networks', { quick: experimentCount, full: 500 })) {
+  // The first experiment, packet loss, needs hundreds of writes for a stable mean.
+  const tag = seed === 1 ? ' @slow' : '';
+  test(`a cluster on a bad network performs as theory predicts, seed ${seed}${tag}`, async (t) => {
+    t.is((await runSeed(seed)).violation, undefined);
+  });
+}
