@@ -17,7 +17,7 @@ test('the chapter on the paper has its figures and four plots, and repeats @slow
   const page = `${chapter.sentence}${chapter.body}${chapter.appendix.body}`;
   t.regex(page, /the paper<.*>287 ms<.*>513 ms<.*>35 ms</);
   t.is(page.match(/<div class="wide"><svg/g).length, 4);
-  t.regex(page, /so this assumption alone can account/);
+  t.regex(page, /write time is fitted/);
   t.notRegex(page, /NaN|undefined|Infinity|∞|false|\[object/);
   t.is(String((await paper(laboratory())).body), String(chapter.body));
 });
@@ -33,8 +33,8 @@ test('a run in which no assumption matters draws no conclusion', (t) => {
 
   const text = findingsOf(all).join(' ');
 
-  t.regex(text, /does not account for the difference/);
-  t.notRegex(text, /can account|Even our best|remaining|favours|a later term/);
+  t.regex(text, /1 of 1 trial elected a leader/);
+  t.notRegex(text, /closer to|favours|a later term/);
 });
 
 test('trials that were given up keep a distribution below 100 %', (t) => {

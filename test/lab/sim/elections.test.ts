@@ -1,12 +1,13 @@
 /** The trials of the paper's Figure 16, against what can be worked out on paper. */
 import test from 'ava';
-import { planSeries } from '../../../src/lab/sim/elections/figure-16.js';
+import { Disk } from '../../../src/lab/sim/elections/disk.js';
+import { model, planSeries } from '../../../src/lab/sim/elections/figure-16.js';
 import { type ElectionSetup, electionTrials } from '../../../src/lab/sim/elections/trial.js';
 import { Prng } from '../../../src/prng.js';
+import type { Ready } from '../../../src/raft/index.js';
 
 function run(count: number, changes: Partial<ElectionSetup>, seed = 1) {
-  const plain = { preVote: false, requestMs: 7.5, jitterMs: 0, hasEqualLogs: false };
-  const trials = electionTrials({ minMs: 150, maxMs: 300, ...plain, ...changes }, new Prng(seed));
+  const trials = electionTrials({ minMs: 150, maxMs: 300, ...model, ...changes }, new Prng(seed));
   return Array.from({ length: count }, () => trials.next().value);
 }
 
@@ -22,41 +23,69 @@ test('with equal timeouts every term is a split vote, until the trial is given u
   const [trial] = run(1, { maxMs: 150 });
 
   t.like(trial, { downtimeMs: Number.POSITIVE_INFINITY, leaderId: undefined });
-  // A candidate starts its timer again when it has lost, so a term lasts 150 + 15 ms.
-  t.true([60, 61].includes(trial.splitVotes));
+  // A candidate restarts its timer when it loses, so a term lasts 150 ms and about one write.
+  t.true([64, 65].includes(trial.splitVotes));
 });
 
-test('an election takes the first timeout and its messages, less the time until the crash', (t) => {
-  for (const [preVote, requestMs] of [
-    [false, 7.5],
-    [true, 7.5],
-    [false, 1],
-  ] as const) {
-    // n4 times out first, after 180 ms. The crash comes after 0.4 of 75 ms.
-    const timeouts = [290_000, 280_000, 180_000, 270_000];
-    const draws = { int: () => timeouts.shift() ?? 300_000, next: () => 0.4, uint32: () => 1 };
-    const setup = { minMs: 150, maxMs: 300, preVote, requestMs, jitterMs: 0, hasEqualLogs: false };
+/** Runs a trial with the given first timeouts of n2 to n5. Each write takes exactly `writeMs`. */
+function scripted(timeoutsMs: number[], changes: Partial<ElectionSetup>) {
+  const draws = {
+    int: () => 1_000 * (timeoutsMs.shift() ?? 300),
+    next: () => 0.5,
+    uint32: () => 1,
+  };
+  const setup = { minMs: 150, maxMs: 300, ...model, ...changes };
+  return electionTrials(setup, draws as unknown as Prng).next().value;
+}
 
-    const trial = electionTrials(setup, draws as unknown as Prng).next().value;
+/** The mean time from the last heartbeat to the crash, which is half the heartbeat interval. */
+const crashMs = 75 / 2;
 
-    const downtimeMs = requestMs + 180 + (preVote ? 30 : 15) + requestMs - 30;
-    t.deepEqual(trial, { downtimeMs, leaderId: 'n4', splitVotes: 0, isOutdated: false });
+test('an election waits for two disk writes, and PreVote adds none (Figure 2)', (t) => {
+  for (const preVote of [false, true]) {
+    for (const writeMs of [0, 4, 10]) {
+      const trial = scripted([290, 280, 180, 270], { preVote, writeMs, delayMs: 1 });
+
+      // The last heartbeat, one or two round trips, and the new leader's first AppendEntries.
+      const networkMs = preVote ? 6 : 4;
+      const downtimeMs = 180 + networkMs + 2 * writeMs - crashMs;
+      t.deepEqual(trial, { downtimeMs, leaderId: 'n4', splitVotes: 0, isOutdated: false });
+    }
   }
 });
 
-test('the mean downtime with PreVote is that of theory, also with slow answers @slow', (t) => {
-  for (const requestMs of [7.5, 1]) {
-    const times = run(600, { preVote: true, requestMs }).map(({ downtimeMs }) => downtimeMs);
+test('nodes that time out while a candidate persists its vote split the vote', (t) => {
+  const splitVotes = (writeMs: number) => scripted([183, 183, 180, 183], { writeMs }).splitVotes;
 
-    // The earlier of two timeouts is a third into their range. The standard error is 1.7 ms.
-    const expectedMs = 200 + 2 * requestMs + 2 * 15 - 75 / 2;
-    t.true(Math.abs(times.reduce((sum, ms) => sum + ms) / times.length - expectedMs) < 5);
+  t.is(splitVotes(2), 0);
+  t.true(splitVotes(4) > 0);
+});
+
+test('a disk writes in order, and a batch with nothing to store waits for earlier ones', (t) => {
+  const disk = new Disk(() => 4);
+  const batches = [{ hardState: { currentTerm: 2 } }, {}, { entries: [{ index: 1, term: 2 }] }];
+  for (const [at, content] of batches.entries()) {
+    const ready = { batch: at + 1, entries: [], ...content } as unknown as Ready;
+    disk.submit(ready, { lastLogIndex: 0, lastLogTerm: 0 }, at);
   }
+
+  const durable = [3, 4, 7, 8].map((nowMs) => disk.takeDurable(nowMs).map(({ batch }) => batch));
+
+  t.deepEqual(durable, [[], [1, 2], [], [3]]);
+  t.is(disk.nextDueMs, Number.POSITIVE_INFINITY);
+});
+
+test('the mean downtime with PreVote agrees with theory @slow', (t) => {
+  const times = run(600, { preVote: true }).map(({ downtimeMs }) => downtimeMs);
+
+  // The earlier of two timeouts is a third into their range. The standard error is 1.7 ms.
+  const expectedMs = 200 + 6 * model.delayMs + 2 * model.writeMs - crashMs;
+  t.true(Math.abs(times.reduce((sum, ms) => sum + ms) / times.length - expectedMs) < 5);
 });
 
 test('a seed repeats the trials of an election', (t) => {
-  t.deepEqual(run(3, { jitterMs: 1 }), run(3, { jitterMs: 1 }));
-  t.notDeepEqual(run(3, { jitterMs: 1 }), run(3, { jitterMs: 1 }, 2));
+  t.deepEqual(run(3, {}), run(3, {}));
+  t.notDeepEqual(run(3, {}), run(3, {}, 2));
 });
 
 test('the ten ranges of Figure 16 get as many trials as in the paper', (t) => {

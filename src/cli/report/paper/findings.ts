@@ -1,14 +1,13 @@
-/** Why our figures differ from the paper's. Each conclusion is drawn only if the run supports it. */
-import { counted, fixed, ms, percent } from '../../../format/figures.js';
-import { paperFigures, type Variant } from '../../../lab/sim/elections/figure-16.js';
+/** Interprets the results. Each conclusion is drawn only if the run supports it. */
+import { count, counted, fixed, ms, percent } from '../../../format/figures.js';
+import { paperFigures, type Range, type Variant } from '../../../lab/sim/elections/figure-16.js';
 import { downtimeText, type Series, seriesOf } from './series.js';
 
 const { median, worst, mean } = paperFigures;
-const quickRequests = 'without PreVote, requests take 1 ms';
 
 /** Paragraphs. */
 export function findingsOf(all: readonly Series[]): string[] {
-  return [ofMedian, ofWorst, ofMean, ofEnd, ofPreVote].map((finding) =>
+  return [ofMedian, ofNarrowest, ofWorst, ofEnd, ofPreVote].map((finding) =>
     finding(all).filter(Boolean).join(' '),
   );
 }
@@ -16,18 +15,30 @@ export function findingsOf(all: readonly Series[]): string[] {
 type Sentences = (string | false)[];
 
 function ofMedian(all: readonly Series[]): Sentences {
-  const plain = seriesOf(all, 'without PreVote', median.range);
-  const quick = seriesOf(all, quickRequests, median.range);
+  const fitted = seriesOf(all, 'without PreVote', median.range);
+  const faster = seriesOf(all, 'without PreVote, 3 ms writes', median.range);
+  const meanError = (variant: Variant): number =>
+    Math.abs(seriesOf(all, variant, mean.range).mean - mean.ms);
+  const isTradeOff =
+    Math.abs(faster.median - median.ms) < Math.abs(fitted.median - median.ms) &&
+    meanError(faster.variant) > meanError(fitted.variant);
   return [
     `The median at ${median.range} ms depends on split votes, because each costs another timeout.`,
-    'Nodes compete for a term if they time out before the first request for a vote reaches them.',
-    'Here that request takes 7.5 ms, and the timeouts differ by at most 5 ms.',
-    `A trial has ${splits(plain)} split votes on average, and the median is ${downtimeText(plain.median)}.`,
-    `If a request takes 1 ms and its answer 14 ms, there are ${splits(quick)}, and the median is ${downtimeText(quick.median)}.`,
-    quick.median <= median.ms && median.ms <= plain.median
-      ? `The paper's ${ms(median.ms)} lies between the two, so this assumption alone can account for the difference.`
-      : `The paper's ${ms(median.ms)} is outside this range, so this assumption does not account for the difference.`,
-    'The dissertation says that the servers were on a LAN, and that the 15 ms included a disk write. It does not say how long a request took.',
+    'A candidate persists its vote before it sends RequestVote, and any node that times out during that write competes for the same term.',
+    isTradeOff &&
+      `Writes of 3 ms bring this median closer to the paper's, but move the mean at ${mean.range} ms further away.`,
+  ];
+}
+
+function ofNarrowest(all: readonly Series[]): Sentences {
+  const elected = (range: Range): string => {
+    const { downtimes } = seriesOf(all, 'without PreVote', range);
+    return `${count(downtimes.filter(Number.isFinite).length)} of ${counted(downtimes.length, 'trial')}`;
+  };
+  return [
+    'At 150–151 ms, the timeouts differ by less than the shortest disk write.',
+    `Without PreVote, ${elected('150–151')} elected a leader within 10 s, compared with all of Ongaro's.`,
+    `At 150–150 ms, ${elected('150–150')} did, compared with 1 of his 100.`,
   ];
 }
 
@@ -39,19 +50,6 @@ function ofWorst(all: readonly Series[]): Sentences {
     `The worst case at ${worst.range} ms is a single trial, so it varies with the seed.`,
     `Ours took ${downtimeText(plain.worst)}, with ${counted(plain.splitVotesOfWorst, 'split vote')}.`,
     `Of ${counted(downtimes.length, 'trial')}, ${longer} took longer than the paper's ${ms(worst.ms)}.`,
-  ];
-}
-
-function ofMean(all: readonly Series[]): Sentences {
-  const plain = seriesOf(all, 'without PreVote', mean.range);
-  const quick = seriesOf(all, quickRequests, mean.range);
-  return [
-    `The mean at ${mean.range} ms includes 30 ms of messages: the last heartbeat, the round of votes, and the first message of the new leader.`,
-    plain.best > mean.ms &&
-      `Even our best trial, with ${downtimeText(plain.best)}, is above the paper's mean of ${ms(mean.ms)}.`,
-    `With requests of 1 ms these messages take 17 ms, a trial has ${splits(quick)} split votes instead of ${splits(plain)}, and the mean is ${downtimeText(quick.mean)} instead of ${downtimeText(plain.mean)}.`,
-    quick.mean > mean.ms &&
-      `This run does not explain the remaining ${downtimeText(quick.mean - mean.ms)}.`,
   ];
 }
 
@@ -70,16 +68,13 @@ function ofPreVote(all: readonly Series[]): Sentences {
   const wide = (variant: Variant): string => downtimeText(seriesOf(all, variant, '150–300').median);
   const [plain, asking] = [narrow('without PreVote'), narrow('with PreVote')];
   const equal = narrow('with PreVote, equal logs');
-  const jittery = narrow('with PreVote, jitter of ±1 ms');
-  const isFavoured = [plain, equal, jittery].every(
-    ({ splitVotes }) => splitVotes > asking.splitVotes,
-  );
+  const isFavoured = [plain, equal].every(({ splitVotes }) => splitVotes > asking.splitVotes);
   return [
-    `PreVote adds a round trip. At balsa's default of 150–300 ms, the median is ${wide('with PreVote')} with it and ${wide('without PreVote')} without.`,
+    `PreVote adds a network round trip but no disk write. At balsa's default of 150–300 ms, the median is ${wide('with PreVote')} with it and ${wide('without PreVote')} without.`,
     `At ${median.range} ms a trial has ${splits(asking)} split votes with it and ${splits(plain)} without.`,
     isFavoured &&
-      'This setup favours PreVote: the two nodes with short logs lose their pre-vote and so keep their votes, and without jitter both hear the same candidate first.',
-    `With jitter PreVote has ${splits(jittery)} split votes, and with equal logs ${splits(equal)}.`,
+      'This setup favours PreVote: the two nodes with short logs lose their pre-vote and so keep their votes.',
+    `With equal logs, PreVote has ${splits(equal)} split votes per trial.`,
   ];
 }
 

@@ -1,7 +1,12 @@
 /** The chapter that repeats §9.3 and Figure 16 of the Raft paper on our core. */
 import { count, counted, ms } from '../../../format/figures.js';
 import { type Markup, markup } from '../../../format/markup.js';
-import { mainVariants, paperFigures, type Variant } from '../../../lab/sim/elections/figure-16.js';
+import {
+  mainVariants,
+  model,
+  paperFigures,
+  type Variant,
+} from '../../../lab/sim/elections/figure-16.js';
 import {
   type Chapter,
   figureOf,
@@ -17,10 +22,18 @@ import { downtimeText, runSeries, type Series, seriesOf } from './series.js';
 const setup =
   'Ongaro and Ousterhout crash the leader of five servers 1,000 times for each range of election ' +
   'timeouts (“In Search of an Understandable Consensus Algorithm”, §9.3 and Figure 16). The ' +
-  'broadcast time, a round trip to all servers, is about 15 ms. The logs differ in length, so ' +
-  'two of the four survivors cannot win. The leader sends a heartbeat to all at once, and ' +
+  'broadcast time, a round trip on gigabit Ethernet plus a disk write, is about 15 ms. ' +
+  'The logs differ in length, so two of the four survivors cannot win. ' +
+  'The leader sends a heartbeat to all at once, and ' +
   'crashes at a random moment of its heartbeat interval, which is half the shortest timeout. ' +
   'The downtime lasts until the others hear the new leader (Ongaro’s dissertation, chapter 9).';
+
+const assumptions =
+  `Each message spends ${model.delayMs} ms on the network. Vote requests, votes and acknowledgements ` +
+  `of entries wait for the sender’s disk, where a write takes ${model.writeMs} ms ±50%, uniformly ` +
+  'distributed. The mean write time is fitted to Ongaro’s measurements, as the best of three ' +
+  'values, so agreement with them is not an independent validation. It is well below the ' +
+  'broadcast time that the paper reports. The network delay and the ±50% are assumptions.';
 
 const legend =
   'Each curve is one range of timeouts, in ms. The dashed lines mark the three figures of the paper. ' +
@@ -35,8 +48,7 @@ export async function paper(laboratory: Laboratory): Promise<Chapter> {
   const ours =
     `This chapter repeats that on balsa's Raft core in virtual time, with ${counted(effort.virtualTrials, 'trial')} ` +
     'for each range. As in the paper, 150–150 ms gets a tenth of them. Nobody announces the ' +
-    'crash. Each message takes 7.5 ms, a tick is 1 µs, and a trial is given up after 10 s. ' +
-    'Nothing is fitted to the results of the paper, and a seed repeats every figure.';
+    'crash. A tick is 1 µs, a trial is abandoned after 10 s, and the same seed gives the same results.';
   const plots = (['randomness', 'scale'] as const).flatMap((graph) =>
     mainVariants.map((variant) => figure(plotMarkup(distributionPlot(all, graph, variant)))),
   );
@@ -50,9 +62,9 @@ export async function paper(laboratory: Laboratory): Promise<Chapter> {
       `is the median time to replace a leader that dies unannounced, at timeouts of ${range} ms, and ` +
       `${medianOf('with PreVote')} with PreVote. The paper has ${ms(theirs)}.`,
     isWell: true,
-    body: markup`${[setup, ours].map(prose)}${figure(comparison(all, mainVariants))}\
-${prose(legend)}${plots}<h3>Why the figures differ</h3>
-${prose('Each added row changes one assumption. A round trip always takes 15 ms on average. A split vote is a term with several candidates and no winner.')}\
+    body: markup`${[setup, ours, assumptions].map(prose)}${figure(comparison(all, mainVariants))}\
+${prose(legend)}${plots}<h3>Sensitivity to the assumptions</h3>
+${prose('The table compares the three figures quoted in the paper with the fitted model and with variations of it. A split vote is a term with several candidates and no winner.')}\
 ${figure(comparison(all, variants))}${findingsOf(all).map(prose)}`,
     appendix: {
       title: 'All timeouts of Figure 16',

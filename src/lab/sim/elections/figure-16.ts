@@ -1,6 +1,6 @@
 /** The series of trials of Figure 16 in the Raft paper, and some with one assumption changed. */
 import { Prng } from '../../../prng.js';
-import { broadcastMs, type ElectionSetup, type ElectionTrial, electionTrials } from './trial.js';
+import { type ElectionSetup, type ElectionTrial, electionTrials } from './trial.js';
 
 /** An election timeout in ms. */
 export type Range = `${number}–${number}`;
@@ -25,31 +25,29 @@ export const paperFigures: Readonly<Record<PaperFigure['statistic'], PaperFigure
   mean: { range: '12–24', statistic: 'mean', ms: 35 },
 };
 
-/** The simplest network with the paper's broadcast time. */
-const plain: Assumptions = {
-  preVote: false,
-  requestMs: broadcastMs / 2,
-  jitterMs: 0,
-  hasEqualLogs: false,
-};
+/**
+ * A LAN on which disk writes dominate the broadcast time (dissertation, chapter 9).
+ *
+ * `writeMs` is fitted: of 3, 4 and 5 ms, it is close to Ongaro's measurements in the most ranges.
+ * The network delay is an assumption.
+ */
+export const model: Assumptions = { preVote: false, delayMs: 0.2, writeMs: 4, hasEqualLogs: false };
 
 /** Without and with PreVote. These run with all ranges. */
 export const mainVariants = ['without PreVote', 'with PreVote'] as const;
 
 export type Variant =
   | (typeof mainVariants)[number]
-  | `${(typeof mainVariants)[number]}, jitter of ±1 ms`
-  | `without PreVote, requests take ${4 | 2 | 1} ms`
+  | `without PreVote, ${3 | 5} ms writes`
+  | 'without PreVote, 15 ms round trip, no disk'
   | 'with PreVote, equal logs';
 
 const variants: ReadonlyMap<Variant, Partial<Assumptions>> = new Map([
   ['without PreVote', {}],
-  ['without PreVote, requests take 4 ms', { requestMs: 4 }],
-  ['without PreVote, requests take 2 ms', { requestMs: 2 }],
-  ['without PreVote, requests take 1 ms', { requestMs: 1 }],
-  ['without PreVote, jitter of ±1 ms', { jitterMs: 1 }],
+  ['without PreVote, 3 ms writes', { writeMs: 3 }],
+  ['without PreVote, 5 ms writes', { writeMs: 5 }],
+  ['without PreVote, 15 ms round trip, no disk', { delayMs: 7.5, writeMs: 0 }],
   ['with PreVote', { preVote: true }],
-  ['with PreVote, jitter of ±1 ms', { preVote: true, jitterMs: 1 }],
   ['with PreVote, equal logs', { preVote: true, hasEqualLogs: true }],
 ]);
 
@@ -74,7 +72,7 @@ export function planSeries({
     (mainVariants.some((main) => main === variant) ? all : quoted).map((range) => {
       const [minMs = 0, maxMs = 0] = range.split('–').map(Number);
       const prng = new Prng(seed).fork(`${variant} ${range}`);
-      const trials = electionTrials({ ...plain, ...changes, minMs, maxMs }, prng);
+      const trials = electionTrials({ ...model, ...changes, minMs, maxMs }, prng);
       // The paper, too, has a tenth of the trials for a timeout without randomness.
       return { variant, range, trials, count: minMs === maxMs ? Math.ceil(count / 10) : count };
     }),

@@ -5,21 +5,25 @@
  *                       └────────────────── downtime ─────────────────────────────────────┘
  *
  * The paper does not say where the downtime ends. Chapter 9 of the dissertation does.
+ *
+ * A round of votes includes two disk writes in sequence. The candidate persists its term and vote
+ * before it sends RequestVote, and each voter persists its own before it responds (Figure 2).
  */
 import { Network } from '../../../network/network.js';
 import type { Prng } from '../../../prng.js';
 import { type Message, type NodeId, type OutboundMessage, Raft } from '../../../raft/index.js';
+import { Disk } from './disk.js';
 
 export interface ElectionSetup {
   /** The range of the election timeout. */
   readonly minMs: number;
   readonly maxMs: number;
   readonly preVote: boolean;
-  /** How long a request takes to arrive. Its answer takes the rest of `broadcastMs`. */
-  readonly requestMs: number;
-  /** Each message takes up to so much more or less, uniformly. */
-  readonly jitterMs: number;
-  /** In the paper they differ. */
+  /** The one-way network delay of every message. */
+  readonly delayMs: number;
+  /** The mean duration of a disk write. Durations are uniform within ±50% of the mean. */
+  readonly writeMs: number;
+  /** Whether all nodes have the same log. In the paper, the logs differ in length. */
   readonly hasEqualLogs: boolean;
 }
 
@@ -33,8 +37,6 @@ export interface ElectionTrial {
   readonly isOutdated: boolean;
 }
 
-/** The round trip between two nodes. */
-export const broadcastMs = 15;
 /** Without random timeouts, a trial would never end. */
 export const downtimeMsMax = 10_000;
 
@@ -45,24 +47,11 @@ const oldTerm = 1;
 /** From the shortest log to the longest. Only the last two can get three votes (§5.4.1). */
 const survivors = ['n2', 'n3', 'n4', 'n5'];
 const voters = [oldLeader, ...survivors];
-const requests = ['heartbeat', 'append-entries', 'pre-vote', 'request-vote'];
-const answers = requests.map((kind) => `${kind}-response`);
 
 /** Yields one independent trial after the other, without an end. */
 export function* electionTrials(setup: ElectionSetup, prng: Prng): Generator<ElectionTrial, never> {
-  const { requestMs, jitterMs } = setup;
   const network = new Network<OutboundMessage>({ nodes: voters, seed: prng.uint32() });
-  const delay = (kinds: readonly string[], ms: number): void => {
-    network.link({
-      kinds,
-      delayMs: { kind: 'uniform', minMs: ms - jitterMs, maxMs: ms + jitterMs },
-    });
-  };
-  delay(requests, requestMs);
-  delay(answers, broadcastMs - requestMs);
-  // A link keeps its order, so a slow answer would hold up the next request.
-  if (requestMs < broadcastMs / 2)
-    network.link({ kinds: answers, reorderRate: 1, reorderWithinMs: 0 });
+  network.link({ delayMs: setup.delayMs });
   // To set up a network is expensive, so the trials follow each other on one.
   for (let beganMs = 0; ; beganMs += 2 * downtimeMsMax) {
     yield new Election(setup, { network, prng, beganMs }).run();
@@ -77,10 +66,15 @@ interface ElectionParts {
   readonly beganMs: number;
 }
 
+interface Survivor {
+  readonly raft: Raft;
+  readonly disk: Disk;
+}
+
 class Election {
   readonly #network: Network<OutboundMessage>;
   readonly #beganMs: number;
-  readonly #nodes: readonly Raft[];
+  readonly #nodes: readonly Survivor[];
   readonly #crashMs: number;
   /** The number of candidates, by term. */
   readonly #candidates: number[] = [];
@@ -92,7 +86,10 @@ class Election {
     this.#network = network;
     this.#beganMs = beganMs;
     this.#nowMs = beganMs;
-    this.#nodes = survivors.map((id) => followerOf(id, setup, prng));
+    this.#nodes = survivors.map((id) => ({
+      raft: followerOf(id, setup, prng),
+      disk: new Disk(() => setup.writeMs * (0.5 + prng.next())),
+    }));
     this.#crashMs = beganMs + (prng.next() * setup.minMs) / 2;
   }
 
@@ -109,33 +106,38 @@ class Election {
         const message = frame.payload;
         if (message.kind === 'append-entries') this.#informed.add(message.from).add(message.to);
         if (this.#informed.size === survivors.length) return this.#result(downtimeMs, message);
-        this.#nodes[survivors.indexOf(message.to)]?.step(received(message));
+        this.#nodes[survivors.indexOf(message.to)]?.raft.step(received(message));
       }
-      for (const raft of this.#nodes) this.#flush(raft);
+      for (const node of this.#nodes) this.#flush(node);
     }
   }
 
-  /** Jumps to the next timeout or arrival. */
+  /** Jumps to the next timeout, message arrival or completed write. */
   #advance(): void {
     let nextMs = this.#network.nextDueMs() ?? Number.POSITIVE_INFINITY;
-    for (const { ticks, dueTicks } of this.#nodes)
-      nextMs = Math.min(nextMs, this.#beganMs + (ticks + dueTicks) / ticksPerMs);
+    for (const { raft, disk } of this.#nodes) {
+      const timeoutMs = this.#beganMs + (raft.ticks + raft.dueTicks) / ticksPerMs;
+      nextMs = Math.min(nextMs, timeoutMs, disk.nextDueMs);
+    }
     this.#nowMs = nextMs;
     const nowTicks = Math.round((nextMs - this.#beganMs) * ticksPerMs);
-    for (const raft of this.#nodes) raft.elapse(nowTicks - raft.ticks);
+    for (const { raft } of this.#nodes) raft.elapse(nowTicks - raft.ticks);
   }
 
-  /** A write takes no time of its own: it is a part of the broadcast time. */
-  #flush(raft: Raft): void {
+  /** Sends the messages whose writes have completed, and passes the core's new output on. */
+  #flush({ raft, disk }: Survivor): void {
+    for (const stored of disk.takeDurable(this.#nowMs)) {
+      for (const message of stored.messagesAfterDurable) this.#send(message);
+      raft.durable(stored.lastLogIndex, stored.lastLogTerm, stored.batch);
+    }
     raft.tick(0);
     while (raft.hasReady()) {
-      const { hardState, messages, messagesAfterDurable } = raft.ready();
-      if (hardState && raft.role === 'candidate') {
+      const ready = raft.ready();
+      if (ready.hardState && raft.role === 'candidate') {
         this.#candidates[raft.currentTerm] = (this.#candidates[raft.currentTerm] ?? 0) + 1;
       }
-      for (const message of messages) this.#send(message);
-      for (const message of messagesAfterDurable) this.#send(message);
-      raft.durable(raft.lastLogIndex, raft.lastLogTerm);
+      for (const message of ready.messages) this.#send(message);
+      disk.submit(ready, raft, this.#nowMs);
     }
   }
 
@@ -153,7 +155,7 @@ class Election {
       downtimeMs,
       leaderId: first?.from,
       splitVotes: this.#candidates.slice(0, term).filter((count) => count > 1).length,
-      isOutdated: this.#nodes.some(({ currentTerm }) => currentTerm > term),
+      isOutdated: this.#nodes.some(({ raft }) => raft.currentTerm > term),
     };
   }
 }
