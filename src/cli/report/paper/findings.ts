@@ -68,12 +68,9 @@ function ofPreVote(all: readonly Series[]): Sentences {
   const wide = (variant: Variant): string => downtimeText(seriesOf(all, variant, '150–300').median);
   const [plain, asking] = [narrow('without PreVote'), narrow('with PreVote')];
   const equal = narrow('with PreVote, equal logs');
-  const isFavoured = [plain, equal].every(({ splitVotes }) => splitVotes > asking.splitVotes);
   return [
     `PreVote adds a network round trip but no disk write. At balsa's default of 150–300 ms, the median is ${wide('with PreVote')} with it and ${wide('without PreVote')} without.`,
     `At ${median.range} ms a trial has ${splits(asking)} split votes with it and ${splits(plain)} without.`,
-    isFavoured &&
-      'This setup favours PreVote: the two nodes with short logs lose their pre-vote and so keep their votes.',
     `With equal logs, PreVote has ${splits(equal)} split votes per trial.`,
   ];
 }
