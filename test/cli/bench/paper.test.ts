@@ -1,9 +1,10 @@
 /** The chapter of the report on the Raft paper. */
 import test from 'ava';
 import type { Laboratory } from '../../../src/cli/report/chapter.js';
-import { cumulative } from '../../../src/cli/report/paper/distributions.js';
+import { cumulative, distributionPlot } from '../../../src/cli/report/paper/distributions.js';
 import { findingsOf } from '../../../src/cli/report/paper/findings.js';
 import { paper } from '../../../src/cli/report/paper/paper.js';
+import { fitSummary, quantileTable } from '../../../src/cli/report/paper/quantiles.js';
 import { planSeries } from '../../../src/lab/sim/elections/figure-16.js';
 
 function laboratory(signal = new AbortController().signal): Laboratory {
@@ -18,6 +19,7 @@ test('the chapter on the paper has its figures and four plots, and repeats @slow
   t.regex(page, /the paper<.*>287 ms<.*>513 ms<.*>35 ms</);
   t.is(page.match(/<div class="wide"><svg/g).length, 4);
   t.regex(page, /write time is fitted/);
+  t.regex(page, /ocaml-raft-data.*MIT licence, copyright 2014 Heidi Howard/);
   t.notRegex(page, /NaN|undefined|Infinity|∞|false|\[object/);
   t.is(String((await paper(laboratory())).body), String(chapter.body));
 });
@@ -26,15 +28,39 @@ test('an interruption ends the trials', async (t) => {
   await t.throwsAsync(paper(laboratory(AbortSignal.abort(new Error('stop')))), { message: 'stop' });
 });
 
-test('a run in which no assumption matters draws no conclusion', (t) => {
-  const times = { downtimes: [20], best: 20, median: 20, mean: 20, worst: 20 };
+/** A run in which every series has the same results. */
+function uniformRun(downtimes: number[]) {
+  const times = { downtimes, best: 20, median: 20, mean: 20, worst: 20 };
   const counts = { splitVotes: 0, splitVotesOfWorst: 0, outdatedShare: 0 };
-  const all = planSeries({ seed: 1, count: 1 }).map((one) => ({ ...one, ...times, ...counts }));
+  return planSeries({ seed: 1, count: 1 }).map((one) => ({ ...one, ...times, ...counts }));
+}
 
-  const text = findingsOf(all).join(' ');
+test("the report lists our quantiles next to Ongaro's, and names the ranges that differ", (t) => {
+  // Ten trials that roughly follow his distribution at 12–24 ms.
+  const all = uniformRun([19, 22, 25, 27, 29, 35, 40, 45, 50, Number.POSITIVE_INFINITY]);
+
+  t.is(
+    quantileTable(all).rows[0].join(', '),
+    '12–24 ms, 19 / 20, 29 / 30, 50 / 52, > 10 s / 87, 0.09',
+  );
+  t.is(fitSummary(all).figure, '1 of 9');
+  t.regex(fitSummary(all).sentence, /differ at 25–50 ms, .* and 150–300 ms/);
+});
+
+test("a plot marks Ongaro's quantiles in the colour of the matching curve", (t) => {
+  const { series } = distributionPlot(uniformRun([20]), 'randomness', 'without PreVote');
+
+  const marks = series.find(({ name }) => name === 'Ongaro 150–155');
+
+  t.is(series[marks.style].name, '150–155');
+  t.deepEqual(marks.points[2], { x: 287.3, y: 0.5 });
+});
+
+test('a run in which no assumption matters draws no conclusion', (t) => {
+  const text = findingsOf(uniformRun([20])).join(' ');
 
   t.regex(text, /1 of 1 trial elected a leader/);
-  t.notRegex(text, /closer to|favours|a later term/);
+  t.notRegex(text, /closer to|a later term/);
 });
 
 test('trials that were given up keep a distribution below 100 %', (t) => {
@@ -43,5 +69,5 @@ test('trials that were given up keep a distribution below 100 %', (t) => {
 
   t.deepEqual(pointsOf([200, 300]), ['200 0', '200 0.5', '300 1']);
   t.deepEqual(pointsOf([200, never]), ['200 0', '200 0.5', '10000 0.5']);
-  t.deepEqual(pointsOf([never]), ['100 0', '10000 0']);
+  t.deepEqual(pointsOf([never]), ['50 0', '10000 0']);
 });

@@ -1,15 +1,14 @@
-/** The graphs of Figure 16: cumulative distributions of the downtime, with the paper's figures. */
+/** The graphs of Figure 16: cumulative distributions of the downtime, with Ongaro's quantiles. */
 import { count, ms } from '../../../format/figures.js';
 import type { LinePlot, LinePoint } from '../../../format/plot/line-plot.js';
 import { scaleOf } from '../../../format/plot/scale.js';
-import { graphs, paperFigures, type Variant } from '../../../lab/sim/elections/figure-16.js';
+import { graphs, type Variant } from '../../../lab/sim/elections/figure-16.js';
+import { originalQuantiles } from '../../../lab/sim/elections/original.js';
 import { downtimeMsMax } from '../../../lab/sim/elections/trial.js';
 import { type Series, seriesOf } from './series.js';
 
 const pointsMax = 200;
-const logAxisMsMin = 100;
-/** Where a statistic lies on a curve. A mean has no such place. */
-const shareOf = { median: 0.5, worst: 1, mean: undefined };
+const logAxisMsMin = 50;
 
 export function distributionPlot(
   all: readonly Series[],
@@ -17,21 +16,24 @@ export function distributionPlot(
   variant: Variant,
 ): LinePlot {
   const ranges = graphs[graph];
-  const quoted = Object.values(paperFigures).filter(({ range }) => ranges.includes(range));
   const curves = ranges.map((range) => {
     const points = cumulative(seriesOf(all, variant, range).downtimes);
     return { name: range, points, hasMarks: false };
   });
-  const marks = quoted.map(({ range, statistic, ms: x }) => {
-    return { name: '', style: ranges.indexOf(range), points: [{ x, y: shareOf[statistic] }] };
+  const marks = ranges.flatMap((range, style) => {
+    const quantiles = originalQuantiles.get(range);
+    if (quantiles === undefined) return [];
+    const points = quantiles.map(({ percentile, ms: x }) => ({ x, y: percentile / 100 }));
+    return { name: `Ongaro ${range}`, style, points, line: 'none' as const };
   });
   // The same axis for all variants, so that their plots can be compared.
   const ends = all
     .filter(({ range }) => ranges.includes(range))
-    .map(({ worst }) => Math.min(worst, downtimeMsMax));
+    .map(({ worst }) => Math.min(worst, downtimeMsMax))
+    .concat(marks.flatMap(({ points }) => points.map(({ x }) => x)));
   const axis =
     graph === 'randomness'
-      ? { scale: 'log' as const, ticks: [logAxisMsMin, 300, 1_000, 3_000, downtimeMsMax] }
+      ? { scale: 'log' as const, ticks: [logAxisMsMin, 100, 300, 1_000, 3_000, downtimeMsMax] }
       : { scale: 'linear' as const, ticks: scaleOf('linear', [0, ...ends]).ticks };
   return {
     name: `paper-${graph}-${variant.toLowerCase().replaceAll(' ', '-')}`,
@@ -43,11 +45,7 @@ export function distributionPlot(
       show: (share) => `${count(100 * share)} %`,
       ticks: [0, 0.25, 0.5, 0.75, 1],
     },
-    series: [...curves, ...marks.filter(({ points }) => points[0]?.y !== undefined)],
-    markers: quoted.map(({ range, statistic, ms: x }) => ({
-      x,
-      label: `paper, ${range}: ${statistic}`,
-    })),
+    series: variant === 'without PreVote' ? [...curves, ...marks] : curves,
   };
 }
 

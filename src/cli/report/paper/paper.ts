@@ -17,6 +17,7 @@ import {
 } from '../chapter.js';
 import { distributionPlot } from './distributions.js';
 import { findingsOf, splits } from './findings.js';
+import { fitSummary, quantileLegend, quantileTable } from './quantiles.js';
 import { downtimeText, runSeries, type Series, seriesOf } from './series.js';
 
 const setup =
@@ -36,8 +37,8 @@ const assumptions =
   'broadcast time that the paper reports. The network delay and the ±50% are assumptions.';
 
 const legend =
-  'Each curve is one range of timeouts, in ms. The dashed lines mark the three figures of the paper. ' +
-  'A curve that agreed with its median or its worst case would meet the mark of the same colour.';
+  'Each curve shows balsa’s trials for one range of timeouts, in ms. In the plots without PreVote, ' +
+  'the marks of the same colour are Ongaro’s quantiles. A curve that matches passes through them.';
 
 export async function paper(laboratory: Laboratory): Promise<Chapter> {
   const { effort, length, seed, origin } = laboratory;
@@ -53,16 +54,12 @@ export async function paper(laboratory: Laboratory): Promise<Chapter> {
     mainVariants.map((variant) => figure(plotMarkup(distributionPlot(all, graph, variant)))),
   );
   const variants = [...new Set(all.map(({ variant }) => variant))];
-  const { range, ms: theirs } = paperFigures.median;
-  const medianOf = (variant: Variant): string => downtimeText(seriesOf(all, variant, range).median);
   return {
     title: 'Beside the Raft paper',
-    figure: medianOf('without PreVote'),
-    sentence:
-      `is the median time to replace a leader that dies unannounced, at timeouts of ${range} ms, and ` +
-      `${medianOf('with PreVote')} with PreVote. The paper has ${ms(theirs)}.`,
+    ...fitSummary(all),
     isWell: true,
-    body: markup`${[setup, ours, assumptions].map(prose)}${figure(comparison(all, mainVariants))}\
+    body: markup`${[setup, ours, assumptions, quantileLegend].map(prose)}\
+${figure(tableMarkup(quantileTable(all)))}\
 ${prose(legend)}${plots}<h3>Sensitivity to the assumptions</h3>
 ${prose('The table compares the three figures quoted in the paper with the fitted model and with variations of it. A split vote is a term with several candidates and no winner.')}\
 ${figure(comparison(all, variants))}${findingsOf(all).map(prose)}`,

@@ -1,0 +1,27 @@
+/** Compares the simulated elections with Ongaro's measurements for Figure 16 of the Raft paper. */
+import test from 'ava';
+import { planSeries } from '../../../src/lab/sim/elections/figure-16.js';
+import { largestGap, originalQuantiles } from '../../../src/lab/sim/elections/original.js';
+
+for (const range of ['12–24', '50–100', '150–175'] as const) {
+  test(`downtimes at ${range} ms are close to Ongaro's quantiles (Figure 16)`, (t) => {
+    const { trials, count } = planSeries({ seed: 1, count: 200 }).find(
+      (series) => series.variant === 'without PreVote' && series.range === range,
+    );
+    const downtimes = Array.from({ length: count }, () => trials.next().value.downtimeMs);
+
+    const gap = largestGap(downtimes, originalQuantiles.get(range));
+
+    // The model is off by about 0.05, and sampling 200 trials adds up to about 0.1.
+    t.true(gap < 0.15, `the gap is ${gap}`);
+  });
+}
+
+test('the gap counts deviations in both directions, and includes abandoned trials', (t) => {
+  const median = [{ percentile: 50, ms: 20 }];
+  const never = Number.POSITIVE_INFINITY;
+
+  t.is(largestGap([10, 20, 30, 40], median), 0);
+  t.is(largestGap([10, 10, 10, 40], median), 0.25);
+  t.is(largestGap([10, never, never, never], median), 0.25);
+});
