@@ -292,7 +292,7 @@ export class Wire implements Channel, ClientLink {
         destination,
         kind,
         byteLength,
-        isControl: lane === 'control',
+        isControl: frame.lane === 'control',
         content,
         payload: frame,
       },
