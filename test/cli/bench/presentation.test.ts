@@ -8,6 +8,7 @@ import { downtimeCharts } from '../../../src/cli/commands/bench/sweep/downtime-p
 import type { Outcome } from '../../../src/cli/commands/bench/sweep/outcome.js';
 import { sweepCharts } from '../../../src/cli/commands/bench/sweep/plots.js';
 import { csvText, pointsTables } from '../../../src/cli/commands/bench/sweep/tables.js';
+import { balsaHere } from '../in-process.js';
 
 const latency = (p50: number) => ({ p50, p90: p50, p99: 2 * p50, p999: 2 * p50, max: 2 * p50 });
 
@@ -68,6 +69,17 @@ for (const [values, label, places] of [
     t.like(flagAxis('--a', values.split(' ')), { axis: { label }, places });
   });
 }
+
+test.serial('a sweep with faults prints no timelines and few progress lines @slow', async (t) => {
+  const flags =
+    '--delay-ms 1,2,5 --fault crash-leader@0.1s --seconds 0.2 --keys 10 --runs 8 --seed 1';
+
+  const { stdout, stderr } = await balsaHere(['bench', '--virtual-time', ...flags.split(' ')]);
+
+  t.regex(stdout, /downtime p50.*operations\/s.*CPU time is not modelled/s);
+  t.notRegex(stdout, /slowest call|Node\.js/);
+  t.true(stderr.match(/^run /gm).length <= 20);
+});
 
 const notes: [Partial<PointOptions>, RegExp][] = [
   [{ delayMs: 5 }, /^$/],

@@ -8,6 +8,9 @@ import { labelOf, type Outcome } from './outcome.js';
 import { type Chart, evenChunks } from './plots.js';
 import { significant } from './tables.js';
 
+/** With more runs than this, several share a step. A plot is about this many pixels high. */
+const stepsMax = 200;
+
 const y: Axis = {
   label: 'runs with at most this downtime',
   scale: 'linear',
@@ -32,5 +35,10 @@ export function downtimeCharts({ measured, varied }: Outcome): Chart[] {
 
 function staircaseOf(samples: readonly Downtime[]): LinePoint[] {
   const sorted = samples.map(({ ms }) => ms).sort((a, b) => a - b);
-  return sorted.flatMap((x, at) => [at, at + 1].map((runs) => ({ x, y: runs / sorted.length })));
+  let runs = 0;
+  return evenChunks(sorted, Math.ceil(sorted.length / stepsMax)).flatMap((step) => {
+    const foot = { x: Math.min(...step), y: runs / sorted.length };
+    runs += step.length;
+    return [foot, { x: Math.max(...step), y: runs / sorted.length }];
+  });
 }

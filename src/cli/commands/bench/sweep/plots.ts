@@ -20,8 +20,6 @@ const boundStyle = {
   hasMarks: false,
   style: stylesCount - 1,
 } as const;
-/** The last style is that of the bound. */
-const groupsPerPlot = stylesCount - 1;
 
 const kinds = ['read', 'write'] as const;
 const percentiles = ['p50', 'p99'] as const;
@@ -50,7 +48,7 @@ export function sweepCharts({ measured, varied }: Outcome): Chart[] {
     x: { ...speed, scale: 'linear' },
     xOf: (one) => one.figures.opsPerSecond,
   };
-  return evenChunks([...groups], groupsPerPlot).flatMap((chunk) => [
+  return evenChunks([...groups], stylesCount).flatMap((chunk) => [
     ...latencyCharts(chunk, name === 'rate' ? curve : steps),
     ...throughputCharts(chunk, steps),
   ]);
