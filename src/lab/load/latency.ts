@@ -9,6 +9,8 @@
 const fineMicros = 2 ** 16;
 /** Longer ones count as this long. */
 const coarseMillis = 120_000;
+/** A simulated round trip of 80 ms takes a few microseconds more, and must not count as 81 ms. */
+const toleranceMs = 0.01;
 
 /** Counts of latencies. Structured-cloneable, so that the counts of several threads can meet. */
 export interface LatencyCounts {
@@ -36,7 +38,7 @@ export function countLatency({ fine, coarse }: LatencyCounts, latencyMs: number,
   // More than 2^31 us come out negative, too.
   if (micros >= 0 && micros < fineMicros) fine[micros] = (fine[micros] ?? 0) + times;
   else {
-    const millis = Math.min(coarseMillis, Math.ceil(latencyMs));
+    const millis = Math.min(coarseMillis, Math.ceil(latencyMs - toleranceMs));
     coarse[millis] = (coarse[millis] ?? 0) + times;
   }
 }

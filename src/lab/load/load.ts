@@ -437,8 +437,10 @@ class Slot {
 /** Keys, with the highest bit set where the call is a read; used over and over. */
 function choicesOf({ keys, readRatio }: LoadSize, prng: Prng | undefined): Uint32Array {
   if (prng === undefined) return Uint32Array.from({ length: keys }, (_, key) => key);
-  return Uint32Array.from({ length: choicesCount }, () => {
+  const choices = new Uint32Array(choicesCount);
+  for (let at = 0; at < choicesCount; at += 1) {
     const key = prng.int(0, keys - 1);
-    return prng.chance(readRatio) ? key + choiceIsRead : key;
-  });
+    choices[at] = prng.chance(readRatio) ? key + choiceIsRead : key;
+  }
+  return choices;
 }
