@@ -33,7 +33,8 @@ const overheadSeconds = 0.4;
 const simulatedRunSeconds = 0.2;
 
 export function scheduleOf(points: readonly Point[], rounds: number): PlannedRun[] {
-  const groups = groupsOf(points);
+  // No simulated cluster stays open between runs.
+  const groups = points[0]?.virtualTime ? [points] : groupsOf(points);
   const ordered = groups.flat();
   const loads = ordered.map((point) => JSON.stringify(loadOf(point)));
   return groups.flatMap((group) => {

@@ -66,7 +66,8 @@ export function acknowledge(ledger: LoadLedger, key: number, serial: number, ind
   indexes[key] = index;
 }
 
-const keysPerRead = 256;
+/** A request for this many keys fits into the smallest `entryBytesMax`. */
+const keysPerRead = 128;
 const samplesMax = 10;
 const timeoutMs = 30_000;
 

@@ -52,9 +52,11 @@ export function sharedConfigOf(outcome: Outcome): Record<string, unknown> {
   for (const name of outcome.varied) config[name] = undefined;
   if (config['fault'] === undefined) config['announceCrashes'] = undefined;
   config['virtualTime'] ||= undefined;
-  // Its default follows `seconds`.
-  if (outcome.measured.some(({ point }) => point.warmup !== config['warmup']))
-    config['warmup'] = undefined;
+  // The defaults of these options depend on others.
+  for (const name of ['seconds', 'warmup'] as const) {
+    const values = new Set(outcome.measured.map(({ point }) => point[name]));
+    if (values.size > 1) config[name] = undefined;
+  }
   return config;
 }
 
