@@ -37,9 +37,9 @@ export interface Progress {
   isUnreachable: boolean;
   /** The AppendEntries that is due because earlier ones may have been lost (`retransmission.ts`). */
   retry: 'none' | 'empty' | 'entries';
-  /** How many heartbeats in a row may resend unacknowledged entries. 0 on a reliable link. */
-  resendLimit: number;
-  /** How many have done so since the last new acknowledgement or rejection. */
+  /** Rises when entries are lost, and falls when they are only slow. 0 on a reliable link. */
+  lossLevel: number;
+  /** How many heartbeats have resent entries since the peer last caught up or reported a loss. */
   resends: number;
   /** Highest commit index that the peer was told and could take. */
   commitSent: number;
@@ -82,7 +82,7 @@ export function createProgress(id: NodeId, { nextIndex, now }: ProgressStart): P
     probeSent: false,
     isUnreachable: false,
     retry: 'none',
-    resendLimit: 0,
+    lossLevel: 0,
     resends: 0,
     commitSent: 0,
     transfer: undefined,

@@ -7,7 +7,7 @@ import type { MessageOf, NodeId } from './message.js';
 import { send } from './outbox.js';
 import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } from './progress.js';
 import { quorumValue } from './quorum.js';
-import { recordDuplicate, recordLoss } from './retransmission.js';
+import { recordAcknowledgement, recordLoss } from './retransmission.js';
 import { handleMissingSnapshot, offerSnapshot, sendSnapshotPart } from './snapshot.js';
 import { hearPeer, type LeaderState, type RaftState } from './state.js';
 
@@ -132,11 +132,12 @@ export function advanceCommit(state: RaftState): void {
 function accept(
   state: RaftState,
   peer: Progress,
-  { matchIndex, prevLogIndex }: MessageOf<'append-entries-response'>,
+  message: MessageOf<'append-entries-response'>,
 ): void {
+  const { matchIndex } = message;
   assert(matchIndex <= lastIndex(state.log), 'a follower acknowledges only what this leader sent');
   const isNews = matchIndex > peer.matchIndex;
-  if (!isNews && prevLogIndex < matchIndex) recordDuplicate(peer);
+  recordAcknowledgement(peer, message);
   // A stale acknowledgement, delayed or doubled, changes nothing.
   if (matchIndex < peer.matchIndex) return;
   peer.matchIndex = matchIndex;
@@ -146,7 +147,6 @@ function accept(
   const isInstalled = matchIndex >= (peer.transfer?.index ?? Number.POSITIVE_INFINITY);
   if (peer.state === 'probe' || isInstalled) becomeReplicate(peer);
   if (!isNews) return;
-  peer.resends = 0;
   advanceCommit(state);
   orderTakeover(state, peer);
 }

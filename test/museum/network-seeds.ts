@@ -74,15 +74,35 @@ class Trial {
       for (; started < count; done += 1)
         await store.set(`k${started++ % 50}`, new Uint8Array(valueBytes));
     };
-    for (let at = 0; at < outstanding; at += 1) {
-      loop().catch((error) => this.expect('the cluster makes progress', false, error.message));
-    }
+    for (let at = 0; at < outstanding; at += 1) loop().catch(this.#fail);
     return this.until(() => {
       const isLeading = done + started < 2 || this.world.nodes[0].booted.raft.role === 'leader';
       this.expect('a slow link keeps its leader', isLeading, `deposed after ${done} writes`);
       return done === count;
     });
   }
+
+  /** Makes `count` writes at a fixed rate, and resolves to their mean latency. */
+  async writeAtIntervals({ count, intervalMs }): Promise<number> {
+    const { time, clients } = this.world;
+    let [done, totalMs] = [0, 0];
+    const write = async (key: string) => {
+      const startMs = time.nowMs();
+      await clients[0].store.set(key, new Uint8Array(100));
+      totalMs += time.nowMs() - startMs;
+      done += 1;
+    };
+    for (let at = 0; at < count; at += 1) {
+      time.setTimer(at * intervalMs, () => {
+        this.world.stir();
+        write(`k${at % 50}`).catch(this.#fail);
+      });
+    }
+    await this.until(() => done === count);
+    return totalMs / count;
+  }
+
+  readonly #fail = (error) => this.expect('the cluster makes progress', false, error.message);
 
   expect(invariant: string, holds: boolean, text: string): void {
     if (!holds) this.world.report(invariant, text);
@@ -130,6 +150,15 @@ const experiments = [
       const share = (1_000 * count * valueBytes) / elapsedMs / bytesPerSecond;
       trial.expectNoDuplicates();
       trial.expect('a saturated link is 80% useful', share >= 0.8, `values used ${share} of it`);
+    },
+  },
+  {
+    options: noElections,
+    async run(trial: Trial) {
+      trial.link({ bytesPerSecond: 100_000, delayMs: 5, lossRate: 0.2 });
+      // Without loss, these writes need about half of the link. Congestion delays them by seconds.
+      const meanMs = await trial.writeAtIntervals({ count: 3_000, intervalMs: 4 });
+      trial.expect('resends do not congest a link', meanMs <= 500, `a write took ${meanMs} ms`);
     },
   },
   // A follower catches up over a narrow link: from the log, and from a snapshot.

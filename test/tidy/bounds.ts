@@ -119,7 +119,6 @@ export const fixed = {
     'etcd/watches/watch-pool stallsMax',
     'protocol/ordered-channel framesAfterGapMax',
     'queue/worker/claims drainFailuresMax',
-    'raft/retransmission resendsMax',
     'replica/corruption/digest-tally indexesMax',
     'replica/watches/watches asksMax',
     'sharing/socket/socket-folder triesMax',

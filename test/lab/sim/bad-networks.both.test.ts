@@ -4,8 +4,8 @@ import { experimentCount, runSeed } from '../../museum/network-seeds.js';
 import { seedsOf } from '../../seeds.js';
 
 for (const seed of seedsOf('bad networks', { quick: experimentCount, full: 500 })) {
-  // The first experiment, packet loss, needs hundreds of writes for a stable mean.
-  const tag = seed === 1 ? ' @slow' : '';
+  // The two experiments with packet loss need many writes for a stable mean.
+  const tag = seed === 1 || seed === 3 ? ' @slow' : '';
   test(`a cluster on a bad network performs as theory predicts, seed ${seed}${tag}`, async (t) => {
     t.is((await runSeed(seed)).violation, undefined);
   });

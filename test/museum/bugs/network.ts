@@ -15,13 +15,19 @@ const bugs = [
     id: 'entries-always-resent',
     title: 'heartbeats resend entries on a link that has lost nothing',
     seen: risk,
-    edit: ['raft/progress.js', 'resendLimit: 0,', 'resendLimit: 1,'],
+    edit: ['raft/retransmission.js', 'resendLimits = [0, 0,', 'resendLimits = [1, 1,'],
   },
   {
     id: 'resends-never-stop',
     title: 'heartbeats keep resending entries after the loss has ended',
     seen: risk,
-    edit: ['raft/replication.js', 'recordDuplicate(peer);', ';'],
+    edit: ['raft/retransmission.js', 'isDuplicate || isMoreInFlight', 'isMoreInFlight'],
+  },
+  {
+    id: 'resends-congest-link',
+    title: 'on a narrow link that loses messages, resends crowd out new entries',
+    seen: risk,
+    edit: ['raft/retransmission.js', 'Math.max(peer.lossLevel - 1, 0)', 'peer.lossLevel'],
   },
   {
     id: 'slow-probe-resent',
