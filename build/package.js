@@ -32,7 +32,11 @@ const programs = [
 ];
 
 /** What the commands load with `import()`. To esbuild, these are entries too. */
-const lateModules = ['src/cli/chi/batch-run', 'src/cli/chi/session'];
+const lateModules = [
+  'benchmarks/cluster/virtual/user-code',
+  'src/cli/chi/batch-run',
+  'src/cli/chi/session',
+];
 
 /** Those with files of their own: they use little of it, or measure how long it takes to load. */
 const smallPrograms = [
