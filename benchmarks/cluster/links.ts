@@ -3,6 +3,9 @@ import type { LinkOptions } from '../../src/network/rule.js';
 import { invalidOption } from '../../src/options/options.js';
 import { delayMsMax, nodeIdsOf, type Point } from './point.js';
 
+/** Larger than any in-flight window, so that a narrow link delays messages without losing them. */
+const queueBytesMax = 2 ** 26;
+
 type DelayOf = (one: string, other: string) => number;
 
 /** The shortest one-way delay between two nodes, in ms. Throws `RAFT_INVALID_OPTION`. */
@@ -44,7 +47,7 @@ export function linksOf(point: Point): LinkOptions[] {
       ...(minMs > 0 && { delayMs: minMs }),
       ...(jitterMs > 0 && { delayMs: { kind: 'uniform', minMs, maxMs: minMs + jitterMs } }),
       ...(lossRate > 0 && { lossRate }),
-      ...(bytesPerSecond !== undefined && { bytesPerSecond }),
+      ...(bytesPerSecond !== undefined && { bytesPerSecond, queueBytesMax }),
     };
     const between = { from, to, bothWays: true };
     return Object.keys(effects).length === 0 ? [] : { ...effects, between };

@@ -41,8 +41,9 @@ export interface PortOptions {
    */
   readonly memoryReads?: boolean;
   /**
-   * How long its clients wait for an answer before they send a call again, but at most a third of
-   * its timeout. Raise it on links so slow that repeats would clog them. Whole ms, default 500.
+   * How long clients wait for a response before they resend a call. The wait is at most a third of
+   * the call's timeout, and restarts when the leader reports that a write is still being
+   * replicated. Whole ms, default 500.
    */
   readonly resendMs?: number;
 }

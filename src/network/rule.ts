@@ -125,8 +125,7 @@ type Scope = Pick<CheckedRule, 'between' | 'kinds' | 'content'>;
 const rate = decimal({ min: 0, max: 1, default: 1 });
 const withinMs = decimal({ min: 0, max: delayMsMax });
 const bytesPerSecond = decimal({ min: 1, max: 1e12 });
-/** The default of `queueBytesMax`. */
-const queueBytesMax = 2 ** 20;
+const queueBytesMax = decimal({ min: 1, max: 2 ** 30, default: 2 ** 20 });
 
 export const effectOption: Option<CheckedEffect> = variants<CheckedEffect>({
   drop: { rate },
@@ -134,10 +133,7 @@ export const effectOption: Option<CheckedEffect> = variants<CheckedEffect>({
   duplicate: { rate, copies: whole({ min: 1, max: 100, default: 1 }) },
   reorder: { rate, withinMs },
   corrupt: { rate },
-  throttle: {
-    bytesPerSecond,
-    queueBytesMax: decimal({ min: 1, max: 2 ** 30, default: queueBytesMax }),
-  },
+  throttle: { bytesPerSecond, queueBytesMax },
   hold: {},
 });
 
@@ -197,14 +193,20 @@ export interface LinkOptions extends Pick<Rule, 'between' | 'kinds' | 'content'>
   readonly reorderWithinMs?: number;
   /** Bandwidth of each link. Default: no limit. */
   readonly bytesPerSecond?: number;
+  /** How many bytes may wait for bandwidth before messages are dropped. Default: 1 MiB. */
+  readonly queueBytesMax?: number;
 }
 
-/** The options of links that stand for one effect each. */
-type EffectName = Exclude<keyof LinkOptions, keyof Scope | 'reorderWithinMs'>;
+/** The options of links that modify the effect of another option. */
+type Modifier = 'reorderWithinMs' | 'queueBytesMax';
 
-type CheckedLink = Scope & { readonly reorderWithinMs: number } & {
-  readonly [Name in EffectName]: CheckedEffect | undefined;
-};
+/** The options of links that stand for one effect each. */
+type EffectName = Exclude<keyof LinkOptions, keyof Scope | Modifier>;
+
+type CheckedLink = Scope &
+  Readonly<Record<Modifier, number>> & {
+    readonly [Name in EffectName]: CheckedEffect | undefined;
+  };
 
 /** The `LinkOptions` between these ends. */
 export function linkOptions(participants: Participants): OptionTable<CheckedLink> {
@@ -217,16 +219,20 @@ export function linkOptions(participants: Participants): OptionTable<CheckedLink
     reorderRate: ({ reorderWithinMs: withinMs }) =>
       effectOf(rate, (rate) => ({ kind: 'reorder', rate, withinMs })),
     corruptRate: effectOf(rate, (rate) => ({ kind: 'corrupt', rate })),
-    bytesPerSecond: effectOf(bytesPerSecond, (bytesPerSecond) => {
-      return { kind: 'throttle', bytesPerSecond, queueBytesMax };
-    }),
+    queueBytesMax,
+    bytesPerSecond: ({ queueBytesMax }) =>
+      effectOf(bytesPerSecond, (bytesPerSecond) => ({
+        kind: 'throttle',
+        bytesPerSecond,
+        queueBytesMax,
+      })),
   };
 }
 
 /** The rules that make links lossy, slow, … as asked for: one for each option that is given. */
 export function checkLink(options: LinkOptions, participants: Participants): CheckedRule[] {
   const checked = checkOptions(linkOptions(participants), options, 'link');
-  const { between, kinds, content, reorderWithinMs: _, ...effects } = checked;
+  const { between, kinds, content, reorderWithinMs: _, queueBytesMax: __, ...effects } = checked;
   return Object.values(effects).flatMap((effect) => {
     if (effect === undefined) return [];
     const always = { skip: 0, limit: Number.POSITIVE_INFINITY, seed: undefined };
