@@ -1,9 +1,7 @@
 /** Translates a point into cluster and client options, for real threads and virtual time alike. */
 import type { ClusterOptions } from '../../src/cluster/options.js';
-import { electionTimeoutOf, type Point } from './point.js';
-
-/** The default heartbeat, tick and lease drift are too coarse for shorter election timeouts. */
-const usualTimeoutMsMin = 100;
+import { backlogMs } from './bandwidth.js';
+import { electionTimeoutOf, heartbeatOf, type Point, usualTimeoutMsMin } from './point.js';
 
 export function clusterOptionsOf(point: Point): ClusterOptions {
   const { threads, entryBytesMax, inflightEntriesMax, inflightBytesMax } = point;
@@ -25,16 +23,9 @@ export function clusterOptionsOf(point: Point): ClusterOptions {
   };
 }
 
-/** The heartbeat interval in milliseconds. */
-export function heartbeatOf(point: Point): number {
-  const timeoutMs = electionTimeoutOf(point);
-  const defaultMs = timeoutMs < usualTimeoutMsMin ? Math.max(10, Math.floor(timeoutMs / 3)) : 50;
-  return point.heartbeatMs ?? defaultMs;
-}
-
-/** The timeout of a call in milliseconds, which is long enough for two elections. */
+/** The timeout of a call in milliseconds. It allows for two elections, and for a saturated link. */
 export function requestTimeoutOf(point: Point): number {
-  return Math.max(5_000, 5 * electionTimeoutOf(point));
+  return Math.max(5_000, 5 * electionTimeoutOf(point), Math.ceil(3 * backlogMs(point)));
 }
 
 /**

@@ -59,6 +59,8 @@ export interface Point extends PointOptions {
 
 export const delayMsMax = 1_000;
 export const electionTimeoutMsMax = 600_000;
+/** The default heartbeat, tick and lease drift are too coarse for shorter election timeouts. */
+export const usualTimeoutMsMin = 100;
 const delay = optional(decimal({ min: 0, max: delayMsMax }));
 const onOrOff = optional(oneOf<Switch>(['on', 'off']));
 
@@ -227,6 +229,13 @@ export function nodeIdsOf({ nodes }: Point): string[] {
 
 export function electionTimeoutOf({ electionTimeoutMs = 150 }: PointOptions): number {
   return electionTimeoutMs;
+}
+
+/** The heartbeat interval in milliseconds. */
+export function heartbeatOf(point: Point): number {
+  const timeoutMs = electionTimeoutOf(point);
+  const defaultMs = timeoutMs < usualTimeoutMsMin ? Math.max(10, Math.floor(timeoutMs / 3)) : 50;
+  return point.heartbeatMs ?? defaultMs;
 }
 
 /** Parses a time such as `3s` or `500ms`. Returns `NaN` if it is invalid. */

@@ -1,8 +1,7 @@
 /** Rejects Raft and disk parameters that contradict each other, in terms of their flags. */
 import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
 import { invalidOption, invalidValue } from '../../src/options/options.js';
-import { heartbeatOf } from './cluster-options.js';
-import { electionTimeoutOf, type Point } from './point.js';
+import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
 
 /** An upper bound for the bytes that the codec adds to a value. */
 const encodingBytes = 8;

@@ -1,8 +1,14 @@
 /** What the network of a point allows at best, and which election timeout it needs. */
 import { majorityOf } from '../../src/raft/quorum.js';
-import { heartbeatOf } from './cluster-options.js';
+import { knownBytesOf, sendMs } from './bandwidth.js';
 import { delaysOf } from './links.js';
-import { electionTimeoutMsMax, electionTimeoutOf, nodeIdsOf, type Point } from './point.js';
+import {
+  electionTimeoutMsMax,
+  electionTimeoutOf,
+  heartbeatOf,
+  nodeIdsOf,
+  type Point,
+} from './point.js';
 
 /** Lower bounds of latency, in µs. Jitter, loss, queues and the CPU only add to them. */
 export interface Bounds {
@@ -31,41 +37,35 @@ function majorityTripMs(point: Point, leader: string): number {
   return trips.sort((one, other) => one - other)[majorityOf(point.nodes) - 1] ?? 0;
 }
 
-function knownBytesOf({ workload, valueBytes }: Point): number {
-  return workload === undefined ? valueBytes : 0;
-}
-
-function sendMs({ nodes, bytesPerSecond = Infinity }: Point, bytes: number): number {
-  return nodes === 1 ? 0 : (1_000 * bytes) / bytesPerSecond;
-}
-
-/** How long a leader may wait for a majority for one write. After a fault, any node may lead. */
+/**
+ * How long a leader may wait for a majority to respond to a heartbeat. Heartbeats do not queue behind
+ * entries, so bandwidth does not count. After a fault, any node may be the leader.
+ */
 export function slowTripMs(point: Point): number {
   const { nodes, jitterMs = 0, syncMs = 0, leader = 'n1', fault } = point;
   const leaders = fault === undefined ? [leader] : nodeIdsOf(point);
   const tripMs = Math.max(...leaders.map((id) => majorityTripMs(point, id)));
   // A message may wait for a sync in progress before its own. A vote also takes two syncs.
-  return nodes === 1 ? 0 : tripMs + 2 * (jitterMs + syncMs) + sendMs(point, knownBytesOf(point));
+  return nodes === 1 ? 0 : tripMs + 2 * (jitterMs + syncMs);
 }
 
-/** How long a client may wait for one write. */
+/** How long a client may wait for one write, if bandwidth is not limited. */
 export function slowCallMs(point: Point): number {
   const { clientDelayMs = 0, syncMs = 0 } = point;
   return 2 * clientDelayMs + Math.max(syncMs, slowTripMs(point));
 }
 
-/** More than a write has beside its value. */
-const overheadBytes = 100;
+/** The chance that a heartbeat or its response is lost. */
+export function roundTripLossOf({ lossRate = 0 }: Point): number {
+  return 1 - (1 - lossRate) ** 2;
+}
 
-/** An election timeout with which the leader stays. It is at least twice the present one. */
+/** An election timeout that keeps the leader in office. It is at least twice the current one. */
 export function advisedTimeoutMs(point: Point): number {
-  const { outstanding, valueBytes, lossRate = 0 } = point;
-  // A heartbeat waits behind all writes that are under way.
-  const queueMs = sendMs(point, outstanding * (valueBytes + overheadBytes));
-  // So many heartbeats in a row, or their answers, are lost once in a million times.
-  const heartbeats = Math.log(1e-6) / Math.log(1 - (1 - lossRate) ** 2);
+  // This many round trips in a row are lost only once in a million times.
+  const heartbeats = Math.log(1e-6) / Math.log(roundTripLossOf(point));
   const heartbeatMs = heartbeatOf({ ...point, electionTimeoutMs: undefined });
-  const neededMs = 5 * slowCallMs(point) + 3 * queueMs + heartbeats * heartbeatMs;
+  const neededMs = 5 * slowCallMs(point) + heartbeats * heartbeatMs;
   const timeoutMs = Math.max(neededMs, 2 * electionTimeoutOf(point), 1_000);
   return Math.min(electionTimeoutMsMax, Math.ceil(timeoutMs / 100) * 100);
 }

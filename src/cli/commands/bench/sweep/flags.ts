@@ -55,7 +55,7 @@ export const sweepHelp: Readonly<Record<'description' | 'examples', string>> = {
   balsa bench --nodes 3,5,7 --delay-ms 0,0.25,5,40 --html sweep.html --csv sweep.csv
   balsa bench --rate 20000 --fault isolate-leader@3s,heal@6s --html timeline.html
   balsa bench --virtual-time --nodes 3,5,7 --delay-ms 1,5,40 --sync-ms 0,2 --outstanding 1
-  balsa bench --virtual-time --delay-ms 5 --pre-vote on,off --fault crash-leader@1s --runs 200
+  balsa bench --virtual-time --delay-ms 5 --pre-vote on,off --fault crash-leader@1s
   balsa bench --machine ./order-book.ts --workload ./orders.ts`,
 };
 

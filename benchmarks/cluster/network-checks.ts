@@ -1,0 +1,71 @@
+/** Rejects networks on which a cluster cannot commit the writes of a run. */
+import { count, ms } from '../../src/format/figures.js';
+import { invalidOption } from '../../src/options/options.js';
+import { backlogMs, writeSendMs } from './bandwidth.js';
+import { resendIntervalOf } from './cluster-options.js';
+import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
+import {
+  advisedTimeoutMs,
+  roundTripLossOf,
+  slowCallMs,
+  slowTripMs,
+  timeoutAdvice,
+} from './theory.js';
+
+/** A run waits for its last write, so a longer queue would make it take minutes. */
+const backlogMsMax = 30_000;
+/** Up to this loss rate, a cluster that loses its leader soon elects another. */
+const electableLossRateMax = 0.5;
+/** The highest accepted chance that the leader gets no response for a whole election timeout. */
+const silenceChanceMax = 0.025;
+
+/** Throws `RAFT_INVALID_OPTION`, with advice that suits all the points. */
+export function checkNetworks(points: readonly Point[]): void {
+  const unstable = points.filter((point) => timeoutProblemOf(point) !== undefined);
+  const [worst] = unstable.sort((one, other) => advisedTimeoutMs(other) - advisedTimeoutMs(one));
+  if (worst !== undefined) throw timeoutError(worst);
+  const congested = points.filter(isCongested);
+  const [slowest] = congested.sort((one, other) => writeSendMs(other) - writeSendMs(one));
+  if (slowest !== undefined) throw backlogError(slowest);
+}
+
+/** Says why the election timeout is too short for the network, if it is. */
+function timeoutProblemOf(point: Point): string | undefined {
+  const { nodes, lossRate = 0 } = point;
+  const timeoutMs = electionTimeoutOf(point);
+  if (slowTripMs(point) >= timeoutMs) {
+    return `needs up to ${ms(slowTripMs(point))} to reach a majority and back`;
+  }
+  if (slowCallMs(point) >= resendIntervalOf(point)) {
+    return `needs up to ${ms(slowCallMs(point))} to respond to a client`;
+  }
+  // Larger clusters have more followers, but also need more of them.
+  const roundTrips = (Math.min(2, nodes - 1) * timeoutMs) / heartbeatOf(point);
+  const silenceChance = roundTripLossOf(point) ** roundTrips;
+  const losesLeader = lossRate > electableLossRateMax && silenceChance > silenceChanceMax;
+  return nodes > 1 && losesLeader ? `loses ${count(100 * lossRate)}% of its messages` : undefined;
+}
+
+function timeoutError(point: Point): Error {
+  const alternative = point.lossRate && point.heartbeatMs ? 'a shorter --heartbeat-ms, or ' : '';
+  return invalidOption(
+    point.syncMs ? 'the network with --sync-ms' : 'the network',
+    `${timeoutProblemOf(point)}, so an election timeout of ${ms(electionTimeoutOf(point))} is too short`,
+    `${alternative}a longer timeout: ${timeoutAdvice(point)}`,
+  );
+}
+
+/** A long election timeout shows that the user is prepared to wait longer. */
+function isCongested(point: Point): boolean {
+  return backlogMs(point) > Math.max(backlogMsMax, 5 * electionTimeoutOf(point));
+}
+
+function backlogError(point: Point): Error {
+  const writes = Math.floor(backlogMsMax / writeSendMs(point));
+  const fewer = writes >= point.clients ? `--outstanding ${writes} or less` : 'smaller values';
+  return invalidOption(
+    '--bytes-per-second',
+    `is ${point.bytesPerSecond}, so writes would wait ${count(backlogMs(point) / 1_000)} s for the link, and the limit is ${backlogMsMax / 1_000} s`,
+    `more bandwidth, or ${fewer}`,
+  );
+}
