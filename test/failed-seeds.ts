@@ -7,6 +7,7 @@
  */
 export const failedSeeds = {
   'bad networks': [],
+  'virtual bench': [],
   swarm: [
     ...[
       27, 266, 921, 1_209, 1_392, 1_887, 3_009, 3_575, 7_311, 9_045, 10_322, 100_523, 200_057,
