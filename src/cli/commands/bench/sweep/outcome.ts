@@ -78,8 +78,10 @@ export function remarksOf({ measured, varied, runs, isComplete }: Outcome): stri
   const notes = [...new Set(measured.flatMap(({ figures }) => figures.notes))].map((note) => {
     const meant = measured.filter(({ figures }) => figures.notes.includes(note));
     if (meant.length === measured.length) return note;
-    const values = meant.map(({ point }) => varied.map((name) => point[name]).join('/'));
-    return `At ${varied.map(headOf).join('/')} ${values.join(', ')}: ${note}`;
+    const others = measured.filter((one) => !meant.includes(one));
+    const [lead, listed] = 2 * others.length < meant.length ? ['Except at', others] : ['At', meant];
+    const values = listed.map(({ point }) => varied.map((name) => point[name]).join('/'));
+    return `${lead} ${varied.map(headOf).join('/')} ${values.join(', ')}: ${note}`;
   });
   const bound = 'The bound is the lowest latency that is theoretically possible in this setup.';
   const medians = `Throughput and latencies are medians of ${isComplete ? '' : 'up to '}${runs} runs; ± is half their range.`;
