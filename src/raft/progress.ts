@@ -36,9 +36,9 @@ export interface Progress {
   /** Whether sending has failed. Appends are paused until the peer responds. */
   isUnreachable: boolean;
   /** The AppendEntries that is due because earlier ones may have been lost (`retransmission.ts`). */
-  retry: 'none' | 'empty' | 'entries';
-  /** Rises when entries are lost, and falls when they are only slow. 0 on a reliable link. */
-  lossLevel: number;
+  retry: 'none' | 'check' | 'resend';
+  /** Rises when entries are lost, and falls back to 0 as they arrive without resends. */
+  lossScore: number;
   /** How many heartbeats have resent entries since the peer last caught up or reported a loss. */
   resends: number;
   /** Highest commit index that the peer was told and could take. */
@@ -82,7 +82,7 @@ export function createProgress(id: NodeId, { nextIndex, now }: ProgressStart): P
     probeSent: false,
     isUnreachable: false,
     retry: 'none',
-    lossLevel: 0,
+    lossScore: 0,
     resends: 0,
     commitSent: 0,
     transfer: undefined,

@@ -39,12 +39,12 @@ export function sendAppends(state: RaftState, leadership: LeaderState): void {
 export function sendAppend(state: RaftState, peer: Progress): void {
   const { log, commitIndex, options } = state;
   const isProbe = peer.state === 'probe';
-  const isResend = peer.retry === 'entries' && !isProbe && peer.matchIndex >= log.baseIndex;
+  const isResend = peer.retry === 'resend' && !isProbe && peer.matchIndex >= log.baseIndex;
   const prevLogIndex = isResend ? peer.matchIndex : peer.nextIndex - 1;
   const prevLogTerm = termAt(log, prevLogIndex);
   assert(prevLogTerm !== undefined, 'nextIndex lies within the log or right after it');
-  // While replicating, new entries reveal a gap just as well as an empty message does.
-  const isEmpty = peer.retry === 'empty' && peer.probeSent;
+  // A check must not repeat the entries of a probe. While replicating, it may carry new ones.
+  const isEmpty = peer.retry === 'check' && isProbe && peer.probeSent;
   const last = isEmpty ? prevLogIndex : lastToSend(peer, log, options, prevLogIndex);
   // Written out: `send` copies the fields, which takes longer than all else here.
   state.outbox.messages.push({

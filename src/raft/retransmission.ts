@@ -3,50 +3,60 @@
  *
  * In Figure 2 of the paper, every heartbeat is an AppendEntries with all unacknowledged entries.
  * That recovers quickly, but floods a link that is merely slow. Here, a follower with
- * unacknowledged entries also gets an AppendEntries with every heartbeat, but it is normally empty.
- * The empty message arrives after the entries, so its response shows whether they were lost.
+ * unacknowledged entries also gets an AppendEntries with every heartbeat, but normally only as a
+ * check: it repeats no entries and arrives after them, so its response shows whether they were lost.
  *
  * On a link that keeps losing entries, heartbeats resend the entries themselves, as in the paper.
- * The follower's `lossLevel` decides how many heartbeats in a row do so. The level drops whenever
- * messages turn out to be slow rather than lost, because resends would congest a narrow link.
+ * The follower's `lossScore` decides how many heartbeats in a row do so.
  */
 import type { MessageOf } from './message.js';
 import type { Progress } from './progress.js';
 import { checkOverduePart } from './snapshot.js';
 import type { RaftState } from './state.js';
 
+/** What one loss adds to `lossScore`. This many deliveries without a resend cancel it. */
+const lossWeight = 8;
+
 /**
- * The number of resends in a row for each loss level. An isolated loss causes none. The highest level
- * suits 90% loss, where one round trip in 100 succeeds.
+ * The number of resends in a row, by the number of recent losses. An isolated loss causes none. The
+ * last limit suits 90% loss, where one round trip in 100 succeeds.
  */
 const resendLimits = [0, 0, 1, 4, 16, 64, 256];
 
 /** Decides what a follower with unacknowledged entries gets with this heartbeat. */
 export function scheduleRetry(state: RaftState, peer: Progress): void {
+  // A follower that seems to be down gets only heartbeats until it responds.
+  const isSilent = state.timers.now - peer.heardAt > state.options.electionTicksMax;
+  if (isSilent || peer.isUnreachable) return;
   if (peer.state === 'snapshot') {
     checkOverduePart(state, peer);
     return;
   }
   const hasUnacknowledged =
     peer.state === 'probe' ? peer.probeSent : peer.matchIndex < peer.nextIndex - 1;
-  if (!hasUnacknowledged || peer.isUnreachable) return;
-  peer.retry = peer.resends < (resendLimits[peer.lossLevel] ?? 0) ? 'entries' : 'empty';
-  if (peer.retry === 'entries') peer.resends += 1;
+  if (!hasUnacknowledged) return;
+  const resendLimit = resendLimits[Math.ceil(peer.lossScore / lossWeight)] ?? 0;
+  peer.retry = peer.resends < resendLimit ? 'resend' : 'check';
+  if (peer.retry === 'resend') peer.resends += 1;
 }
 
 /** Records that entries did not reach the follower, despite any resends. */
 export function recordLoss(peer: Progress): void {
-  peer.lossLevel = Math.min(peer.lossLevel + 1, resendLimits.length - 1);
+  peer.lossScore = Math.min(peer.lossScore + lossWeight, lossWeight * (resendLimits.length - 1));
   peer.resends = 0;
 }
 
-/** Records an acknowledgement. Call it before `matchIndex` advances. */
+/** Lowers `lossScore` if resends were unnecessary. Call this before `matchIndex` advances. */
 export function recordAcknowledgement(
   peer: Progress,
   { prevLogIndex, matchIndex }: MessageOf<'append-entries-response'>,
 ): void {
   const isDuplicate = prevLogIndex < peer.matchIndex;
+  const isFirstTry = matchIndex > peer.matchIndex && peer.resends === 0;
   const isMoreInFlight = matchIndex < peer.nextIndex - 1;
-  if (isDuplicate || isMoreInFlight) peer.lossLevel = Math.max(peer.lossLevel - 1, 0);
+  // In these two cases messages may be queued, and resends would congest a narrow link.
+  const isSlow = isDuplicate || (isFirstTry && isMoreInFlight);
+  if (isSlow || isFirstTry)
+    peer.lossScore = Math.max(peer.lossScore - (isSlow ? lossWeight : 1), 0);
   if (!isMoreInFlight) peer.resends = 0;
 }

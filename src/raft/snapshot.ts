@@ -81,8 +81,8 @@ export function checkOverduePart(state: RaftState, { id, transfer }: Progress): 
 }
 
 /**
- * Handles a rejected AppendEntries during a transfer. If the current part is overdue, it or its
- * response was lost. Otherwise the rejected message was sent before the part, which is yet to arrive.
+ * Handles a rejected AppendEntries during a transfer. If the current part is overdue, it counts as
+ * lost. Otherwise the rejected message was sent before the part, which is yet to arrive.
  */
 export function handleMissingSnapshot(state: RaftState, { transfer }: Progress): void {
   if (transfer === undefined) return;

@@ -67,12 +67,12 @@ class Trial {
   }
 
   /** Makes `count` writes to 50 keys in a closed loop, and resolves to the elapsed time. */
-  write({ count, outstanding = 1, valueBytes = 100 }): Promise<number> {
+  write({ count, outstanding = 1, valueBytes = 100, node = undefined }): Promise<number> {
     const [{ store }] = this.world.clients;
     let [started, done] = [0, 0];
     const loop = async () => {
       for (; started < count; done += 1)
-        await store.set(`k${started++ % 50}`, new Uint8Array(valueBytes));
+        await store.set(`k${started++ % 50}`, new Uint8Array(valueBytes), node && { node });
     };
     for (let at = 0; at < outstanding; at += 1) loop().catch(this.#fail);
     return this.until(() => {
@@ -182,6 +182,23 @@ const experiments = [
       },
     }),
   ),
+  {
+    options: {},
+    async run(trial: Trial, prng: Prng) {
+      // The write reaches the leader within 0.3 s, and needs ten times as long on the way back.
+      const valueBytes = prng.int(20_000, 30_000);
+      trial.link({ bytesPerSecond: 100_000, between: { from: 'n2', to: 'n1' } });
+      for (const to of ['n2', 'n3']) {
+        trial.link({ bytesPerSecond: 10_000, between: { from: 'n1', to } });
+      }
+      const [leader] = trial.world.nodes;
+      await trial.write({ count: 1, node: 'n2' });
+      const { lastLogIndex } = leader.booted.raft;
+      await trial.write({ count: 1, valueBytes, node: 'n2' });
+      const copies = leader.booted.raft.lastLogIndex - lastLogIndex;
+      trial.expect('a forwarded write is logged once', copies === 1, `${copies} entries`);
+    },
+  },
   {
     options: { heartbeatTicks: 50, electionTicksMin: 100, electionTicksMax: 110 },
     async run(trial: Trial, prng: Prng) {

@@ -21,19 +21,19 @@ const bugs = [
     id: 'resends-never-stop',
     title: 'heartbeats keep resending entries after the loss has ended',
     seen: risk,
-    edit: ['raft/retransmission.js', 'isDuplicate || isMoreInFlight', 'isMoreInFlight'],
+    edit: ['raft/retransmission.js', 'isSlow = isDuplicate ||', 'isSlow ='],
   },
   {
     id: 'resends-congest-link',
     title: 'on a narrow link that loses messages, resends crowd out new entries',
     seen: risk,
-    edit: ['raft/retransmission.js', 'Math.max(peer.lossLevel - 1, 0)', 'peer.lossLevel'],
+    edit: ['raft/retransmission.js', 'if (isSlow || isFirstTry)', 'if (false)'],
   },
   {
     id: 'slow-probe-resent',
     title: 'a probe that is still in transit is resent with its entries',
     seen: risk,
-    edit: ['raft/replication.js', "peer.retry === 'empty' && peer.probeSent", 'false'],
+    edit: ['raft/replication.js', "peer.retry === 'check' && isProbe && peer.probeSent", 'false'],
   },
   {
     id: 'slow-part-resent',
@@ -61,7 +61,13 @@ const bugs = [
     id: 'pending-write-resent',
     title: 'a client resends a write that the leader is still replicating',
     seen: inBalsa,
-    edit: ['replica/pending-notices.js', 'if (!isForwarded)', 'if (false)'],
+    edit: ['replica/pending-notices.js', 'raft.hasActiveQuorum ?', 'false ?'],
+  },
+  {
+    id: 'forwarded-write-resent',
+    title: 'a follower gives up on a forwarded write that the leader is still replicating',
+    seen: inBalsa,
+    edit: ['replica/forwards.js', 'forward.sinceTick = tick;', ''],
   },
   {
     id: 'idle-follower-early',

@@ -1,6 +1,6 @@
 /** What a leader sends with its heartbeats while a follower has unacknowledged entries. */
 import test from 'ava';
-import { appended, only } from '../harness/messages.js';
+import { appended, heartbeatAnswer, only } from '../harness/messages.js';
 import type { TestNode } from '../harness/node.js';
 import { leader } from '../harness/roles.js';
 
@@ -28,6 +28,7 @@ function loseEntry(node: TestNode): void {
 function resends(node: TestNode, heartbeats: number): number[] {
   node.sent();
   return Array.from({ length: heartbeats }, () => {
+    node.step(heartbeatAnswer({ term: 1 }));
     node.tick(2);
     return only(node.sent(), 'append-entries').map(({ entries }) => entries.length);
   }).flat();
@@ -61,14 +62,53 @@ test('an entry that arrives twice reduces the resends', (t) => {
   t.deepEqual(resends(node, 3), [1, 0, 0]);
 });
 
-test('an acknowledgement with more entries in flight reduces the resends, and allows no new ones', (t) => {
+test('a quick acknowledgement with more entries in flight reduces the resends', (t) => {
   const node = streaming();
   for (let at = 0; at < 3; at += 1) loseEntry(node);
   node.propose('x');
   node.propose('x');
-  t.deepEqual(resends(node, 1), [2]);
 
   acknowledge(node, 4, 5);
 
+  t.deepEqual(resends(node, 2), [1, 0]);
+});
+
+test('a partial acknowledgement allows no new resends', (t) => {
+  const node = streaming();
+  for (let at = 0; at < 2; at += 1) loseEntry(node);
+  node.propose('x');
+  node.propose('x');
+  t.deepEqual(resends(node, 1), [2]);
+
+  acknowledge(node, 3, 4);
+
   t.deepEqual(resends(node, 2), [0, 0]);
+});
+
+test('the resends stop once the link has delivered 40 entries without them', (t) => {
+  const node = streaming();
+  for (let at = 0; at < 10; at += 1) loseEntry(node);
+
+  for (let index = 12; index < 52; index += 1) {
+    node.propose('x');
+    acknowledge(node, index - 1, index);
+  }
+  node.propose('x');
+
+  t.deepEqual(resends(node, 1), [0]);
+});
+
+test('a follower that has been silent for an election timeout gets only heartbeats', (t) => {
+  const node = streaming();
+  node.propose('x');
+  node.tick(100);
+  node.sent();
+
+  node.tick(2);
+
+  t.deepEqual(
+    node.sent().map(({ kind }) => kind),
+    ['heartbeat'],
+  );
+  t.deepEqual(resends(node, 1), [0], 'until it responds');
 });
