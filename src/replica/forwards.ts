@@ -12,7 +12,8 @@ import type { Origin, Replies } from './replies.js';
 
 interface Forward extends Origin {
   readonly leader: ActorId;
-  readonly sinceTick: number;
+  /** When the batch was forwarded, or the leader last reported it as pending. */
+  sinceTick: number;
 }
 
 export interface ForwardsOptions {
@@ -62,6 +63,14 @@ export class Forwards {
     }
     const { replies } = this.#options;
     replies.send(forward, replies.laneOf(end - start), kind, bytes.subarray(start, end));
+  }
+
+  /** Relays the leader's notice that a batch is still being replicated, and keeps waiting for it. */
+  relayPending({ correlationId, source, kind }: Frame, tick: number): void {
+    const forward = this.#pending.get(correlationId);
+    if (forward?.leader !== source) return;
+    forward.sinceTick = tick;
+    this.#options.replies.notify(forward, kind);
   }
 
   /** Gives up what went to somebody else than the leader of now. */

@@ -10,10 +10,10 @@ import type { ReplicaOptions } from './parts.js';
 import type { Proposals } from './proposals.js';
 import type { Replies } from './replies.js';
 
-/** Several notices fit into the default `resendMs` of a client. */
-const intervalMs = 100;
+/** Just below the default heartbeat interval, which is the longest time between two ticks. */
+const intervalMs = 40;
 
-interface NoticeParts extends Pick<ReplicaOptions, 'raft' | 'members'> {
+interface NoticeParts extends Pick<ReplicaOptions, 'raft'> {
   readonly proposals: Proposals;
   readonly replies: Replies;
 }
@@ -31,13 +31,10 @@ export class PendingNotices {
   /** Sends a round of notices if one is due. */
   tick(nowMs: number): void {
     if (nowMs < this.#dueMs) return;
-    const { raft, members, proposals, replies } = this.#parts;
+    const { raft, proposals, replies } = this.#parts;
     // The clients of a leader that has lost its quorum should try another node.
     const origins = raft.hasActiveQuorum ? proposals.waitingThrough(this.#lastIndex) : [];
-    for (const origin of origins) {
-      const isForwarded = members.withActor(origin.actor) !== undefined;
-      if (!isForwarded) replies.notify(origin, clientFrame.writePending);
-    }
+    for (const origin of origins) replies.notify(origin, clientFrame.writePending);
     this.#dueMs = nowMs + intervalMs;
     this.#lastIndex = raft.lastLogIndex;
   }

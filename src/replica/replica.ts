@@ -393,6 +393,9 @@ export class Replica {
       case clientFrame.refusal:
         this.#forwards.answer(frame);
         return;
+      case clientFrame.writePending:
+        this.#forwards.relayPending(frame, this.#raft.ticks);
+        return;
       default:
         this.#step(frame, from);
     }
