@@ -1,37 +1,43 @@
-/** Estimates how long writes take to cross a link with `--bytes-per-second`. */
+/** Estimates how long writes queue at the leader when the bandwidth or the window limits them. */
+import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
 import { warmupOf } from '../harness/settings.js';
 import { heartbeatOf, type Point } from './point.js';
+import { knownBytesOf, sendMs, slowTripMs } from './theory.js';
 
 /** Roughly the bytes of a write besides its value: the key, and the header of its command. */
 const overheadBytes = 20;
 /** Roughly the bytes of a heartbeat and the empty AppendEntries that accompanies it. */
 const heartbeatBytes = 92;
 
-/** The time to transmit this many bytes, in milliseconds. */
-export function sendMs({ nodes, bytesPerSecond = Infinity }: Point, bytes: number): number {
-  return nodes === 1 ? 0 : (1_000 * bytes) / bytesPerSecond;
-}
-
-/** The bytes that each write is known to contain. A workload may ignore the value. */
-export function knownBytesOf({ workload, valueBytes }: Point): number {
-  return workload === undefined ? valueBytes : 0;
-}
-
 /** The share of a busy link that heartbeats use. It is below 1 for all valid flags. */
-function heartbeatShareOf(point: Point): number {
+export function heartbeatShareOf(point: Point): number {
   return sendMs(point, heartbeatBytes) / heartbeatOf(point);
 }
 
-/** The time to transmit one write between the heartbeats, in milliseconds. */
-export function writeSendMs(point: Point): number {
-  return sendMs(point, knownBytesOf(point) + overheadBytes) / (1 - heartbeatShareOf(point));
+/** The time that each write adds to the queue, in milliseconds. */
+export function writeCostMs(point: Point): number {
+  const bytes = knownBytesOf(point) + overheadBytes;
+  const linkMs = sendMs(point, bytes) / (1 - heartbeatShareOf(point));
+  return Math.max(linkMs, slowTripMs(point) / writesPerWindow(point, bytes));
 }
 
-/** The time to transmit all writes that can be waiting for a link at once, in milliseconds. */
+function writesPerWindow(point: Point, writeBytes: number): number {
+  const { entryBytesMax = 2 ** 20, rate = Infinity, readRatio } = point;
+  const entriesMax = point.inflightEntriesMax ?? inflightEntriesMax({ entryBytesMax }).default;
+  const bytesMax = point.inflightBytesMax ?? inflightBytesMax({ entryBytesMax }).default;
+  // At a fixed rate, an entry holds the writes of one millisecond.
+  const perEntry = Math.max(
+    1,
+    Math.min(entryBytesMax / writeBytes, (rate * (1 - readRatio)) / 1_000),
+  );
+  return Math.max(perEntry, Math.min(perEntry * Number(entriesMax), Number(bytesMax) / writeBytes));
+}
+
+/** The time to replicate all writes that can be waiting at once, in milliseconds. */
 export function backlogMs(point: Point): number {
   const { outstanding, rate, readRatio, seconds } = point;
   if (readRatio === 1) return 0;
-  const writeMs = writeSendMs(point);
+  const writeMs = writeCostMs(point);
   // Reads finish sooner, so in a closed loop nearly all outstanding calls end up being writes.
   if (rate === undefined) return outstanding * writeMs;
   const excessMsPerSecond = Math.max(0, rate * (1 - readRatio) * writeMs - 1_000);

@@ -1,6 +1,6 @@
 /** Translates a point into cluster and client options, for real threads and virtual time alike. */
 import type { ClusterOptions } from '../../src/cluster/options.js';
-import { backlogMs } from './bandwidth.js';
+import { backlogMs } from './backlog.js';
 import { electionTimeoutOf, heartbeatOf, type Point, usualTimeoutMsMin } from './point.js';
 
 export function clusterOptionsOf(point: Point): ClusterOptions {
@@ -23,7 +23,7 @@ export function clusterOptionsOf(point: Point): ClusterOptions {
   };
 }
 
-/** The timeout of a call in milliseconds. It allows for two elections, and for a saturated link. */
+/** The timeout of a call in milliseconds. It allows for two elections, and for a queue of writes. */
 export function requestTimeoutOf(point: Point): number {
   return Math.max(5_000, 5 * electionTimeoutOf(point), Math.ceil(3 * backlogMs(point)));
 }
@@ -37,7 +37,7 @@ export function resendIntervalOf(point: Point): number {
 }
 
 /** Nodes count time in ticks, so the tick must divide the heartbeat interval. */
-function tickOf(point: Point): number {
+export function tickOf(point: Point): number {
   if (electionTimeoutOf(point) < usualTimeoutMsMin) return 1;
   return [10, 5, 2].find((tickMs) => heartbeatOf(point) % tickMs === 0) ?? 1;
 }

@@ -1,8 +1,8 @@
 /** Rejects networks on which a cluster cannot commit the writes of a run. */
 import { count, ms } from '../../src/format/figures.js';
 import { invalidOption } from '../../src/options/options.js';
-import { backlogMs, writeSendMs } from './bandwidth.js';
-import { resendIntervalOf } from './cluster-options.js';
+import { backlogMs, heartbeatShareOf, writeCostMs } from './backlog.js';
+import { resendIntervalOf, tickOf } from './cluster-options.js';
 import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
 import {
   advisedTimeoutMs,
@@ -14,6 +14,8 @@ import {
 
 /** A run waits for its last write, so a longer queue would make it take minutes. */
 const backlogMsMax = 30_000;
+/** Elections and writes need the rest of a link. */
+const heartbeatShareMax = 0.75;
 /** Up to this loss rate, a cluster that loses its leader soon elects another. */
 const electableLossRateMax = 0.5;
 /** The highest accepted chance that the leader gets no response for a whole election timeout. */
@@ -24,8 +26,9 @@ export function checkNetworks(points: readonly Point[]): void {
   const unstable = points.filter((point) => timeoutProblemOf(point) !== undefined);
   const [worst] = unstable.sort((one, other) => advisedTimeoutMs(other) - advisedTimeoutMs(one));
   if (worst !== undefined) throw timeoutError(worst);
+  for (const point of points) checkHeartbeats(point);
   const congested = points.filter(isCongested);
-  const [slowest] = congested.sort((one, other) => writeSendMs(other) - writeSendMs(one));
+  const [slowest] = congested.sort((one, other) => writeCostMs(other) - writeCostMs(one));
   if (slowest !== undefined) throw backlogError(slowest);
 }
 
@@ -33,7 +36,7 @@ export function checkNetworks(points: readonly Point[]): void {
 function timeoutProblemOf(point: Point): string | undefined {
   const { nodes, lossRate = 0 } = point;
   const timeoutMs = electionTimeoutOf(point);
-  if (slowTripMs(point) >= timeoutMs) {
+  if (slowTripMs(point) > timeoutMs - tickOf(point)) {
     return `needs up to ${ms(slowTripMs(point))} to reach a majority and back`;
   }
   if (slowCallMs(point) >= resendIntervalOf(point)) {
@@ -61,11 +64,22 @@ function isCongested(point: Point): boolean {
 }
 
 function backlogError(point: Point): Error {
-  const writes = Math.floor(backlogMsMax / writeSendMs(point));
+  const writes = Math.floor(backlogMsMax / writeCostMs(point));
   const fewer = writes >= point.clients ? `--outstanding ${writes} or less` : 'smaller values';
   return invalidOption(
+    'the load',
+    `would queue for ${count(backlogMs(point) / 1_000)} s because of the bandwidth or the in-flight window, and the limit is ${backlogMsMax / 1_000} s`,
+    fewer,
+  );
+}
+
+function checkHeartbeats(point: Point): void {
+  const { bytesPerSecond = 0 } = point;
+  const share = heartbeatShareOf(point);
+  if (share <= heartbeatShareMax) return;
+  throw invalidOption(
     '--bytes-per-second',
-    `is ${point.bytesPerSecond}, so writes would wait ${count(backlogMs(point) / 1_000)} s for the link, and the limit is ${backlogMsMax / 1_000} s`,
-    `more bandwidth, or ${fewer}`,
+    `is ${bytesPerSecond}, of which a heartbeat every ${heartbeatOf(point)} ms would use ${count(100 * share)}%`,
+    `less frequent heartbeats, or --bytes-per-second ${2 * bytesPerSecond} or more`,
   );
 }

@@ -1,6 +1,6 @@
 /** What a reader must know to judge the figures of a point. */
 import { faultPlanOf } from './fault-steps.js';
-import { hasNetwork, type Point } from './point.js';
+import { electionTimeoutOf, hasNetwork, type Point } from './point.js';
 import type { Throughput } from './run.js';
 import { timeoutAdvice } from './theory.js';
 
@@ -62,7 +62,7 @@ function loadNotes(point: Point, run: Throughput): Note[] {
   const limit = limitOf(point, run);
   // The time of a run includes the wait for its last call.
   const tail = 1 + (run.boundMicros?.write ?? 0) / 1e6 / seconds;
-  const isBehind = rate !== undefined && run.opsPerSecond * tail < 0.9 * rate;
+  const isBehind = rate !== undefined && run.opsPerSecond * tail + 1 / seconds < 0.9 * rate;
   const hasErrors = Object.keys(run.errors).length > 0;
   const backlog =
     fault === undefined && !hasErrors ? ' Calls queued up, so latency grows with --seconds.' : '';
@@ -71,8 +71,11 @@ function loadNotes(point: Point, run: Throughput): Note[] {
     !point.virtualTime &&
       run.cpu.otherProcesses > 0.25 &&
       'Other processes used more than a quarter of the CPU time.',
-    hasErrors &&
-      'The latency percentiles include failed calls, so calls that fail immediately lower them.',
+    hasErrors && 'The latency percentiles include failed calls, up to the time of their failure.',
+    fault === undefined &&
+      run.stepDowns === 0 &&
+      'RAFT_TIMEOUT' in run.errors &&
+      'Calls timed out although the leader stayed in office. Lower --outstanding to shorten their queue.',
     isBehind && `The requested rate was not reached.${backlog}`,
   ];
 }
@@ -86,7 +89,10 @@ function faultNotes(point: Point, run: Throughput): Note[] {
   const { downtimeSamples: samples = [], timeline } = run;
   // The chance that all concurrent calls are reads, so that no write is waiting during an outage.
   const mayMissOutage = samples.length > 0 && readRatio ** outstanding > 0.01;
+  const writeIntervalMs = readRatio === 1 ? 0 : 1_000 / ((rate ?? Infinity) * (1 - readRatio));
   return [
+    writeIntervalMs > Math.max(20, electionTimeoutOf(point) / 5) &&
+      'Downtime starts when a write waits, so infrequent writes understate it. Raise --rate to avoid that.',
     samples.some(({ isLowerBound }) => isLowerBound) &&
       'Writes had not recovered when a run ended, so the downtime is a lower bound.',
     mayMissOutage &&

@@ -100,7 +100,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
       optional(whole({ min: 1, max: 2 ** 19 })),
     ),
     inflightBytesMax: setting(
-      'maximum unacknowledged bytes per follower; by default, and at most, twice --entry-bytes-max rounded up to a power of two',
+      'maximum unacknowledged bytes per follower, but one entry always fits; by default, and at most, twice --entry-bytes-max rounded up to a power of two',
       optional(whole({ min: 1, max: 2 ** 25 })),
     ),
     delayMs: setting('one-way delay between the nodes', delay),
@@ -143,7 +143,7 @@ export const pointSettings: { readonly [Name in keyof PointOptions]: Setting<Poi
     ),
     rate: setting(
       'calls a second, each timed from when it was made, or from 2 ms after it was due if that is ' +
-        'earlier; by default each call follows an answer, but 100 with --virtual-time and --fault unless --outstanding is given',
+        'earlier; by default each call follows a response, but --virtual-time with --fault makes 100 writes per second unless --outstanding is given',
       optional(whole({ min: 1, max: 100_000_000 })),
     ),
     clients: setting(
@@ -209,14 +209,16 @@ export function pointOf(
 
 /** A simulation costs real time for each call, so runs are short, and light when they have faults. */
 function withVirtualDefaults(point: PointOptions): PointOptions {
-  const { fault, outstanding } = point;
+  const { fault, outstanding, readRatio } = point;
+  // With 100 writes per second, a write waits soon after an outage begins.
+  const lightRate = readRatio === 1 ? 100 : Math.min(10_000, Math.round(100 / (1 - readRatio)));
   const stepTimes = fault?.split(',').map((step) => msOf(step.trim().replace(/.*@/, '')) || 0);
   // Four of the shortest timeouts leave time for two elections.
   const runMs = stepTimes ? Math.max(...stepTimes) + 1_000 + 4 * electionTimeoutOf(point) : 2_000;
   return {
     ...point,
     baseline: false,
-    rate: point.rate ?? (fault !== undefined && outstanding === undefined ? 100 : undefined),
+    rate: point.rate ?? (fault !== undefined && outstanding === undefined ? lightRate : undefined),
     seconds: point.seconds ?? Math.min(3_600, runMs / 1_000),
     // Nothing needs compiling, but the clients have to open their sessions.
     warmup: point.warmup ?? 0.1,

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import type { Store } from '../../src/api/store.js';
 import { clientHere } from '../../src/lab/load/clients.js';
 import { verifyLoad } from '../../src/lab/load/ledger.js';
@@ -66,6 +67,8 @@ export async function runPoint(
 ): Promise<Throughput> {
   const { keys, valueBytes, leader } = point;
   const { cluster, clock, disk, signal } = testbed;
+  // Each client listens to the signal.
+  setMaxListeners(0, signal);
   const context = { ...outer, signal };
   const { seed, machine, urls, loadId } = context;
   const timeoutMs = requestTimeoutOf(point);

@@ -70,9 +70,11 @@ export class Sweep {
     const points = [...this.#runs.keys()];
     const first = points[0] as Point;
     // A module may keep a reference to `Math.random` or `Date.now` when it is loaded.
-    if (first.virtualTime && first.workload !== undefined) await import('./virtual/user-code.js');
+    const hasSimulatedCode = first.virtualTime && first.workload !== undefined;
+    const userCode = hasSimulatedCode ? await import('./virtual/user-code.js') : undefined;
     using modules = new Modules();
-    await untilAborted(modules.load(first), context.signal);
+    const load = (): Promise<void> => untilAborted(modules.load(first), context.signal);
+    await (userCode?.loadSeeded(context.seed, load) ?? load());
     const shared = {
       ...context,
       urls: modules.urls,

@@ -1,6 +1,5 @@
 /** What the network of a point allows at best, and which election timeout it needs. */
 import { majorityOf } from '../../src/raft/quorum.js';
-import { knownBytesOf, sendMs } from './bandwidth.js';
 import { delaysOf } from './links.js';
 import {
   electionTimeoutMsMax,
@@ -35,6 +34,16 @@ function majorityTripMs(point: Point, leader: string): number {
   const delayOf = delaysOf(point);
   const trips = nodeIdsOf(point).map((id) => (id === leader ? 0 : 2 * delayOf(leader, id)));
   return trips.sort((one, other) => one - other)[majorityOf(point.nodes) - 1] ?? 0;
+}
+
+/** The bytes that each write is known to contain. A workload may ignore the value. */
+export function knownBytesOf({ workload, valueBytes }: Point): number {
+  return workload === undefined ? valueBytes : 0;
+}
+
+/** The time to transmit this many bytes, in milliseconds. */
+export function sendMs({ nodes, bytesPerSecond = Infinity }: Point, bytes: number): number {
+  return nodes === 1 ? 0 : (1_000 * bytes) / bytesPerSecond;
 }
 
 /**

@@ -1,4 +1,4 @@
-/** A testbed in virtual time. Each run gets a new one, so it depends only on its point and seed. */
+/** A testbed in virtual time. Each run gets a new one, so runs share only the user's modules. */
 import { RaftError } from '../../../src/errors.js';
 import { clientsInVirtualTime } from '../../../src/lab/load/clients.js';
 import { importWorkload } from '../../../src/lab/load/custom-workload.js';

@@ -11,6 +11,7 @@ import {
 } from '../../../src/lab/test/ambient/ambient.js';
 import { assertTimersAreVirtual } from '../../../src/lab/test/ambient/self-check.js';
 import { invalidOption } from '../../../src/options/options.js';
+import { Prng } from '../../../src/prng.js';
 import { assertNodeJs } from '../../../src/runtime/engine.js';
 import type { Clock } from '../../../src/time/clock.js';
 import type { Testbed } from '../testbed.js';
@@ -24,6 +25,20 @@ interface Simulation {
 
 /** An immediate takes some time, or else a loop of them would stop the clock. */
 const immediateMs = 0.05;
+
+/** Loads the user's modules, so that the random numbers of their top level follow from the seed. */
+export async function loadSeeded(seed: number, load: () => Promise<void>): Promise<void> {
+  const usual = Math.random;
+  let prng: Prng | undefined = new Prng(seed).fork('modules');
+  // A module may keep this function, so it has to work after the loading, too.
+  Math.random = () => prng?.next() ?? usual();
+  try {
+    await load();
+  } finally {
+    prng = undefined;
+    Math.random = usual;
+  }
+}
 
 /** Returns a function that runs work, and everything that it starts, in the simulation. */
 export function virtualize({ world, clock, fail }: Simulation): Testbed['run'] {

@@ -7,8 +7,10 @@
 
 /** Up to here a count for every microsecond, above it one for every millisecond. */
 const fineMicros = 2 ** 16;
-/** Longer ones count as this long. */
+/** Above this, there is a count for every second. */
 const coarseMillis = 120_000;
+/** More than the longest run plus the longest timeout of a call. */
+const extraSeconds = 8_000;
 /** A simulated round trip of 80 ms takes a few microseconds more, and must not count as 81 ms. */
 const toleranceMs = 0.01;
 
@@ -16,7 +18,7 @@ const toleranceMs = 0.01;
 export interface LatencyCounts {
   /** By microsecond. */
   readonly fine: Uint32Array;
-  /** By millisecond, rounded up. */
+  /** By millisecond, and from `coarseMillis` on by second. Rounded up. */
   readonly coarse: Uint32Array;
 }
 
@@ -30,16 +32,20 @@ export interface LatencyMicros {
 }
 
 export function emptyLatencies(): LatencyCounts {
-  return { fine: new Uint32Array(fineMicros), coarse: new Uint32Array(coarseMillis + 1) };
+  return {
+    fine: new Uint32Array(fineMicros),
+    coarse: new Uint32Array(coarseMillis + extraSeconds + 1),
+  };
 }
 
 export function countLatency({ fine, coarse }: LatencyCounts, latencyMs: number, times = 1): void {
   const micros = (latencyMs * 1_000) | 0;
-  // More than 2^31 us come out negative, too.
-  if (micros >= 0 && micros < fineMicros) fine[micros] = (fine[micros] ?? 0) + times;
+  if (micros >= 0 && latencyMs * 1_000 < fineMicros) fine[micros] = (fine[micros] ?? 0) + times;
   else {
-    const millis = Math.min(coarseMillis, Math.ceil(latencyMs - toleranceMs));
-    coarse[millis] = (coarse[millis] ?? 0) + times;
+    const millis = Math.ceil(latencyMs - toleranceMs);
+    const seconds = Math.min(extraSeconds, Math.ceil((millis - coarseMillis) / 1_000));
+    const at = millis <= coarseMillis ? millis : coarseMillis + seconds;
+    coarse[at] = (coarse[at] ?? 0) + times;
   }
 }
 
@@ -53,8 +59,8 @@ export function addLatencies(one: LatencyCounts, other: LatencyCounts): LatencyC
 /** The percentiles of all counts together. */
 export function summarizeLatencies(all: readonly LatencyCounts[]): LatencyMicros {
   const counted = all.flatMap(({ fine, coarse }) => [
-    ...timesOf(fine, 1),
-    ...timesOf(coarse, 1_000),
+    ...timesOf(fine, (at) => at),
+    ...timesOf(coarse, (at) => 1_000 * (at + 999 * Math.max(0, at - coarseMillis))),
   ]);
   counted.sort((a, b) => a.micros - b.micros);
   const total = counted.reduce((sum, { times }) => sum + times, 0);
@@ -69,12 +75,15 @@ export function summarizeLatencies(all: readonly LatencyCounts[]): LatencyMicros
   return { p50: at(0.5), p90: at(0.9), p99: at(0.99), p999: at(0.999), max: at(1) };
 }
 
-/** How often each latency was counted that was. */
-function timesOf(counts: Uint32Array, unitMicros: number): { micros: number; times: number }[] {
+/** Lists the latencies that occurred, with their counts. */
+function timesOf(
+  counts: Uint32Array,
+  microsOf: (at: number) => number,
+): { micros: number; times: number }[] {
   const found: { micros: number; times: number }[] = [];
   for (let at = 0; at < counts.length; at += 1) {
     const times = counts[at] ?? 0;
-    if (times > 0) found.push({ micros: at * unitMicros, times });
+    if (times > 0) found.push({ micros: microsOf(at), times });
   }
   return found;
 }

@@ -126,13 +126,51 @@ for (const [bytesPerSecond, valueBytes, outstanding] of [
   );
 }
 
+test.serial('writes that queue behind a small window do not time out @slow', async (t) => {
+  for (const load of [
+    '--entry-bytes-max 4096 --value-bytes 500 --outstanding 1024',
+    '--rate 200 --outstanding 100',
+  ]) {
+    const { errors, latencyMicros } = await reportOf(
+      `--delay-ms 40 --inflight-entries-max 1 ${load}`,
+    );
+
+    t.deepEqual(errors, {});
+    t.true(latencyMicros.max > 5_000_000, 'longer than the default timeout');
+  }
+});
+
+test.serial('a latency of several minutes is reported in full @slow', async (t) => {
+  const { latencyMicros, downtimeMs } = await reportOf(
+    '--delay-ms 5 --election-timeout-ms 200000 --heartbeat-ms 10000 --fault crash-leader@0.1s --seconds 1',
+  );
+
+  t.true(downtimeMs.max > 150_000);
+  t.true(Math.abs(latencyMicros.max / 1_000 - downtimeMs.max) <= 1_000);
+});
+
+test.serial('reads do not hide downtime, and a note says when rare writes may @slow', async (t) => {
+  const flags = '--virtual-time --json --seed 1 --keys 10 --delay-ms 5 --fault crash-leader@0.1s';
+  const run = async (more: string) =>
+    JSON.parse((await balsaHere(`bench ${flags} --seconds 1 ${more}`.split(' '))).stdout);
+
+  const [mostlyReads, rare] = [await run('--read-ratio 0.95'), await run('--rate 1')];
+
+  t.true(mostlyReads.downtimeMs.p50 > 150);
+  t.notRegex(mostlyReads.notes.join(), /understate/);
+  t.regex(rare.notes.join(), /infrequent writes understate/);
+});
+
 /** Flags that cannot work, and the part of the error that fixes them. */
 const hopeless: Record<string, RegExp> = {
   '--nodes 3': /take no time.* such as (--delay-ms 1)/,
   '--nodes 1 --delay-ms 5': /take no time.* such as (--sync-ms 1)/,
   '--delay-ms 5 --read-ratio 1 --read-mode lease': /reads that take no time.*(--client-delay-ms 1)/,
   '--delay-ms 5 --loss-rate 0.5,0.9': /loses 90%.* add (--election-timeout-ms \d+)/,
-  '--delay-ms 100': /too short.* add (--election-timeout-ms \d+)/,
+  '--bytes-per-second 10000 --election-timeout-ms 20': /or (--bytes-per-second \d+) or more/,
+  '--delay-ms 40 --inflight-entries-max 1 --entry-bytes-max 4096 --value-bytes 1500 --outstanding 2000':
+    /(--outstanding \d+) or less/,
+  '--delay-ms 72': /too short.* add (--election-timeout-ms \d+)/,
   '--delay-ms 1 --sync-ms 100': /too short.* add (--election-timeout-ms \d+)/,
   '--delay-ms 1 --client-delay-ms 400': /too short.* add (--election-timeout-ms \d+)/,
   '--delay-ms 1 --heartbeat-ms 100': /or (--election-timeout-ms \d+) or more/,
@@ -173,8 +211,10 @@ function withWorkload(t, text: string, flags = '') {
 }
 
 test.serial('the timers and random numbers of a workload are simulated @slow', async (t) => {
-  const text = `export default async (store, { key }) => {
-    await new Promise((resolve) => setTimeout(resolve, 3_000 + 1_000 * Math.random()));
+  const text = `const { random } = Math;
+  const offsetMs = 50 * random();
+  export default async (store, { key }) => {
+    await new Promise((resolve) => setTimeout(resolve, offsetMs + 3_000 + 1_000 * random()));
     await store.increment(key);
   }`;
 

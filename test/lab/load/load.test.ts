@@ -367,11 +367,12 @@ test('percentiles come from all counts together', (t) => {
   const [one, two] = [emptyLatencies(), emptyLatencies()];
   for (let micros = 1; micros <= 1_000; micros += 1) countLatency(one, micros / 1_000);
   for (let count = 0; count < 5; count += 1) countLatency(two, 250.5);
-  countLatency(two, 10_000_000);
+  // Just above 2^32 µs.
+  countLatency(two, 4_294_968);
 
   const latencies = summarizeLatencies([one, two]);
 
-  t.deepEqual(latencies, { p50: 503, p90: 906, p99: 996, p999: 251_000, max: 120_000_000 });
+  t.deepEqual(latencies, { p50: 503, p90: 906, p99: 996, p999: 251_000, max: 4_295_000_000 });
   t.deepEqual(summarizeLatencies([emptyLatencies()]), { p50: 0, p90: 0, p99: 0, p999: 0, max: 0 });
 });
 

@@ -154,7 +154,7 @@ function eventsIn({ events, stepMs, steps }: Timeline, step: number): string[] {
   return own.map(({ name }) => name);
 }
 
-/** These options follow the figures, whose positions are fixed for scripts that count columns. */
+/** These options come after the figures, so that the figures keep their columns. `verified` is last. */
 const trailingOptions = [
   ...['virtualTime', 'heartbeatMs', 'preVote', 'checkQuorum', 'entryBytesMax'],
   ...['inflightEntriesMax', 'inflightBytesMax', 'clientDelayMs', 'syncMs'],
