@@ -104,7 +104,7 @@ export const storage: readonly Exhibit[] = [
     pitfall: 23,
     title: 'a snapshot that comes late takes the state back',
     seen: 'RedisLabs/raft #49; NuRaft #407; openraft eed681d5; canonical/raft #191',
-    scenario: { ...partsTwice, seed: 66 },
+    scenario: { ...partsTwice, seed: 113 },
     edits: [
       {
         file: 'raft/snapshot.js',

@@ -119,7 +119,7 @@ export const store: readonly Exhibit[] = [
     pitfall: 49,
     title: 'a range without heartbeats is believed, although its node is behind the present',
     seen: 'etcd-io/etcd #741; deventlab/d-engine #381',
-    scenario: { ...drawScenario(86), seed: 88 },
+    scenario: { ...drawScenario(86), seed: 91 },
     edits: [
       {
         file: 'client/reads/message-reads.js',
