@@ -146,7 +146,9 @@ soak('balsa bench report has a section with the command of each example', async 
   t.regex(page, new RegExp(`\n\\| threads ended \\| 1 \\|.* \`${command}\` \\|`));
   t.regex(page, /\n!\[Terms until a node leads again\]\(plots\/reelection\.svg\)\n/);
   const plot = readFileSync(join(directory, 'plots', 'reelection.svg'), 'utf8');
-  t.regex(plot, /^<svg .*; 1 run of balsa bench reelection<\/text>\n<\/svg>\n$/s);
+  // The caption is wrapped to fit a phone.
+  const unwrapped = plot.replace(/<\/text>\n<text [^>]*>/g, ' ');
+  t.regex(unwrapped, /^<svg .*; 1 run of balsa bench reelection<\/text>\n<\/svg>\n$/s);
   t.notRegex(page + plot, /NaN|undefined/);
 });
 
