@@ -59,6 +59,7 @@ export class ElectionWatch {
   async #ask(id: string, node: Watched): Promise<void> {
     const { nowMs, add, signal } = this.#recorder;
     node.isAsked = true;
+    const { hopMs } = this.#cluster;
     const report = await this.#cluster.reports
       .report(id, ['election', {}], { timeoutMs: patienceMs, signal })
       .catch((error: unknown) => {
@@ -70,7 +71,9 @@ export class ElectionWatch {
     const events = refusalEvents(id, report.refusals, node.told ?? Infinity);
     for (const event of events) add({ at: nowMs(), ...event });
     node.told = report.refusals.at(-1)?.count ?? 0;
-    this.#tellTimer(id, node, this.#cluster.hopMs > 0 ? report.timer : undefined);
+    // If the speed has changed meanwhile, the reported times may be those of the old speed.
+    if (hopMs !== this.#cluster.hopMs) return;
+    this.#tellTimer(id, node, hopMs > 0 ? report.timer : undefined);
   }
 
   #tellTimer(id: string, node: Watched, timer: Reports['election']['timer']): void {
