@@ -86,8 +86,8 @@ export type InputRecord =
     }
   | { readonly kind: 'end'; readonly atMs: number };
 
-/** The format of the records. Input logs of another format are refused. */
-export const inputLogFormat = 9;
+/** Raise this when the records change, or what a node does with them. Other formats are rejected. */
+export const inputLogFormat = 10;
 
 export type BeginRecord = Extract<InputRecord, { kind: 'begin' }>;
 
