@@ -41,10 +41,10 @@ export class Trimming {
     const { ledger, presence, turns } = this.#scope;
     const limit = Math.min(await this.#excess(), ledger.limits.pageJobs);
     if (limit <= 0) return;
-    const oldest = await ledger.jobs({ prefix: 'failed/', limit });
-    const departures = await Promise.all(
-      ledger.counters.keysOfFailed.map((key) => ledger.read(ledger.pathOf(key))),
-    );
+    const [oldest, departures] = await Promise.all([
+      ledger.jobs({ prefix: 'failed/', limit }),
+      Promise.all(ledger.counters.keysOfFailed.map((key) => ledger.read(ledger.pathOf(key)))),
+    ]);
     const jobs = oldest.slice(0, await this.#excess());
     if (jobs.length === 0) return;
     presence.signal.throwIfAborted();
