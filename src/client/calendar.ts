@@ -27,6 +27,8 @@ export class CalendarWatch {
   readonly #calendar: () => number;
   /** The offset that the store knows, as far as this client can tell. */
   #toldMs: number;
+  /** The wall-clock time at the last check before a command. */
+  #checkedAtMs = Number.NaN;
   #telling: Promise<void> | undefined;
   #timer: Timer | undefined;
 
@@ -41,6 +43,17 @@ export class CalendarWatch {
   check(): void {
     const offsetMs = calendarOffset(this.#calendar, this.#clock);
     if (Math.abs(offsetMs - this.#toldMs) >= jumpMsMin) this.#telling = this.#tell(offsetMs);
+  }
+
+  /**
+   * As `check`, for each command of a burst. While a batch is being filled, the full check is only
+   * repeated when the wall clock has changed, because it costs more than encoding a command.
+   */
+  checkBeforeCommand(): void {
+    const calendarMs = this.#calendar();
+    if (calendarMs === this.#checkedAtMs && this.#core.writes.hasOpenBatch) return;
+    this.#checkedAtMs = calendarMs;
+    this.check();
   }
 
   /** Checks each second from now on, so that the next run knows of a jump even after a crash. */

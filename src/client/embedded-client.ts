@@ -74,6 +74,7 @@ export class EmbeddedClient extends StoreMethods implements Client {
   readonly #calendar: CalendarWatch | undefined;
   readonly #keepAlive: ClientSetup['keepAlive'];
   readonly #size: ClientSetup['size'];
+  readonly #machines = new Map<string, MachineClient>();
   #closing: Promise<void> | undefined;
 
   /** If `origin` is a client, this is a handle to it. Closing the handle leaves the other open. */
@@ -326,14 +327,39 @@ export class EmbeddedClient extends StoreMethods implements Client {
   // ── custom state machines ──
 
   machine(name: string): MachineClient {
-    const { machines, writes, reads } = this.#core;
+    return { ...this.#machine(name) };
+  }
+
+  submit(command: Value, options?: api.WriteOptions): Promise<api.SubmitResult> {
+    try {
+      return this.#machine('').submit(command, options);
+    } catch (error) {
+      return rejectSoon(error);
+    }
+  }
+
+  query(question: Value, options?: api.ReadOptions): Promise<Value> {
+    try {
+      return this.#machine('').query(question, options);
+    } catch (error) {
+      return rejectSoon(error);
+    }
+  }
+
+  #machine(name: string): MachineClient {
+    const { machines } = this.#core;
     if (!machines.includes(name)) throw noMachine(name, machines);
+    return this.#machines.get(name) ?? this.#openMachine(name);
+  }
+
+  #openMachine(name: string): MachineClient {
+    const { writes, reads } = this.#core;
     const { read, write } = this.common.options;
-    return machineClient(name, this.#core, {
+    const client = machineClient(name, this.#core, {
       check: (options) => checkOption(write, '', options),
       writeOptions: (call) => {
         // A command may look at `context.nowMs`.
-        if (!this.isClosed) this.#calendar?.check();
+        if (!this.isClosed) this.#calendar?.checkBeforeCommand();
         return call ? this.#optionsOf(call, false) : this.#usual(writes);
       },
       readOptions: (options) =>
@@ -341,14 +367,8 @@ export class EmbeddedClient extends StoreMethods implements Client {
           ? this.#usual(reads)
           : this.#optionsOf(checkOption(read, '', options), true),
     });
-  }
-
-  async submit(command: Value, options?: api.WriteOptions): Promise<api.SubmitResult> {
-    return await this.machine('').submit(command, options);
-  }
-
-  async query(question: Value, options?: api.ReadOptions): Promise<Value> {
-    return await this.machine('').query(question, options);
+    this.#machines.set(name, client);
+    return client;
   }
 
   // ── for the host of the client ──

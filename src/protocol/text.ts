@@ -128,6 +128,7 @@ export function readUtf16(bytes: Buffer, start: number, end: number): string {
  */
 export function readAscii(bytes: Buffer, view: DataView, start: number, end: number): string {
   const length = end - start;
+  if (length === 0) return '';
   if (length > 16 || start + 16 > view.byteLength) return readLatin1(bytes, start, end);
   const a = view.getUint32(start, true);
   const b = view.getUint32(start + 4, true);

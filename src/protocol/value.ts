@@ -66,6 +66,8 @@ const tagV8 = 6;
 const tagStructured = 7;
 
 const shortCharsMax = 256;
+/** The tag, the MessagePack mark and a 32-bit number. */
+const countBytesMax = 6;
 
 /** Whether a value of balsa can begin with this byte. */
 export function isValueTag(byte = 0): boolean {
@@ -93,6 +95,7 @@ export function encodeValue(
 ): number {
   if (typeof value === 'string')
     return at + value.length < end ? encodeString(value, target, at, end) : -1;
+  if (isCount(value) && at + countBytesMax <= end) return writeCount(value, target, at);
   if (isUint8Array(value)) {
     const valueEnd = copyInto(attached(value), target, at + 1, end);
     if (valueEnd >= 0) target[at] = tagBytes;
@@ -155,8 +158,10 @@ export function decodeValue(bytes: Buffer, start: number, end: number): Value {
       return readUtf16(bytes, start + 1, end);
     case tagBytes:
       return bytesOf(bytes, start + 1, end);
-    default:
-      return decodeParts(tag, new ByteReader(bytes, start + 1, end));
+    default: {
+      const count = countAt(bytes, start, end);
+      return count >= 0 ? count : decodeParts(tag, new ByteReader(bytes, start + 1, end));
+    }
   }
 }
 
@@ -170,6 +175,24 @@ export function countAt(bytes: Buffer, start: number, end: number): number {
   let count = 0;
   for (let at = start + 2; at < end; at += 1) count = 0x100 * count + (bytes[at] as number);
   return count;
+}
+
+function isCount(value: Value): value is number {
+  return typeof value === 'number' && value >>> 0 === value && !Object.is(value, -0);
+}
+
+/** The inverse of `countAt`. Writes the same bytes as `writePlain`, without setting up a writer. */
+function writeCount(count: number, target: Buffer, at: number): number {
+  target[at] = tagPlain;
+  if (count < 0x80) {
+    target[at + 1] = count;
+    return at + 2;
+  }
+  const width = count < 0x100 ? 0 : count < 0x1_0000 ? 1 : 2;
+  const end = at + 2 + (1 << width);
+  target[at + 1] = 0xcc + width;
+  for (let to = end - 1, rest = count; to > at + 1; to -= 1, rest >>>= 8) target[to] = rest & 0xff;
+  return end;
 }
 
 /** The error for stored bytes that give no value here. */

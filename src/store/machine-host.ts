@@ -55,11 +55,20 @@ interface LoggedCommand {
   readonly valueBytesMax: number;
 }
 
-/** How a command has ended. `bytes` are its encoded result, or a message, until the next command. */
+/** How a command has ended. */
 export interface CommandResult {
   readonly code: Outcome;
-  readonly bytes?: Buffer;
-  readonly thrown?: unknown;
+  /** Begins with the encoded result or error message. Valid until the next command. */
+  readonly bytes: Buffer | undefined;
+  /** The length of that result or message. */
+  readonly byteLength: number;
+  /** What `apply` has thrown. */
+  readonly thrown: unknown;
+}
+
+/** Creates a `CommandResult` whose result or message is all of `bytes`. */
+export function commandResult(code: Outcome, bytes?: Buffer, thrown?: unknown): CommandResult {
+  return { code, bytes, byteLength: bytes?.length ?? 0, thrown };
 }
 
 export class MachineHost {
@@ -105,15 +114,17 @@ export class MachineHost {
     try {
       result = this.#machine.apply(value, index, contextOf(command, logged));
     } catch (thrown) {
-      return { code: outcome.failed, bytes: messageToBytes(thrown), thrown };
+      return commandResult(outcome.failed, messageToBytes(thrown), thrown);
     }
     if (discardIfPromise(result)) {
-      return { code: outcome.resultLost, bytes: valueToBytes(storedPromiseResult) };
+      return commandResult(outcome.resultLost, valueToBytes(storedPromiseResult));
     }
     try {
-      return { code: outcome.done, bytes: resultToBytes(result, valueBytesMax) };
+      const byteLength = encodeValue(result, shortResult, 0);
+      if (byteLength < 0) return commandResult(outcome.done, longResult(result, valueBytesMax));
+      return { code: outcome.done, bytes: shortResult, byteLength, thrown: undefined };
     } catch (error) {
-      return { code: outcome.resultLost, bytes: messageToBytes(error) };
+      return commandResult(outcome.resultLost, messageToBytes(error));
     }
   }
 
@@ -292,10 +303,11 @@ export function messageToBytes(error: unknown): Buffer {
   return valueToBytes(messageOf(error).slice(0, messageMax));
 }
 
-/** Throws if it is too long. Sessions keep the message, so its words belong to the rules. */
-function resultToBytes(value: Value, valueBytesMax: number): Buffer {
-  const end = encodeValue(value, shortResult, 0);
-  if (end >= 0) return shortResult.subarray(0, end);
+/**
+ * Encodes a result that does not fit into `shortResult`, and throws if it exceeds the limit.
+ * Sessions store the error message, so every release must use the same words.
+ */
+function longResult(value: Value, valueBytesMax: number): Buffer {
   const bytesMax = Math.max(valueBytesMax, resultBytesMax);
   const limit = `at most ${bytesMax} are sent; ask for more by a query`;
   const bytes = answerToBytes(value, limit);

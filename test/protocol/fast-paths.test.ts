@@ -4,6 +4,8 @@ import test from 'ava';
 import fc from 'fast-check';
 import { checkedKeyText, keyBytes, keyText } from '../../src/api/key-range.js';
 import { codecs } from '../../src/protocol/codecs.js';
+import { ByteReader } from '../../src/protocol/encoding/byte-reader.js';
+import { readPlain } from '../../src/protocol/encoding/plain-reader.js';
 import { printOf, storedRecord, storedSuccess } from '../../src/protocol/once-record.js';
 import { utf8Of } from '../../src/protocol/text.js';
 import { countAt, decodeValue, encodeValue, valueToBytes } from '../../src/protocol/value.js';
@@ -35,10 +37,34 @@ test('a count is what the value decodes to, and nothing else is a count', (t) =>
       for (let length = 1; length < 11; length += 1) {
         const bytes = Buffer.alloc(length, 0xfe).fill(Buffer.of(tag, mark), 0, Math.min(2, length));
         const count = countOf(bytes);
-        if (count !== -1) t.is(count, decodeValue(bytes, 0, length));
+        if (count === -1) continue;
+        const reader = new ByteReader(bytes, 1, length);
+        t.deepEqual([count, length], [readPlain(reader), reader.at]);
+        t.is(decodeValue(bytes, 0, length), count);
       }
     }
   }
+});
+
+test('encodeValue writes a number as the general encoder does, and stays within its room', (t) => {
+  const edges = [0, -0, -1, 0.5, 127, 128, 255, 256, 65_535, 65_536, 2 ** 31, 2 ** 32 - 1, 2 ** 32];
+  const examples = edges.flatMap((number) => [1, 2, 3, 5, 6, 10].map((room) => [number, room]));
+  const numbers = fc.oneof(fc.nat(2 ** 32), fc.nat(2 ** 17), fc.double());
+  fc.assert(
+    fc.property(numbers, fc.nat(12), (number, room) => {
+      const expected = valueToBytes(number);
+      const target = Buffer.alloc(16, 0xee);
+
+      const end = encodeValue(number, target, 1, 1 + room);
+
+      t.is(end, expected.length <= room ? 1 + expected.length : -1);
+      t.true(target.subarray(1 + room).every((byte) => byte === 0xee));
+      if (end < 0) return;
+      t.deepEqual(target.subarray(1, end), expected);
+      t.is(decodeValue(target, 1, end), number);
+    }),
+    { ...runs, examples },
+  );
 });
 
 test('a text has the same bytes on every way, as a value and as a key', (t) => {

@@ -73,7 +73,7 @@ export class OnceUse {
   }
 
   /** What the caller of a write gets. */
-  after<Result>(write: Promise<Outcome>, resultIn: (outcome: Outcome) => Result): Promise<Result> {
+  after<End, Result>(write: Promise<End>, resultIn: (outcome: End) => Result): Promise<Result> {
     return write.then(
       (outcome) => resultIn(this.done(outcome)),
       (error) => this.failed(error),

@@ -1,8 +1,8 @@
 /**
  * From the answer to a batch back to its calls.
  *
- * A plain `set`, a `get` and a commit get their results here. All other calls get a `CommandAnswer`,
- * and know themselves what it means.
+ * A plain `set`, `get`, `submit` or `query`, and a commit, get their final results here. All other
+ * calls get a `CommandAnswer`, which they interpret themselves.
  */
 
 import { type Codec, codecs } from '../../api/codec.js';
@@ -19,6 +19,7 @@ import { type Outcome, outcome, outcomeName } from '../../protocol/outcome.js';
 import { decodeValue, type Value } from '../../protocol/value.js';
 import { machineThrew, refusedForGood, sessionExpired, storeFull } from '../failure.js';
 import type { Answer, Batch } from './batch.js';
+import { decodeResult, machineValue, submitResultOf } from './machine-answers.js';
 import { callsIn, sentCommand } from './remainder.js';
 
 export class CommandAnswer implements Answer {
@@ -83,13 +84,27 @@ export function answerWrites(batch: Batch, reader: AnswerReader): boolean {
   for (let at = 0; at < calls; at += 1) {
     if (takesRevision(reader.outcome)) revision += 1;
     const commit = batch.commits?.[at];
-    if (reader.outcome !== outcome.ok || commit?.hasMove) answerCall(batch, at, reader, revision);
-    else if (commit) resolves[at]?.(commit.successAt(reader, revision));
-    else if (codes[at] === op.set) resolves[at]?.({ succeeded: true, revision, index });
-    else resolves[at]?.(new CommandAnswer(reader, revision));
+    const isOk = reader.outcome === outcome.ok;
+    if (commit) {
+      if (isOk && !commit.hasMove) resolves[at]?.(commit.successAt(reader, revision));
+      else answerCall(batch, at, reader, revision);
+    } else if (isOk && codes[at] === op.set) resolves[at]?.({ succeeded: true, revision, index });
+    else if (reader.outcome === outcome.done && codes[at] === op.command) {
+      answerSubmit(batch, at, reader, revision);
+    } else answerCall(batch, at, reader, revision);
     reader.next();
   }
   return true;
+}
+
+/** Settles a successful `submit`, decoding its result without copying the bytes first. */
+function answerSubmit(batch: Batch, at: number, reader: AnswerReader, revision: number): void {
+  const { bytes, valueStart: start, valueEnd: end, index } = reader;
+  try {
+    batch.resolves[at]?.(decodeResult({ bytes, start, end }, index, revision));
+  } catch (error) {
+    batch.rejects[at]?.(error);
+  }
 }
 
 /** The reader stands at the first outcome of the call, and ends at its last one. */
@@ -103,6 +118,7 @@ function answerCall(batch: Batch, at: number, reader: AnswerReader, revision: nu
   }
   settle(batch, at, answer, () => {
     if (commit) return commit.resultOf(answers);
+    if (batch.codes[at] === op.command) return submitResultOf(answer);
     return batch.codes[at] === op.set ? { succeeded: true, revision, index: answer.index } : answer;
   });
 }
@@ -133,11 +149,15 @@ export function answerReads(batch: Batch, reader: AnswerReader, codec: Codec): v
   for (let at = 0; at < count; at += 1) {
     reader.next();
     const { outcome: code } = reader;
-    if (code === outcome.ok && batch.codes[at] === op.get) {
+    const isQuery = batch.codes[at] === op.query;
+    if (isQuery ? code === outcome.done : code === outcome.ok && batch.codes[at] === op.get) {
+      const { bytes, valueStart, valueEnd } = reader;
       try {
-        batch.resolves[at]?.(decodeRange(codec, reader.bytes, reader.valueStart, reader.valueEnd));
+        batch.resolves[at]?.(
+          decodeRange(isQuery ? codecs.balsa : codec, bytes, valueStart, valueEnd),
+        );
       } catch (error) {
-        batch.rejects[at]?.(unreadableAt(keyOfRead(batch, at), error));
+        batch.rejects[at]?.(isQuery ? error : unreadableAt(keyOfRead(batch, at), error));
       }
       continue;
     }
@@ -219,11 +239,6 @@ function givenUp(): RaftError {
 
 function nameOfAnother(): RaftError {
   return invalidOption('once', 'names another write', 'a number of its own for each write');
-}
-
-/** A value of a custom state machine. */
-export function machineValue(bytes: Buffer): Value {
-  return decodeValue(bytes, 0, bytes.length);
 }
 
 /** The value of a key. If it cannot be read, the error names the key. */

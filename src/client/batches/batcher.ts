@@ -116,6 +116,11 @@ export class Batcher {
     return { ...this.options, timeoutMs: this.#requests.limits.requestTimeoutMs };
   }
 
+  /** Whether calls of this tick are waiting in a batch that has not been sent. */
+  get hasOpenBatch(): boolean {
+    return this.#batch !== undefined;
+  }
+
   /** How many more calls it accepts. */
   get freeCalls(): number {
     return this.#pendingMax - this.#requests.pendingCalls + this.#sameKeys.uncounted;

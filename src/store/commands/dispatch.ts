@@ -34,6 +34,7 @@ export function doCommand(
   const { contents } = state;
   const mayExceed = contents.bytesMax < Number.POSITIVE_INFINITY || command.op === op.full;
   if (mayExceed && exceeds(command, contents)) answerFull(state, answer);
+  else if (command.op === op.command) doForMachine(state, command, index, answer);
   else if (command.op === op.set || isForKeys(command)) doForKey(state, command, answer);
   else if (isKeyedCommand(command)) doKeyedCommand(state, command, index, answer);
   else return doOther(state, command, index, answer);
@@ -68,8 +69,7 @@ function doOther(
   if (command.op === op.adopt) return adoptImport(state, command, index, answer);
   if (command.op === op.skip && command.clientId === 0) return skip(state, command, answer);
   const { contents, time } = state;
-  if (command.op === op.command) doForMachine(state, command, index, answer);
-  else if (command.op === op.register && command.clientId === 0) register(state, command, answer);
+  if (command.op === op.register && command.clientId === 0) register(state, command, answer);
   else if (command.op === op.claim) answer.push(outcome.claimed);
   else if (command.op === op.stage) answer.push(stagePart(contents, command, time.nowMs));
   else if (command.op === op.limit) setLimit(state, command, answer);

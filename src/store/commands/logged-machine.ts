@@ -22,9 +22,10 @@ export function loggedMachine(
 ): LoggedMachine | undefined {
   const host = machines.get(slot);
   if (settings.machines === undefined) return host && { host, name: host.name, version: '' };
-  const stamp = settings.machines.find(([known]) => known === slot);
+  // This runs for every command, and array destructuring would create an iterator each time.
+  const stamp = settings.machines.find((known) => known[0] === slot);
   if (stamp === undefined) return undefined;
-  const [, name, version] = stamp;
+  const { 1: name, 2: version } = stamp;
   if (host?.canReplay(version)) return { host, name, version };
   const which = slot === '' ? 'the stateMachine' : `the state machine ${describe(slot)}`;
   const [wanted, own] = [describe(version), host?.version ? describe(host.version) : 'none'];

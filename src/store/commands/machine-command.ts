@@ -18,7 +18,7 @@ import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { submitRules } from '../../protocol/custom-machine.js';
 import { outcome } from '../../protocol/outcome.js';
 import { revisionOf } from '../keys/version.js';
-import type { CommandResult } from '../machine-host.js';
+import { type CommandResult, commandResult } from '../machine-host.js';
 import type { State } from '../state.js';
 import { loggedMachine } from './logged-machine.js';
 import { keepRecord, recordOfSuccess, storedIn } from './once-command.js';
@@ -110,7 +110,8 @@ function applyAndRecord(
   const { contents, time } = state;
   batch.nextCommand();
   const result = apply(state, batch, index, answer);
-  const { code, bytes } = result;
+  const { code } = result;
+  const bytes = result.bytes?.subarray(0, result.byteLength);
   batch.nextCommand();
   if (bytes === undefined) {
     answer.push(code);
@@ -133,7 +134,7 @@ function apply(
   answer: AnswerWriter,
 ): CommandResult {
   const logged = loggedMachine(state, command.key(), index);
-  if (logged === undefined) return { code: outcome.refused };
+  if (logged === undefined) return commandResult(outcome.refused);
   const isLong = hasLongResult(command);
   const result = logged.host.do(command, {
     index,
@@ -148,10 +149,10 @@ function apply(
 function pushResult(
   { budget }: State,
   answer: AnswerWriter,
-  { code, bytes, thrown }: CommandResult,
+  { code, bytes, byteLength, thrown }: CommandResult,
 ): void {
   if (thrown !== undefined) answer.addCause(thrown);
-  answer.push(code, bytes);
+  answer.push(code, bytes, 0, byteLength);
   // Copying a KiB takes about as long as a step.
-  budget.spend(thrown === undefined ? (bytes?.length ?? 0) >>> 10 : causeSteps);
+  budget.spend(thrown === undefined ? byteLength >>> 10 : causeSteps);
 }

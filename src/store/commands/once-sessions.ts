@@ -18,7 +18,7 @@ import {
 } from '../../protocol/once-keys.js';
 import { type RecordedCommand, recordIn } from '../../protocol/once-record.js';
 import { outcome } from '../../protocol/outcome.js';
-import type { CommandResult } from '../machine-host.js';
+import { type CommandResult, commandResult } from '../machine-host.js';
 import type { State } from '../state.js';
 import { recordOfSuccess, storedIn } from './once-command.js';
 
@@ -65,9 +65,9 @@ export function firstUseInRecord(
     const result = orNothing(() => {
       const stored = codec.decode(storedIn(records, version));
       const [, code, bytes] = recordIn<RecordedCommand>(stored).result;
-      return { code, bytes: bufferOf(bytes) };
+      return commandResult(code, bufferOf(bytes));
     });
     if (result) return result;
   }
-  return { code: outcome.answeredLongAgo };
+  return commandResult(outcome.answeredLongAgo);
 }

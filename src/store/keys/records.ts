@@ -10,7 +10,7 @@
  *     history ──────────────────┘
  */
 import { copyBytes } from '../../protocol/bytes.js';
-import { type BatchReader, commandFlag } from '../../protocol/command.js';
+import { type BatchReader, commandFlag, op } from '../../protocol/command.js';
 import { type EntryReader, firstDeadlineId } from '../../protocol/entry.js';
 import { onceEnd, onceStart } from '../../protocol/once-keys.js';
 import { LeasedKeys } from '../leases/leased-keys.js';
@@ -233,9 +233,11 @@ export class Records extends KeyView<Pages> {
     let count = 0;
     while (entry.nextBatch()) {
       while (entry.nextCommand()) {
-        if (count === keys.length) continue;
-        keys[count] = hashOf(entry, entry.keyStart, entry.keyEnd);
-        count += 1;
+        const { position } = entry;
+        // The key of a custom machine's command is only the name of the machine.
+        if (position >= keys.length || entry.op === op.command) continue;
+        while (count < position) keys[count++] = 0;
+        keys[count++] = hashOf(entry, entry.keyStart, entry.keyEnd);
       }
     }
     this.#table.guessKeys(keys, count);

@@ -1,0 +1,34 @@
+/** Turns the outcome of a custom state machine's command into the result of `submit`. */
+import type { SubmitResult } from '../../api/store.js';
+import { failureOf } from '../../api/write-outcome.js';
+import type { ByteRange } from '../../protocol/bytes.js';
+import { outcome } from '../../protocol/outcome.js';
+import { decodeValue, type Value } from '../../protocol/value.js';
+import { machineThrew, resultLost } from '../failure.js';
+import type { Answer } from './batch.js';
+
+/** Returns the result of a command, or throws the error that `submit` rejects with. */
+export function submitResultOf(answer: Answer): SubmitResult {
+  const { outcome: code, index, bytes, revision, cause } = answer;
+  if (code === outcome.failed) throw machineThrew(`${machineValue(bytes)}`, cause);
+  if (code === outcome.resultLost) throw resultLost(`${machineValue(bytes)}`, revision);
+  return decodeResult({ bytes, start: 0, end: bytes.length }, index, revision);
+}
+
+/** Decodes a result. If that fails, the error says that the command was applied nevertheless. */
+export function decodeResult(encoded: ByteRange, index: number, revision: number): SubmitResult {
+  try {
+    return { index, result: decodeValue(encoded.bytes, encoded.start, encoded.end) };
+  } catch (error) {
+    throw undecodable(error, revision);
+  }
+}
+
+/** Decodes a value or an error message of a custom state machine. */
+export function machineValue(bytes: Buffer): Value {
+  return decodeValue(bytes, 0, bytes.length);
+}
+
+function undecodable(error: unknown, revision: number): unknown {
+  return failureOf(error, 'unknown', async () => ({ done: true, revision }));
+}
