@@ -78,3 +78,60 @@ test('writes wait for a check that lets the history grow by more than an eighth 
   // It has read 64 MiB.
   t.true(history.bytesWritten <= (8 + 4 + 1) * 2 ** 20, `${history.bytesWritten} bytes`);
 });
+
+/**
+ * Checks a state of 200 pieces on a node that commits 10 entries per tick of 10 ms, and returns how
+ * many pieces it has read in each tick.
+ */
+function piecesPerTick({ bytesPerTick, intervalMs = 5_000, estimate = 200, entriesPerTick = 10 }) {
+  const history = { bytesWritten: 0 };
+  const pace = new Pace(10);
+  const counts = [0];
+  const machine = {
+    *digestingInBackground() {
+      for (let piece = 1; piece <= 200; piece += 1) {
+        counts[counts.length - 1] += 1;
+        if (piece < 200) yield;
+      }
+    },
+    byteLength: estimate * nodeBounds.digestPieceBytes,
+    machines: new Map(),
+    records: { history },
+    time: { run: 'the last run' },
+  };
+  const limits = { corruptionCheck: { intervalMs, sinceMs: 0 } };
+  const raft = { currentTerm: 3 };
+  const check = new DigestCheck({ ...surroundings, limits, machine, raft }, pace);
+  const tick = (ticks) => pace.tick({ ticks, commitIndex: entriesPerTick * ticks }, true);
+  tick(10);
+  check.applied(4);
+  for (let ticks = 11; check.isRunning && ticks < 1_000; ticks += 1) {
+    counts.push(0);
+    tick(ticks);
+    history.bytesWritten += bytesPerTick;
+    pace.earn(bytesPerTick);
+    if (check.isBehind) throw new Error('the writes had to wait');
+    while (check.step());
+  }
+  return counts.slice(1);
+}
+
+test('a busy node spreads a check evenly, and ends it before the writes would wait', (t) => {
+  // 128 KiB per tick are about 100,000 writes a second, and take 32 ticks to fill the lead of 4 MiB.
+  const counts = piecesPerTick({ bytesPerTick: 2 ** 17 });
+
+  t.is(counts.length, 28);
+  t.is(Math.max(...counts), 8);
+});
+
+test('a check under a light load ends within half a second, or half an interval', (t) => {
+  t.is(piecesPerTick({ bytesPerTick: 100 }).length, 50);
+  t.is(piecesPerTick({ bytesPerTick: 100, intervalMs: 400 }).length, 20);
+});
+
+test('a state that is larger than its estimate delays a check by half a second at most', (t) => {
+  const idle = piecesPerTick({ bytesPerTick: 0, entriesPerTick: 0 }).length;
+
+  t.true(idle <= 10, 'a node without writes does not spread its check');
+  t.true(piecesPerTick({ bytesPerTick: 100, estimate: 0 }).length <= 50 + idle);
+});

@@ -24,6 +24,14 @@ const smallStateBytes = 2 ** 21;
  */
 const lead = { bytes: 2 ** 22, share: 1 / 8 } as const;
 
+/**
+ * All nodes begin a check at the same entry. If each read its state as fast as the budget allows,
+ * they would compete with the clients for the cores at the same moment. So a busy node spreads the
+ * reading evenly over this time, or over this many bytes of writes if they come sooner. The time is
+ * at most half an interval, so that spreading never makes a node miss the next check.
+ */
+const spread = { ms: 500, bytes: 0.875 * lead.bytes } as const;
+
 interface Running {
   readonly index: number;
   readonly work: Work<string | undefined>;
@@ -32,6 +40,9 @@ interface Running {
   doneBytes: number;
   /** The writes wait while `History.bytesWritten` is above this. */
   writtenBytesMax: number;
+  /** `Pace.nowMs`, `History.bytesWritten` and the size of the state when the check began. */
+  readonly start: { readonly ms: number; readonly written: number; readonly stateBytes: number };
+  readBytes: number;
 }
 
 export class DigestCheck {
@@ -76,7 +87,20 @@ export class DigestCheck {
     // The writes that have waited for a new leader do not hurry it.
     const doneBytes = this.#pace.earnedBytes + pieceBytes;
     const writtenBytesMax = this.#writtenBytes + lead.bytes;
-    this.#running = { index, work, pieceBytes: length, doneBytes, writtenBytesMax };
+    const start = {
+      ms: this.#pace.nowMs,
+      written: this.#writtenBytes,
+      stateBytes: machine.byteLength,
+    };
+    this.#running = {
+      index,
+      work,
+      pieceBytes: length,
+      doneBytes,
+      writtenBytesMax,
+      start,
+      readBytes: 0,
+    };
     this.#read(this.#running);
   }
 
@@ -85,12 +109,26 @@ export class DigestCheck {
     const running = this.#running;
     if (running === undefined) return false;
     const pace = this.#pace;
-    const isOwed = (): boolean => running.doneBytes < pace.earnedBytes || this.isBehind;
-    if (!isOwed() && !pace.hasSpare) return false;
+    const isOwed = (): boolean =>
+      this.isBehind || (running.doneBytes < pace.earnedBytes && !this.#isAhead(running));
+    const isDue = (): boolean => isOwed() || (pace.hasSpare && !this.#isAhead(running));
+    if (!isDue()) return false;
     let bytesLeft = pieceBytes;
     do bytesLeft -= this.#read(running);
     while (this.isRunning && isOwed() && bytesLeft > 0);
-    return this.isRunning && (isOwed() || pace.hasSpare);
+    return this.isRunning && isDue();
+  }
+
+  /** Whether the check has read more than its even share of the `spread`. */
+  #isAhead({ start, readBytes }: Running): boolean {
+    if (!this.#pace.isBusy) return false;
+    const intervalMs = this.#options.limits.corruptionCheck?.intervalMs ?? 0;
+    const progress = Math.max(
+      (this.#pace.nowMs - start.ms) / Math.min(spread.ms, intervalMs / 2),
+      (this.#writtenBytes - start.written) / spread.bytes,
+    );
+    // The size is only an estimate, so whatever remains at the end is read without this limit.
+    return progress < 1 && readBytes > progress * start.stateBytes;
   }
 
   get #writtenBytes(): number {
@@ -101,6 +139,7 @@ export class DigestCheck {
   #read(running: Running): number {
     const { done, value: digest } = running.work.next();
     running.doneBytes += running.pieceBytes;
+    running.readBytes += running.pieceBytes;
     running.writtenBytesMax += lead.share * running.pieceBytes;
     this.#pace.spend(running.pieceBytes, costOf.digest);
     if (done) this.#running = undefined;

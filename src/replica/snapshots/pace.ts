@@ -58,6 +58,16 @@ export class Pace {
     this.#tickMs = tickMs;
   }
 
+  /** Whether clients have been writing steadily. */
+  get isBusy(): boolean {
+    return this.#isBusy;
+  }
+
+  /** The time of the last tick. */
+  get nowMs(): number {
+    return this.#ticks * this.#tickMs;
+  }
+
   /** All that may be done now. */
   get leftBytes(): number {
     return this.#isBusy ? Math.min(this.#leftBytes, this.turnBytesMax) : this.turnBytesMax;

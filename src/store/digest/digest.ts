@@ -6,7 +6,6 @@
 import { viewOf } from '../../protocol/bytes.js';
 
 const seeds = [0x811c9dc5, 0x9e3779b9] as const;
-const primes = [0x01000193, 0x85ebca6b] as const;
 
 export function digestBytes(bytes: Uint8Array): string {
   const digest = new Digest();
@@ -27,7 +26,16 @@ export class Digest {
   bytes(bytes: Buffer, view: DataView, start: number, end: number): void {
     const whole = start + ((end - start) & ~3);
     let at = start;
-    for (; at < whole; at += 4) this.word(view.getInt32(at, true));
+    // As `word` does, but local variables stay in registers.
+    let a = this.a | 0;
+    let b = this.b | 0;
+    for (; at < whole; at += 4) {
+      const word = view.getInt32(at, true);
+      a = mixA(a, word);
+      b = mixB(b, word);
+    }
+    this.a = a;
+    this.b = b;
     for (; at < end; at += 1) this.word(bytes[at] ?? 0);
     this.word(end - start); // 'ab' + 'c' is not 'a' + 'bc'.
   }
@@ -54,13 +62,21 @@ export class Digest {
   }
 
   word(word: number): void {
-    this.a = scramble(Math.imul(this.a ^ word, primes[0]));
-    this.b = scramble(Math.imul(this.b ^ word, primes[1]) + 1);
+    this.a = mixA(this.a, word);
+    this.b = mixB(this.b, word);
   }
 
   toString(): string {
     return hex(scramble(this.a)) + hex(scramble(this.b));
   }
+}
+
+function mixA(hash: number, word: number): number {
+  return scramble(Math.imul(hash ^ word, 0x01000193));
+}
+
+function mixB(hash: number, word: number): number {
+  return scramble(Math.imul(hash ^ word, 0x85ebca6b) + 1);
 }
 
 /** The finalizer of MurmurHash3: every bit of the input moves every bit of the output. */
