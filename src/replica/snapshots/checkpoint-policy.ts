@@ -11,6 +11,8 @@ export interface CheckpointFacts {
   readonly checkpointBytes: number;
   /** Whether the cost of a replay counts. A node that is catching up would only save again. */
   readonly boundsReplay: boolean;
+  /** Whether a high write rate may postpone a snapshot. False if the user set `checkpointBytes`. */
+  readonly mayPostpone: boolean;
   /** The length of the last snapshot, and about that of the next one. */
   readonly lastBytes: number;
   readonly nextBytes: number;
@@ -41,13 +43,21 @@ interface DiskFacts {
 }
 
 /** Ticks to wait after a snapshot: if it found no room, and before one for each other reason. */
-export const pauseTicks = { failure: 50, relief: 10, measure: 100, replay: 100 } as const;
+export const pauseTicks = {
+  failure: 50,
+  relief: 10,
+  measure: 100,
+  replay: 100,
+  burst: 1_000,
+} as const;
 
 const mebi = 2 ** 20;
 /** A snapshot also has about so many bytes of recent changes. */
 export const changesBytes: number = mebi;
 /** What a replay costs, and how much of that a save is worth. One command costs 1. */
 const workOf = { entry: 12, logByte: 1 / 256, save: 2 ** 14, stateByte: 1 / 8 } as const;
+/** The write rate counts as high if the log grows by this much soon after a snapshot. */
+const burstBytesMin = 4 * mebi;
 /** From this size on, only the length of the log decides. */
 const largeStateBytes = 8 * mebi;
 /** A snapshot is not worth writing for less room on the disk than this. */
@@ -112,15 +122,34 @@ export function isWorthSavingAtClose(facts: CheckpointFacts, isSealed: boolean):
  * it is full, nothing is applied that would make a checkpoint due.
  */
 function isLogLong(facts: CheckpointFacts): boolean {
-  const { unsaved, capacity, checkpointBytes, lastBytes } = facts;
+  const { unsaved, capacity } = facts;
   if (facts.isCrowded) {
     return unsaved.bytes >= capacity.bytes / 8 || unsaved.entries >= capacity.entries / 8;
   }
   // While a snapshot is under way to a follower, a new one needs room beside it.
   if (facts.hasTransfer) return false;
-  const intervalBytes = Math.max(checkpointBytes, Math.min(2 * lastBytes, capacity.bytes / 4));
-  if (unsaved.bytes >= intervalBytes || unsaved.entries >= capacity.entries / 4) return true;
-  return ticksUntilReplaySave(facts) === 0;
+  return ticksUntilLogSave(facts) === 0;
+}
+
+/** The ticks until the log is worth a snapshot if nothing more is written. May be `Infinity`. */
+export function ticksUntilLogSave(facts: CheckpointFacts): number {
+  const { unsaved, capacity, checkpointBytes, lastBytes } = facts;
+  if (unsaved.entries >= capacity.entries / 4) return 0;
+  if (unsaved.bytes >= Math.max(checkpointBytes, capacity.bytes / 4)) return 0;
+  const isLong = unsaved.bytes >= Math.max(checkpointBytes, 2 * lastBytes);
+  return Math.max(isLong ? 0 : ticksUntilReplaySave(facts), postponedTicks(facts));
+}
+
+/**
+ * At a high write rate, frequent snapshots would take a large share of the disk's time, and each
+ * would be outdated almost immediately. So they keep a longer distance, provided that the disk has
+ * plenty of room for the longer log.
+ */
+function postponedTicks(facts: CheckpointFacts): number {
+  const { mayPostpone, unsaved, capacity, restedTicks, disk } = facts;
+  if (!mayPostpone || disk === undefined || unsaved.bytes < burstBytesMin) return 0;
+  if (disk.isScarce || disk.freeBytes < 4 * capacity.bytes) return 0;
+  return Math.max(0, pauseTicks.burst - restedTicks);
 }
 
 /**
@@ -128,7 +157,7 @@ function isLogLong(facts: CheckpointFacts): boolean {
  * all. A save costs a few syncs, however small the state is. Many entries are worth that, because
  * each has cost a sync, too. Commands in large batches are cheap, so they wait for the pause.
  */
-export function ticksUntilReplaySave(facts: CheckpointFacts): number {
+function ticksUntilReplaySave(facts: CheckpointFacts): number {
   const { unsaved, lastBytes, nextBytes, restedTicks, disk } = facts;
   // Only the last snapshot tells how large the sessions are.
   const stateBytes = Math.max(nextBytes, lastBytes - changesBytes);

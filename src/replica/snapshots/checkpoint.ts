@@ -16,7 +16,7 @@ import {
   isCheckpointDue,
   isWorthSavingAtClose,
   pauseTicks,
-  ticksUntilReplaySave,
+  ticksUntilLogSave,
   wouldRelieve,
 } from './checkpoint-policy.js';
 import type { ExportStream } from './export-stream.js';
@@ -83,7 +83,7 @@ export class Checkpoint {
     // The files that a save has replaced go at a tick, and another save may free more.
     const reliefTicks = pauseTicks.relief - this.#restedTicks;
     if (reliefTicks > 0 && this.#parts.storage.disk !== undefined) return reliefTicks;
-    return ticksUntilReplaySave(this.#facts) || Number.POSITIVE_INFINITY;
+    return ticksUntilLogSave(this.#facts) || Number.POSITIVE_INFINITY;
   }
 
   /** Whether the state is being saved or exported. */
@@ -230,6 +230,7 @@ export class Checkpoint {
       isCrowded: space.isCrowded,
       checkpointBytes: limits.checkpointBytes,
       boundsReplay: limits.boundsReplay === true && !this.#isCatchingUp,
+      mayPostpone: limits.boundsReplay === true,
       lastBytes: storage.usage.snapshotBytes,
       nextBytes: this.snapshotBytes,
       peakBytes: this.#peakBytes,

@@ -165,6 +165,13 @@ export class FaultyFileSystem implements FileSystem {
         this.#mayFail('fdatasync', file.path);
         file.sync();
       },
+      ...(file.writeBack && {
+        writeBack: (done) => {
+          this.#mayStall();
+          this.#mayFail('fdatasync', file.path);
+          file.writeBack?.(done);
+        },
+      }),
       assertInPlace: (others) => file.assertInPlace?.(others),
       [Symbol.dispose]: () => file[Symbol.dispose](),
     };

@@ -37,6 +37,12 @@ export interface OpenFile extends Disposable {
   /** The same in a thread of libuv's pool. Calls `done` at the end. */
   syncLater?(done: (error?: unknown) => void): void;
   /**
+   * Starts to write the file to the disk in the background, so that a later `sync` has little left
+   * to do. It does not replace that `sync`. Unlike `syncLater`, it lets the caller go on using the
+   * file, and close it. Calls `done` at the end, possibly before it returns.
+   */
+  writeBack?(done: (error?: unknown) => void): void;
+  /**
    * Throws `RAFT_STORAGE_LOST` unless `path` still names this file, and the `others` exist. A file
    * without a name accepts writes and syncs, but nobody will find them. Absent: it cannot happen.
    */
@@ -268,6 +274,21 @@ class NodeFile implements OpenFile {
 
   syncLater(done: (error?: unknown) => void): void {
     fs.fdatasync(this.#descriptor, (error) => done(error ?? undefined));
+  }
+
+  writeBack(done: (error?: unknown) => void): void {
+    // Linux reports a failed write once to each descriptor, so a second one hides no error from
+    // `sync`. But it keeps the name of the file on Windows, and its space after a removal.
+    const mayOpen = !platform.openFilesHoldNames && freeBytesOf(dirname(this.path)) >= scarceBytes;
+    const second = mayOpen
+      ? orNothing(() => fs.openSync(this.path, O_RDWR | O_NONBLOCK))
+      : undefined;
+    if (second === undefined) {
+      this.sync();
+      done();
+    } else {
+      fs.fdatasync(second, (error) => fs.close(second, () => done(error ?? undefined)));
+    }
   }
 
   assertInPlace(others: readonly string[]): void {

@@ -64,6 +64,7 @@ export class Fence {
       },
       sync: () => file.sync(),
       syncLater: (done) => file.syncLater?.(done),
+      ...(file.writeBack && { writeBack: (done) => file.writeBack?.(done) }),
       assertInPlace: (others) => file.assertInPlace?.([...others, this.#claimFile]),
       [Symbol.dispose]: () => file[Symbol.dispose](),
     };

@@ -120,6 +120,9 @@ export class SegmentMaker implements Disposable {
   readonly #file: OpenFile;
   #made = 0;
   #isWhole = false;
+  /** Whether the last step is still being written back, and the error if that has failed. */
+  #isWritingBack = false;
+  #failure: unknown;
 
   /**
    * `existing` writes over the file that an earlier incarnation has left, and so keeps its room.
@@ -143,6 +146,7 @@ export class SegmentMaker implements Disposable {
 
   /** Does one step; true when the segment is complete and durable. */
   step(): boolean {
+    if (this.#failure !== undefined) throw this.#failure;
     if (this.#isWhole) return true;
     if (this.#made < this.#segmentBytes) {
       const byteLength = Math.min(stepBytes, this.#segmentBytes - this.#made);
@@ -156,10 +160,23 @@ export class SegmentMaker implements Disposable {
     return true;
   }
 
-  /** The same in a node that serves. One sync of a whole segment would stop it for tens of ms. */
+  /**
+   * As `step`, for a node that is serving clients. Syncing a whole segment at once would block the
+   * node for tens of ms, so each step goes to the disk before the next one, in the background if
+   * the file system can do that.
+   */
   stepDurably(): boolean {
+    if (this.#isWritingBack) return this.#isWhole;
     if (this.step()) return true;
-    this.#file.sync();
+    if (this.#file.writeBack === undefined) {
+      this.#file.sync();
+      return false;
+    }
+    this.#isWritingBack = true;
+    this.#file.writeBack((error) => {
+      this.#isWritingBack = false;
+      this.#failure ??= error;
+    });
     return false;
   }
 

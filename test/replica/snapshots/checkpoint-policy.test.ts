@@ -4,6 +4,7 @@ import {
   type CheckpointFacts,
   isCheckpointDue,
   isWorthSavingAtClose,
+  ticksUntilLogSave,
 } from '../../../src/replica/snapshots/checkpoint-policy.js';
 
 const mib = 2 ** 20;
@@ -19,6 +20,7 @@ const calm: CheckpointFacts = {
   isCrowded: false,
   checkpointBytes: 16 * mib,
   boundsReplay: false,
+  mayPostpone: false,
   lastBytes: mib,
   nextBytes: mib,
   peakBytes: mib,
@@ -38,6 +40,8 @@ const writes = (entries: number, commands: number) => ({
 });
 const singles = { ...tiny, ...writes(2_000, 2_000), restedTicks: 1 };
 const batches = { ...tiny, ...writes(20, 20_000) };
+/** 16 MiB within two seconds, with the default options. */
+const burst = { ...tiny, ...after(16), mayPostpone: true, restedTicks: 200 };
 
 const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
   'a short log': [after(15), false],
@@ -60,6 +64,16 @@ const running: Record<string, [Partial<CheckpointFacts>, boolean]> = {
     { ...tiny, ...writes(60_000, 1_000_000), nextBytes: 8 * mib },
     false,
   ],
+  'a burst of writes': [burst, false],
+  'that burst ten seconds after the last save': [{ ...burst, restedTicks: 1_000 }, true],
+  'that burst when it fills a quarter of the log': [{ ...burst, ...after(64) }, true],
+  'that burst in a crowded log': [{ ...burst, ...after(32), isCrowded: true }, true],
+  'that burst and a stated checkpointBytes': [{ ...burst, mayPostpone: false }, true],
+  'that burst in memory': [{ ...burst, disk: undefined }, true],
+  'that burst on a small disk': [{ ...burst, disk: { ...disk, freeBytes: 900 * mib } }, true],
+  'that burst on a scarce disk': [{ ...burst, disk: { ...disk, isScarce: true } }, true],
+  'that burst and a machine of unknown size': [{ ...burst, mustMeasure: true }, true],
+  'moderate writes with the default options': [{ ...burst, ...batches }, true],
   'a long log during a transfer': [{ ...after(64), hasTransfer: true }, false],
   'a crowded log during a transfer': [{ ...after(32), hasTransfer: true, isCrowded: true }, true],
   'a crowded log that a snapshot would not relieve': [{ ...after(16), isCrowded: true }, false],
@@ -80,6 +94,12 @@ for (const [name, [facts, isDue]] of Object.entries(running)) {
     t.is(isCheckpointDue({ ...calm, ...facts }), isDue);
   });
 }
+
+test('a node that falls idle after a burst knows when its snapshot is due', (t) => {
+  t.is(ticksUntilLogSave({ ...calm, ...burst }), 800);
+  t.is(ticksUntilLogSave({ ...calm, ...burst, nextBytes: 8 * mib }), 800);
+  t.is(ticksUntilLogSave({ ...calm, ...burst, ...after(5), nextBytes: 8 * mib }), Infinity);
+});
 
 test('a closing node saves a long log, and a short one in long files', (t) => {
   const saves = (facts: Partial<CheckpointFacts>, isSealed = false): boolean =>

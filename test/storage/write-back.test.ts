@@ -1,0 +1,76 @@
+/** The next segment of a log goes to the disk in the background. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
+import { SegmentMaker } from '../../src/storage/wal/wal-segment.js';
+import { directoryOf } from '../directory.js';
+
+const mib = 2 ** 20;
+
+/** Returns a maker of a 3 MiB segment whose write-backs end when the test says so. */
+function makerOf(t) {
+  const calls = [];
+  const ends = [];
+  const open = (path, mode) => {
+    const file = nodeFileSystem.open(path, mode);
+    return {
+      path,
+      write: (bytes, at) => calls.push(at === 0 && bytes.length < mib ? 'header' : at / mib),
+      sync: () => calls.push('sync'),
+      writeBack: (done) => ends.push(done),
+      [Symbol.dispose]: () => file[Symbol.dispose](),
+    };
+  };
+  const options = { fs: { ...nodeFileSystem, open }, directory: directoryOf(t) };
+  const name = { sequence: 2, directoryId: 1 };
+  const maker = new SegmentMaker({ ...options, segmentBytes: 3 * mib }, name);
+  t.teardown(() => maker[Symbol.dispose]());
+  return { maker, calls, ends };
+}
+
+test('each step waits for the write-back before it, and only the last one syncs', (t) => {
+  const { maker, calls, ends } = makerOf(t);
+
+  for (const step of [0, 1, 2]) {
+    t.deepEqual([maker.stepDurably(), maker.stepDurably()], [false, false]);
+    t.is(calls.length, step + 1);
+    ends.shift()();
+  }
+
+  t.true(maker.stepDurably());
+  t.deepEqual(calls, [0, 1, 2, 'header', 'sync']);
+});
+
+test('a segment that is needed during a write-back is completed and synced at once', (t) => {
+  const { maker, calls } = makerOf(t);
+  maker.stepDurably();
+
+  while (!maker.step());
+
+  t.deepEqual(calls, [0, 1, 2, 'header', 'sync']);
+  t.true(maker.stepDurably());
+});
+
+test('a segment whose write-back has failed is never used', (t) => {
+  const { maker, ends } = makerOf(t);
+  maker.stepDurably();
+
+  ends.shift()(Object.assign(new Error('input/output error'), { code: 'EIO' }));
+
+  t.throws(() => maker.stepDurably(), { code: 'EIO' });
+  t.throws(() => maker.finish(), { code: 'EIO' });
+});
+
+test('a real file can be closed while it is written back', async (t) => {
+  t.timeout(30_000);
+  const path = join(directoryOf(t), 'file');
+  const file = nodeFileSystem.open(path, 'create');
+  file.write(Buffer.from('text'), 0);
+
+  const ended = new Promise((resolve) => file.writeBack(resolve));
+  file[Symbol.dispose]();
+
+  t.is(await ended, undefined);
+  t.is(readFileSync(path, 'utf8'), 'text');
+});
