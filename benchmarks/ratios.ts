@@ -28,7 +28,7 @@ const options = {
   ),
   rate: { ...settings.rate, help: 'sets a second for the tail', default: 100_000 },
   seconds: setting(
-    'time that is measured: for the calls, for each tail, and for each speed in all its rounds',
+    'time that is measured: for the calls, for the machine, for each tail, and for each speed in all its rounds',
     decimal({ min: 0.1, max: 600, default: 5 }),
   ),
   rounds: setting(
@@ -49,9 +49,13 @@ export const ratios: Benchmark = benchmark({
     '`disk` adds up the files of all nodes after the cluster has closed.',
     `\`calls\` makes one call at a time, on ${count(smallKeys)} keys. The kinds of calls take ` +
       'turns in slices of 20 ms, and a figure is the median of its slices.',
+    '`machine` submits `null` to a state machine that does nothing, with 1,024 calls in flight. ' +
+      'It takes turns with as many sets in slices of 200 ms, after a warm-up of the same length.',
     '`warmup` makes sets from the start of a cluster in memory on, while V8 optimizes its code.',
-    '`tail` makes sets at a fixed rate, and times each from when it was due. The first second ' +
-      'does not count. The reference is the same loop without a store.',
+    '`tail` makes sets at a fixed rate, and times each from when it was due. The cold start is ' +
+      'the first 3 s of a new cluster. The other rows follow a further warm-up that is as long ' +
+      'as the measurement, but at most 10 s. `no store` is the same loop without a store. The ' +
+      'last row compares a corruption check every second with none.',
     '`speed`, `failover` and `opening` take turns with the build that `--against` names, and ' +
       'show medians. Without it they have no ratio, and a report leaves them out. A failover ' +
       'follows a crash that is announced to the other nodes. An opening ' +

@@ -2,6 +2,7 @@
 
 import { count } from '../../src/format/figures.js';
 import { spreadOf } from '../../src/format/spread.js';
+import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import type { CallName } from '../jobs/calls.js';
 import { dataBytesOf } from '../jobs/keys.js';
@@ -31,6 +32,7 @@ export const parts: Readonly<Record<string, (run: Run) => Promise<Ratio[]>>> = {
   memory,
   disk,
   calls,
+  machine,
   warmup,
   tail,
   speed,
@@ -148,19 +150,37 @@ async function calls({ nodes, seconds, seed, signal, tell }: Run): Promise<Ratio
   }));
 }
 
+async function machine({ nodes, seconds, signal, tell }: Run): Promise<Ratio[]> {
+  tell(0, 'in turn');
+  const input = { nodes, keys: smallKeys, seconds };
+  const { submits, sets } = await runJob('emptyMachine', input, { signal });
+  const what = 'submits a second to an empty machine, 1,024 outstanding';
+  const reference = { what: 'sets a second', figure: sets };
+  return [{ what, unit: 'perSecond', figure: submits, reference }];
+}
+
 async function tail(run: Run): Promise<Ratio[]> {
   const { nodes, keys: many, rate, seconds, seed, signal, tell } = run;
-  const rows: Ratio[] = [];
-  for (const keys of new Set([smallKeys, many])) {
-    tell(rows.length / 2, `${count(keys)} keys`);
-    const { loop, store } = await runJob('tail', { nodes, keys, rate, seconds, seed }, { signal });
-    rows.push({
-      what: `p99 at ${count(rate)} sets/s, ${count(keys)} keys`,
-      ...{ unit: 'micros', figure: store.p99 },
-      reference: { what: 'no store', figure: Math.max(1, loop.p99) },
-    });
+  const measure = (done: number, keys: number, more: { corruptionCheckMs?: number } = {}) => {
+    tell(done / 4, `${count(keys)} keys`);
+    return runJob('tail', { nodes, keys, rate, seconds, seed, ...more }, { signal });
+  };
+  const row = (what: string, { p99 }: LatencyMicros, of: string, other: LatencyMicros): Ratio => ({
+    ...{ what: `p99 at ${count(rate)} sets/s, ${what}`, unit: 'micros', figure: p99 },
+    reference: { what: of, figure: Math.max(1, other.p99) },
+  });
+  const small = await measure(0, smallKeys);
+  const rows = [row(`${count(smallKeys)} keys`, small.store, 'no store', small.loop)];
+  if (many !== smallKeys) {
+    const large = await measure(1, many);
+    rows.push(row(`${count(many)} keys`, large.store, 'no store', large.loop));
   }
-  return rows;
+  rows.push(row('cold start', small.cold, 'after the warm-up', small.store));
+  // A single node has nothing to compare.
+  if (nodes === 1) return rows;
+  const checked = await measure(2, smallKeys, { corruptionCheckMs: 1_000 });
+  const unchecked = await measure(3, smallKeys, { corruptionCheckMs: 0 });
+  return [...rows, row('checked every second', checked.store, 'no check', unchecked.store)];
 }
 
 async function speed(run: Run): Promise<Ratio[]> {

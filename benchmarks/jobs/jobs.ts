@@ -7,9 +7,16 @@
 import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import { type CallName, type CallsInput, mapMachine, timeCalls } from './calls.js';
+import { emptyMachine } from './empty-machine.js';
 import { assertCount, fill, type KeysInput, openCluster, type PublicEntry } from './keys.js';
 import { lightLoad } from './light-load.js';
-import { type LoadInput, latenciesAtRate, noStore, setsPerSecond } from './loads.js';
+import {
+  type LoadInput,
+  latenciesAtRate,
+  noStore,
+  type RateInput,
+  setsPerSecond,
+} from './loads.js';
 import { timeOpening } from './opening.js';
 import { participate } from './participant.js';
 import { peakResidentBytes } from './peak-memory.js';
@@ -78,15 +85,21 @@ async function calls(balsa: PublicEntry, input: CallsInput & KeysInput): Promise
   return { micros: await timeCalls(cluster, input), fillMicros, peakBytes };
 }
 
-/** The same loop at a fixed rate: first without a store, then with one. */
+/** How long the latencies of a new cluster are measured, unless the whole measurement is shorter. */
+const coldSecondsMax = 3;
+
+/** The same loop at a fixed rate: without a store, on a new cluster, and after the warm-up. */
 async function tail(
   balsa: PublicEntry,
-  input: LoadInput & { readonly rate: number },
-): Promise<Record<'loop' | 'store', LatencyMicros>> {
-  const loop = await latenciesAtRate(noStore, input);
-  await using cluster = await openCluster(balsa, input);
+  { corruptionCheckMs, ...input }: RateInput & { readonly corruptionCheckMs?: number },
+): Promise<Record<'loop' | 'cold' | 'store', LatencyMicros>> {
+  const seconds = Math.min(coldSecondsMax, input.seconds);
+  const loop = await latenciesAtRate(noStore, { ...input, seconds, warmupSeconds: seconds / 3 });
+  const options = corruptionCheckMs === undefined ? {} : { corruptionCheckMs };
+  await using cluster = await openCluster(balsa, input, options);
   await fill(cluster, input);
-  return { loop, store: await latenciesAtRate(cluster, input) };
+  const cold = await latenciesAtRate(cluster, { ...input, seconds, warmupSeconds: 0 });
+  return { loop, cold, store: await latenciesAtRate(cluster, input) };
 }
 
 /** Sets a second, for each number of outstanding calls. The last figure is gets a second. */
@@ -114,6 +127,7 @@ export interface Jobs {
   readonly firstSlices: typeof firstSlices;
   readonly failovers: typeof failovers;
   readonly calls: typeof calls;
+  readonly emptyMachine: typeof emptyMachine;
   readonly tail: typeof tail;
   readonly speeds: typeof speeds;
   readonly lightLoad: typeof lightLoad;
@@ -128,6 +142,7 @@ const jobs: Jobs = {
   firstSlices,
   failovers,
   calls,
+  emptyMachine,
   tail,
   speeds,
   lightLoad,

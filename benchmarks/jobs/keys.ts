@@ -28,7 +28,7 @@ export const outstanding = 1_024;
 export function openCluster(
   balsa: PublicEntry,
   input: Omit<KeysInput, 'keys'>,
-  more: { readonly stateMachine?: URL } = {},
+  more: { readonly stateMachine?: URL; readonly corruptionCheckMs?: number } = {},
 ): Promise<Cluster> {
   const { dataDir, nodes: size = 3 } = input;
   return balsa.createCluster({

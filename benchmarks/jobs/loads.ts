@@ -32,18 +32,22 @@ export async function setsPerSecond(
   return report.operations / report.seconds;
 }
 
-/** The warm-up at a fixed rate is short, because a young cluster belongs to the tail. */
-const warmupSecondsMax = 1;
+/** V8 has optimized most of a cluster's code after this time under load. */
+const warmupSecondsMax = 10;
 /** If more calls are due, they wait for a slot, and that counts as latency. */
 const outstanding = 16_384;
 
+export interface RateInput extends LoadInput {
+  readonly rate: number;
+  /** Time before the measurement. Default: as long as the measurement, but at most 10 s. */
+  readonly warmupSeconds?: number;
+}
+
 /** Latencies of sets at a fixed rate, each from when it was due. */
-export async function latenciesAtRate(
-  store: LoadTarget,
-  { seed, seconds, keys, rate }: LoadInput & { readonly rate: number },
-): Promise<LatencyMicros> {
+export async function latenciesAtRate(store: LoadTarget, input: RateInput): Promise<LatencyMicros> {
+  const { seed, seconds, keys, rate, warmupSeconds = Math.min(warmupSecondsMax, seconds) } = input;
   const latencies = emptyLatencies();
-  let warmupCalls = Math.ceil(rate * Math.min(warmupSecondsMax, seconds));
+  let warmupCalls = Math.ceil(rate * warmupSeconds);
   await runWithoutErrors({
     ...{ store, keys, rate, outstanding, slackMs: 0, prng: new Prng(seed) },
     calls: warmupCalls + Math.ceil(rate * seconds),

@@ -31,6 +31,7 @@ import { sweep } from './sweep-section.js';
 const loads = {
   '1,024 sets': '',
   '64 sets': '--outstanding 64 --no-baseline',
+  '64 sets, threads: 1': '--outstanding 64 --threads 1 --no-baseline',
   '1,024 gets': '--read-ratio 1',
   '1,024 sets, 1 node': '--nodes 1 --no-baseline',
   '1,024 sets, 5 nodes': '--nodes 5 --no-baseline',
@@ -73,13 +74,16 @@ const costs: Section = {
     ...ratios,
     question: 'What do other calls, the warm-up, the tail and the files cost?',
     method:
-      'Calls are made one at a time, and take turns with their reference. The warm-up is the ' +
+      'Calls are made one at a time, and take turns with their reference. The empty state ' +
+      'machine does nothing, so its row shows the cost of consensus alone. The warm-up is the ' +
       'time in which V8 optimizes the code of a new cluster. The tail times each set from when ' +
-      'it was due. The files are those of all nodes, after the cluster has closed.',
+      'it was due, after 13 s of warm-up; the cold start is the first 3 s of that. Its last row ' +
+      'has `corruptionCheckMs: 1000`. The files are those of all nodes, after the cluster has closed.',
     examples: {
       calls: '--only calls',
+      'state machine': '--only machine',
       'warm-up': '--only warmup',
-      tail: '--only tail --seconds 3',
+      tail: '--only tail --seconds 10',
       files: '--only disk',
       'files, 1 node': '--only disk --nodes 1',
     },

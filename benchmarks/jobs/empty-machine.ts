@@ -1,0 +1,57 @@
+/**
+ * Measures `submit` on a state machine that does nothing. This is the cost of consensus alone, and
+ * the figure that most Raft libraries publish.
+ */
+import { stopwatch } from '../../src/lab/measure/stopwatch.js';
+import { sleep, systemClock } from '../../src/time/clock.js';
+import { type KeysInput, openCluster, outstanding, type PublicEntry, value } from './keys.js';
+
+const stateMachine = new URL(
+  `data:text/javascript,${encodeURIComponent(`export function createStateMachine() {
+    return { apply: () => null, query: () => null, snapshot: () => new Uint8Array(0), restore() {} };
+  }`)}`,
+);
+
+/** Short enough that a slow phase of the machine affects both kinds of calls. */
+const sliceMsMax = 200;
+
+/** Returns the submits and the sets per second, which take turns on one cluster. */
+export async function emptyMachine(
+  balsa: PublicEntry,
+  input: KeysInput & { readonly seconds: number },
+): Promise<{ submits: number; sets: number }> {
+  await using cluster = await openCluster(balsa, input, { stateMachine });
+  const keys = Array.from({ length: input.keys }, (_, at) => `key${at}`);
+  const calls = [
+    () => cluster.submit(null),
+    (count: number) => cluster.set(keys[count % keys.length] as string, value),
+  ];
+  // The first round only warms up the compiler.
+  await ratesOf(calls, input.seconds);
+  const [submits = 0, sets = 0] = await ratesOf(calls, input.seconds);
+  return { submits, sets };
+}
+
+type Call = (count: number) => Promise<unknown>;
+
+/** Returns the calls per second of each function, measuring each for `seconds` in total. */
+async function ratesOf(calls: readonly Call[], seconds: number): Promise<number[]> {
+  const totals = calls.map((call) => ({ call, count: 0, ms: 0 }));
+  const slices = Math.ceil((1_000 * seconds) / sliceMsMax);
+  for (let slice = 0; slice < slices; slice += 1) {
+    for (const total of totals) {
+      const elapsed = stopwatch();
+      let isOver = false;
+      const loop = async (): Promise<void> => {
+        while (!isOver) await total.call(total.count++);
+      };
+      const end = async (): Promise<void> => {
+        await sleep(systemClock, (1_000 * seconds) / slices);
+        isOver = true;
+      };
+      await Promise.all([end(), ...Array.from({ length: outstanding }, loop)]);
+      total.ms += elapsed().ms;
+    }
+  }
+  return totals.map(({ count, ms }) => (1_000 * count) / ms);
+}
