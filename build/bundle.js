@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, relative } from 'node:path';
 import { build } from 'esbuild';
+import { lessCode } from './less-code.js';
 import { noticeComment, packagesIn } from './notices.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
@@ -21,6 +22,8 @@ export const published = {
   // Modules before CommonJS: webpack warns of each `require` that it cannot follow.
   mainFields: ['module', 'main'],
   legalComments: 'eof',
+  // Node.js prints the line of an uncaught error.
+  lineLimit: 400,
   sourcemap: 'external',
   sourcesContent: false,
 };
@@ -47,7 +50,13 @@ export const bundled = new Set();
  * @param {(text: string) => string[]} alsoOf More packages whose licence a file carries.
  */
 export async function bundle(options, alsoOf = () => []) {
-  const { metafile, outputFiles } = await build({ ...options, metafile: true, write: false });
+  const plugins = [...(options.plugins ?? []), ...lessCode];
+  const { metafile, outputFiles } = await build({
+    ...options,
+    plugins,
+    metafile: true,
+    write: false,
+  });
   for (const { path, text } of outputFiles) {
     const packages = packagesIn([metafile.outputs[relative('.', path).replaceAll('\\', '/')]]);
     for (const folder of packages) bundled.add(folder);

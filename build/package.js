@@ -31,11 +31,13 @@ const programs = [
   'workers/solo',
 ];
 
-/** What the commands load with `import()`. To esbuild, these are entries too. */
+/** What the library and the commands load with `import()`. To esbuild, these are entries too. */
 const lateModules = [
   'benchmarks/cluster/virtual/user-code',
   'src/cli/chi/batch-run',
   'src/cli/chi/session',
+  'src/etcd/store',
+  'src/legacy/import/import-snapshot',
 ];
 
 /** Those with files of their own: they use little of it, or measure how long it takes to load. */
@@ -92,14 +94,11 @@ async function buildLibrary(embedded) {
   // Chunks lie in src/, too: `src/built-file.ts` counts on it.
   const chunks = { splitting: true, chunkNames: 'src/[name]-[hash]' };
   const define = { ...version, ...embedded.define };
-  // Node.js prints the line of an uncaught error.
-  const lineLimit = 400;
   const modules = { ...library, alias: comlink.module, define: version };
   const required = {
     ...library,
     ...commonJs,
     define: { ...define, ...commonJs.define },
-    lineLimit,
     sourcemap: false,
     outExtension: { '.js': '.cjs' },
   };
@@ -114,7 +113,7 @@ async function buildLibrary(embedded) {
     alias: comlink.commonJs,
   });
   const builds = [
-    { ...modules, ...shared, lineLimit, entryPoints },
+    { ...modules, ...shared, entryPoints },
     { ...modules, ...chunks, entryPoints: entriesOf('feature') },
     { ...modules, ...chunks, entryPoints: smallPrograms.map(programAt) },
     split.then((options) => ({ ...required, ...options })),

@@ -7,6 +7,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { build } from 'esbuild';
+import { lessCode } from './less-code.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
 /** @typedef {import('esbuild').Plugin} Plugin */
@@ -29,15 +30,21 @@ export function withWholeLibrary(paths) {
   };
 }
 
-/** @type {Plugin} */
+/**
+ * Makes the files require each other. A file that the source loads with `import()` is also required,
+ * at the same moment, because `import()` does not work in Jest.
+ * @type {Plugin}
+ */
 const chunksAsCommonJs = {
   name: 'chunks-as-commonjs',
-  setup({ onResolve }) {
-    onResolve({ filter: /^\.\/chunk-/ }, ({ path, kind }) => {
-      return kind === 'entry-point'
-        ? undefined
-        : { path: path.replace(/js$/, 'cjs'), external: true };
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^\.\/[\w-]+-[A-Z0-9]{8}\.js$/ }, ({ path, kind }) => {
+      if (kind === 'dynamic-import') return { path, namespace: 'late' };
+      return { path: path.replace(/js$/, 'cjs'), external: true };
     });
+    onLoad({ filter: /./, namespace: 'late' }, ({ path }) => ({
+      contents: `module.exports = require(${JSON.stringify(path)});`,
+    }));
   },
 };
 
@@ -50,7 +57,14 @@ const chunksAsCommonJs = {
 export async function splitForCommonJs(options) {
   const outdir = 'dist/chunks';
   rmSync(outdir, { recursive: true, force: true });
-  const { metafile } = await build({ ...options, outdir, sourcemap: false, metafile: true });
+  const plugins = [...(options.plugins ?? []), ...lessCode];
+  const { metafile } = await build({
+    ...options,
+    plugins,
+    outdir,
+    sourcemap: false,
+    metafile: true,
+  });
   const scripts = Object.keys(metafile.outputs).filter((path) => path.endsWith('.js'));
   const entryPoints = scripts.map((path) => ({ in: path, out: `src/${basename(path, '.js')}` }));
   return { entryPoints, plugins: [chunksAsCommonJs] };

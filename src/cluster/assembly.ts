@@ -47,7 +47,8 @@ import { deposeNode } from './lost-claim.js';
 import { ClusterMembers, type MemberNode } from './members.js';
 import type { ReportedMembership } from './membership/member-list.js';
 import { inheritanceOf } from './node-preloads.js';
-import { hostsOf, isNew, type SharedParts, serialWindowOf, specOf, threadOf } from './node-spec.js';
+import { isNew, type SharedParts, serialWindowOf, specOf } from './node-spec.js';
+import { hostsOf, startNodes, threadOf } from './node-threads.js';
 import { OnceWarning } from './once-warning.js';
 import type { ResolvedOptions } from './options.js';
 import { waitForReplay } from './replay-wait.js';
@@ -248,13 +249,16 @@ export class Assembly implements AsyncDisposable {
     );
     for (const { id } of nodes) this.networkFaults.addNode(id);
     const specs = nodes.map((node) => this.specOf(node));
-    // The threads start first, because they take longest.
     const { autostart } = this.options;
-    const starting = specs.map((spec) => this.supervisor[autostart ? 'start' : 'prepare'](spec));
     const listen = (): Promise<void> | undefined =>
       this.#gateway?.start(this.#data?.clusterId ?? '', inheritance);
     const isNeeded = this.#gateway?.isNeededAtOnce;
-    await Promise.all([...connecting, ...starting, isNeeded && listen()]);
+    const starting = startNodes(this.options, worker, () => [
+      // The nodes start first, because they take longest.
+      ...specs.map((spec) => this.supervisor[autostart ? 'start' : 'prepare'](spec)),
+      isNeeded && listen(),
+    ]);
+    await Promise.all([...connecting, ...starting]);
     if (autostart) await this.#catchUp();
     this.#gateway?.noteDone('replay');
     await this.#data?.showPaths();

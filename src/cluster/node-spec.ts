@@ -1,16 +1,12 @@
 /** What the thread of each node is started with, from the options of the cluster. */
 
-import { existsSync, statSync } from 'node:fs';
-import type { StartActor } from '../actor/behavior.js';
-import { type Host, HostThread, hostHere, importHere } from '../actor/host.js';
+import { statSync } from 'node:fs';
+import type { Host } from '../actor/host.js';
 import type { ChildSpec } from '../actor/supervisor/child-spec.js';
 import type { Inheritance } from '../actor/supervisor/preloads.js';
-import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { builtFile } from '../built-file.js';
 import { packError } from '../errors.js';
 import { isAbsentMachine } from '../replica/node/absent-machine.js';
 import type { NodeRecord } from '../replica/node/node.js';
-import { loadNode, scriptPath } from '../replica/node/node-script.js';
 import type { NodeStorage } from '../replica/node/node-storage.js';
 import type { InitialLimits } from '../storage/descriptions.js';
 import { calendarMs } from '../time/clock.js';
@@ -23,44 +19,10 @@ import type { ClusterMembers, MemberNode } from './members.js';
 import { limitsBySize } from './memory-limit.js';
 import type { ResolvedOptions } from './options.js';
 import { threadLimits } from './reservation.js';
-import { threadText } from './thread-text.js';
-
-/** The thread of a node. It is CommonJS, because the loader of modules takes long to start. */
-const threadFile = 'workers/replica-start.cjs';
-
-/** A bundled program may lack the thread's files. Then the thread starts from their text. */
-export function threadOf({ worker }: ResolvedOptions): URL {
-  if (worker !== undefined) return new URL(worker);
-  const file = builtFile(threadFile);
-  const text = existsSync(file) && existsSync(scriptPath()) ? undefined : threadText('node');
-  return text === undefined ? file : new URL(`data:text/javascript,${encodeURIComponent(text)}`);
-}
 
 /** Whether all nodes start empty and at the same time. */
 export function isNew({ autostart, dataDir }: ResolvedOptions): boolean {
   return autostart && dataDir === undefined;
-}
-
-/** The hosts of the nodes, in turn. If there are none, each node has its own thread. */
-export function hostsOf(
-  { threads, nodes }: ResolvedOptions,
-  worker: URL,
-  { loop }: Supervisor,
-): readonly Host[] {
-  if (threads === nodes.length) return [];
-  if (threads === 0) return [hostHere(loop, () => loadHere(worker))];
-  return Array.from({ length: threads }, (_, index) => new HostThread(worker, loop.space, index));
-}
-
-/** All nodes in this thread share their code. */
-let startNode: StartActor<never> | undefined;
-
-async function loadHere({ href }: URL): Promise<StartActor<never>> {
-  if (href !== builtFile(threadFile).href) {
-    return (await importHere<{ startHere: StartActor<never> }>(`${href}#here`)).startHere;
-  }
-  startNode ??= loadNode(importHere).startNode;
-  return startNode;
 }
 
 /** Bytes of entries that a replica applies in one turn before it looks at its mailbox again. */

@@ -20,6 +20,7 @@ import {
   text,
   whole,
 } from '../options/options.js';
+import { randomHex } from '../runtime/builtins.js';
 import type { SyncPolicy } from '../storage/index.js';
 import { storeBytesDefault } from '../store/capacity.js';
 import { defaultHistoryLimits as history } from '../store/keys/history.js';
@@ -135,7 +136,7 @@ export interface ClusterOptions {
   /**
    * Log bytes after which a node takes a snapshot and trims its log. Default 16 MiB. A large state
    * on disk is saved less often, and one in memory more often. If you do not set it, a small state
-   * is saved sooner, so that a start has little to replay.
+   * is saved sooner, so that a start has little to replay, and a high write rate postpones snapshots.
    */
   readonly checkpointBytes?: number;
   /**
@@ -506,6 +507,5 @@ export function checkFolderName(option: string, name: string): void {
 
 /** Only the seed of a run comes from outside; all other random values follow from it. */
 function randomSeed(): number {
-  const [seed = 0] = crypto.getRandomValues(new Uint32Array(1));
-  return seed;
+  return Number.parseInt(randomHex(4), 16);
 }

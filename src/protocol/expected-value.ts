@@ -4,6 +4,7 @@
  * A value may fill half of a batch. If the new and the expected one do not fit into a batch
  * together, the command has the SHA-256 hash of the expected one in its place.
  */
+import { nodeCrypto } from '../runtime/builtins.js';
 import { isSameValue, presentBytesOf } from './value.js';
 
 /** What a `cas` says about the value that it expects. */
@@ -21,17 +22,13 @@ export function isExpected(stored: Uint8Array, expected: ExpectedValue): boolean
   return hashOf(isOfBalsa ? presentBytesOf(stored) : stored).equals(bytes);
 }
 
-/** An import would load the module at the start of every thread, and few of them need it. */
-let crypto: typeof import('node:crypto') | undefined;
-
 export function hashOf(bytes: Uint8Array): Buffer {
   return Buffer.from(hashTextOf(bytes), 'latin1');
 }
 
 /** The hash with a character for each byte. A buffer of its own would cost as much as the hashing. */
 export function hashTextOf(bytes: Uint8Array): string {
-  crypto ??= process.getBuiltinModule('node:crypto');
-  const { hash, createHash } = crypto;
+  const { hash, createHash } = nodeCrypto();
   // `hash` takes half the time. Older versions of Bun and Deno lack it.
   return hash?.('sha256', bytes, 'binary') ?? createHash('sha256').update(bytes).digest('binary');
 }

@@ -1,11 +1,10 @@
 /** The sockets of this machine, at paths of any length. On Windows they are named pipes. */
-import { createHash, randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
-import { connect as connectTo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 import { orNothing } from '../errors.js';
+import { nodeCrypto, nodeNet, randomHex } from '../runtime/builtins.js';
 import { DenoServer } from '../runtime/deno-server.js';
 import { leaksListeners } from '../runtime/engine.js';
 import { platform } from '../runtime/platform.js';
@@ -41,7 +40,7 @@ export async function listen(
   const server =
     leaksListeners && platform.hasSocketFiles
       ? new DenoServer(onConnection)
-      : createServer(onConnection);
+      : nodeNet().createServer(onConnection);
   const failure = new Promise<Error>((resolve) => server.on('error', resolve));
   if (!keepsAlive) server.unref();
   at(draft, (address) => server.listen({ path: address, backlog, exclusive: true }));
@@ -73,7 +72,9 @@ export function removeWithThread(path: string): Disposable | undefined {
   const name = basename(path);
   const shortcut = shortcutTo(dirname(path), addressBytesMax - 1 - name.length);
   const address = `${shortcut.path}/${name}`;
-  const server = createServer().on('error', () => {});
+  const server = nodeNet()
+    .createServer()
+    .on('error', () => {});
   const unbind = (): void => {
     server.close();
     shortcut[Symbol.dispose]();
@@ -86,12 +87,14 @@ export function removeWithThread(path: string): Disposable | undefined {
 
 /** `NAME.RANDOM`. */
 function draftOf(path: string): string {
-  return `${path}.${randomBytes(3).toString('hex')}`;
+  return `${path}.${randomHex(3)}`;
 }
 
 export async function connect(path: string, onread?: Reading): Promise<Connection> {
   const hasPipes = !platform.hasSocketFiles;
-  const socket = at(path, (address) => connectTo({ path: address, ...(onread && { onread }) }));
+  const socket = at(path, (address) =>
+    nodeNet().connect({ path: address, ...(onread && { onread }) }),
+  );
   socket.on('error', () => {});
   // The event of an error needs `nextTick`, which may be a fake.
   let isConnected = false;
@@ -123,7 +126,9 @@ export async function connect(path: string, onread?: Reading): Promise<Connectio
 function at<T>(path: string, use: (address: string) => T): T {
   const [folder, name] = [dirname(path), basename(path)];
   if (!platform.hasSocketFiles) {
-    const hash = createHash('sha256').update(fs.realpathSync.native(dirname(folder)));
+    const hash = nodeCrypto()
+      .createHash('sha256')
+      .update(fs.realpathSync.native(dirname(folder)));
     return use(`\\\\.\\pipe\\balsa-${hash.digest('hex')}${basename(folder)}-${name}`);
   }
   if (Buffer.byteLength(path) <= addressBytesMax) return use(path);
@@ -137,7 +142,7 @@ function shortcutTo(folder: string, bytesMax: number): Disposable & { readonly p
     const file = fs.openSync(folder, 'r');
     return { path: `/proc/self/fd/${file}`, [Symbol.dispose]: () => fs.closeSync(file) };
   }
-  const name = `balsa-${randomBytes(8).toString('hex')}`;
+  const name = `balsa-${randomHex(8)}`;
   const fits = Buffer.byteLength(join(tmpdir(), name)) <= bytesMax;
   const path = join(fits ? tmpdir() : '/tmp', name);
   fs.symlinkSync(fs.realpathSync.native(folder), path);

@@ -1,5 +1,5 @@
 /** The operating system of this process. */
-import { randomBytes } from 'node:crypto';
+import { randomHex } from '../runtime/builtins.js';
 import { atExit } from '../runtime/exit.js';
 import { platform } from '../runtime/platform.js';
 import { limitClock } from '../time/clock.js';
@@ -12,7 +12,10 @@ import type { System } from './system.js';
 export const nodeSystem: System = {
   clock: limitClock,
   files: nodeFiles,
-  hasSocketFiles: platform.hasSocketFiles,
+  // A getter has no side effect, so the bundle of a node can leave this object out.
+  get hasSocketFiles(): boolean {
+    return platform.hasSocketFiles;
+  },
   listen,
   connect,
   watch,
@@ -22,5 +25,5 @@ export const nodeSystem: System = {
   isRunning,
   diskOf,
   lockFile,
-  randomHex: (byteCount) => randomBytes(byteCount).toString('hex'),
+  randomHex,
 };

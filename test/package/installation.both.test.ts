@@ -142,3 +142,13 @@ soak('balsa installs from the archive of npm pack, and runs the demonstration', 
 
   await checkInstallation(t, cwd, said);
 });
+
+test('the main entry loads neither the etcd client nor the code that applies commands', (t) => {
+  for (const entry of ['index.js', 'index.cjs']) {
+    const chunks = readFileSync(join(root, 'lib/src', entry), 'utf8').match(/chunk-\w+\.c?js/g);
+    const sources = chunks.flatMap((name) => sourcesOf(`src/${name}`)).join();
+
+    t.regex(sources, /src\/open-store\./);
+    t.notRegex(sources, /src\/(?:etcd\/store|store\/state-machine)\./);
+  }
+});

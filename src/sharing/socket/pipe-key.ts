@@ -8,9 +8,9 @@
  * Each gateway makes new secrets, and only after it has the pipe. A client reads them only after it
  * has connected. So what it tells to a stranger's pipe is the secret of a gateway that has ended.
  */
-import { timingSafeEqual } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { orNothing, RaftError } from '../../errors.js';
+import { nodeCrypto } from '../../runtime/builtins.js';
 import { hostName, type SocketFolder } from './socket-folder.js';
 
 /** It goes with the drafts of the gateway's socket. */
@@ -67,7 +67,7 @@ export class PipeGuard {
 
 export function isSecret(said: unknown, secret: string): boolean {
   const [one, other] = [Buffer.from(typeof said === 'string' ? said : ''), Buffer.from(secret)];
-  return one.length === other.length && timingSafeEqual(one, other);
+  return one.length === other.length && nodeCrypto().timingSafeEqual(one, other);
 }
 
 /** The error of a client whose host has not shown that it can read the directory. */

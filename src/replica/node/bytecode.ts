@@ -1,0 +1,82 @@
+/**
+ * Reads and writes the file in which `balsa compile` saves the V8 bytecode of a node's script.
+ * Bytecode fits only one version of Node.js, so the package ships none.
+ *
+ *     | u32 checksum of script and bytecode | bytecode |
+ *
+ * The checksum is needed because V8 compares only the length of the script, and damaged bytecode
+ * can crash the process.
+ */
+import * as fs from 'node:fs';
+// Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
+import { constants } from 'node:fs';
+import { crc32 } from 'node:zlib';
+import { isNodeJs } from '../../runtime/engine.js';
+import { platform } from '../../runtime/platform.js';
+import { whenFreeSync } from '../../system/held-files.js';
+
+const checksumBytes = 4;
+
+/** Returns the bytecode for this source of the script, or `undefined` if there is none to use. */
+export function readBytecode(filename: string, source: Buffer): Buffer | undefined {
+  if (!mayUseBytecode()) return undefined;
+  let descriptor: number | undefined;
+  try {
+    // Opening a FIFO would otherwise block.
+    descriptor = fs.openSync(bytecodePath(filename), constants.O_RDONLY | constants.O_NONBLOCK);
+    if (!isTrusted(fs.fstatSync(descriptor), fs.statSync(filename))) return undefined;
+    return unpackBytecode(fs.readFileSync(descriptor), source);
+  } catch {
+    // Without the file, the start only takes longer.
+    return undefined;
+  } finally {
+    if (descriptor !== undefined) fs.closeSync(descriptor);
+  }
+}
+
+/** Saves bytecode beside the script, and returns the path of the file. */
+export function saveBytecode(filename: string, source: Buffer, bytecode: Buffer): string {
+  const path = bytecodePath(filename);
+  const partPath = `${path}.${process.pid}`;
+  try {
+    fs.rmSync(partPath, { force: true });
+    fs.writeFileSync(partPath, packBytecode(bytecode, source), { mode: 0o644, flag: 'wx' });
+    whenFreeSync(() => fs.renameSync(partPath, path));
+  } finally {
+    fs.rmSync(partPath, { force: true });
+  }
+  return path;
+}
+
+/**
+ * Bytecode runs with all rights of the process, and anybody can compute its checksum. So it is only
+ * trusted if everybody who could have written it could also have changed the script or the process.
+ */
+function isTrusted(file: fs.Stats, script: fs.Stats): boolean {
+  const hasTrustedOwner = [0, script.uid, process.geteuid?.()].includes(file.uid);
+  const scriptWriters = script.mode & (file.gid === script.gid ? 0o022 : 0o002);
+  return file.isFile() && hasTrustedOwner && (file.mode & 0o022 & ~scriptWriters) === 0;
+}
+
+export function mayUseBytecode(): boolean {
+  // Bun and Deno give themselves the version of a Node.js, whose bytecode does not fit them.
+  return isNodeJs && !process.env['BALSA_NO_BYTECODE'];
+}
+
+/** Puts the checksum in front of the bytecode. */
+export function packBytecode(bytecode: Buffer, source: Buffer): Buffer {
+  const checksum = Buffer.alloc(checksumBytes);
+  checksum.writeUInt32LE(crc32(bytecode, crc32(source)));
+  return Buffer.concat([checksum, bytecode]);
+}
+
+/** Returns the bytecode, or `undefined` if it is damaged or belongs to another source. */
+export function unpackBytecode(packed: Buffer, source: Buffer): Buffer | undefined {
+  if (packed.length <= checksumBytes) return undefined;
+  const bytecode = packed.subarray(checksumBytes);
+  return packed.readUInt32LE() === crc32(bytecode, crc32(source)) ? bytecode : undefined;
+}
+
+export function bytecodePath(filename: string): string {
+  return `${filename}.${process.version}-${platform.name}-${process.arch}.bytecode`;
+}
