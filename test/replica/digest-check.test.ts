@@ -83,7 +83,14 @@ test('writes wait for a check that lets the history grow by more than an eighth 
  * Checks a state of 200 pieces on a node that commits 10 entries per tick of 10 ms, and returns how
  * many pieces it has read in each tick.
  */
-function piecesPerTick({ bytesPerTick, intervalMs = 5_000, estimate = 200, entriesPerTick = 10 }) {
+function piecesPerTick({
+  bytesPerTick,
+  intervalMs = 5_000,
+  estimate = 200,
+  entriesPerTick = 10,
+  historyShare = 1,
+  machines = new Map(),
+}) {
   const history = { bytesWritten: 0 };
   const pace = new Pace(10);
   const counts = [0];
@@ -95,7 +102,7 @@ function piecesPerTick({ bytesPerTick, intervalMs = 5_000, estimate = 200, entri
       }
     },
     byteLength: estimate * nodeBounds.digestPieceBytes,
-    machines: new Map(),
+    machines,
     records: { history },
     time: { run: 'the last run' },
   };
@@ -108,7 +115,7 @@ function piecesPerTick({ bytesPerTick, intervalMs = 5_000, estimate = 200, entri
   for (let ticks = 11; check.isRunning && ticks < 1_000; ticks += 1) {
     counts.push(0);
     tick(ticks);
-    history.bytesWritten += bytesPerTick;
+    history.bytesWritten += historyShare * bytesPerTick;
     pace.earn(bytesPerTick);
     if (check.isBehind) throw new Error('the writes had to wait');
     while (check.step());
@@ -134,4 +141,12 @@ test('a state that is larger than its estimate delays a check by half a second a
 
   t.true(idle <= 10, 'a node without writes does not spread its check');
   t.true(piecesPerTick({ bytesPerTick: 100, estimate: 0 }).length <= 50 + idle);
+});
+
+test('a check is not spread if a snapshot of a custom machine could cancel it', (t) => {
+  const machines = new Map([['', {}]]);
+  // With a custom machine, a piece has 256 KiB, and these writes pay for 32 of them per tick.
+  const load = { bytesPerTick: 2 ** 20, historyShare: 0, estimate: 200 * 32, machines };
+
+  t.true(piecesPerTick(load).length <= 7);
 });

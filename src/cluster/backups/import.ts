@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { isRaftError, RaftError } from '../../errors.js';
-import type { ImportedSnapshot } from '../../legacy/import/import-snapshot.js';
+import { type ImportedSnapshot, importState } from '../../legacy/import/import-snapshot.js';
 import { checkOption, checkOptions, text, whole } from '../../options/options.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
 import { commandRoomOf } from '../../store/capacity.js';
@@ -42,8 +42,6 @@ export async function importSnapshot(
   const isTight = cluster.memoryLimit !== undefined || isLimited();
   const commandRoomBytes = commandRoomOf(snapshotBytesMax, { isTight });
   const limits = { snapshotBytesMax, commandRoomBytes, valueBytesMax, timeoutMs, signal };
-  // An import needs the code of the whole store, which this thread otherwise never has to parse.
-  const { importState } = await import('../../legacy/import/import-snapshot.js');
   const index = await importState({ machines, parts: backup.parts() }, { client, ...limits });
   return { index, byteLength: backup.byteLength };
 }

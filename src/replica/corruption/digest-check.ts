@@ -121,7 +121,8 @@ export class DigestCheck {
 
   /** Whether the check has read more than its even share of the `spread`. */
   #isAhead({ start, readBytes }: Running): boolean {
-    if (!this.#pace.isBusy) return false;
+    // A snapshot cancels the checksum of a custom machine, so that check has to end quickly.
+    if (!this.#pace.isBusy || this.#options.machine.machines.size > 0) return false;
     const intervalMs = this.#options.limits.corruptionCheck?.intervalMs ?? 0;
     const progress = Math.max(
       (this.#pace.nowMs - start.ms) / Math.min(spread.ms, intervalMs / 2),
