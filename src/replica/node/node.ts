@@ -50,7 +50,7 @@ import {
 } from './node-storage.js';
 import { packRefusal, RefusedNode, type StorageNotice } from './refused-node.js';
 import { RevisionTimeline } from './revision-timeline.js';
-import { stoppingMsMax } from './saving-limit.js';
+import { filesFreed, stoppingMsMax } from './saving-limit.js';
 import { Timekeeper } from './timekeeper.js';
 import { TurnMeter } from './turn-meter.js';
 import { WriteLatency } from './write-latency.js';
@@ -366,6 +366,7 @@ class Node implements Behavior {
       this.#booted.replica.close();
       this.#booted.inputLog?.end();
       await this.#opened.queue?.flush();
+      await filesFreed();
     } catch (error) {
       if (this.#isAbandoned) return;
       // Files may have been removed since the last write. Somebody must hear of it.

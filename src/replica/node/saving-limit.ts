@@ -1,4 +1,6 @@
-/** How long a node that closes may take to save its state. */
+/** How long a node that closes may take to save its state, and to free the files it has removed. */
+import { backgroundCloses } from '../../system/background-close.js';
+import { systemClock } from '../../time/clock.js';
 
 /** For a node that is being stopped. Others may wait for their turn. */
 export const stoppingMsMax = 250;
@@ -6,6 +8,19 @@ export const stoppingMsMax = 250;
 export const savingMsMax = 4_000;
 /** After so long, the pace tells whether they will be in time. */
 export const trialMs = 500;
+
+/** Together with `stoppingMsMax`, this stays below the second that a node has for its shutdown. */
+const freeingMsMax = 500;
+
+/** Resolves when the removed files of this thread are closed, or after `freeingMsMax`. */
+export async function filesFreed(): Promise<void> {
+  let giveUp = (): void => {};
+  const timeout = new Promise<void>((resolve) => {
+    giveUp = resolve;
+  });
+  using _timer = systemClock.setTimer(freeingMsMax, giveUp);
+  await Promise.race([backgroundCloses(), timeout]);
+}
 
 /** A snapshot that is not finished is worth nothing. So one that will be late is given up early. */
 export class SavingLimit {

@@ -4,10 +4,11 @@
  *
  * A file is opened before its name is removed, and shortened afterwards.
  */
-import { close, closeSync, constants, fstatSync, ftruncate, openSync, readdirSync } from 'node:fs';
+import { closeSync, constants, fstatSync, ftruncate, openSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { orNothing } from '../../errors.js';
 import { platform } from '../../runtime/platform.js';
+import { closeInBackground } from '../../system/background-close.js';
 import { sleep, systemClock } from '../../time/clock.js';
 
 /** The most that one step frees. It holds up a sync for a few ms. */
@@ -99,7 +100,7 @@ export class GradualRemoval {
     const isShorter =
       hasRest && (await new Promise((done) => ftruncate(descriptor, byteLength, done))) === null;
     if (isShorter && !this.#isHurried) this.#files.unshift(file);
-    else await new Promise((done) => close(descriptor, done));
+    else await closeInBackground(descriptor);
   }
 }
 

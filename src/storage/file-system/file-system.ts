@@ -12,6 +12,7 @@ import { constants } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { orNothing } from '../../errors.js';
 import { platform } from '../../runtime/platform.js';
+import { closeInBackground } from '../../system/background-close.js';
 import { syncFolder } from '../../system/folder-sync.js';
 import {
   createWhenFree,
@@ -164,7 +165,7 @@ function removeFile(path: string): void {
   try {
     fs.unlinkSync(path);
   } finally {
-    if (file !== undefined) fs.close(file, () => {});
+    if (file !== undefined) void closeInBackground(file);
   }
 }
 
@@ -287,7 +288,11 @@ class NodeFile implements OpenFile {
       this.sync();
       done();
     } else {
-      fs.fdatasync(second, (error) => fs.close(second, () => done(error ?? undefined)));
+      fs.fdatasync(second, (error) => {
+        // If the thread ends before this, Node.js closes the descriptor.
+        orNothing(() => fs.closeSync(second));
+        done(error ?? undefined);
+      });
     }
   }
 
