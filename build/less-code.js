@@ -58,7 +58,7 @@ async function shorten(path) {
     return `import ${helperNames} from 'using-helpers';${copy.replace(/.+/g, '')}`;
   });
   // The bundlers of users need these comments.
-  if (source.includes('webpackIgnore')) return source;
+  if (source.includes('/* webpack')) return source;
   // esbuild drops comments only together with the whitespace. The bundle is indented again.
   const map = inlineMap(readFileSync(`${path}.map`, 'utf8'));
   const mapped = source.replace(/^\/\/# sourceMappingURL=.*$/m, map);

@@ -37,7 +37,6 @@ const lateModules = [
   'src/cli/chi/batch-run',
   'src/cli/chi/session',
   'src/etcd/store',
-  'src/legacy/import/import-snapshot',
 ];
 
 /** Those with files of their own: they use little of it, or measure how long it takes to load. */

@@ -98,7 +98,8 @@ async function openEtcd(url: string, options: EtcdOptions | undefined): Promise<
   // The options are read before the first `await`, because the caller may change them afterwards.
   const addresses = membersOfUrl(url);
   const resolved = resolveEtcdOptions(options);
-  const { connectToEtcd } = await import('./etcd/store.js');
+  // The comment makes webpack keep the client in the main file, which may be deployed alone.
+  const { connectToEtcd } = await import(/* webpackMode: "eager" */ './etcd/store.js');
   return await connectToEtcd(addresses, resolved);
 }
 

@@ -248,14 +248,13 @@ export class Assembly implements AsyncDisposable {
       nodes.slice(at + 1).map((peer) => this.supervisor.connect(node.actor, peer.actor)),
     );
     for (const { id } of nodes) this.networkFaults.addNode(id);
-    const specs = nodes.map((node) => this.specOf(node));
     const { autostart } = this.options;
     const listen = (): Promise<void> | undefined =>
       this.#gateway?.start(this.#data?.clusterId ?? '', inheritance);
     const isNeeded = this.#gateway?.isNeededAtOnce;
     const starting = startNodes(this.options, worker, () => [
       // The nodes start first, because they take longest.
-      ...specs.map((spec) => this.supervisor[autostart ? 'start' : 'prepare'](spec)),
+      ...nodes.map((node) => this.supervisor[autostart ? 'start' : 'prepare'](this.specOf(node))),
       isNeeded && listen(),
     ]);
     await Promise.all([...connecting, ...starting]);

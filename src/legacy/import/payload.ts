@@ -6,10 +6,15 @@ import { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, op } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { EncodedValue } from '../../protocol/value.js';
+import { storeBounds } from '../../store/bounds.js';
+import { Contents } from '../../store/contents.js';
 import { isOfCommand, isRecordKey } from '../../store/keys/once-usage.js';
 import { valueBytesOf, valueStartOf } from '../../store/keys/version.js';
-import { MachineHost } from '../../store/machine-host.js';
-import { StateMachine } from '../../store/state-machine.js';
+import { MachineHost, type Machines } from '../../store/machine-host.js';
+import { Pages, reserveStoreMemory } from '../../store/memory/memory.js';
+import { storeLimitsOf } from '../../store/settings.js';
+import { snapshotReaderOf } from '../../store/snapshot/state-snapshot.js';
+import { StoreTime } from '../../store/store-time.js';
 import { calendarMs, nextTurn } from '../../time/clock.js';
 
 /** An export whose checksums are right. */
@@ -48,18 +53,11 @@ export async function payloadOf(state: ExportedState, check: () => void): Promis
     });
     return [slot, host] as const;
   });
-  const store = new StateMachine({}, { machines: new Map(hosts) });
-  const reader = store.restore();
-  for (const part of state.parts) {
-    reader.write(part);
-    await nextTurn();
-    check();
-  }
-  reader.finish();
+  const { contents, time } = await readState(state.parts, new Map(hosts), check);
   const batches = [...batchesOf(commands)];
   let commandBytes = 0;
-  for (const ofCommands of store.records.once.commandBytes > 0 ? [false, true] : [false]) {
-    for (const batch of batchesOf(setsOf(store, { ofCommands }))) {
+  for (const ofCommands of contents.records.once.commandBytes > 0 ? [false, true] : [false]) {
+    for (const batch of batchesOf(setsOf(contents, time, { ofCommands }))) {
       batches.push(batch);
       if (ofCommands) commandBytes += batch.length;
       await nextTurn();
@@ -68,6 +66,31 @@ export async function payloadOf(state: ExportedState, check: () => void): Promis
   }
   const machineBytes = commands.reduce((sum, { value }) => sum + value.length, 0);
   return { batches, machineBytes, commandBytes };
+}
+
+/**
+ * Reads the snapshot of an export. This avoids `StateMachine`, which would add the code of all
+ * commands to what every program parses at startup.
+ */
+async function readState(
+  parts: Iterable<Uint8Array>,
+  machines: Machines,
+  check: () => void,
+): Promise<{ contents: Contents; time: StoreTime }> {
+  const settings = storeLimitsOf();
+  const contents = new Contents(new Pages(reserveStoreMemory()), settings.keysMax, storeBounds);
+  let time = new StoreTime();
+  const empty = { settings, contents, machines, bounds: storeBounds };
+  const reader = snapshotReaderOf(empty, (restored) => {
+    time = restored.time;
+  });
+  for (const part of parts) {
+    reader.write(part);
+    await nextTurn();
+    check();
+  }
+  reader.finish();
+  return { contents, time };
 }
 
 /** Stands in for a custom machine, whose module only the nodes load. */
@@ -81,7 +104,8 @@ function capturingHost(restore: (state: Uint8Array, version?: string) => void): 
  * of threads are left out: these threads are gone.
  */
 function* setsOf(
-  { records, leases, time }: StateMachine,
+  { records, leases }: Contents,
+  time: StoreTime,
   { ofCommands }: { readonly ofCommands: boolean },
 ): Generator<Command> {
   const nowMs = time.run === undefined ? time.nowMs : time.atCalendar(calendarMs());

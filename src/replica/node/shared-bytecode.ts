@@ -4,7 +4,9 @@
  * memory. That bytecode covers only the top level of the script, but it spares each thread from
  * parsing the rest.
  *
- *     | i32 length, 0 until it is ready, or -1 | checksum and bytecode, as in `bytecode.ts` |
+ *     | i32 length | checksum and bytecode, as in `bytecode.ts` |
+ *
+ * The length is 0 while the script is being compiled, and -1 if that has failed.
  */
 import { existsSync, statSync } from 'node:fs';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';

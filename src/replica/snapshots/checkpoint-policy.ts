@@ -142,7 +142,7 @@ export function ticksUntilLogSave(facts: CheckpointFacts): number {
 
 /**
  * At a high write rate, frequent snapshots would take a large share of the disk's time, and each
- * would be outdated almost immediately. So they keep a longer distance, provided that the disk has
+ * would be outdated almost immediately. So they are taken less often, provided that the disk has
  * plenty of room for the longer log.
  */
 function postponedTicks(facts: CheckpointFacts): number {
