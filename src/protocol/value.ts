@@ -68,6 +68,8 @@ const tagStructured = 7;
 const shortCharsMax = 256;
 /** The tag, the MessagePack mark and a 32-bit number. */
 const countBytesMax = 6;
+/** `null` in MessagePack. */
+const nullMark = 0xc0;
 
 /** Whether a value of balsa can begin with this byte. */
 export function isValueTag(byte = 0): boolean {
@@ -95,6 +97,11 @@ export function encodeValue(
 ): number {
   if (typeof value === 'string')
     return at + value.length < end ? encodeString(value, target, at, end) : -1;
+  if (value === null && at + 2 <= end) {
+    target[at] = tagPlain;
+    target[at + 1] = nullMark;
+    return at + 2;
+  }
   if (isCount(value) && at + countBytesMax <= end) return writeCount(value, target, at);
   if (isUint8Array(value)) {
     const valueEnd = copyInto(attached(value), target, at + 1, end);
@@ -159,6 +166,7 @@ export function decodeValue(bytes: Buffer, start: number, end: number): Value {
     case tagBytes:
       return bytesOf(bytes, start + 1, end);
     default: {
+      if (tag === tagPlain && end === start + 2 && bytes[start + 1] === nullMark) return null;
       const count = countAt(bytes, start, end);
       return count >= 0 ? count : decodeParts(tag, new ByteReader(bytes, start + 1, end));
     }
