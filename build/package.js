@@ -31,12 +31,11 @@ const programs = [
   'workers/solo',
 ];
 
-/** What the library and the commands load with `import()`. To esbuild, these are entries too. */
+/** What the commands load with `import()`. To esbuild, these are entries too. */
 const lateModules = [
   'benchmarks/cluster/virtual/user-code',
   'src/cli/chi/batch-run',
   'src/cli/chi/session',
-  'src/etcd/store',
 ];
 
 /** Those with files of their own: they use little of it, or measure how long it takes to load. */

@@ -30,21 +30,15 @@ export function withWholeLibrary(paths) {
   };
 }
 
-/**
- * Makes the files require each other. A file that the source loads with `import()` is also required,
- * at the same moment, because `import()` does not work in Jest.
- * @type {Plugin}
- */
+/** @type {Plugin} */
 const chunksAsCommonJs = {
   name: 'chunks-as-commonjs',
-  setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^\.\/[\w-]+-[A-Z0-9]{8}\.js$/ }, ({ path, kind }) => {
-      if (kind === 'dynamic-import') return { path, namespace: 'late' };
-      return { path: path.replace(/js$/, 'cjs'), external: true };
+  setup({ onResolve }) {
+    onResolve({ filter: /^\.\/chunk-/ }, ({ path, kind }) => {
+      return kind === 'entry-point'
+        ? undefined
+        : { path: path.replace(/js$/, 'cjs'), external: true };
     });
-    onLoad({ filter: /./, namespace: 'late' }, ({ path }) => ({
-      contents: `module.exports = require(${JSON.stringify(path)});`,
-    }));
   },
 };
 

@@ -5,12 +5,8 @@ import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
 import type { ClusterOptions } from './cluster/options.js';
 import type { SharedStatus, SharedStore } from './cluster/shared/shared-client.js';
 import { openShared } from './cluster/shared/shared-store.js';
-import {
-  type EtcdCredentials,
-  type EtcdOptions,
-  membersOfUrl,
-  resolveEtcdOptions,
-} from './etcd/options.js';
+import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';
+import { openEtcdStore } from './etcd/store.js';
 import { isAddress } from './options/address.js';
 import { checkOption, flag, invalidOption } from './options/options.js';
 import { simulatedStore } from './runtime/simulated.js';
@@ -86,21 +82,11 @@ export async function openStore(
   const simulated = simulatedStore<BalsaStore>(options ?? target, target);
   if (simulated !== undefined) return simulated;
   if (typeof target === 'string' && isAddress(target)) {
-    return await openEtcd(target, options as EtcdOptions | undefined);
+    return await openEtcdStore(target, options as EtcdOptions | undefined);
   }
   const { shared, ...own } = clusterOptionsOf(target, options as OpenOptions | undefined);
   const isShared = checkOption(flag(false), 'shared', shared ?? undefined);
   return isShared ? await openShared(own) : await createCluster(own);
-}
-
-/** Loads the etcd client on demand, so that programs with an embedded store never parse it. */
-async function openEtcd(url: string, options: EtcdOptions | undefined): Promise<BalsaStore> {
-  // The options are read before the first `await`, because the caller may change them afterwards.
-  const addresses = membersOfUrl(url);
-  const resolved = resolveEtcdOptions(options);
-  // The comment makes webpack keep the client in the main file, which may be deployed alone.
-  const { connectToEtcd } = await import(/* webpackMode: "eager" */ './etcd/store.js');
-  return await connectToEtcd(addresses, resolved);
 }
 
 function clusterOptionsOf(

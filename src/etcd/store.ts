@@ -58,14 +58,8 @@ const closingTimeoutMs = 1_000;
 
 /** Opens the store on the etcd that a URL names. Rejects as a call does. */
 export async function openEtcdStore(target: string, options?: EtcdOptions): Promise<EtcdStore> {
-  return await connectToEtcd(membersOfUrl(target), resolveEtcdOptions(options));
-}
-
-/** As `openEtcdStore`, with arguments that are already validated. */
-export async function connectToEtcd(
-  addresses: readonly string[],
-  resolved: ResolvedEtcdOptions,
-): Promise<EtcdStore> {
+  const addresses = membersOfUrl(target);
+  const resolved = resolveEtcdOptions(options);
   const store = new EtcdStore(await loadEnvironment(), addresses, resolved);
   try {
     // Finds out whether all of it works: the address, the user, and a majority of the members.

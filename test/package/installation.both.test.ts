@@ -143,12 +143,23 @@ soak('balsa installs from the archive of npm pack, and runs the demonstration', 
   await checkInstallation(t, cwd, said);
 });
 
-test('the main entry loads neither the etcd client nor the code that applies commands', (t) => {
+test('the main entry loads none of the code that applies commands', (t) => {
   for (const entry of ['index.js', 'index.cjs']) {
     const chunks = readFileSync(join(root, 'lib/src', entry), 'utf8').match(/chunk-\w+\.c?js/g);
     const sources = chunks.flatMap((name) => sourcesOf(`src/${name}`)).join();
 
     t.regex(sources, /src\/open-store\./);
-    t.notRegex(sources, /src\/(?:etcd\/store|store\/state-machine)\./);
+    t.notRegex(sources, /src\/store\/state-machine\./);
   }
+});
+
+// A bundle with top-level await can deadlock on a late import of code that it shares, and a
+// deployment may remove the folder of a release that is still running.
+test('the main entry imports no file of the package later', (t) => {
+  const textOf = (name) => readFileSync(join(root, 'lib/src', name), 'utf8');
+  const chunks = textOf('index.js').match(/chunk-\w+\.js/g);
+
+  const late = chunks.flatMap((name) => textOf(name).match(/\bimport\([^)"]*"\.\/[^"]+"/g) ?? []);
+
+  t.deepEqual(late, []);
 });
