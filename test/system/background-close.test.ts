@@ -1,5 +1,7 @@
+import { execFile } from 'node:child_process';
 import { fstatSync, openSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import test from 'ava';
 import { orNothing } from '../../src/errors.js';
 import { filesFreed } from '../../src/replica/node/saving-limit.js';
@@ -42,4 +44,14 @@ test.serial('a node that closes waits for a file that it has removed', async (t)
   nodeFileSystem.remove(path);
 
   t.is(await waitsForPool(filesFreed()), !platform.openFilesHoldNames);
+});
+
+test('a thread that ends while the pool is blocked leaves no descriptor open', async (t) => {
+  const program = join(import.meta.dirname, 'fixtures/blocked-pool.js');
+  const options = { env: { ...process.env, UV_THREADPOOL_SIZE: '1' }, timeout: 30_000 };
+
+  const running = promisify(execFile)(process.execPath, [program], options);
+  running.child.stdout.once('data', () => running.child.stdin.end());
+
+  t.is((await running).stdout, 'closed\n');
 });
