@@ -21,6 +21,8 @@ export const exceptions: Record<string, string[]> = {
     'transcript: voter replaced',
     'transcript: window full',
   ],
+  'two releases differ, and the later one stands: since 0.6.0, an entry just read may outlast a burst':
+    ['keys of version 1 keep their meaning (balsa)'],
   'a wrong result: a command has run, and its result of 4,097 bytes was lost': [
     'what a machine throws fails its own call, and all nodes go on alike',
   ],
