@@ -157,9 +157,10 @@ test('the main entry loads none of the code that applies commands', (t) => {
 // deployment may remove the folder of a release that is still running.
 test('the main entry imports no file of the package later', (t) => {
   const textOf = (name) => readFileSync(join(root, 'lib/src', name), 'utf8');
+  const lateImport = /\bimport\(\s*(?:\/\*.*\*\/\s*)*"\.\/[^"]+"/g;
   const chunks = textOf('index.js').match(/chunk-\w+\.js/g);
 
-  const late = chunks.flatMap((name) => textOf(name).match(/\bimport\([^)"]*"\.\/[^"]+"/g) ?? []);
+  const late = chunks.flatMap((name) => textOf(name).match(lateImport) ?? []);
 
   t.deepEqual(late, []);
 });
