@@ -76,13 +76,37 @@ function howOf({ handles, queues }: Client, job, ending: Ending, isFinished: boo
   return 'snoozed';
 }
 
-/** It tells how it has ended, or that its signal was aborted before that. */
-async function handle(client: Client, job, worker: string, run: string): Promise<unknown> {
-  const { handles, emit, queues } = client;
-  const { data, signal } = job;
+/**
+ * Reports how the handler has ended, or that its signal was aborted before that.
+ *
+ * The end is reported when the promise settles, in the microtask just before the worker's own. At the
+ * handler's `return`, the worker could still abort it first: bluebird resumes both in one turn.
+ */
+function handle(client: Client, job, worker: string, run: string): Promise<unknown> {
+  const { emit } = client;
+  const { signal } = job;
   emit('start', run, { worker, ...fieldsOf(job) });
   const aborted = () => emit('stop', run, { how: signal.reason.code });
   signal.addEventListener('abort', aborted);
+  const stop = {};
+  const done = act(client, job, run, stop);
+  void (async () => {
+    try {
+      await done;
+    } catch {
+      // The worker handles the error.
+    }
+    signal.removeEventListener('abort', aborted);
+    if (signal.aborted) emit('exit', run);
+    else emit('stop', run, stop);
+  })();
+  return done;
+}
+
+/** Does what the job's data asks for, and writes how it ends into `stop`. */
+async function act(client: Client, job, run: string, stop: object): Promise<unknown> {
+  const { handles, queues } = client;
+  const { data } = job;
   const progress = reporter(client, job, run);
   const own = data ? data.ending : { throws: false, afterMs: 0 };
   const ending: Ending =
@@ -99,12 +123,10 @@ async function handle(client: Client, job, worker: string, run: string): Promise
   const isFinished = !ending.finish || (await finish(client, job, run, ending.finish));
   if (ending.finish && ending.lingerMs)
     await new Promise((end) => setTimeout(end, ending.lingerMs));
-  signal.removeEventListener('abort', aborted);
-  if (signal.aborted) emit('exit', run);
   const how = howOf(client, job, ending, isFinished);
   const { returns, snoozeMs } = ending;
   const result = how !== 'returned' ? undefined : returns ? results[returns] : run;
-  if (!signal.aborted) emit('stop', run, { how, result: nameOf(result), snoozeMs });
+  Object.assign(stop, { how, result: nameOf(result), snoozeMs });
   if (how === 'thrown') throw ownError('thrown');
   if (how === 'permanent') throw Object.assign(new queues.PermanentError(how), { code: how });
   return how === 'snoozed' ? job.snooze(snoozeMs) : result;
