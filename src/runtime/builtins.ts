@@ -4,6 +4,7 @@
  */
 
 let crypto: typeof import('node:crypto') | undefined;
+let zlib: typeof import('node:zlib') | undefined;
 
 export function nodeCrypto(): typeof import('node:crypto') {
   crypto ??= process.getBuiltinModule('node:crypto');
@@ -12,6 +13,16 @@ export function nodeCrypto(): typeof import('node:crypto') {
 
 export function nodeNet(): typeof import('node:net') {
   return process.getBuiltinModule('node:net');
+}
+
+export function nodePerfHooks(): typeof import('node:perf_hooks') {
+  return process.getBuiltinModule('node:perf_hooks');
+}
+
+/** `crc32` of `node:zlib`, which a cluster in memory does not need to start. */
+export function crc32(data: string | Uint8Array, previous = 0): number {
+  zlib ??= process.getBuiltinModule('node:zlib');
+  return zlib.crc32(data, previous);
 }
 
 /** Returns random bytes as hexadecimal digits. Avoids `randomBytes`, which tests often mock. */

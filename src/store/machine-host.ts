@@ -3,7 +3,6 @@
  * The sessions make every command exactly-once (`state-machine.ts`).
  */
 
-import { crc32 } from 'node:zlib';
 import { isRaftError, orNothing, RaftError } from '../errors.js';
 import { stringText } from '../print/string-text.js';
 import { Prng } from '../prng.js';
@@ -24,6 +23,7 @@ import {
   storedPromiseResult,
 } from '../protocol/synchronous.js';
 import { decodeValue, encodeValue, type Value, valueToBytes } from '../protocol/value.js';
+import { crc32 } from '../runtime/builtins.js';
 import { type Digest, digestBytes } from './digest/digest.js';
 import { piecesOf } from './machine-snapshot.js';
 import type { Work } from './work.js';

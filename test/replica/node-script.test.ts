@@ -106,6 +106,17 @@ test('a cluster shares the bytecode of its nodes, unless BALSA_NO_BYTECODE is se
   t.is(await printedBy(statements, '', { BALSA_NO_BYTECODE: '1' }), '1 undefined\n');
 });
 
+test('a cluster in memory starts without loading zlib or perf_hooks @slow', async (t) => {
+  // With `threads: 0`, the list has the modules of the nodes, too.
+  const statements = `const { createCluster } = await import(${quoted('src/index.js')});
+    const cluster = await createCluster({ threads: 0 });
+    await cluster.set('k', 1);
+    console.log(process.moduleLoadList.filter((name) => / (zlib|perf_hooks)$/.test(name)).join());
+    await cluster.close();`;
+
+  t.is(await printedBy(statements), '\n');
+});
+
 test('BALSA_NO_BYTECODE leaves good bytecode unused', async (t) => {
   const script = join(directoryOf(t), 'script.js');
   writeFileSync(script, '1 + 2');

@@ -7,7 +7,7 @@
  * Source and destination are written on every frame, although a link implies them, so that a
  * routed frame can be forwarded by the supervisor as it is.
  */
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../../runtime/builtins.js';
 import { monotonicMs } from '../../time/thread-time.js';
 import type { ActorId } from '../space.js';
 

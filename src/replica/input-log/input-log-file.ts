@@ -8,8 +8,8 @@
 import { openSync, writeSync } from 'node:fs';
 import { access, constants, mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { crc32 } from 'node:zlib';
 import { RaftError } from '../../errors.js';
+import { crc32 } from '../../runtime/builtins.js';
 import { type BeginRecord, type InputRecord, inputLogFormat } from './input-log.js';
 
 const suffix = '.tape';

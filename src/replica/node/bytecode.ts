@@ -10,7 +10,7 @@
 import * as fs from 'node:fs';
 // Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
 import { constants } from 'node:fs';
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../../runtime/builtins.js';
 import { isNodeJs } from '../../runtime/engine.js';
 import { platform } from '../../runtime/platform.js';
 import { whenFreeSync } from '../../system/held-files.js';
@@ -64,14 +64,14 @@ export function mayUseBytecode(): boolean {
 }
 
 /** Puts the checksum in front of the bytecode. */
-export function packBytecode(bytecode: Buffer, source: Buffer): Buffer {
+function packBytecode(bytecode: Buffer, source: Buffer): Buffer {
   const checksum = Buffer.alloc(checksumBytes);
   checksum.writeUInt32LE(crc32(bytecode, crc32(source)));
   return Buffer.concat([checksum, bytecode]);
 }
 
 /** Returns the bytecode, or `undefined` if it is damaged or belongs to another source. */
-export function unpackBytecode(packed: Buffer, source: Buffer): Buffer | undefined {
+function unpackBytecode(packed: Buffer, source: Buffer): Buffer | undefined {
   if (packed.length <= checksumBytes) return undefined;
   const bytecode = packed.subarray(checksumBytes);
   return packed.readUInt32LE() === crc32(bytecode, crc32(source)) ? bytecode : undefined;

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
 import { builtFile } from '../../built-file.js';
-import { packBytecode, readBytecode, saveBytecode } from './bytecode.js';
+import { readBytecode, saveBytecode } from './bytecode.js';
 import type * as node from './node.js';
 import { readSharedBytecode, shareBytecode } from './shared-bytecode.js';
 
@@ -70,7 +70,7 @@ export function compileWhile<Result>(
   if (flags.includes('--enable-source-maps')) return startThreads();
   return shareBytecode(filename, startThreads, () => {
     const source = readScript(filename);
-    return packBytecode(new Script(source.toString(), { filename }).createCachedData(), source);
+    return { source, bytecode: new Script(source.toString(), { filename }).createCachedData() };
   });
 }
 

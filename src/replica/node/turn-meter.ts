@@ -2,7 +2,7 @@
  * How long the turns of a node are, and how late its event loop is. The time during a save of its
  * state is measured separately.
  */
-import { createHistogram } from 'node:perf_hooks';
+import { nodePerfHooks } from '../../runtime/builtins.js';
 import { systemClock, type Timer } from '../../time/clock.js';
 import { CpuWait } from './cpu-wait.js';
 
@@ -111,7 +111,7 @@ export class TurnMeter {
 const none: LongTurns = { longestMs: 0, longTurns: 0 };
 
 class Times {
-  readonly #delayMicros = createHistogram();
+  readonly #delayMicros = nodePerfHooks().createHistogram();
   #turns = 0;
   #all = none;
   #own: LongTurns | undefined;

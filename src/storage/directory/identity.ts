@@ -11,9 +11,9 @@
  */
 
 import { join } from 'node:path';
-import { crc32 } from 'node:zlib';
 import { RaftError } from '../../errors.js';
 import { format3IdentityOf, oldIdentityOf } from '../../legacy/identity.js';
+import { crc32 } from '../../runtime/builtins.js';
 import type { Identity, MachineNames, RecordedStart, StoredCodec } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import {

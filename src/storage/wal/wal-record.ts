@@ -16,9 +16,9 @@
  * everything after it: a torn tail, which nobody was told to be durable.
  */
 
-import { crc32 } from 'node:zlib';
 import { asInteger } from '../../memory/integer.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
+import { crc32 } from '../../runtime/builtins.js';
 import { entryKinds } from '../format.js';
 
 export const recordHeaderBytes = 24;
