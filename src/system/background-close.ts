@@ -2,31 +2,43 @@
  * Closes descriptors in libuv's pool, because closing a removed file frees its blocks, which takes
  * tens of ms for a large one.
  *
- * When a worker thread ends, Node.js cancels the requests that the pool has not started. It closes
- * the descriptors that the thread left open, but not those already passed to `close`, which then
- * stay open until the process exits. So a thread has to wait for its closes first.
+ * When a worker thread ends, Node.js cancels the requests that the pool has not started. A descriptor
+ * that was passed to `close` then stays open until the process exits. So a descriptor is passed on
+ * only once the pool is running, and a thread calls `finishCloses` before it ends.
  */
-import { close, fstat } from 'node:fs';
+import { close, closeSync, fstat } from 'node:fs';
+import { orNothing } from '../errors.js';
 
+/** The descriptors that wait for the pool, each with the function that reports it as closed. */
+const waiting = new Map<number, () => void>();
 const pending = new Set<Promise<void>>();
 
 /** Resolves when the descriptor is closed. Never rejects. */
 export function closeInBackground(descriptor: number): Promise<void> {
   const closing = new Promise<void>((resolve) => {
-    // `fstat` only shows that the pool is running. If the application has blocked the pool, the
-    // descriptor never reaches `close`, and Node.js closes it when the thread ends.
+    const onClosed = (): void => {
+      pending.delete(closing);
+      resolve();
+    };
+    waiting.set(descriptor, onClosed);
+    // `fstat` only shows that the pool is running.
     fstat(descriptor, () => {
-      close(descriptor, () => {
-        pending.delete(closing);
-        resolve();
-      });
+      // `finishCloses` may have closed it, and the number may belong to another file by now.
+      if (waiting.get(descriptor) !== onClosed) return;
+      waiting.delete(descriptor);
+      close(descriptor, onClosed);
     });
   });
   pending.add(closing);
   return closing;
 }
 
-/** Resolves when all descriptors that this thread has passed to `closeInBackground` are closed. */
-export async function backgroundCloses(): Promise<void> {
-  while (pending.size > 0) await Promise.all(pending);
+/** Closes the descriptors that still wait for the pool, and resolves when the pool has closed the rest. */
+export async function finishCloses(): Promise<void> {
+  for (const [descriptor, onClosed] of waiting) {
+    orNothing(() => closeSync(descriptor));
+    onClosed();
+  }
+  waiting.clear();
+  await Promise.all(pending);
 }

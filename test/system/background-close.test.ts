@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { fstatSync, openSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
@@ -7,43 +7,69 @@ import { orNothing } from '../../src/errors.js';
 import { filesFreed } from '../../src/replica/node/saving-limit.js';
 import { platform } from '../../src/runtime/platform.js';
 import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
-import { backgroundCloses, closeInBackground } from '../../src/system/background-close.js';
+import { closeInBackground, finishCloses } from '../../src/system/background-close.js';
 import { directoryOf } from '../directory.js';
 
-/** Whether the promise is still pending after the microtasks, and so waits for libuv's pool. */
-async function waitsForPool(promise: Promise<void>): Promise<boolean> {
-  let isPending = true;
-  const ended = promise.then(() => {
-    isPending = false;
-  });
-  for (let turn = 0; turn < 20; turn += 1) await undefined;
-  const wasPending = isPending;
-  await ended;
-  return wasPending;
-}
-
-test.serial('backgroundCloses resolves when every descriptor is closed', async (t) => {
-  t.timeout(30_000);
+/** Opens this file many times. `stillOpen` lists the descriptors that have not been closed. */
+function openMany() {
   const descriptors = Array.from({ length: 20 }, () => openSync(import.meta.filename, 'r'));
   const { ino } = fstatSync(descriptors[0]);
-
-  for (const descriptor of descriptors) void closeInBackground(descriptor);
-  await backgroundCloses();
-
   // Another thread may have reused a number for another file.
   const isOpen = (descriptor) => orNothing(() => fstatSync(descriptor).ino) === ino;
-  t.deepEqual(descriptors.filter(isOpen), []);
+  return { descriptors, stillOpen: () => descriptors.filter(isOpen) };
+}
+
+test.serial('closeInBackground resolves when the descriptor is closed', async (t) => {
+  t.timeout(30_000);
+  const { descriptors, stillOpen } = openMany();
+
+  await Promise.all(descriptors.map(closeInBackground));
+
+  t.deepEqual(stillOpen(), []);
 });
 
-test.serial('a node that closes waits for a file that it has removed', async (t) => {
+test.serial('finishCloses waits for the descriptors that the pool is closing', async (t) => {
+  t.timeout(30_000);
+  const { descriptors, stillOpen } = openMany();
+  await Promise.race(descriptors.map(closeInBackground));
+
+  await finishCloses();
+
+  t.deepEqual(stillOpen(), []);
+});
+
+test.serial(
+  'a node that closes does not depend on the pool for descriptors that wait for it',
+  async (t) => {
+    t.timeout(30_000);
+    const first = openMany();
+    const closed = first.descriptors.map(closeInBackground);
+
+    const freed = filesFreed();
+
+    t.deepEqual(first.stillOpen(), []);
+    // These reuse the numbers, and the requests that are still in the pool must not close them.
+    const second = openMany();
+    await Promise.all([freed, ...closed, closeInBackground(openSync(import.meta.filename, 'r'))]);
+    t.deepEqual(second.stillOpen(), second.descriptors);
+    for (const descriptor of second.descriptors) closeSync(descriptor);
+  },
+);
+
+test.serial('the descriptor of a removed file is closed with the others', async (t) => {
   t.timeout(30_000);
   const path = join(directoryOf(t), 'file');
   nodeFileSystem.open(path, 'create')[Symbol.dispose]();
-  t.false(await waitsForPool(filesFreed()));
+  const { ino } = statSync(path);
+  const isRemovedFile = (stats) => stats?.ino === ino && stats.nlink === 0;
+  const holders = () =>
+    [...Array(4096).keys()].filter((one) => isRemovedFile(orNothing(() => fstatSync(one))));
 
   nodeFileSystem.remove(path);
 
-  t.is(await waitsForPool(filesFreed()), !platform.openFilesHoldNames);
+  t.is(holders().length, platform.openFilesHoldNames ? 0 : 1);
+  await filesFreed();
+  t.deepEqual(holders(), []);
 });
 
 test('a thread that ends while the pool is blocked leaves no descriptor open', async (t) => {

@@ -1,5 +1,5 @@
 /** How long a node that closes may take to save its state, and to free the files it has removed. */
-import { backgroundCloses } from '../../system/background-close.js';
+import { finishCloses } from '../../system/background-close.js';
 import { systemClock } from '../../time/clock.js';
 
 /** For a node that is being stopped. Others may wait for their turn. */
@@ -19,7 +19,7 @@ export async function filesFreed(): Promise<void> {
     giveUp = resolve;
   });
   using _timer = systemClock.setTimer(freeingMsMax, giveUp);
-  await Promise.race([backgroundCloses(), timeout]);
+  await Promise.race([finishCloses(), timeout]);
 }
 
 /** A snapshot that is not finished is worth nothing. So one that will be late is given up early. */
