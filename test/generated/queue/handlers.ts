@@ -79,8 +79,9 @@ function howOf({ handles, queues }: Client, job, ending: Ending, isFinished: boo
 /**
  * Reports how the handler has ended, or that its signal was aborted before that.
  *
- * The end is reported when the promise settles, in the microtask just before the worker's own. At the
- * handler's `return`, the worker could still abort it first: bluebird resumes both in one turn.
+ * The end is reported when the handler's promise settles, just before the worker sees that. Its
+ * `return` statement would be too early: under bluebird, a worker that is being closed can abort the
+ * handler between the two.
  */
 function handle(client: Client, job, worker: string, run: string): Promise<unknown> {
   const { emit } = client;
