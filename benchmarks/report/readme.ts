@@ -10,6 +10,15 @@ type CellReader = (section: string, row: readonly string[], head: string) => str
 
 const betweenMarks = /(?<=<!-- speed -->\n).*(?=<!-- end of speed -->)/s;
 
+/** What the README calls the figures of each section, if they come from different machines. */
+const subjects: Record<string, string> = {
+  throughput: 'the table',
+  ratios: 'the state machine',
+  etcd: 'etcd',
+  idle: 'CPU use',
+  processes: 'other processes',
+};
+
 function textOf(cell: CellReader): string {
   const load = (label: string, row: string): string[] => [
     label,
@@ -37,19 +46,24 @@ function textOf(cell: CellReader): string {
 /** The README with the figures of this page. It stays as it is if the page lacks one of them. */
 export function withSpeeds(readme: string, page: string): string {
   const sections = unaligned(page).split(/^(?=## )/m);
-  const machines = new Set<string>();
+  const machines = new Map<string, Set<string>>();
   let isComplete = true;
   const text = textOf((name, row, head) => {
     const title = `## ${defaultSections.get(name)?.question}\n`;
     const section = sections.find((one) => one.startsWith(title)) ?? '';
     const figure = cellOf(section, row, head);
     isComplete &&= figure !== '';
-    machines.add(/^Measured at .*?: (.*?Node\.js v[\w.-]+\.)(?: |$)/m.exec(section)?.[1] ?? '');
+    const machine = /^Measured at .*?: (.*?Node\.js v[\w.-]+\.)(?: |$)/m.exec(section)?.[1] ?? '';
+    machines.set(machine, (machines.get(machine) ?? new Set<string>()).add(subjects[name] ?? name));
     return figure;
   });
   if (!isComplete) return readme;
+  const list = new Intl.ListFormat('en-GB');
+  const sources = [...machines].map(([machine, measured]) =>
+    machines.size === 1 ? machine : `For ${list.format(measured)}: ${machine}`,
+  );
   return readme.replace(betweenMarks, (before) => {
-    const after = `\n${text}\n\n${[...machines].join(' ')}\n\n`;
+    const after = `\n${text}\n\n${sources.join('\n')}\n\n`;
     return unaligned(before) === unaligned(after) ? before : after;
   });
 }

@@ -61,6 +61,20 @@ test('the README gets the ratios of the page, which are not quotients of medians
   t.true(readme.includes(`Node.js ${process.version}.`));
 });
 
+test('the README says which figures come from which machine, if there are several', async (t) => {
+  const page = (await read('docs/benchmarks.md')).replaceAll(
+    /^(Measured at .*?: ).*?(?=, Node)/gm,
+    '$1A',
+  );
+  const mixed = page.replace(/: A(?=, Node.*`balsa bench etcd )/, ': B');
+
+  t.regex(withSpeeds(emptyReadme, page), /^A, Node/m);
+  t.regex(
+    withSpeeds(emptyReadme, mixed),
+    /^For the table, the state machine, CPU use and other processes: A, .*\nFor etcd: B, /m,
+  );
+});
+
 test('the README stays as it is if the page lacks Redis or a section', async (t) => {
   const pages = [await pageWithSets({ '1 node': [[5]], '3 nodes': [[5]] }), withSection('', '')];
 
