@@ -45,7 +45,7 @@ function openMappedScript(): Script {
 /** Compiles the script. `cachedDataRejected` of the result is false if V8 used the bytecode. */
 export function openScript(filename: string = scriptPath()): Script {
   const source = readScript(filename);
-  const cachedData = readBytecode(filename, source) ?? readSharedBytecode(filename, source);
+  const cachedData = readBytecode(filename, source) ?? readSharedBytecode(filename);
   return new Script(source.toString(), { filename, cachedData });
 }
 
@@ -69,8 +69,7 @@ export function compileWhile<Result>(
   const flags = `${process.execArgv} ${process.env['NODE_OPTIONS']}`;
   if (flags.includes('--enable-source-maps')) return startThreads();
   return shareBytecode(filename, startThreads, () => {
-    const source = readScript(filename);
-    return { source, bytecode: new Script(source.toString(), { filename }).createCachedData() };
+    return new Script(readScript(filename).toString(), { filename }).createCachedData();
   });
 }
 

@@ -4,22 +4,22 @@
  * memory. That bytecode covers only the top level of the script, but it spares each thread from
  * parsing the rest.
  *
- *     | i32 length of the source | i32 length of the bytecode | source | bytecode |
+ *     | i32 length | bytecode |
  *
- * The first length is 0 while the script is being compiled, and -1 if that has failed. The source is
- * there because the file may change later, and V8 compares only its length.
+ * The length is 0 while the script is being compiled, and -1 if that has failed.
  */
 import { existsSync, statSync } from 'node:fs';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 import { orNothing } from '../../errors.js';
 import { bytecodePath, mayUseBytecode } from './bytecode.js';
 
-interface Compiled {
-  readonly source: Buffer;
-  readonly bytecode: Buffer;
+interface Shared {
+  /** Identifies the script before it was read. V8 itself compares only the length of the source. */
+  readonly version: string;
+  readonly memory: SharedArrayBuffer;
 }
 
-const headerBytes = 8;
+const lengthBytes = 4;
 /** A thread compiles the script itself if the bytecode is not ready after this time. */
 const waitMs = 2_000;
 
@@ -30,40 +30,49 @@ const waitMs = 2_000;
 export function shareBytecode<Result>(
   filename: string,
   startThreads: () => Result,
-  compile: () => Compiled,
+  compile: () => Buffer,
 ): Result {
   const key = bytecodePath(filename);
   const isWanted = () => mayUseBytecode() && !getEnvironmentData(key) && !existsSync(key);
-  // Pages that are never written take no memory.
-  const memory = orNothing(
-    () => isWanted() && new SharedArrayBuffer(2 ** 12 + 2 * statSync(filename).size),
-  );
-  if (!memory) return startThreads();
-  setEnvironmentData(key, memory);
+  const shared = orNothing(() => isWanted() && reserveFor(filename));
+  if (!shared) return startThreads();
+  setEnvironmentData(key, shared);
   try {
     return startThreads();
   } finally {
-    const lengths = new Int32Array(memory, 0, 2);
-    const sourceLength = orNothing(() => {
-      const { source, bytecode } = compile();
-      const body = new Uint8Array(memory, headerBytes);
-      body.set(source);
-      body.set(bytecode, source.length);
-      lengths[1] = bytecode.length;
-      return source.length;
+    const byteLength = orNothing(() => {
+      const bytecode = compile();
+      new Uint8Array(shared.memory).set(bytecode, lengthBytes);
+      return bytecode.length;
     });
-    Atomics.store(lengths, 0, sourceLength || -1);
-    Atomics.notify(lengths, 0);
+    const length = new Int32Array(shared.memory, 0, 1);
+    Atomics.store(length, 0, byteLength ?? -1);
+    Atomics.notify(length, 0);
   }
 }
 
-/** Returns the shared bytecode for this source, waiting for it if it is being compiled. */
-export function readSharedBytecode(filename: string, source: Buffer): Buffer | undefined {
-  const memory = getEnvironmentData(bytecodePath(filename)) as SharedArrayBuffer | undefined;
-  if (memory === undefined || !mayUseBytecode()) return undefined;
-  const lengths = new Int32Array(memory, 0, 2);
-  Atomics.wait(lengths, 0, 0, waitMs);
-  if (Atomics.load(lengths, 0) !== source.length) return undefined;
-  if (!source.equals(new Uint8Array(memory, headerBytes, source.length))) return undefined;
-  return Buffer.from(new Uint8Array(memory, headerBytes + source.length, lengths[1]));
+/**
+ * Returns the shared bytecode, waiting for it if it is being compiled. Call it after reading the
+ * script: it returns `undefined` if the file has changed since the compilation began.
+ */
+export function readSharedBytecode(filename: string): Buffer | undefined {
+  const shared = getEnvironmentData(bytecodePath(filename)) as Shared | undefined;
+  if (shared === undefined || !mayUseBytecode()) return undefined;
+  const length = new Int32Array(shared.memory, 0, 1);
+  Atomics.wait(length, 0, 0, waitMs);
+  const byteLength = Atomics.load(length, 0);
+  if (byteLength <= 0 || orNothing(() => versionOf(filename)) !== shared.version) return undefined;
+  return Buffer.from(new Uint8Array(shared.memory, lengthBytes, byteLength));
+}
+
+function reserveFor(filename: string): Shared {
+  // The bytecode is a little over half as long as the script. The process keeps this memory.
+  const byteLength = 2 ** 12 + Math.ceil(0.8 * statSync(filename).size);
+  return { version: versionOf(filename), memory: new SharedArrayBuffer(byteLength) };
+}
+
+/** Uses the change time, because tools that copy or unpack files may preserve the modification time. */
+function versionOf(filename: string): string {
+  const { ino, size, ctimeMs } = statSync(filename);
+  return `${ino} ${size} ${ctimeMs}`;
 }
