@@ -39,7 +39,9 @@ for (const [place, floodBytes] of Object.entries({
 }
 
 test('after 100 times its bound, a cache grows no more in keys, bytes, heap or disk', async (t) => {
-  const input = { bytesMax: mebi, floods: 150, dataDir: directoryOf(t), syncPolicy: 'none' };
+  // Without `checkpointBytes`, the length of the log would depend on the speed of the machine.
+  const log = { dataDir: directoryOf(t), syncPolicy: 'none', checkpointBytes: 8 * mebi };
+  const input = { bytesMax: mebi, floods: 150, ...log };
   // Sizes rise and fall, so their means are compared. Some 6,000 calls lie between these.
   const margins = { keys: 60, storeBytes: mebi / 20, heapBytes: mebi, diskBytes: 16 * mebi };
 
