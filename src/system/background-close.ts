@@ -1,15 +1,16 @@
 /**
- * Closes descriptors in libuv's pool, because closing a removed file frees its blocks, which takes
- * tens of ms for a large one.
+ * Closes file descriptors in libuv's thread pool. Closing a removed file frees its blocks, which
+ * takes tens of milliseconds for a large file.
  *
- * When a worker thread ends, Node.js cancels the requests that the pool has not started. A descriptor
- * that was passed to `close` then stays open until the process exits. So a descriptor is passed on
- * only once the pool is running, and a thread calls `finishCloses` before it ends.
+ * When a worker thread ends, Node.js cancels its queued requests, and a cancelled `fs.close` leaks
+ * the descriptor. To keep that from happening in a busy pool, an `fstat` request goes first, and
+ * `fs.close` is called only when it has returned. Until then, the descriptor can still be closed
+ * synchronously with `closeWaitingDescriptors`.
  */
 import { close, closeSync, fstat } from 'node:fs';
 import { orNothing } from '../errors.js';
 
-/** The descriptors that wait for the pool, each with the function that reports it as closed. */
+/** The descriptors whose `fstat` is in progress, each with the function that reports it as closed. */
 const waiting = new Map<number, () => void>();
 const pending = new Set<Promise<void>>();
 
@@ -21,9 +22,8 @@ export function closeInBackground(descriptor: number): Promise<void> {
       resolve();
     };
     waiting.set(descriptor, onClosed);
-    // `fstat` only shows that the pool is running.
     fstat(descriptor, () => {
-      // `finishCloses` may have closed it, and the number may belong to another file by now.
+      // If it was closed synchronously, its number may belong to another file by now.
       if (waiting.get(descriptor) !== onClosed) return;
       waiting.delete(descriptor);
       close(descriptor, onClosed);
@@ -33,12 +33,16 @@ export function closeInBackground(descriptor: number): Promise<void> {
   return closing;
 }
 
-/** Closes the descriptors that still wait for the pool, and resolves when the pool has closed the rest. */
-export async function finishCloses(): Promise<void> {
+/** Resolves when all descriptors that this thread has passed to `closeInBackground` are closed. */
+export async function backgroundCloses(): Promise<void> {
+  while (pending.size > 0) await Promise.all(pending);
+}
+
+/** Synchronously closes the descriptors whose `fstat` request has not returned yet. */
+export function closeWaitingDescriptors(): void {
   for (const [descriptor, onClosed] of waiting) {
     orNothing(() => closeSync(descriptor));
     onClosed();
   }
   waiting.clear();
-  await Promise.all(pending);
 }

@@ -7,7 +7,11 @@ import { orNothing } from '../../src/errors.js';
 import { filesFreed } from '../../src/replica/node/saving-limit.js';
 import { platform } from '../../src/runtime/platform.js';
 import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
-import { closeInBackground, finishCloses } from '../../src/system/background-close.js';
+import {
+  backgroundCloses,
+  closeInBackground,
+  closeWaitingDescriptors,
+} from '../../src/system/background-close.js';
 import { directoryOf } from '../directory.js';
 
 /** Opens this file many times. `stillOpen` lists the descriptors that have not been closed. */
@@ -28,33 +32,31 @@ test.serial('closeInBackground resolves when the descriptor is closed', async (t
   t.deepEqual(stillOpen(), []);
 });
 
-test.serial('finishCloses waits for the descriptors that the pool is closing', async (t) => {
+test.serial('backgroundCloses also waits for descriptors that are added later', async (t) => {
   t.timeout(30_000);
-  const { descriptors, stillOpen } = openMany();
-  await Promise.race(descriptors.map(closeInBackground));
+  const [first, second] = [openMany(), openMany()];
+  const firstClosed = first.descriptors.map(closeInBackground);
+  void Promise.all(firstClosed).then(() => second.descriptors.map(closeInBackground));
 
-  await finishCloses();
+  await backgroundCloses();
 
-  t.deepEqual(stillOpen(), []);
+  t.deepEqual([first.stillOpen(), second.stillOpen()], [[], []]);
 });
 
-test.serial(
-  'a node that closes does not depend on the pool for descriptors that wait for it',
-  async (t) => {
-    t.timeout(30_000);
-    const first = openMany();
-    const closed = first.descriptors.map(closeInBackground);
+test.serial('closeWaitingDescriptors closes each descriptor at once, and only once', async (t) => {
+  t.timeout(30_000);
+  const first = openMany();
+  const closed = first.descriptors.map(closeInBackground);
 
-    const freed = filesFreed();
+  closeWaitingDescriptors();
 
-    t.deepEqual(first.stillOpen(), []);
-    // These reuse the numbers, and the requests that are still in the pool must not close them.
-    const second = openMany();
-    await Promise.all([freed, ...closed, closeInBackground(openSync(import.meta.filename, 'r'))]);
-    t.deepEqual(second.stillOpen(), second.descriptors);
-    for (const descriptor of second.descriptors) closeSync(descriptor);
-  },
-);
+  t.deepEqual(first.stillOpen(), []);
+  // These reuse the numbers, and the requests that are still in the pool must not close them.
+  const second = openMany();
+  await Promise.all([...closed, closeInBackground(openSync(import.meta.filename, 'r'))]);
+  t.deepEqual(second.stillOpen(), second.descriptors);
+  for (const descriptor of second.descriptors) closeSync(descriptor);
+});
 
 test.serial('the descriptor of a removed file is closed with the others', async (t) => {
   t.timeout(30_000);
@@ -68,16 +70,23 @@ test.serial('the descriptor of a removed file is closed with the others', async 
   nodeFileSystem.remove(path);
 
   t.is(holders().length, platform.openFilesHoldNames ? 0 : 1);
-  await filesFreed();
+  const freed = filesFreed();
+  t.is(holders().length, platform.openFilesHoldNames ? 0 : 1, 'the pool gets its turn first');
+  await freed;
   t.deepEqual(holders(), []);
 });
 
-test('a thread that ends while the pool is blocked leaves no descriptor open', async (t) => {
-  const program = join(import.meta.dirname, 'fixtures/blocked-pool.js');
-  const options = { env: { ...process.env, UV_THREADPOOL_SIZE: '1' }, timeout: 30_000 };
+for (const [title, mode] of [
+  ['a thread that ends', 'end'],
+  ['a node that closes', 'close'],
+]) {
+  test(`${title} while the pool is blocked leaves no descriptor open`, async (t) => {
+    const program = join(import.meta.dirname, 'fixtures/blocked-pool.js');
+    const options = { env: { ...process.env, UV_THREADPOOL_SIZE: '1' }, timeout: 30_000 };
 
-  const running = promisify(execFile)(process.execPath, [program], options);
-  running.child.stdout.once('data', () => running.child.stdin.end());
+    const running = promisify(execFile)(process.execPath, [program, mode], options);
+    running.child.stdout.once('data', () => running.child.stdin.end());
 
-  t.is((await running).stdout, 'closed\n');
-});
+    t.is((await running).stdout, 'closed\n');
+  });
+}

@@ -1,5 +1,5 @@
 /** How long a node that closes may take to save its state, and to free the files it has removed. */
-import { finishCloses } from '../../system/background-close.js';
+import { backgroundCloses, closeWaitingDescriptors } from '../../system/background-close.js';
 import { systemClock } from '../../time/clock.js';
 
 /** For a node that is being stopped. Others may wait for their turn. */
@@ -9,17 +9,29 @@ export const savingMsMax = 4_000;
 /** After so long, the pace tells whether they will be in time. */
 export const trialMs = 500;
 
-/** Together with `stoppingMsMax`, this stays below the second that a node has for its shutdown. */
-const freeingMsMax = 500;
+/**
+ * How long a closing node waits for libuv's thread pool, before and after it closes files itself.
+ * Together with `stoppingMsMax`, this stays below the second that a node has for its shutdown.
+ */
+const poolWaitMs = { before: 100, after: 400 } as const;
 
-/** Resolves when the removed files of this thread are closed, or after `freeingMsMax`. */
+/**
+ * Waits until the removed files of this thread are closed. If the thread pool is busy, it closes
+ * them synchronously, which can take longer than `poolWaitMs`.
+ */
 export async function filesFreed(): Promise<void> {
+  await waitForCloses(poolWaitMs.before);
+  closeWaitingDescriptors();
+  await waitForCloses(poolWaitMs.after);
+}
+
+async function waitForCloses(timeoutMs: number): Promise<void> {
   let giveUp = (): void => {};
   const timeout = new Promise<void>((resolve) => {
     giveUp = resolve;
   });
-  using _timer = systemClock.setTimer(freeingMsMax, giveUp);
-  await Promise.race([finishCloses(), timeout]);
+  using _timer = systemClock.setTimer(timeoutMs, giveUp);
+  await Promise.race([backgroundCloses(), timeout]);
 }
 
 /** A snapshot that is not finished is worth nothing. So one that will be late is given up early. */
