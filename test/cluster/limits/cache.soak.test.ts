@@ -60,3 +60,13 @@ test('after 100 times its bound, a cache grows no more in keys, bytes, heap or d
   }
   t.true(samples.every(({ storeBytes }) => storeBytes <= input.bytesMax));
 });
+
+test('with the default snapshot policy, the files of a busy cache stay bounded', async (t) => {
+  const input = { bytesMax: mebi, floods: 300, dataDir: directoryOf(t), syncPolicy: 'none' };
+
+  const { samples } = await reportOf('cache-growth', input, ['--expose-gc']);
+
+  // The deployment guide says about 170 MiB for the log. Add one segment and the snapshots.
+  const peakBytes = Math.max(...samples.map(({ diskBytes }) => diskBytes));
+  t.true(peakBytes <= 192 * mebi, `a peak of ${peakBytes} bytes`);
+});
