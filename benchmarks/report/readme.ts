@@ -16,7 +16,7 @@ const subjects: Record<string, string> = {
   ratios: 'the state machine',
   etcd: 'etcd',
   idle: 'CPU use',
-  processes: 'other processes',
+  processes: 'Redis from other processes',
 };
 
 function textOf(cell: CellReader): string {

@@ -19,7 +19,7 @@ export function nodePerfHooks(): typeof import('node:perf_hooks') {
   return process.getBuiltinModule('node:perf_hooks');
 }
 
-/** `crc32` of `node:zlib`, which a cluster in memory does not need to start. */
+/** Calls `zlib.crc32`. An in-memory cluster starts without it, so `node:zlib` is loaded here. */
 export function crc32(data: string | Uint8Array, previous = 0): number {
   zlib ??= process.getBuiltinModule('node:zlib');
   return zlib.crc32(data, previous);

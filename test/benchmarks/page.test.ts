@@ -71,7 +71,7 @@ test('the README says which figures come from which machine, if there are severa
   t.regex(withSpeeds(emptyReadme, page), /^A, Node/m);
   t.regex(
     withSpeeds(emptyReadme, mixed),
-    /^For the table, the state machine, CPU use and other processes: A, .*\nFor etcd: B, /m,
+    /^For the table, the state machine, CPU use and Redis from other processes: A, .*\nFor etcd: B, /m,
   );
 });
 

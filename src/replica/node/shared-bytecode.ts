@@ -14,7 +14,7 @@ import { orNothing } from '../../errors.js';
 import { bytecodePath, mayUseBytecode } from './bytecode.js';
 
 interface Shared {
-  /** Identifies the script before it was read. V8 itself compares only the length of the source. */
+  /** The file's inode, size and change time before it was compiled. V8 checks only the length. */
   readonly version: string;
   readonly memory: SharedArrayBuffer;
 }
