@@ -3,7 +3,7 @@
  *
  *     NAME.test.ts       npm test
  *     NAME.soak.test.ts  npm run soak
- *     NAME.both.test.ts  both, with other tests or sizes (test/soak.ts)
+ *     NAME.both.test.ts  both, with other tests or sizes (test/support/soak.ts)
  *
  * `npm test` leaves the tests with `@slow` in their titles to `npm run test:slow`.
  *

@@ -5,16 +5,16 @@
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { mebibytes, ms } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
+import { mebibytes, ms } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
 import { verifyLoad } from '../src/lab/load/ledger.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { SteadyLoad } from '../src/lab/load/steady-load.js';
 import { judge } from '../src/lab/load/verdict.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
-import { whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';

@@ -1,7 +1,7 @@
 /** What a cache achieves and costs, beside references from the same run, and beside Redis. */
 
-import { count, ratioText } from '../src/format/figures.js';
-import type { ValuesOf } from '../src/options/setting.js';
+import { count, ratioText } from '../src/base/format/figures.js';
+import type { ValuesOf } from '../src/base/options/setting.js';
 import { hitRatios } from './cache/hit-ratios.js';
 import { hitKeys, hitSliceMs, hits } from './cache/hits.js';
 import { memory } from './cache/memory.js';

@@ -4,15 +4,16 @@
  *     writes without it │ steady load: before │ during │ after
  *                                        restart    level
  */
+
+import { micros, ms } from '../src/base/format/figures.js';
+import { whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
 import type { Cluster } from '../src/cluster/cluster.js';
-import { micros, ms } from '../src/format/figures.js';
 import { statusOf } from '../src/lab/load/end-leader.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { SteadyLoad } from '../src/lab/load/steady-load.js';
 import { judge } from '../src/lab/load/verdict.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
-import { whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
 import type { NodeId } from '../src/raft/index.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';

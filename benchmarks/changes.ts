@@ -1,9 +1,9 @@
 /** Whether the simulator finds anything while the members change. */
 import { availableParallelism } from 'node:os';
+import { whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
 import { runSeeds } from '../src/lab/sim/seed-pool.js';
 import type { SeedReport } from '../src/lab/sim/simulation.js';
-import { whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 
 export const changes: Benchmark = benchmark({

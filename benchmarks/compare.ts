@@ -6,13 +6,13 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { micros, ms } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { whole } from '../src/base/options/options.js';
+import { setting, type ValuesOf } from '../src/base/options/setting.js';
+import { systemClock } from '../src/base/time/clock.js';
 import { createCluster } from '../src/cluster/create-cluster.js';
-import { micros, ms } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { whole } from '../src/options/options.js';
-import { setting, type ValuesOf } from '../src/options/setting.js';
-import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
 import { loadInstalled } from './harness/installed-package.js';

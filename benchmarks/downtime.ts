@@ -1,13 +1,14 @@
 /** How long writes stand still after each kind of fault. */
+
+import { ms } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
 import { createCluster } from '../src/cluster/create-cluster.js';
-import { ms } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
 import { endLeader, leaderOf } from '../src/lab/load/end-leader.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
 import { judge } from '../src/lab/load/verdict.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
 import type { NodeId } from '../src/raft/index.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';

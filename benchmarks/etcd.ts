@@ -4,14 +4,15 @@
  *
  *     disk │ for each number outstanding: warm-up both │ balsa etcd balsa etcd … │ count both
  */
+
+import { spreadOf } from '../src/base/format/spread.js';
+import type { ValuesOf } from '../src/base/options/setting.js';
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
-import { spreadOf } from '../src/format/spread.js';
 import { clientHere } from '../src/lab/load/clients.js';
 import type { LoadLedger } from '../src/lab/load/ledger.js';
 import { judge } from '../src/lab/load/verdict.js';
 import { Windows } from '../src/lab/load/windows.js';
 import { pause } from '../src/lab/measure/stopwatch.js';
-import type { ValuesOf } from '../src/options/setting.js';
 import {
   type Benchmark,
   benchmark,

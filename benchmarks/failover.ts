@@ -1,11 +1,11 @@
 /** How long writes stand still when the leader dies. */
 
-import { ms } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
+import { ms } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { flag, whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
 import { SteadyLoad, steadyKeys } from '../src/lab/load/steady-load.js';
 import { judge } from '../src/lab/load/verdict.js';
-import { flag, whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';

@@ -1,9 +1,9 @@
 /** How the cost of a call, the memory and the time to open grow with the data. */
-import { count, mebibytes, micros, ms, ratioText } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
+import { count, mebibytes, micros, ms, ratioText } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { runJob } from './harness/job-process.js';
 import * as settings from './harness/settings.js';

@@ -1,6 +1,6 @@
 /** How much CPU a cluster uses at rest, and under a light load. */
 
-import { mebibytes, percent } from '../src/format/figures.js';
+import { mebibytes, percent } from '../src/base/format/figures.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { pause, stopwatch } from '../src/lab/measure/stopwatch.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';

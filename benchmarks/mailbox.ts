@@ -8,6 +8,7 @@ import {
   openGuest,
   Supervisor,
 } from '../src/actor/index.js';
+import { systemClock } from '../src/base/time/clock.js';
 import { builtFile } from '../src/built-file.js';
 import {
   countLatency,
@@ -16,7 +17,6 @@ import {
   summarizeLatencies,
 } from '../src/lab/load/latency.js';
 import { pause } from '../src/lab/measure/stopwatch.js';
-import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 import { floodKind, pingKind } from './harness/mailbox-peer.js';
 import * as settings from './harness/settings.js';

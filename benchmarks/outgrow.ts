@@ -1,11 +1,14 @@
 /** What the store costs on a real etcd, beside a bare client that makes the same calls. */
 import type { Store } from '../src/api/store.js';
+import { count, micros } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { whole } from '../src/base/options/options.js';
+import { setting, type ValuesOf } from '../src/base/options/setting.js';
+import { systemClock } from '../src/base/time/clock.js';
 import { loadGrpc } from '../src/etcd/connection/grpc.js';
 import { methods } from '../src/etcd/protobuf/messages.js';
 import { encode } from '../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../src/etcd/store.js';
-import { count, micros } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
 import {
   countLatency,
   emptyLatencies,
@@ -14,9 +17,6 @@ import {
   summarizeLatencies,
 } from '../src/lab/load/latency.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { whole } from '../src/options/options.js';
-import { setting, type ValuesOf } from '../src/options/setting.js';
-import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { EtcdMembers, etcdVersion } from './harness/etcd/etcd-members.js';
 import * as settings from './harness/settings.js';

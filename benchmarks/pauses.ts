@@ -1,13 +1,13 @@
 /** How long a node works on a large state without a break. No disk and no thread is involved. */
 import { setImmediate } from 'node:timers/promises';
-import { RaftError } from '../src/errors.js';
-import { ms } from '../src/format/figures.js';
-import { whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
-import { Prng } from '../src/prng.js';
+import { RaftError } from '../src/base/errors.js';
+import { ms } from '../src/base/format/figures.js';
+import { whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
+import { Prng } from '../src/base/prng.js';
+import { systemClock } from '../src/base/time/clock.js';
 import { BatchWriter } from '../src/protocol/batch-writer.js';
-import { StateMachine } from '../src/store/state-machine.js';
-import { systemClock } from '../src/time/clock.js';
+import { StateMachine } from '../src/state-machine/state-machine.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 

@@ -1,13 +1,13 @@
 /** What a store costs that processes share, each figure against a reference from the same run. */
 
 import { join } from 'node:path';
-import { count } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
+import { count } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { decimal, oneOf, optional, whole } from '../src/base/options/options.js';
+import { setting, type ValuesOf } from '../src/base/options/setting.js';
+import { systemClock } from '../src/base/time/clock.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
-import { decimal, oneOf, optional, whole } from '../src/options/options.js';
-import { setting, type ValuesOf } from '../src/options/setting.js';
-import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
 import { beside, type RatioRow, ratioColumns, ratioRowsOf } from './harness/ratio-row.js';

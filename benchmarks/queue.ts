@@ -1,12 +1,12 @@
 /** The job queue on a store that processes share, beside BullMQ. */
 
 import { join } from 'node:path';
-import { count } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
+import { count } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { oneOf, optional, whole } from '../src/base/options/options.js';
+import { setting, type ValuesOf } from '../src/base/options/setting.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
-import { oneOf, optional, whole } from '../src/options/options.js';
-import { setting, type ValuesOf } from '../src/options/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { loadInstalled } from './harness/installed-package.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';

@@ -2,9 +2,9 @@
  * What memory, disk, calls, the warm-up and the tail cost, each against a reference from the same run.
  * A ratio says more about balsa, and less about the machine, than a figure does.
  */
-import { count } from '../src/format/figures.js';
-import { decimal, oneOf, optional, whole } from '../src/options/options.js';
-import { setting, type ValuesOf } from '../src/options/setting.js';
+import { count } from '../src/base/format/figures.js';
+import { decimal, oneOf, optional, whole } from '../src/base/options/options.js';
+import { setting, type ValuesOf } from '../src/base/options/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { against, findBuild } from './harness/other-build.js';
 import { parts, passes, smallKeys } from './harness/ratio-parts.js';

@@ -3,18 +3,18 @@
  * systems, with eight nodes of which one, two or three fail, the leader always among them.
  */
 
+import { count, counted, ms, percent } from '../src/base/format/figures.js';
+import type { PlotMark } from '../src/base/format/plot/plot.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { invalidOption, oneOf, whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
+import { Prng } from '../src/base/prng.js';
+import { systemClock } from '../src/base/time/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
-import { count, counted, ms, percent } from '../src/format/figures.js';
-import type { PlotMark } from '../src/format/plot/plot.js';
-import { spreadOf } from '../src/format/spread.js';
 import { leaderOf, statusOf } from '../src/lab/load/end-leader.js';
 import { pause } from '../src/lab/measure/stopwatch.js';
-import { invalidOption, oneOf, whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
-import { Prng } from '../src/prng.js';
 import type { NodeId } from '../src/raft/index.js';
 import { minorityOf } from '../src/raft/quorum.js';
-import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';

@@ -4,7 +4,7 @@
  *     keys are written │ steady load: before │ during │ after
  *                                   replaceNode      resolved
  */
-import { micros, ms, ratioText } from '../src/format/figures.js';
+import { micros, ms, ratioText } from '../src/base/format/figures.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { SteadyLoad } from '../src/lab/load/steady-load.js';
 import { judge } from '../src/lab/load/verdict.js';

@@ -1,13 +1,13 @@
 /** How long a cluster takes that was closed, and comes back with its data. */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { mebibytes, ms } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
+import { mebibytes, ms } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { optional, whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
 import { writeKeys } from '../src/lab/load/load.js';
 import { judge, type LoadVerdict } from '../src/lab/load/verdict.js';
 import { type Elapsed, stopwatch } from '../src/lab/measure/stopwatch.js';
-import { optional, whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';

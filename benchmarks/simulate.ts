@@ -1,9 +1,9 @@
 /** How many seeds a second a test of `balsa/test` gets, on one thread. */
-import { RaftError } from '../src/errors.js';
+import { RaftError } from '../src/base/errors.js';
+import { whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { Sim } from '../src/lab/test/index.js';
-import { whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 
 const kinds = ['none', 'all'] as const;

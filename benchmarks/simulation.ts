@@ -1,12 +1,12 @@
 /** How fast virtual time passes in the simulator, on one thread. */
 import { setImmediate } from 'node:timers/promises';
-import { RaftError } from '../src/errors.js';
+import { RaftError } from '../src/base/errors.js';
+import { whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
 import { stopwatch } from '../src/lab/measure/stopwatch.js';
 import type { PlannedOperation, Scenario } from '../src/lab/sim/scenario.js';
 import { runScenario } from '../src/lab/sim/simulation.js';
 import { drawScenario } from '../src/lab/sim/swarm/swarm.js';
-import { whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 
 const scenarios = { swarm: drawScenario, calm };

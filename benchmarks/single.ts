@@ -1,13 +1,13 @@
 /** How long a call takes if a program makes only one at a time. */
 
-import { micros } from '../src/format/figures.js';
+import { micros } from '../src/base/format/figures.js';
+import { systemClock } from '../src/base/time/clock.js';
 import {
   countLatency,
   emptyLatencies,
   type LatencyMicros,
   summarizeLatencies,
 } from '../src/lab/load/latency.js';
-import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 import { Floor } from './harness/floor.js';
 import * as settings from './harness/settings.js';

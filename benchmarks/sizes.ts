@@ -1,7 +1,7 @@
 /** What another node costs. On few cores this is CPU time at least as much as messages. */
 
-import { mebibytes } from '../src/format/figures.js';
-import { whole } from '../src/options/options.js';
+import { mebibytes } from '../src/base/format/figures.js';
+import { whole } from '../src/base/options/options.js';
 import type { Throughput } from './cluster/run.js';
 import { measurePoint } from './cluster/sweep.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';

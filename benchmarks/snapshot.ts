@@ -1,7 +1,11 @@
 /** How long the saving of a large state holds up a node, and what its clients notice. */
 
+import { ms, ratioText } from '../src/base/format/figures.js';
+import { invalidOption } from '../src/base/options/options.js';
+import type { ValuesOf } from '../src/base/options/setting.js';
+import { Prng } from '../src/base/prng.js';
+import { systemClock } from '../src/base/time/clock.js';
 import type { Cluster } from '../src/cluster/cluster.js';
-import { ms, ratioText } from '../src/format/figures.js';
 import {
   countLatency,
   emptyLatencies,
@@ -10,11 +14,7 @@ import {
 } from '../src/lab/load/latency.js';
 import { runLoad, writeKeys } from '../src/lab/load/load.js';
 import { judge } from '../src/lab/load/verdict.js';
-import { invalidOption } from '../src/options/options.js';
-import type { ValuesOf } from '../src/options/setting.js';
-import { Prng } from '../src/prng.js';
 import type { LongTurns, Save, TurnReport, TurnTimes } from '../src/replica/node/turn-meter.js';
-import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, type Context, latencyColumns } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';

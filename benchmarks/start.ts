@@ -1,12 +1,12 @@
 /** How long a program waits for its first write. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
+import { ms } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
 import { builtFile } from '../src/built-file.js';
 import type { ClusterOptions } from '../src/cluster/options.js';
-import { ms } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
-import { whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
 import { openScript } from '../src/replica/node/node-script.js';
 import { type Benchmark, benchmark } from './harness/benchmark.js';
 

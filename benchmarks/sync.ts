@@ -2,8 +2,8 @@
 import { fdatasyncSync, writeSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { systemClock } from '../src/base/time/clock.js';
 import { countLatency, emptyLatencies, summarizeLatencies } from '../src/lab/load/latency.js';
-import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';

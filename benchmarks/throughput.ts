@@ -1,5 +1,5 @@
 /** Load on a cluster. `cluster/` has its options, one run, and the sweep of several. */
-import { count, mebibytes, micros } from '../src/format/figures.js';
+import { count, mebibytes, micros } from '../src/base/format/figures.js';
 import { pointSettings } from './cluster/point.js';
 import { measurePoint } from './cluster/sweep.js';
 import { type Benchmark, benchmark, latencyColumns } from './harness/benchmark.js';

@@ -1,10 +1,10 @@
 /** Transactions in flight, on balsa and on other stores, each with its guarantee. */
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { count, ratioText } from '../src/format/figures.js';
+import { count, ratioText } from '../src/base/format/figures.js';
+import { decimal, whole } from '../src/base/options/options.js';
+import { setting, type ValuesOf } from '../src/base/options/setting.js';
 import { ScratchDirectory } from '../src/lab/measure/scratch-directory.js';
-import { decimal, whole } from '../src/options/options.js';
-import { setting, type ValuesOf } from '../src/options/setting.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import { ParticipantGroup, type ParticipantProcess } from './harness/participant-process.js';
 import { PeerFailure } from './harness/peer-failure.js';

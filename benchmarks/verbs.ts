@@ -1,16 +1,16 @@
 /** What the methods of the store cost beside `set`, and what a key costs. */
 import { Worker } from 'node:worker_threads';
 import { openGuest } from '../src/actor/guest.js';
+import { isRaftError } from '../src/base/errors.js';
+import { count, micros } from '../src/base/format/figures.js';
+import { spreadOf } from '../src/base/format/spread.js';
+import { whole } from '../src/base/options/options.js';
+import { setting } from '../src/base/options/setting.js';
+import { systemClock } from '../src/base/time/clock.js';
 import { builtFile } from '../src/built-file.js';
 import type { Cluster } from '../src/cluster/cluster.js';
-import { isRaftError } from '../src/errors.js';
-import { count, micros } from '../src/format/figures.js';
-import { spreadOf } from '../src/format/spread.js';
 import { clientsOn, openLoadPool } from '../src/lab/load/clients.js';
 import { writeKeys } from '../src/lab/load/load.js';
-import { whole } from '../src/options/options.js';
-import { setting } from '../src/options/setting.js';
-import { systemClock } from '../src/time/clock.js';
 import { type Benchmark, benchmark, type Context } from './harness/benchmark.js';
 import * as settings from './harness/settings.js';
 import { Subject } from './harness/subject.js';

@@ -16,19 +16,19 @@
 export const entries = [
   ['index', 'index', 'cluster'],
   ['actor', 'actor/index', 'alone'],
-  ['cache', 'cache/index', 'feature'],
+  ['cache', 'features/cache/index', 'feature'],
   ['chaos', 'lab/index', 'alone'],
   ['dashboard', 'lab/live/index', 'cluster'],
-  ['express-rate-limit', 'adapters/express-rate-limit', 'feature'],
-  ['express-session', 'adapters/express-session', 'feature'],
-  ['fastify-session', 'adapters/fastify-session', 'feature'],
-  ['keyv', 'adapters/keyv', 'feature'],
-  ['level', 'adapters/level/index', 'feature'],
-  ['queue', 'queue/index', 'feature'],
+  ['express-rate-limit', 'features/adapters/express-rate-limit', 'feature'],
+  ['express-session', 'features/adapters/express-session', 'feature'],
+  ['fastify-session', 'features/adapters/fastify-session', 'feature'],
+  ['keyv', 'features/adapters/keyv', 'feature'],
+  ['level', 'features/adapters/level/index', 'feature'],
+  ['queue', 'features/queue/index', 'feature'],
   ['raft', 'raft/index', 'alone'],
-  ['socket.io', 'adapters/socket-io/index', 'feature'],
+  ['socket.io', 'features/adapters/socket-io/index', 'feature'],
   ['test', 'lab/test/index', 'cluster'],
-  ['unstorage', 'adapters/unstorage/index', 'feature'],
+  ['unstorage', 'features/adapters/unstorage/index', 'feature'],
 ].map(([name, module, kind]) => {
   if (!['cluster', 'alone', 'feature'].includes(kind)) {
     throw new RangeError(`${name} has the kind '${kind}'; expected cluster, alone or feature`);

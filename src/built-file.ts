@@ -1,5 +1,5 @@
 /** Files that the program opens by name: threads and pages. */
-import { isNodeJs } from './runtime/engine.js';
+import { isNodeJs } from './base/runtime/engine.js';
 
 // A bundler that changes the kind of module may leave no URL here. Then the files are gone, too.
 const here: string = import.meta.url ?? 'file:///';

@@ -1,10 +1,10 @@
 /**
  * balsa: a whole Raft cluster inside one Node.js process. This is the main public entry. The others
  * are `balsa/actor`, `balsa/cache`, `balsa/chaos`, `balsa/dashboard`, `balsa/queue`, `balsa/raft`,
- * `balsa/test`, and the adapters in src/adapters/. The entry `balsa/worker` is the script that the
+ * `balsa/test`, and the adapters in src/features/adapters/. The entry `balsa/worker` is the script that the
  * threads of the nodes run. The option `worker` takes the URL of a copy of that script.
  */
-import './runtime/disposal.js';
+import './base/runtime/disposal.js';
 
 export type {
   BalsaAtomic,
@@ -63,6 +63,8 @@ export type {
   WriteOptions,
   WriteResult,
 } from './api/store.js';
+export { type ErrorCode, type ErrorDetails, errorCodes, RaftError } from './base/errors.js';
+export type { WaitOptions } from './base/time/waiting.js';
 export type { Client, MachineClient } from './client/client.js';
 export { type ConnectOptions, connect } from './client/open-clusters.js';
 export type { ClientPort, PortOptions } from './client/port.js';
@@ -87,7 +89,6 @@ export type {
   SyncPolicy,
   TimeoutRange,
 } from './cluster/options.js';
-export { type ErrorCode, type ErrorDetails, errorCodes, RaftError } from './errors.js';
 export type { Distribution } from './network/distribution.js';
 export type { PartitionOptions, ReleaseOptions } from './network/installed.js';
 export type { PartitionShape } from './network/partition.js';
@@ -116,4 +117,3 @@ export type {
   NodeStatus,
   TurnReport,
 } from './status/status.js';
-export type { WaitOptions } from './time/waiting.js';

@@ -1,15 +1,15 @@
 /** One way to open a store, whatever keeps it. So a program can move without changes. */
 import type { BalsaStore } from './api/balsa-store.js';
 import type { Value } from './api/store.js';
+import { isAddress } from './base/options/address.js';
+import { checkOption, flag, invalidOption } from './base/options/options.js';
+import { simulatedStore } from './base/runtime/simulated.js';
 import { copyClusterOptions, createCluster } from './cluster/create-cluster.js';
 import type { ClusterOptions } from './cluster/options.js';
 import type { SharedStatus, SharedStore } from './cluster/shared/shared-client.js';
 import { openShared } from './cluster/shared/shared-store.js';
 import type { EtcdCredentials, EtcdOptions } from './etcd/options.js';
 import { openEtcdStore } from './etcd/store.js';
-import { isAddress } from './options/address.js';
-import { checkOption, flag, invalidOption } from './options/options.js';
-import { simulatedStore } from './runtime/simulated.js';
 
 export type { EtcdCredentials, EtcdOptions, SharedStatus, SharedStore };
 

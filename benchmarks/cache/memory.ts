@@ -1,5 +1,5 @@
 /** Whether memory and disk still grow after the bound has gone through a cache many times. */
-import { count } from '../../src/format/figures.js';
+import { count } from '../../src/base/format/figures.js';
 import { bytesBelow } from '../harness/disk.js';
 import { beside } from '../harness/ratio-row.js';
 import type { Sizes } from '../jobs/caches.js';

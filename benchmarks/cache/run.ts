@@ -1,6 +1,6 @@
 /** What all parts of `balsa bench cache` have: the options, and the kind of row. */
-import { oneOf, optional, text, whole } from '../../src/options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../src/options/setting.js';
+import { oneOf, optional, text, whole } from '../../src/base/options/options.js';
+import { type Setting, setting, type ValuesOf } from '../../src/base/options/setting.js';
 import type { Context } from '../harness/benchmark.js';
 import type { RatioRow } from '../harness/ratio-row.js';
 import * as settings from '../harness/settings.js';

@@ -1,9 +1,9 @@
 /** Sequences of accesses to a cache: generated ones, and those in a file. */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import { counted } from '../../src/format/figures.js';
-import { describe, invalidOption } from '../../src/options/options.js';
-import { Prng } from '../../src/prng.js';
+import { counted } from '../../src/base/format/figures.js';
+import { describe, invalidOption } from '../../src/base/options/options.js';
+import { Prng } from '../../src/base/prng.js';
 
 export interface Trace {
   readonly name: string;

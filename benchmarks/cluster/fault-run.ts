@@ -1,10 +1,11 @@
 /** Carries out the faults of a point during a load, and makes a timeline of both. */
+
+import { Prng } from '../../src/base/prng.js';
+import { nextTurn } from '../../src/base/time/clock.js';
 import { type FaultNews, type FaultTarget, Nemesis } from '../../src/lab/faults/nemesis.js';
 import { faultSentence } from '../../src/lab/faults/sentence.js';
 import type { LoadReport } from '../../src/lab/load/load.js';
 import { summarizeTimeline, type TimelineStep } from '../../src/lab/load/timeline.js';
-import { Prng } from '../../src/prng.js';
-import { nextTurn } from '../../src/time/clock.js';
 import { faultPlanOf, type NamedFault } from './fault-steps.js';
 import type { Point } from './point.js';
 import type { Testbed } from './testbed.js';

@@ -1,10 +1,10 @@
 /** Reads `--fault isolate-leader@3s,heal@6s` into a plan for the nemesis. */
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
+import { invalidOption } from '../../src/base/options/options.js';
+import { Prng } from '../../src/base/prng.js';
 import type { FaultSpec, PlannedFault } from '../../src/lab/faults/fault.js';
 import { cutLinks, type PartitionShape } from '../../src/network/partition.js';
 import { resolve, roles } from '../../src/network/selector.js';
-import { invalidOption } from '../../src/options/options.js';
-import { Prng } from '../../src/prng.js';
 import { delayMsMax, msOf, nodeIdsOf, type Point } from './point.js';
 
 export interface NamedFault extends PlannedFault {

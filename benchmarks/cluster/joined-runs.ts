@@ -1,5 +1,5 @@
 /** Joins the runs of a point: rates and percentiles by their median, and counts by their sum. */
-import { type Spread, spreadOf } from '../../src/format/spread.js';
+import { type Spread, spreadOf } from '../../src/base/format/spread.js';
 import type { Downtime } from '../../src/lab/load/downtime.js';
 import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import { roundRate, sum } from '../../src/lab/load/windows.js';

@@ -1,6 +1,7 @@
 /** The network of a point, as faults of a cluster's links. */
+
+import { invalidOption } from '../../src/base/options/options.js';
 import type { LinkOptions } from '../../src/network/rule.js';
-import { invalidOption } from '../../src/options/options.js';
 import { delayMsMax, nodeIdsOf, type Point } from './point.js';
 
 /** Larger than any in-flight window, so that a narrow link delays messages without losing them. */

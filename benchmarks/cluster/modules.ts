@@ -2,9 +2,9 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { invalidOption, invalidValue } from '../../src/base/options/options.js';
 import { importWorkload } from '../../src/lab/load/custom-workload.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { invalidOption, invalidValue } from '../../src/options/options.js';
 import { loadMachine } from '../../src/replica/node/machine-module.js';
 import type { Point } from './point.js';
 

@@ -1,6 +1,6 @@
 /** Rejects networks on which a cluster cannot commit the writes of a run. */
-import { count, ms } from '../../src/format/figures.js';
-import { invalidOption } from '../../src/options/options.js';
+import { count, ms } from '../../src/base/format/figures.js';
+import { invalidOption } from '../../src/base/options/options.js';
 import { backlogMs, heartbeatShareOf, writeCostMs } from './backlog.js';
 import { resendIntervalOf, tickOf } from './cluster-options.js';
 import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';

@@ -1,5 +1,5 @@
 /** Rejects points that cannot be measured, before the first one runs. */
-import { invalidOption } from '../../src/options/options.js';
+import { invalidOption } from '../../src/base/options/options.js';
 import { assertFits } from '../harness/settings.js';
 import { faultPlanOf } from './fault-steps.js';
 import { checkNetworks } from './network-checks.js';

@@ -7,8 +7,8 @@ import {
   optional,
   text,
   whole,
-} from '../../src/options/options.js';
-import { type Setting, setting } from '../../src/options/setting.js';
+} from '../../src/base/options/options.js';
+import { type Setting, setting } from '../../src/base/options/setting.js';
 import * as settings from '../harness/settings.js';
 
 type ReadMode = 'memory' | 'read-index' | 'lease' | 'stale';

@@ -1,6 +1,7 @@
 /** Rejects Raft and disk parameters that contradict each other, in terms of their flags. */
+
+import { invalidOption, invalidValue } from '../../src/base/options/options.js';
 import { inflightBytesMax, inflightEntriesMax } from '../../src/cluster/inflight-window.js';
-import { invalidOption, invalidValue } from '../../src/options/options.js';
 import { electionTimeoutOf, heartbeatOf, type Point } from './point.js';
 
 /** An upper bound for the bytes that the codec adds to a value. */

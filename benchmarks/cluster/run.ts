@@ -1,12 +1,12 @@
 import { setMaxListeners } from 'node:events';
 import type { Store } from '../../src/api/store.js';
+import { untilAborted } from '../../src/base/time/call-deadline.js';
 import { clientHere } from '../../src/lab/load/clients.js';
 import { verifyLoad } from '../../src/lab/load/ledger.js';
 import { type LoadReport, writeKeys } from '../../src/lab/load/load.js';
 import type { LoadSpec } from '../../src/lab/load/load-task.js';
 import { judge, type LoadVerdict } from '../../src/lab/load/verdict.js';
 import { sum, Windows, type WindowsSummary } from '../../src/lab/load/windows.js';
-import { untilAborted } from '../../src/time/call-deadline.js';
 import { createBaseline } from '../harness/baseline.js';
 import type { Context } from '../harness/benchmark.js';
 import type { DiskFigures } from '../harness/disk.js';

@@ -1,9 +1,10 @@
 /** Measures points, each in several runs. A single run is a sweep of one point and one round. */
+
+import { Prng } from '../../src/base/prng.js';
+import { untilAborted } from '../../src/base/time/call-deadline.js';
+import { systemClock } from '../../src/base/time/clock.js';
+import { unsimulated } from '../../src/base/time/real-timers.js';
 import { sum } from '../../src/lab/load/windows.js';
-import { Prng } from '../../src/prng.js';
-import { untilAborted } from '../../src/time/call-deadline.js';
-import { systemClock } from '../../src/time/clock.js';
-import { unsimulated } from '../../src/time/real-timers.js';
 import type { Context, Result } from '../harness/benchmark.js';
 import { measureRing, measureRoundTrip } from '../mailbox.js';
 import { requestTimeoutOf } from './cluster-options.js';

@@ -2,13 +2,14 @@
  * What a run needs from the system under test. `threaded-testbed.ts` implements it on real threads,
  * and `virtual/simulated-testbed.ts` in virtual time.
  */
+
+import type { Clock } from '../../src/base/time/clock.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import type { ClusterMethods, NodeReport } from '../../src/lab/faults/nemesis.js';
 import type { Clients } from '../../src/lab/load/clients.js';
 import type { LoadSize, LoadTarget } from '../../src/lab/load/load.js';
 import type { LoadSpec, VirtualLoad } from '../../src/lab/load/load-task.js';
 import type { JudgedCluster } from '../../src/lab/load/verdict.js';
-import type { Clock } from '../../src/time/clock.js';
 import type { Subject } from '../harness/subject.js';
 import { clusterOptionsOf } from './cluster-options.js';
 import type { Point } from './point.js';

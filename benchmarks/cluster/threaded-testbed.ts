@@ -4,10 +4,10 @@
  */
 import { tmpdir } from 'node:os';
 import { Preloads } from '../../src/actor/supervisor/preloads.js';
+import { systemClock } from '../../src/base/time/clock.js';
 import { openClient } from '../../src/client/port.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { clientHere, clientsOn, type LoadPool, openLoadPool } from '../../src/lab/load/clients.js';
-import { systemClock } from '../../src/time/clock.js';
 import type { Context } from '../harness/benchmark.js';
 import { Subject } from '../harness/subject.js';
 import { clusterOptionsOf, resendIntervalOf } from './cluster-options.js';

@@ -1,12 +1,13 @@
 /** Finds a workload whose calls always fail, or never end. */
+
+import { invalidOption } from '../../src/base/options/options.js';
+import { Prng } from '../../src/base/prng.js';
+import { type Clock, systemClock } from '../../src/base/time/clock.js';
 import type { Clients } from '../../src/lab/load/clients.js';
 import { customCallOf, importWorkload } from '../../src/lab/load/custom-workload.js';
 import type { LoadTarget } from '../../src/lab/load/load.js';
 import type { LoadSpec, VirtualLoad } from '../../src/lab/load/load-task.js';
 import { thrownText } from '../../src/lab/load/thrown-text.js';
-import { invalidOption } from '../../src/options/options.js';
-import { Prng } from '../../src/prng.js';
-import { type Clock, systemClock } from '../../src/time/clock.js';
 
 interface Trial extends LoadSpec {
   readonly store: LoadTarget;

@@ -4,13 +4,13 @@
  */
 
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
+import { createMemberTable } from '../../src/base/memory/member-table.js';
 import { builtFile } from '../../src/built-file.js';
 import type { Client } from '../../src/client/client.js';
 import { openClient } from '../../src/client/port.js';
 import { bulkBytesOf } from '../../src/cluster/inflight-window.js';
 import { serialWindowOf } from '../../src/cluster/node-spec.js';
 import { type ClusterOptions, resolveOptions } from '../../src/cluster/options.js';
-import { createMemberTable } from '../../src/memory/member-table.js';
 
 export interface Baseline extends AsyncDisposable {
   readonly client: Client;

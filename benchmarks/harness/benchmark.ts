@@ -17,13 +17,13 @@
  *     });
  */
 
-import { fixed, micros } from '../../src/format/figures.js';
-import type { Plot } from '../../src/format/plot/plot.js';
-import { spreadOf } from '../../src/format/spread.js';
-import type { Table } from '../../src/format/table.js';
+import { fixed, micros } from '../../src/base/format/figures.js';
+import type { Plot } from '../../src/base/format/plot/plot.js';
+import { spreadOf } from '../../src/base/format/spread.js';
+import type { Table } from '../../src/base/format/table.js';
+import type { Setting } from '../../src/base/options/setting.js';
 import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import type { LoadVerdict } from '../../src/lab/load/verdict.js';
-import type { Setting } from '../../src/options/setting.js';
 import type { DiskFigures } from './disk.js';
 import { type Drawing, type DrawnExample, plotOf } from './drawing.js';
 import { assertFits } from './settings.js';

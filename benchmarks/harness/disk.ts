@@ -10,7 +10,8 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { RaftError } from '../../src/errors.js';
+import { RaftError } from '../../src/base/errors.js';
+import { systemClock } from '../../src/base/time/clock.js';
 import {
   countLatency,
   emptyLatencies,
@@ -18,7 +19,6 @@ import {
   summarizeLatencies,
 } from '../../src/lab/load/latency.js';
 import type { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { systemClock } from '../../src/time/clock.js';
 
 export interface DiskFigures {
   /** `ext4`, `tmpfs`, …; on the latter nothing is durable. */

@@ -1,6 +1,6 @@
 /** What a benchmark draws of its rows: which numbers, on which scale. */
-import type { Plot, PlotMark, PlotRow } from '../../src/format/plot/plot.js';
-import { spreadOf } from '../../src/format/spread.js';
+import type { Plot, PlotMark, PlotRow } from '../../src/base/format/plot/plot.js';
+import { spreadOf } from '../../src/base/format/spread.js';
 
 export interface Drawing<Row> extends Omit<Plot, 'rows'> {
   /** By series. Several numbers have a spread of their own, and `undefined` is not drawn. */

@@ -2,9 +2,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { invalidOption, optional, text } from '../../src/base/options/options.js';
+import { type Setting, setting } from '../../src/base/options/setting.js';
 import { describeCommit } from '../../src/lab/measure/machine.js';
-import { invalidOption, optional, text } from '../../src/options/options.js';
-import { type Setting, setting } from '../../src/options/setting.js';
 
 export interface OtherBuild {
   /** Its commit, or its version if it is no clone. */

@@ -1,7 +1,7 @@
 /** The parts of `balsa bench ratios`. Each gives rows of a figure and its reference. */
 
-import { count } from '../../src/format/figures.js';
-import { spreadOf } from '../../src/format/spread.js';
+import { count } from '../../src/base/format/figures.js';
+import { spreadOf } from '../../src/base/format/spread.js';
 import type { LatencyMicros } from '../../src/lab/load/latency.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
 import type { CallName } from '../jobs/calls.js';

@@ -1,5 +1,5 @@
 /** A figure beside a reference from the same run: the rows of `ratios`, `queue` and others. */
-import { count, fixed, mebibytes, micros, ms, ratioText } from '../../src/format/figures.js';
+import { count, fixed, mebibytes, micros, ms, ratioText } from '../../src/base/format/figures.js';
 import type { Column } from './benchmark.js';
 
 export interface Figure {

@@ -1,7 +1,6 @@
 /** Options that several benchmarks have. Who needs another range or default spreads one. */
 import { tmpdir } from 'node:os';
-import { clusterSize } from '../../src/cluster/options.js';
-import { mebibytes } from '../../src/format/figures.js';
+import { mebibytes } from '../../src/base/format/figures.js';
 import {
   decimal,
   invalidOption,
@@ -9,8 +8,9 @@ import {
   oneOf,
   optional,
   whole,
-} from '../../src/options/options.js';
-import { hasThousandsDot, type Setting, setting } from '../../src/options/setting.js';
+} from '../../src/base/options/options.js';
+import { hasThousandsDot, type Setting, setting } from '../../src/base/options/setting.js';
+import { clusterSize } from '../../src/cluster/options.js';
 
 export const nodes: Setting<number> = setting('nodes of the cluster', clusterSize);
 

@@ -10,7 +10,7 @@ import { clientFrame, leaderHintBytes, readHeaderBytes } from '../../src/protoco
 import type { StoreOptions } from '../../src/replica/boot.js';
 import { answerRead } from '../../src/replica/read-answer.js';
 import { originOf, Replies } from '../../src/replica/replies.js';
-import { StateMachine } from '../../src/store/state-machine.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
 
 /** Its links have the rings of the actor runtime's default. */
 const entryBytesMax = 2 ** 20;

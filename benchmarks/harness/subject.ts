@@ -4,12 +4,13 @@
  * A minority whose disk fails does not stop a cluster, but figures of it would be about something
  * else: the measurement ends with what the disk said.
  */
+
+import { RaftError } from '../../src/base/errors.js';
+import { invalidOption } from '../../src/base/options/options.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
 import { createCluster } from '../../src/cluster/create-cluster.js';
 import type { ClusterOptions } from '../../src/cluster/options.js';
-import { RaftError } from '../../src/errors.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { invalidOption } from '../../src/options/options.js';
 import type { Context } from './benchmark.js';
 import { type DiskFigures, measureDisk } from './disk.js';
 import type { Durability } from './settings.js';

@@ -1,5 +1,5 @@
 /** Participants take turns in short slices, so that a slow phase of the machine meets all of them. */
-import { spreadOf } from '../../src/format/spread.js';
+import { spreadOf } from '../../src/base/format/spread.js';
 import type { ParticipantProcess } from './participant-process.js';
 
 export type Contestants = Readonly<Record<string, ParticipantProcess | undefined>>;

@@ -1,6 +1,6 @@
 /** The bytes that a miss and a hit add to the history of a store, beside those of a plain set. */
 import type { BalsaStore } from '../../src/api/balsa-store.js';
-import type { Cache } from '../../src/cache/index.js';
+import type { Cache } from '../../src/features/cache/index.js';
 
 /** About what etcd stores with each change, beside its key and its value. */
 export const changeBytes = 50;

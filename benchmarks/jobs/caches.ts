@@ -1,8 +1,8 @@
 /** What a participant does with a cache, with plain keys of the same store, and with Redis. */
 
 import type { BalsaStore } from '../../src/api/balsa-store.js';
-import type { Cache, CacheStats, openCache } from '../../src/cache/index.js';
 import type { Cluster } from '../../src/cluster/cluster.js';
+import type { Cache, CacheStats, openCache } from '../../src/features/cache/index.js';
 import { type WrittenBytes, writtenBytes } from './cache-writes.js';
 import { rateOf } from './rate.js';
 import { RedisCache } from './redis-cache.js';

@@ -1,9 +1,9 @@
 /** Times calls of the store, one at a time, in slices that take turns. */
 import type { Store } from '../../src/api/store.js';
+import { spreadOf } from '../../src/base/format/spread.js';
+import { Prng } from '../../src/base/prng.js';
+import { systemClock } from '../../src/base/time/clock.js';
 import type { Client } from '../../src/client/client.js';
-import { spreadOf } from '../../src/format/spread.js';
-import { Prng } from '../../src/prng.js';
-import { systemClock } from '../../src/time/clock.js';
 import { value } from './keys.js';
 
 /** Makes one call, or a few that belong together. */

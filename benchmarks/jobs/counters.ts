@@ -1,7 +1,7 @@
 /** Transactions that read a counter and write it again: on balsa, lmdb, SQLite and redis. */
 import { join } from 'node:path';
 import type { Store } from '../../src/api/store.js';
-import { count } from '../../src/format/figures.js';
+import { count } from '../../src/base/format/figures.js';
 import { loadInstalled } from '../harness/installed-package.js';
 
 /** What the transactions need of a store. Some return the answer, others a promise. */

@@ -2,8 +2,9 @@
  * Measures `submit` on a state machine that does nothing. This is the cost of consensus alone, and
  * the figure that most Raft libraries publish.
  */
+
+import { sleep, systemClock } from '../../src/base/time/clock.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import { sleep, systemClock } from '../../src/time/clock.js';
 import { type KeysInput, openCluster, outstanding, type PublicEntry, value } from './keys.js';
 
 const stateMachine = new URL(

@@ -1,7 +1,8 @@
 /** The CPU that a few writes a second cost, when each is awaited before the next. */
+
+import { systemClock } from '../../src/base/time/clock.js';
 import { pause, stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SyncPolicy } from '../../src/storage/file-storage-options.js';
-import { systemClock } from '../../src/time/clock.js';
 import { type PublicEntry, patience, value } from './keys.js';
 
 export interface LightLoad {

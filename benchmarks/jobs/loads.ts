@@ -1,5 +1,6 @@
 /** The loads of jobs: sets as fast as they are answered, and sets at a fixed rate. */
 import type { SetResult } from '../../src/api/store.js';
+import { Prng } from '../../src/base/prng.js';
 import {
   countLatency,
   emptyLatencies,
@@ -12,7 +13,6 @@ import {
   type LoadTarget,
   runLoad,
 } from '../../src/lab/load/load.js';
-import { Prng } from '../../src/prng.js';
 import type { KeysInput } from './keys.js';
 
 export interface LoadInput extends KeysInput {

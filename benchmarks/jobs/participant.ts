@@ -3,9 +3,9 @@
  * turns in short slices, and all of them run the same loops.
  */
 import type { BalsaStore } from '../../src/api/balsa-store.js';
+import { systemClock } from '../../src/base/time/clock.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
 import type { SharedStore } from '../../src/open-store.js';
-import { systemClock } from '../../src/time/clock.js';
 import { type CacheDriver, cacheDriverOf } from './caches.js';
 import { Counters, countersIn, countersInBalsa, type OtherStore } from './counters.js';
 import { assertCount, fill, outstanding, type PublicEntry, patience, value } from './keys.js';

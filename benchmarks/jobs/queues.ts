@@ -1,10 +1,10 @@
 /** What a participant does with a job queue: that of balsa, or BullMQ. */
 import type { BalsaStore } from '../../src/api/balsa-store.js';
-import { spreadOf } from '../../src/format/spread.js';
+import { spreadOf } from '../../src/base/format/spread.js';
+import { sleep, systemClock } from '../../src/base/time/clock.js';
+import { timeToAdopt } from '../../src/base/time/thread-time.js';
+import type { openQueue, WorkLimits } from '../../src/features/queue/index.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import type { openQueue, WorkLimits } from '../../src/queue/index.js';
-import { sleep, systemClock } from '../../src/time/clock.js';
-import { timeToAdopt } from '../../src/time/thread-time.js';
 import { loadInstalled } from '../harness/installed-package.js';
 
 export interface QueueName {

@@ -1,6 +1,7 @@
 /** The speed of a call during one slice of time. */
+
+import { systemClock } from '../../src/base/time/clock.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import { systemClock } from '../../src/time/clock.js';
 
 /** Calls a second. The loops take the keys in turn, and each makes at least one call. */
 export async function rateOf(

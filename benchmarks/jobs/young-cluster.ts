@@ -1,8 +1,8 @@
 /** Jobs on a cluster that has just started, and whose code V8 has not optimized yet. */
-import { spreadOf } from '../../src/format/spread.js';
+import { spreadOf } from '../../src/base/format/spread.js';
+import { sleep, systemClock } from '../../src/base/time/clock.js';
 import { SteadyLoad } from '../../src/lab/load/steady-load.js';
 import { stopwatch } from '../../src/lab/measure/stopwatch.js';
-import { sleep, systemClock } from '../../src/time/clock.js';
 import { timeFailovers } from './failovers.js';
 import { type KeysInput, openCluster, type PublicEntry, value } from './keys.js';
 import { assertNoErrors } from './loads.js';

@@ -2,7 +2,7 @@
  * The sections that docs/benchmarks.md has. A question has its figure in one of them. Where another
  * needs that figure as a reference, it shows only the ratio.
  */
-import { mebibytes, ms, ratioText } from '../../src/format/figures.js';
+import { mebibytes, ms, ratioText } from '../../src/base/format/figures.js';
 import { backup } from '../backup.js';
 import { cache } from '../cache.js';
 import { catchUp } from '../catch-up.js';

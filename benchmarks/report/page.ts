@@ -3,11 +3,11 @@
  *
  * Each section says where its figures come from, so one can be renewed while the others stay.
  */
-import { counted } from '../../src/format/figures.js';
-import { growthPlotFile } from '../../src/format/plot/growth-plot.js';
-import { drawLinePlot } from '../../src/format/plot/line-plot.js';
-import { type Plot, plotFile, plotWidth } from '../../src/format/plot/plot.js';
-import { markdownLines, type Table, withoutEmpty } from '../../src/format/table.js';
+import { counted } from '../../src/base/format/figures.js';
+import { growthPlotFile } from '../../src/base/format/plot/growth-plot.js';
+import { drawLinePlot } from '../../src/base/format/plot/line-plot.js';
+import { type Plot, plotFile, plotWidth } from '../../src/base/format/plot/plot.js';
+import { markdownLines, type Table, withoutEmpty } from '../../src/base/format/table.js';
 import { describeMachine } from '../../src/lab/measure/machine.js';
 import { benchmarks, commandOf } from '../catalogue.js';
 import type { Benchmark } from '../harness/benchmark.js';

@@ -2,7 +2,7 @@
  * The figures of the README. Each is a copy of a cell in docs/benchmarks.md. So are the ratios: a
  * median of ratios is not the quotient of two medians.
  */
-import { markdownLines } from '../../src/format/table.js';
+import { markdownLines } from '../../src/base/format/table.js';
 import { defaultSections } from './default-sections.js';
 
 /** A cell without its range. `row` has the first cells of its row. Of equal heads, the last counts. */

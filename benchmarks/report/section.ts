@@ -1,5 +1,5 @@
 /** What a section of docs/benchmarks.md is, and how one is made of a benchmark. */
-import type { LinePlot } from '../../src/format/plot/line-plot.js';
+import type { LinePlot } from '../../src/base/format/plot/line-plot.js';
 import type { Benchmark, Result } from '../harness/benchmark.js';
 
 export interface Section extends Benchmark {

@@ -1,6 +1,6 @@
 /** The sections that `balsa bench report` can write. Those beyond the default show whole tables. */
 
-import { mebibytes } from '../../src/format/figures.js';
+import { mebibytes } from '../../src/base/format/figures.js';
 import { benchmarks } from '../catalogue.js';
 import { changes } from '../changes.js';
 import { type Benchmark, benchmark, type Result } from '../harness/benchmark.js';

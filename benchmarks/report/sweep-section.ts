@@ -1,6 +1,6 @@
 /** The section with a sweep: what the delay between the nodes costs, by the calls in flight. */
-import { count, micros } from '../../src/format/figures.js';
-import type { LinePlot } from '../../src/format/plot/line-plot.js';
+import { count, micros } from '../../src/base/format/figures.js';
+import type { LinePlot } from '../../src/base/format/plot/line-plot.js';
 import type { Figures } from '../cluster/sweep.js';
 import { benchmark, type Result } from '../harness/benchmark.js';
 import { throughput } from '../throughput.js';

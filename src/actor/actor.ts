@@ -11,8 +11,8 @@
  */
 
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { type ErrorRecord, packError } from '../errors.js';
-import { afterInput } from '../time/clock.js';
+import { type ErrorRecord, packError } from '../base/errors.js';
+import { afterInput } from '../base/time/clock.js';
 import type { ActorContext, StartActor } from './behavior.js';
 import { exposeControl } from './control.js';
 import { type ActorRecord, LiveContext } from './live-context.js';

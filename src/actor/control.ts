@@ -8,8 +8,8 @@
 import type { MessagePort } from 'node:worker_threads';
 import { expose, type Remote, wrap } from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
-import { type ErrorRecord, packError, RaftError, unpackError } from '../errors.js';
-import { type Clock, systemClock } from '../time/clock.js';
+import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.js';
+import { type Clock, systemClock } from '../base/time/clock.js';
 import { nodeDown, rejected } from './failure.js';
 import { type AskOptions, Wait } from './messages/wait.js';
 

@@ -1,5 +1,5 @@
 /** How the death of an actor is told. */
-import type { ErrorRecord } from '../errors.js';
+import type { ErrorRecord } from '../base/errors.js';
 import type { ActorId } from './space.js';
 
 /**

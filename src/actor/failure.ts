@@ -1,5 +1,5 @@
 /** The errors that several files of this module give. */
-import { type ErrorCode, type ErrorDetails, RaftError } from '../errors.js';
+import { type ErrorCode, type ErrorDetails, RaftError } from '../base/errors.js';
 
 /** What was asked has not been done, and will not be. */
 export function rejected(code: ErrorCode, message: string, details: ErrorDetails = {}): RaftError {

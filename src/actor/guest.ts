@@ -18,9 +18,9 @@ import {
   receiveMessageOnPort,
   threadId,
 } from 'node:worker_threads';
-import { type ErrorRecord, packError, unpackError } from '../errors.js';
-import { checkOption, type Option } from '../options/options.js';
-import { type Clock, mainProcess, systemClock } from '../time/clock.js';
+import { type ErrorRecord, packError, unpackError } from '../base/errors.js';
+import { checkOption, type Option } from '../base/options/options.js';
+import { type Clock, mainProcess, systemClock } from '../base/time/clock.js';
 import { throwUncaught } from './actor.js';
 import type { ActorContext, Behavior } from './behavior.js';
 import { exposeControl } from './control.js';

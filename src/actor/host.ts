@@ -7,8 +7,8 @@
  *                ◀── its end ─────      ◀── nothing of it runs any more
  */
 import { constants, runInThisContext } from 'node:vm';
-import { packError } from '../errors.js';
-import type { Refable } from '../runtime/keep-alive.js';
+import { packError } from '../base/errors.js';
+import type { Refable } from '../base/runtime/keep-alive.js';
 import { type HostedRecord, type HostMessage, type IncarnationEnd, startHosted } from './actor.js';
 import type { StartActor } from './behavior.js';
 import type { Loop } from './loop.js';

@@ -6,7 +6,7 @@
  * incarnation is one life of an actor, from a start to its death. A frame is one binary message.
  * The runtime is independent of Raft. The guide is docs/guide/actors.md.
  */
-import '../runtime/disposal.js';
+import '../base/runtime/disposal.js';
 
 export { runActor } from './actor.js';
 export type { ActorContext, Behavior, StartActor } from './behavior.js';

@@ -1,7 +1,7 @@
-import { callback, checkOption } from '../options/options.js';
-import { EventHub } from '../runtime/events.js';
-import { type Clock, systemClock } from '../time/clock.js';
-import { adoptTime } from '../time/thread-time.js';
+import { callback, checkOption } from '../base/options/options.js';
+import { EventHub } from '../base/runtime/events.js';
+import { type Clock, systemClock } from '../base/time/clock.js';
+import { adoptTime } from '../base/time/thread-time.js';
 import type { ActorContext, Behavior } from './behavior.js';
 import { type ControlMethods, callMethod } from './control.js';
 import type { DownListener, DownNotice } from './down-notice.js';

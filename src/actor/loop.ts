@@ -7,7 +7,7 @@
  * cannot block it. When no actor has anything to do, the loop announces sleep, looks once more, and
  * waits for the doorbell that its actors share.
  */
-import { afterInput, type Cancel, nextTick, type Timer } from '../time/clock.js';
+import { afterInput, type Cancel, nextTick, type Timer } from '../base/time/clock.js';
 import type { Behavior } from './behavior.js';
 import type { Mailbox } from './mailbox/mailbox.js';
 import { type ActorId, ringReason, type Space } from './space.js';

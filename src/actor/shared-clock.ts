@@ -5,7 +5,7 @@
  * drift apart, which leases count on (`raft/reads/lease.ts`).
  */
 
-import { advanceSequence, isSequenceKept } from '../memory/fences.js';
+import { advanceSequence, isSequenceKept } from '../base/memory/fences.js';
 import {
   type Cancel,
   type Clock,
@@ -13,8 +13,8 @@ import {
   systemClock,
   type Timer,
   type TimerOptions,
-} from '../time/clock.js';
-import { FakeTime } from '../time/fake-time.js';
+} from '../base/time/clock.js';
+import { FakeTime } from '../base/time/fake-time.js';
 
 const sequenceBytes = 8;
 

@@ -9,8 +9,8 @@
  * leader reads the clock before the state, and the end of a silence changes the state before it
  * reads the clock.
  */
-import { addFenced, exchangeFenced } from '../memory/fences.js';
-import type { Clock } from '../time/clock.js';
+import { addFenced, exchangeFenced } from '../base/memory/fences.js';
+import type { Clock } from '../base/time/clock.js';
 
 /** What a leader has to know of a client. Input logs store these fields. */
 export interface ClientSilence {

@@ -9,9 +9,9 @@
  */
 
 import { isMainThread } from 'node:worker_threads';
-import { addFenced, exchangeFenced, orFenced } from '../memory/fences.js';
-import { atExit } from '../runtime/exit.js';
-import type { Clock } from '../time/clock.js';
+import { addFenced, exchangeFenced, orFenced } from '../base/memory/fences.js';
+import { atExit } from '../base/runtime/exit.js';
+import type { Clock } from '../base/time/clock.js';
 import { allocateClock, SharedClock } from './shared-clock.js';
 import { allocateSilences, Silences } from './silences.js';
 

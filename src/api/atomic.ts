@@ -7,7 +7,7 @@ import {
   type Option,
   refuseExtra,
   whole,
-} from '../options/options.js';
+} from '../base/options/options.js';
 import type { BalsaAtomic, MoveRange, MovingAtomic, StoreInfo } from './balsa-store.js';
 import type { MethodOptions } from './call-options.js';
 import { checkValue } from './codec.js';

@@ -7,7 +7,7 @@
  * The budget counts encoded bytes. Near the limit it is smaller, and counts the heap of the calls,
  * too, because a full store or the program has taken its room.
  */
-import { callBytesFor, memoryLeft, memoryLimitBytes } from '../memory/process-limit.js';
+import { callBytesFor, memoryLeft, memoryLimitBytes } from '../base/memory/process-limit.js';
 
 /** Reads are counted apart, so that a burst of writes does not make them fail. */
 export type CallKind = 'reads' | 'writes';

@@ -1,6 +1,6 @@
 /** The options of the methods: checked in the same way whatever the engine is. */
 
-import { isPlain } from '../options/fields.js';
+import { isPlain } from '../base/options/fields.js';
 import {
   abortSignal,
   callback,
@@ -13,13 +13,13 @@ import {
   optional,
   text,
   whole,
-} from '../options/options.js';
+} from '../base/options/options.js';
+import type { Clock } from '../base/time/clock.js';
 import { type Consistency, consistencyCode } from '../protocol/frames.js';
 import { recordKeyOf } from '../protocol/once-keys.js';
 import { printOf } from '../protocol/once-record.js';
 import { isWellFormed } from '../protocol/text.js';
 import type { NodeId } from '../raft/index.js';
-import type { Clock } from '../time/clock.js';
 import { codecs } from './codec.js';
 import type { LeaseId, Lock, ReadOptions, SetOptions, WriteName } from './store.js';
 

@@ -2,10 +2,10 @@
  * Calls that wait for their turn: behind the earlier ones that write the same keys, and while too
  * many are under way. Their time limits count meanwhile.
  */
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
+import { CallDeadline } from '../base/time/call-deadline.js';
+import type { Clock } from '../base/time/clock.js';
 import { bufferOf } from '../protocol/bytes.js';
-import { CallDeadline } from '../time/call-deadline.js';
-import type { Clock } from '../time/clock.js';
 import { type CheckedCall, remainderOf } from './call-options.js';
 import { type OutstandingBytes, overloaded } from './client-limits.js';
 import { type EngineBounds, engineBounds } from './engine-bounds.js';

@@ -1,6 +1,6 @@
 /** The limits that protect the memory of one client, on every engine. */
-import { RaftError } from '../errors.js';
-import { flag, type OptionTable, whole } from '../options/options.js';
+import { RaftError } from '../base/errors.js';
+import { flag, type OptionTable, whole } from '../base/options/options.js';
 import type { BudgetShare } from './call-budget.js';
 
 export interface ClientLimits {

@@ -1,5 +1,5 @@
 /** The codec as an option of a store. */
-import { invalidValue, type Option, oneOf } from '../options/options.js';
+import { invalidValue, type Option, oneOf } from '../base/options/options.js';
 import { type CodecName, codecs } from '../protocol/codecs.js';
 import type { Value } from './store.js';
 

@@ -12,7 +12,7 @@
  *
  * Times are counted in round trips of a commit.
  */
-import { type Clock, sleep } from '../time/clock.js';
+import { type Clock, sleep } from '../base/time/clock.js';
 import type { CheckedCall } from './call-options.js';
 import { type EngineBounds, engineBounds } from './engine-bounds.js';
 

@@ -5,10 +5,10 @@
  * their cost. So they stand in lists, which share one listener. One timer looks every few ms whether
  * a time limit may be due, as long as there are any.
  */
-import { Link, LinkedList } from '../memory/linked-list.js';
-import type { Clock, Timer } from '../time/clock.js';
-import type { Interruption } from '../time/interruption.js';
-import { onAbort } from '../time/on-abort.js';
+import { Link, LinkedList } from '../base/memory/linked-list.js';
+import type { Clock, Timer } from '../base/time/clock.js';
+import type { Interruption } from '../base/time/interruption.js';
+import { onAbort } from '../base/time/on-abort.js';
 import type { CheckedCall } from './call-options.js';
 
 /** The process lives at most this much longer than its last time limit. */

@@ -10,7 +10,7 @@
  * transaction gets what the last one knows of the key, and need not ask the store. A range is
  * locked under a name that no key has (`transaction-range.ts`).
  */
-import type { Clock, Timer } from '../time/clock.js';
+import type { Clock, Timer } from '../base/time/clock.js';
 
 /** What a client knows of a key: it was so from `since` until `seenAt`, and maybe is still. */
 export interface Observation {
@@ -200,7 +200,7 @@ export class KeyLocker {
     while (next?.locker.isOver) next = lock.waiting.shift();
     if (next === undefined) {
       this.#locks.byKey.delete(lock.key);
-      // The former tables of the map keep the lock for a long time (`memory/linked-list.ts`).
+      // The former tables of the map keep the lock for a long time (`base/memory/linked-list.ts`).
       lock.holder = this.#locks.nobody;
       lock.observation = undefined;
       return;

@@ -8,13 +8,19 @@
  *     {}                          the lowest key   up to the last key
  */
 import { isUint8Array } from 'node:util/types';
-import { RaftError } from '../errors.js';
-import { copyFields, fieldNames, isPlain, isRecord, isValueObject } from '../options/fields.js';
-import { checkOption, invalidOption, invalidValue, type Option } from '../options/options.js';
+import { RaftError } from '../base/errors.js';
+import {
+  copyFields,
+  fieldNames,
+  isPlain,
+  isRecord,
+  isValueObject,
+} from '../base/options/fields.js';
+import { checkOption, invalidOption, invalidValue, type Option } from '../base/options/options.js';
+import { mainProcess } from '../base/time/clock.js';
 import { keyText } from '../protocol/key-text.js';
 import { afterPrefix } from '../protocol/prefix.js';
 import { isWellFormed, leastByteLength, utf8Of } from '../protocol/text.js';
-import { mainProcess } from '../time/clock.js';
 import type { KeySpan } from './operation.js';
 import type { Key, KeyRange } from './store.js';
 

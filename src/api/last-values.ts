@@ -1,7 +1,7 @@
 /** Collects the entries of a `setMany`, and stops where they cannot fit into one write. */
 import { isMap } from 'node:util/types';
-import { isRaftError } from '../errors.js';
-import { checkOption, invalidValue, isList } from '../options/options.js';
+import { isRaftError } from '../base/errors.js';
+import { checkOption, invalidValue, isList } from '../base/options/options.js';
 import { type KeyOptions, keyBytes, keyText } from './key-range.js';
 import type { Value } from './store.js';
 import { tooLarge, type WriteLimits } from './write-limits.js';

@@ -12,8 +12,8 @@
  *
  *     caller 1, caller 2, caller 3 | mark | code 1 goes on, code 2 goes on, code 3 goes on
  */
-import { tracesComputedNames } from '../runtime/engine.js';
-import { inMicrotask } from '../runtime/promises.js';
+import { tracesComputedNames } from '../base/runtime/engine.js';
+import { inMicrotask } from '../base/runtime/promises.js';
 
 /** Runs one piece of code at a time, under a name of its own. */
 export interface Runner {

@@ -8,7 +8,7 @@
  * All clients of a thread share one budget. Those that wait go on in their order, one in each
  * microtask, so that what the program does with a result counts before the next one begins.
  */
-import { afterInput, type Clock, systemClock } from '../time/clock.js';
+import { afterInput, type Clock, systemClock } from '../base/time/clock.js';
 
 /** A timer may have to wait for four slices: two before the turn, and two in it. */
 const sliceMs = 1.5;

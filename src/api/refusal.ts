@@ -1,7 +1,7 @@
 /** Errors that every engine gives in the same words. */
-import { RaftError } from '../errors.js';
-import { invalidOption } from '../options/options.js';
-import { inMicrotask } from '../runtime/promises.js';
+import { RaftError } from '../base/errors.js';
+import { invalidOption } from '../base/options/options.js';
+import { inMicrotask } from '../base/runtime/promises.js';
 import type { LeaseId } from './store.js';
 
 /** `oldest`: the oldest revision that is still available. */

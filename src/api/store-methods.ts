@@ -7,11 +7,11 @@
  * An engine may override any of them if it has a faster way.
  */
 
-import { type ErrorCode, isRaftError } from '../errors.js';
-import { anyList, checkOption, copyOptions } from '../options/options.js';
-import { storeClasses } from '../runtime/simulated.js';
-import { cleanUp } from '../time/clean-up.js';
-import type { Clock } from '../time/clock.js';
+import { type ErrorCode, isRaftError } from '../base/errors.js';
+import { anyList, checkOption, copyOptions } from '../base/options/options.js';
+import { storeClasses } from '../base/runtime/simulated.js';
+import { cleanUp } from '../base/time/clean-up.js';
+import type { Clock } from '../base/time/clock.js';
 import { AtomicWrite } from './atomic.js';
 import type {
   BalsaAtomic,

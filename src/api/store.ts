@@ -10,7 +10,7 @@
  * A read that fails is always `rejected`.
  */
 
-import type { Settled } from '../errors.js';
+import type { Settled } from '../base/errors.js';
 import type { Consistency } from '../protocol/frames.js';
 import type { Value } from '../protocol/value.js';
 import type { Lease, LeaseId, Lock, LockInfo } from './lease.js';

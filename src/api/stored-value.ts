@@ -1,5 +1,5 @@
 /** Decodes stored values. If that fails, the error names the key. */
-import { isRaftError, RaftError } from '../errors.js';
+import { isRaftError, RaftError } from '../base/errors.js';
 import type { Codec } from './codec.js';
 import { keyText } from './key-range.js';
 import type { Key, Value } from './store.js';

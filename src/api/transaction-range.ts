@@ -7,7 +7,7 @@
  *     code     a   b       d           it stops here
  *     guard  |-------------|           3 keys, none of them set after the revision
  */
-import { checkOption, flag, group, invalidOption, whole } from '../options/options.js';
+import { checkOption, flag, group, invalidOption, whole } from '../base/options/options.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { isOnceKey } from '../protocol/once-keys.js';
 import {

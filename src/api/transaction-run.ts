@@ -11,8 +11,8 @@
  * Nobody knows since when a range was as it is, so a range leaves the run one revision.
  */
 
-import { isRaftError, type RaftError } from '../errors.js';
-import { anyList, checkOption, invalidOption, refuseExtra } from '../options/options.js';
+import { isRaftError, type RaftError } from '../base/errors.js';
+import { anyList, checkOption, invalidOption, refuseExtra } from '../base/options/options.js';
 import { step } from './atomic.js';
 import type {
   BalsaTransaction,

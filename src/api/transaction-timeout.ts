@@ -1,6 +1,6 @@
 /** The error of a transaction that has run out of time: how far it came, and what held it up. */
-import { RaftError } from '../errors.js';
-import { describe } from '../options/options.js';
+import { RaftError } from '../base/errors.js';
+import { describe } from '../base/options/options.js';
 
 export class Progress {
   runs = 0;

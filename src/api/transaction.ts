@@ -6,11 +6,11 @@
  *                        └── with the current values ────┘
  */
 
-import { isRaftError, RaftError } from '../errors.js';
-import { callback, checkOption, invalidOption } from '../options/options.js';
-import { isThenable } from '../runtime/promises.js';
-import type { Clock } from '../time/clock.js';
-import { Interruption } from '../time/interruption.js';
+import { isRaftError, RaftError } from '../base/errors.js';
+import { callback, checkOption, invalidOption } from '../base/options/options.js';
+import { isThenable } from '../base/runtime/promises.js';
+import type { Clock } from '../base/time/clock.js';
+import { Interruption } from '../base/time/interruption.js';
 import type { BalsaTransaction } from './balsa-store.js';
 import type { CheckedTransaction, WriteCall } from './call-options.js';
 import { Contender, type Contention } from './contention.js';

@@ -1,9 +1,9 @@
 /** `withLock`: waits for a lock, runs code whose writes require it, and releases it. */
-import { orNothing } from '../errors.js';
-import { callback, checkOption, copyOptions, invalidOption } from '../options/options.js';
-import { CallDeadline } from '../time/call-deadline.js';
-import { cleanUp } from '../time/clean-up.js';
-import type { Clock } from '../time/clock.js';
+import { orNothing } from '../base/errors.js';
+import { callback, checkOption, copyOptions, invalidOption } from '../base/options/options.js';
+import { CallDeadline } from '../base/time/call-deadline.js';
+import { cleanUp } from '../base/time/clean-up.js';
+import type { Clock } from '../base/time/clock.js';
 import type { BalsaStore, LockedCode, LockedStore } from './balsa-store.js';
 import { writeOptionNames } from './call-options.js';
 import { type MethodName, methodsWhere, methodTable } from './method-table.js';

@@ -1,9 +1,9 @@
 /** How large one write may be. Writes of several keys are measured while they are collected. */
 
-import { orNothing, RaftError } from '../errors.js';
-import { invalidOption } from '../options/options.js';
+import { orNothing, RaftError } from '../base/errors.js';
+import { invalidOption } from '../base/options/options.js';
+import { isThenable } from '../base/runtime/promises.js';
 import { codecNames } from '../protocol/once-record.js';
-import { isThenable } from '../runtime/promises.js';
 import type { BalsaStore, StoreInfo } from './balsa-store.js';
 import type { OutstandingBytes } from './client-limits.js';
 import type { Codec } from './codec.js';

@@ -8,7 +8,7 @@
  * its outcome and its `settle` are about something else. So each engine counts the attempts of a
  * write in `Attempts`, and passes every error through `failureOf` on its way to the caller.
  */
-import { type FailedOutcome, isRaftError, RaftError, type Settled } from '../errors.js';
+import { type FailedOutcome, isRaftError, RaftError, type Settled } from '../base/errors.js';
 
 /** Finds out whether a write was done, and makes sure that it never will be if not. */
 export type Settle = () => Promise<Settled>;

@@ -1,11 +1,11 @@
 #!/usr/bin/env node
+/** `balsa-node`: one node as a process of its own, under the broker of chistributed. */
+import { systemClock } from '../base/time/clock.js';
 import { BrokerNode, entryBytesMax } from '../lab/chistributed/broker/broker-node.js';
 import { BrokerSockets, loadZeromq } from '../lab/chistributed/broker/broker-sockets.js';
 import { lockDirectory } from '../storage/directory/directory-lock.js';
 import { directoryIdOf } from '../storage/directory/identity.js';
 import { openFileStorage } from '../storage/index.js';
-/** `balsa-node`: one node as a process of its own, under the broker of chistributed. */
-import { systemClock } from '../time/clock.js';
 import { nodeHelp, parseNodeArguments } from './chi/node-arguments.js';
 import { openNodeDirectory } from './chi/node-directory.js';
 import { exitCode, failureOf } from './command.js';

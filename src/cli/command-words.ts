@@ -9,7 +9,7 @@
  * What follows `--` or `--flag=` is always taken as it is.
  */
 import type { Command, Option as Flag } from 'commander';
-import { describe, invalidOption, invalidValue } from '../options/options.js';
+import { describe, invalidOption, invalidValue } from '../base/options/options.js';
 
 const dashes = /[\u2010-\u2015\u2212\ufe58\ufe63\uff0d]/g;
 /** A word with a space had real quotes around it, so its curly ones are meant. */

@@ -1,7 +1,7 @@
 /** Runs a command to its end, and turns its errors into a message and an exit code. */
 import { type Command, CommanderError } from 'commander';
-import { isRaftError } from '../errors.js';
-import { printableLines } from '../runtime/printable.js';
+import { isRaftError } from '../base/errors.js';
+import { printableLines } from '../base/runtime/printable.js';
 import { checkWords } from './command-words.js';
 import type { Terminal } from './terminal/terminal.js';
 

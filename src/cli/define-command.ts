@@ -1,7 +1,7 @@
 /** Defines a command by its help, its flags and its action, and parses the values of the flags. */
 import { type Command, Option as Flag } from 'commander';
-import { invalidValue, type Option } from '../options/options.js';
-import { hasThousandsDot, type Setting, type ValuesOf } from '../options/setting.js';
+import { invalidValue, type Option } from '../base/options/options.js';
+import { hasThousandsDot, type Setting, type ValuesOf } from '../base/options/setting.js';
 import { type CommandMaker, exitCode } from './command.js';
 import type { Terminal } from './terminal/terminal.js';
 

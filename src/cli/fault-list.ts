@@ -1,9 +1,9 @@
 /** `HISTORY.faults`: the faults and leaders beside a history, one on each line. */
-import { isRaftError } from '../errors.js';
-import { counted } from '../format/figures.js';
+import { isRaftError } from '../base/errors.js';
+import { counted } from '../base/format/figures.js';
+import { printable } from '../base/runtime/printable.js';
 import { invalidHistory, parseLine, shown } from '../lab/check/event.js';
 import type { Band, PageLeader } from '../lab/check/page/history-page.js';
-import { printable } from '../runtime/printable.js';
 import { readInput } from './input-file.js';
 import type { Output } from './terminal/terminal.js';
 

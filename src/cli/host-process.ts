@@ -6,10 +6,10 @@
  * directory up whatever has happened to its command. It ends with that command.
  */
 import { type ChildProcess, fork } from 'node:child_process';
+import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.js';
+import { untilAborted } from '../base/time/call-deadline.js';
 import { builtFile } from '../built-file.js';
 import { type Operator, type OperatorOptions, openAsOperator } from '../cluster/shared/operator.js';
-import { type ErrorRecord, packError, RaftError, unpackError } from '../errors.js';
-import { untilAborted } from '../time/call-deadline.js';
 
 type Order = Pick<OperatorOptions, 'timeoutMs' | 'mayUpgrade' | 'seed'> & {
   readonly dataDir: string;

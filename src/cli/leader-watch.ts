@@ -1,10 +1,10 @@
 /** Notes who leads a cluster in which term. */
 
+import { systemClock } from '../base/time/clock.js';
 import type { Cluster } from '../cluster/cluster.js';
 import type { PageLeader } from '../lab/check/page/history-page.js';
 import { Reigns } from '../lab/recording/reigns.js';
 import type { ClusterEvent } from '../status/event.js';
-import { systemClock } from '../time/clock.js';
 
 export class LeaderWatch implements Disposable {
   readonly #reigns = new Reigns();

@@ -1,8 +1,8 @@
 /** The flags that give a command the modules of custom state machines. */
 import { pathToFileURL } from 'node:url';
+import { invalidOption, optional, text } from '../base/options/options.js';
+import { type Setting, setting, type ValuesOf } from '../base/options/setting.js';
 import type { ClusterOptions } from '../cluster/options.js';
-import { invalidOption, optional, text } from '../options/options.js';
-import { type Setting, setting, type ValuesOf } from '../options/setting.js';
 
 export type MachineModules = Pick<ClusterOptions, 'machines' | 'stateMachine'>;
 

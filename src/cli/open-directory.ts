@@ -14,6 +14,10 @@
 
 import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { type ErrorCode, isRaftError, orNothing } from '../base/errors.js';
+import { isAddress } from '../base/options/address.js';
+import { invalidOption } from '../base/options/options.js';
+import { sleep, systemClock } from '../base/time/clock.js';
 import { Cluster } from '../cluster/cluster.js';
 import { homeOf } from '../cluster/directories/layout.js';
 import {
@@ -31,13 +35,9 @@ import {
   openPrivately,
   rawOptionsOf,
 } from '../cluster/shared/operator.js';
-import { type ErrorCode, isRaftError, orNothing } from '../errors.js';
-import { isAddress } from '../options/address.js';
-import { invalidOption } from '../options/options.js';
 import { type CopyAtRest, copyAtRest, isNodeFile } from '../storage/directory/directory-copy.js';
 import { hasOtherOwner, otherOwner } from '../storage/directory/directory-owner.js';
 import { dataFormat } from '../storage/format.js';
-import { sleep, systemClock } from '../time/clock.js';
 import { openAsReader } from './host-process.js';
 
 export type Use = 'ask' | 'read' | 'hold' | 'write' | 'try';

@@ -1,6 +1,7 @@
 /** Reads the options of `openStore` from a file that a flag names. */
+
+import { invalidOption } from '../base/options/options.js';
 import { parseDocument } from '../lab/text/json-document.js';
-import { invalidOption } from '../options/options.js';
 import { readInput } from './input-file.js';
 
 /** No options without a file. Rejects with `RAFT_INVALID_OPTION`, which names the flag. */

@@ -14,9 +14,9 @@ import {
 } from 'node:fs';
 import { access, constants, mkdir, open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { RaftError } from '../errors.js';
-import { whenFree } from '../system/held-files.js';
-import { codeOf } from '../system/system.js';
+import { RaftError } from '../base/errors.js';
+import { whenFree } from '../base/system/held-files.js';
+import { codeOf } from '../base/system/system.js';
 
 /**
  * How a file begins that a command writes, by the option or argument that names it. A file that

@@ -1,9 +1,9 @@
 /** What commands ask of a cluster that another process runs in a directory. */
 
+import { flag, invalidOption } from '../base/options/options.js';
+import { type Setting, setting } from '../base/options/setting.js';
 import { type Operator, openAsOperator } from '../cluster/shared/operator.js';
 import { AttachedCluster } from '../lab/live/attached-cluster.js';
-import { flag, invalidOption } from '../options/options.js';
-import { type Setting, setting } from '../options/setting.js';
 import { hasQuorum } from '../raft/quorum.js';
 import type { MembersView } from '../sharing/socket/operator-messages.js';
 import { openDirectory } from './open-directory.js';

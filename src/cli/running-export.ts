@@ -3,14 +3,14 @@
  * it and writes the file. So the file is this user's, and lies where this user sees it.
  */
 
+import { isRaftError, RaftError } from '../base/errors.js';
+import { sleep, systemClock } from '../base/time/clock.js';
 import { writeExport } from '../cluster/backups/export-file.js';
 import type { Operator } from '../cluster/shared/operator.js';
-import { isRaftError, RaftError } from '../errors.js';
 import type { ExportPart } from '../replica/snapshots/export-stream.js';
 import { callGateway } from '../sharing/socket/operator-messages.js';
 import type { NodeStatus } from '../status/status.js';
 import type { BackupDescription } from '../storage/descriptions.js';
-import { sleep, systemClock } from '../time/clock.js';
 import { hasMajority, type Limit } from './running-cluster.js';
 import { refuseOlder } from './stale-export.js';
 

@@ -1,5 +1,5 @@
 /** Decides whether an export may be written although it may lack acknowledged writes. */
-import { orNothing, RaftError } from '../errors.js';
+import { orNothing, RaftError } from '../base/errors.js';
 import { readOnlyFileSystem } from '../storage/file-system/file-system.js';
 import { BackupReader } from '../storage/snapshot/backup-file.js';
 

@@ -1,6 +1,6 @@
 /** What the commands say and write about a history that was checked. */
 
-import { counted } from '../format/figures.js';
+import { counted } from '../base/format/figures.js';
 import { shown } from '../lab/check/event.js';
 import type { HistoryResult, KeyResult } from '../lab/check/history-check.js';
 import { fullLabelOf, labelOf } from '../lab/check/label.js';

@@ -1,6 +1,6 @@
 /** The internal bounds of a client. No option changes them, and the simulator makes them tiny. */
 import { type EngineBounds, engineBounds } from '../api/engine-bounds.js';
-import { readerBounds } from '../store/reader.js';
+import { readerBounds } from '../state-machine/reader.js';
 
 export interface ClientBounds extends EngineBounds {
   /** Of the stored values that one batch copies, or gets in its answer. The nodes allow no more. */

@@ -1,10 +1,10 @@
 /**
  * Tells the store when the calendar has jumped, for example because it was corrected. The nodes
- * never read the calendar themselves (`store/store-time.ts`).
+ * never read the calendar themselves (`state-machine/store-time.ts`).
  */
 
+import type { Clock, Timer } from '../base/time/clock.js';
 import { op } from '../protocol/command.js';
-import type { Clock, Timer } from '../time/clock.js';
 import type { ClientCore } from './core.js';
 
 /** A smaller difference is no jump. */

@@ -1,6 +1,6 @@
 /** What the faults of the network call a client. */
-import type { MemberTable } from '../memory/member-table.js';
-import { type Option, optional } from '../options/options.js';
+import type { MemberTable } from '../base/memory/member-table.js';
+import { type Option, optional } from '../base/options/options.js';
 
 /** `c` and the number of its actor, unless a node has this name. */
 export function clientName(actor: number, members: MemberTable): string {

@@ -3,8 +3,8 @@
 import { codecs } from '../api/codec.js';
 import { ReadBudget } from '../api/read-budget.js';
 import type { EngineOptions } from '../api/store-methods.js';
-import { StoreReader } from '../store/reader.js';
-import { nextTick } from '../time/clock.js';
+import { nextTick } from '../base/time/clock.js';
+import { StoreReader } from '../state-machine/reader.js';
 import { Batcher } from './batches/batcher.js';
 import { Requests } from './batches/requests.js';
 import { Lapses } from './leases/lapses.js';

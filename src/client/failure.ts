@@ -3,9 +3,9 @@
  * outcome.
  */
 
-import { type ErrorCode, isRaftError, RaftError, unpackError } from '../errors.js';
+import { type ErrorCode, isRaftError, RaftError, unpackError } from '../base/errors.js';
 import { mustBeSynchronous, storedPromiseResult } from '../protocol/synchronous.js';
-import { onceSizingAdvice } from '../store/once-sizing.js';
+import { onceSizingAdvice } from '../state-machine/once-sizing.js';
 import type { Batch, LastWord } from './batches/batch.js';
 import type { NodeFailure } from './routing/failure-board.js';
 import type { Routing } from './routing/routing.js';

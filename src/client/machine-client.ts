@@ -6,8 +6,8 @@ import type { CommitCall } from '../api/operation.js';
 import { rejectSoon } from '../api/refusal.js';
 import type { ReadOptions, SubmitResult, WriteOptions } from '../api/store.js';
 import { OnceUse } from '../api/writes/once.js';
-import { RaftError } from '../errors.js';
-import { invalidOption } from '../options/options.js';
+import { RaftError } from '../base/errors.js';
+import { invalidOption } from '../base/options/options.js';
 import { op } from '../protocol/command.js';
 import { submitRules } from '../protocol/custom-machine.js';
 import { onceSessionPrefix } from '../protocol/once-keys.js';
@@ -70,7 +70,7 @@ export function machineClient(name: string, core: ClientCore, caller: Caller): M
   };
 }
 
-/** See `store/commands/once-sessions.ts`. */
+/** See `state-machine/commands/once-sessions.ts`. */
 function sessionForOldHost({ name, fingerprint, onRepeat }: OnceKey): CommitCall['once'] {
   if (!fingerprint && !onRepeat) return { session: onceSessionPrefix + name, serial: 1 };
   const option = fingerprint ? 'once.fingerprint' : 'once.onRepeat';

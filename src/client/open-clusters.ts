@@ -10,7 +10,7 @@
 import { type BroadcastChannel, threadId } from 'node:worker_threads';
 import { Space, supervisorId } from '../actor/space.js';
 import type { Value } from '../api/store.js';
-import { isRaftError } from '../errors.js';
+import { isRaftError } from '../base/errors.js';
 import {
   checkOption,
   flag,
@@ -19,11 +19,11 @@ import {
   type Option,
   optional,
   text,
-} from '../options/options.js';
-import { openBroadcastChannel } from '../runtime/engine.js';
-import { simulatedStore } from '../runtime/simulated.js';
-import { limitClock } from '../time/clock.js';
-import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../time/waiting.js';
+} from '../base/options/options.js';
+import { openBroadcastChannel } from '../base/runtime/engine.js';
+import { simulatedStore } from '../base/runtime/simulated.js';
+import { limitClock } from '../base/time/clock.js';
+import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../base/time/waiting.js';
 import type { Client } from './client.js';
 import { clientIdOption } from './client-name.js';
 import { EmbeddedClient } from './embedded-client.js';

@@ -3,7 +3,7 @@
  */
 import { clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
-import { checkOptions, type Option, type OptionTable, whole } from '../options/options.js';
+import { checkOptions, type Option, type OptionTable, whole } from '../base/options/options.js';
 
 /** All have defaults; a cluster hands its own limits to its clients. */
 export interface ClientOptions {

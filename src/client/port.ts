@@ -1,11 +1,11 @@
 /** How a thread gets a client of a cluster: by a port, which is plain data. */
 
 import { type GuestPort, openGuest } from '../actor/guest.js';
-import { isRaftError, RaftError } from '../errors.js';
-import { MemberTable } from '../memory/member-table.js';
-import { SizeBoard } from '../memory/size-board.js';
-import { flag, type Option, type OptionTable } from '../options/options.js';
-import { calendarMs, limitClock, sleep } from '../time/clock.js';
+import { isRaftError, RaftError } from '../base/errors.js';
+import { MemberTable } from '../base/memory/member-table.js';
+import { SizeBoard } from '../base/memory/size-board.js';
+import { flag, type Option, type OptionTable } from '../base/options/options.js';
+import { calendarMs, limitClock, sleep } from '../base/time/clock.js';
 import { joinBudget, type SharedBudget } from './batches/call-board.js';
 import { EmbeddedClient } from './embedded-client.js';
 import type { ClientOptions } from './options.js';

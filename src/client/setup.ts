@@ -1,11 +1,11 @@
 /** What the host of a client provides: a thread of a live cluster, the simulator, or a test. */
 
 import type { CallBudget } from '../api/call-budget.js';
-import type { MemberTable } from '../memory/member-table.js';
-import type { SizeBoard } from '../memory/size-board.js';
-import type { Refable } from '../runtime/keep-alive.js';
-import type { Memories, StoreReader } from '../store/reader.js';
-import type { Clock } from '../time/clock.js';
+import type { MemberTable } from '../base/memory/member-table.js';
+import type { SizeBoard } from '../base/memory/size-board.js';
+import type { Refable } from '../base/runtime/keep-alive.js';
+import type { Clock } from '../base/time/clock.js';
+import type { Memories, StoreReader } from '../state-machine/reader.js';
 import type { ClientBounds } from './bounds.js';
 import type { ClientActor } from './client-actor.js';
 import type { ClientOptions } from './options.js';

@@ -3,9 +3,9 @@
  * learn which of their files none of them needs any more.
  */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
+import { allSettled } from '../base/runtime/promises.js';
 import type { NodeAnswer, NodeCall, NodeCalls } from '../replica/node/node-calls.js';
 import { savingMsMax } from '../replica/node/saving-limit.js';
-import { allSettled } from '../runtime/promises.js';
 import type { ClusterMembers } from './members.js';
 import type { ResolvedOptions } from './options.js';
 

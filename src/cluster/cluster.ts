@@ -5,6 +5,10 @@
 import { inspect } from 'node:util';
 import type { BalsaStore } from '../api/balsa-store.js';
 import type { LeaseId } from '../api/store.js';
+import type { PassedOn } from '../base/options/callback-options.js';
+import { callback, checkOption } from '../base/options/options.js';
+import type { EventOf, EventSource, Listener, OnceOptions } from '../base/runtime/events.js';
+import type { WaitLimit, WaitOptions } from '../base/time/waiting.js';
 import type { Client } from '../client/client.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
@@ -13,10 +17,7 @@ import type { PartitionOptions, ReleaseOptions } from '../network/installed.js';
 import type { PartitionShape } from '../network/partition.js';
 import type { LinkOptions, Rule } from '../network/rule.js';
 import type { Selector } from '../network/selector.js';
-import type { PassedOn } from '../options/callback-options.js';
-import { callback, checkOption } from '../options/options.js';
 import type { NodeId } from '../raft/index.js';
-import type { EventOf, EventSource, Listener, OnceOptions } from '../runtime/events.js';
 import type { Access } from '../sharing/gateway/record.js';
 import type { ClusterEvent } from '../status/event.js';
 import type { HeldMessage, SeenMessage } from '../status/network-status.js';
@@ -28,7 +29,6 @@ import type {
   LogTail,
   TurnReport,
 } from '../status/status.js';
-import type { WaitLimit, WaitOptions } from '../time/waiting.js';
 import type { Assembly } from './assembly.js';
 import { type BackupOptions, type ExportedSnapshot, exportSnapshot } from './backups/backup.js';
 import { type ImportedSnapshot, importSnapshot } from './backups/import.js';

@@ -5,16 +5,16 @@
  * Without a majority for one state nobody knows which is right, and no node is stopped.
  */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
+import { systemClock } from '../base/time/clock.js';
 import type { NodeId } from '../raft/index.js';
 import { DigestTally } from '../replica/corruption/digest-tally.js';
 import type { DigestNotice } from '../replica/node/node.js';
 import type { ReplicaLimits } from '../replica/parts.js';
+import { MemoryView } from '../state-machine/memory/memory.js';
+import { withdrawState } from '../state-machine/memory/published.js';
 import type { ClusterEvent } from '../status/event.js';
 import { diverged, withRepair } from '../storage/storage-error.js';
-import { MemoryView } from '../store/memory/memory.js';
-import { withdrawState } from '../store/memory/published.js';
-import { systemClock } from '../time/clock.js';
 import type { NodeDirectories } from './directories/node-directories.js';
 import type { ClusterMembers, MemberNode } from './members.js';
 

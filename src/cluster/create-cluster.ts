@@ -1,7 +1,7 @@
 /** The way from the options of a program to its cluster. */
 
-import { copyOptions } from '../options/options.js';
-import { simulatedStore } from '../runtime/simulated.js';
+import { copyOptions } from '../base/options/options.js';
+import { simulatedStore } from '../base/runtime/simulated.js';
 import { Cluster } from './cluster.js';
 import { openWith } from './opening.js';
 import { type ClusterOptions, clusterOptions } from './options.js';

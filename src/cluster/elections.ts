@@ -1,11 +1,11 @@
 /** What the supervisor has to do with elections: it reports them, and calls one after a death. */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
+import { systemClock } from '../base/time/clock.js';
 import { isVoter } from '../raft/configuration.js';
 import type { NodeId } from '../raft/index.js';
 import { failoverCandidate } from '../replica/failover.js';
 import type { LeadershipNotice } from '../replica/node/node.js';
 import type { ClusterEvent } from '../status/event.js';
-import { systemClock } from '../time/clock.js';
 import type { ClusterMembers } from './members.js';
 
 /** The parts of `Assembly` that are needed here. */

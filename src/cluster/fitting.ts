@@ -2,7 +2,7 @@
  * Lowers the defaults of a cluster until it fits into its process. `reservation.ts` says what fits
  * into the address space, and `memory-limit.ts` what fits into the memory.
  */
-import { memoryLimitBytes } from '../memory/process-limit.js';
+import { memoryLimitBytes } from '../base/memory/process-limit.js';
 import { callBytesOf, type Limits, partBytesOf, type Sizes, storeBytesOf } from './memory-limit.js';
 import { withinAddressSpace } from './reservation.js';
 

@@ -1,5 +1,5 @@
 /** The ranges of the replication window. Everything in flight must fit into the ring of a link. */
-import { type Option, whole } from '../options/options.js';
+import { type Option, whole } from '../base/options/options.js';
 
 interface EntryLimit {
   readonly entryBytesMax: number;

@@ -1,8 +1,8 @@
 /** `Cluster.transferLeadership`: asks whoever leads to hand over, until the wanted node leads. */
-import { isRaftError } from '../errors.js';
-import { checkOptions, invalidValue } from '../options/options.js';
+import { isRaftError } from '../base/errors.js';
+import { checkOptions, invalidValue } from '../base/options/options.js';
+import { timedOut, type WaitOptions, waitOptions } from '../base/time/waiting.js';
 import type { NodeId, TransferResult } from '../raft/index.js';
-import { timedOut, type WaitOptions, waitOptions } from '../time/waiting.js';
 import type { Assembly } from './assembly.js';
 import type { ClusterObserver } from './observer.js';
 import type { Waits } from './waits.js';

@@ -1,8 +1,8 @@
 /** What becomes of a node whose directory may have passed to another process. */
 import type { Supervisor } from '../actor/supervisor/supervisor.js';
 import type { NodeId } from '../raft/index.js';
-import { MemoryView } from '../store/memory/memory.js';
-import { forfeitPromise } from '../store/memory/published.js';
+import { MemoryView } from '../state-machine/memory/memory.js';
+import { forfeitPromise } from '../state-machine/memory/published.js';
 import type { ClusterMembers } from './members.js';
 
 interface Owner {

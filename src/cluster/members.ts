@@ -1,25 +1,25 @@
 /**
  * The members of a cluster: its nodes, with everything that outlives their threads, and its
- * clients. This is the owner of the table of members, which all threads read (`memory/member-table.ts`).
+ * clients. This is the owner of the table of members, which all threads read (`base/memory/member-table.ts`).
  */
 
-import { clientName, isGeneratedName } from '../client/client-name.js';
-import { allocateFailures } from '../client/routing/failure-board.js';
-import { RaftError } from '../errors.js';
-import { collector } from '../memory/collection.js';
+import { RaftError } from '../base/errors.js';
+import { collector } from '../base/memory/collection.js';
 import {
   createMemberTable,
   type MemberRow,
   type MemberTable,
   publishMembership,
-} from '../memory/member-table.js';
-import { allocateSize } from '../memory/size-board.js';
-import { describe, invalidValue, unknownNode } from '../options/options.js';
+} from '../base/memory/member-table.js';
+import { allocateSize } from '../base/memory/size-board.js';
+import { describe, invalidValue, unknownNode } from '../base/options/options.js';
+import { clientName, isGeneratedName } from '../client/client-name.js';
+import { allocateFailures } from '../client/routing/failure-board.js';
 import type { NodeId } from '../raft/index.js';
 import { allocateGauges, GaugeBoard, type Gauges } from '../replica/gauges.js';
+import { reserveStoreMemory } from '../state-machine/memory/memory.js';
+import { slotsMax } from '../state-machine/memory/published.js';
 import { createMemory, type MemoryStorageBuffers } from '../storage/index.js';
-import { reserveStoreMemory } from '../store/memory/memory.js';
-import { slotsMax } from '../store/memory/published.js';
 import { isRoleOrGroup, MemberList, type ReportedMembership } from './membership/member-list.js';
 import type { Roster } from './membership/roster.js';
 import type { ResolvedOptions } from './options.js';

@@ -7,11 +7,11 @@
  * The sizes are peaks of resident memory, after every node has restarted and caught up. The limits
  * do not depend on what the process uses at its start, so each start gets the same ones.
  */
-import { RaftError } from '../errors.js';
-import { collector } from '../memory/collection.js';
-import { callBytesFor, memoryLeft } from '../memory/process-limit.js';
+import { RaftError } from '../base/errors.js';
+import { collector } from '../base/memory/collection.js';
+import { callBytesFor, memoryLeft } from '../base/memory/process-limit.js';
 import type { ReplicaLimits } from '../replica/parts.js';
-import { slotsMax } from '../store/memory/published.js';
+import { slotsMax } from '../state-machine/memory/published.js';
 
 const mebi = 2 ** 20;
 /** The rest stays with the program. */

@@ -5,8 +5,16 @@
 
 import type { ChildState } from '../actor/supervisor/child.js';
 import type { LeaseId } from '../api/store.js';
-import { startsOf } from '../memory/member-table.js';
-import { checkOption, checkOptions, copyOptions, type Option, whole } from '../options/options.js';
+import { startsOf } from '../base/memory/member-table.js';
+import {
+  checkOption,
+  checkOptions,
+  copyOptions,
+  type Option,
+  whole,
+} from '../base/options/options.js';
+import { nextTurn, systemClock } from '../base/time/clock.js';
+import { type WaitOptions, waitOptions } from '../base/time/waiting.js';
 import { votersOf } from '../raft/configuration.js';
 import type { NodeId } from '../raft/index.js';
 import { prometheusText } from '../status/prometheus.js';
@@ -23,8 +31,6 @@ import type {
   Reports,
   TurnReport,
 } from '../status/status.js';
-import { nextTurn, systemClock } from '../time/clock.js';
-import { type WaitOptions, waitOptions } from '../time/waiting.js';
 import type { Assembly } from './assembly.js';
 
 export const logLength: Option<number> = whole({ min: 1, max: 1_000, default: 20 });

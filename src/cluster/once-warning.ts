@@ -1,6 +1,6 @@
 /** The process warning for idempotency records that take half of the space available to them. */
 import type { OnceNotice } from '../replica/usage-warning.js';
-import { onceSizingAdvice } from '../store/once-sizing.js';
+import { onceSizingAdvice } from '../state-machine/once-sizing.js';
 import type { ResolvedOptions } from './options.js';
 
 /** Emits the warning at most once for an open store, although each new leader reports it. */

@@ -1,8 +1,9 @@
 /** How `createCluster` starts the nodes, and what it does before and after. */
+
+import { isRaftError } from '../base/errors.js';
 import type { EmbeddedClient } from '../client/embedded-client.js';
 import { openClusters } from '../client/open-clusters.js';
 import { openClient } from '../client/port.js';
-import { isRaftError } from '../errors.js';
 import type { Access } from '../sharing/gateway/record.js';
 import { publishEvent } from '../status/event.js';
 import { copyDirectories } from '../storage/directory/directory-copy.js';

@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { type CallBudget, callBudgetOf } from '../api/call-budget.js';
 import { clientLimits } from '../api/client-limits.js';
 import { type CodecName, codecOption } from '../api/codec.js';
-import { isRecord } from '../options/fields.js';
+import { isRecord } from '../base/options/fields.js';
 import {
   checkOption,
   checkOptions,
@@ -19,11 +19,11 @@ import {
   optional,
   text,
   whole,
-} from '../options/options.js';
-import { randomHex } from '../runtime/builtins.js';
+} from '../base/options/options.js';
+import { randomHex } from '../base/runtime/builtins.js';
+import { storeBytesDefault } from '../state-machine/capacity.js';
+import { defaultHistoryLimits as history } from '../state-machine/keys/history.js';
 import type { SyncPolicy } from '../storage/index.js';
-import { storeBytesDefault } from '../store/capacity.js';
-import { defaultHistoryLimits as history } from '../store/keys/history.js';
 import { checkCase } from './directories/case-check.js';
 import type { Layout } from './directories/layout.js';
 import { withinProcess } from './fitting.js';

@@ -1,11 +1,11 @@
 /** What a cluster that is not shared does about other processes. */
 
 import { existsSync } from 'node:fs';
-import { isRaftError, RaftError } from '../errors.js';
-import { invalidOption } from '../options/options.js';
+import { isRaftError, RaftError } from '../base/errors.js';
+import { invalidOption } from '../base/options/options.js';
+import { limitClock, mainProcess, sleep } from '../base/time/clock.js';
 import { sleepWhileBusy } from '../sharing/peer/busy-signal.js';
 import { askToYield, SocketFolder, socketPlacesOf } from '../sharing/socket/socket-folder.js';
-import { limitClock, mainProcess, sleep } from '../time/clock.js';
 import type { ResolvedOptions } from './options.js';
 
 const askEveryMs = 20;

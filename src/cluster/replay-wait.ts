@@ -3,8 +3,8 @@
  * long log takes longer than the time limit of a call, so the start waits for it.
  */
 
+import { type Clock, sleep } from '../base/time/clock.js';
 import type { Gauges } from '../replica/gauges.js';
-import { type Clock, sleep } from '../time/clock.js';
 
 type Progress = Pick<Gauges, 'role' | 'lastApplied' | 'lastLogIndex' | 'logBytes'>;
 

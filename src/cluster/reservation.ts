@@ -3,10 +3,10 @@
  * most that it may ever need. That costs nothing, unless the process has a limit (`ulimit -v`).
  * Then the defaults shrink until they fit (`fitting.ts`).
  */
-import { collector } from '../memory/collection.js';
-import { addressSpaceLeft, noAddressSpace } from '../memory/lazy-memory.js';
-import { memoryBytesFor, snapshotBytesFor, withReserve } from '../store/capacity.js';
-import { memoryBytesMax } from '../store/memory/memory.js';
+import { collector } from '../base/memory/collection.js';
+import { addressSpaceLeft, noAddressSpace } from '../base/memory/lazy-memory.js';
+import { memoryBytesFor, snapshotBytesFor, withReserve } from '../state-machine/capacity.js';
+import { memoryBytesMax } from '../state-machine/memory/memory.js';
 import { type Sizes, storeBytesMin, unconstrainedStoreBytes } from './memory-limit.js';
 
 const mebi = 2 ** 20;

@@ -1,5 +1,5 @@
 /**
- * The memory of the store of each slot, for readers in all threads (`store/reader.ts`).
+ * The memory of the store of each slot, for readers in all threads (`state-machine/reader.ts`).
  *
  * A slot keeps a memory for ever. All nodes that ever had the slot look like incarnations of one
  * node: the promised term and the newest revision never go back. A deposed leader may still count
@@ -10,11 +10,11 @@
  */
 
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { addFenced } from '../base/memory/fences.js';
 import type { FeedRecord, MemoryList } from '../client/reads/memory-feed.js';
-import { addFenced } from '../memory/fences.js';
-import { MemoryView } from '../store/memory/memory.js';
-import { inheritPromises, publishedBytes } from '../store/memory/published.js';
-import type { MemorySource } from '../store/reader.js';
+import { MemoryView } from '../state-machine/memory/memory.js';
+import { inheritPromises, publishedBytes } from '../state-machine/memory/published.js';
+import type { MemorySource } from '../state-machine/reader.js';
 
 export class StoreMemories implements MemorySource {
   onChange: (() => void) | undefined;

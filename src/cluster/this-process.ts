@@ -1,7 +1,7 @@
 /** What this process tells operators about itself. */
 import { basename } from 'node:path';
+import { calendarMs } from '../base/time/clock.js';
 import { type ProcessRun, processNameMax } from '../sharing/socket/presence.js';
-import { calendarMs } from '../time/clock.js';
 
 /** Its arguments are left out, because they may hold secrets. */
 export function thisProcess(): ProcessRun {

@@ -2,7 +2,7 @@
  * Waits for a leader, and for the progress of nodes. The methods of the same names in `Cluster`
  * describe the results.
  */
-import { isRaftError, RaftError } from '../errors.js';
+import { isRaftError, RaftError } from '../base/errors.js';
 import {
   checkOption,
   checkOptions,
@@ -11,16 +11,16 @@ import {
   optional,
   text,
   whole,
-} from '../options/options.js';
-import type { NodeId } from '../raft/index.js';
-import type { Inspection, NodeStatus } from '../status/status.js';
+} from '../base/options/options.js';
 import {
   timedOut,
   type WaitLimit,
   type WaitOptions,
   waitOptions,
   waitUntil,
-} from '../time/waiting.js';
+} from '../base/time/waiting.js';
+import type { NodeId } from '../raft/index.js';
+import type { Inspection, NodeStatus } from '../status/status.js';
 import type { Assembly } from './assembly.js';
 import type { ClusterObserver } from './observer.js';
 

@@ -1,5 +1,5 @@
 /** What a cluster in this process can do, and an etcd in other processes cannot. */
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
 
 /** The methods that `Cluster` has beside those of `Store`. */
 export const clusterMethods: readonly string[] = [

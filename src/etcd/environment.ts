@@ -1,6 +1,6 @@
 /** What a store on etcd needs of the thread in which it runs. A simulation gives its own. */
 import type { Metadata } from '@grpc/grpc-js';
-import { type Clock, limitClock, systemClock } from '../time/clock.js';
+import { type Clock, limitClock, systemClock } from '../base/time/clock.js';
 import { Dialer } from './connection/dialer.js';
 import { loadGrpc } from './connection/grpc.js';
 import { type EtcdLimits, etcdLimits } from './limits.js';

@@ -5,7 +5,7 @@
  * proxy may give any status and any text after it has passed the request on. So an answer counts
  * only if its whole text is in `answers`. The status does not count: `etcd grpc-proxy` replaces it.
  */
-import { type ErrorCode, isRaftError, packError, RaftError } from '../errors.js';
+import { type ErrorCode, isRaftError, packError, RaftError } from '../base/errors.js';
 
 /** What a failed attempt has done to the store. */
 export type AttemptEffect =

@@ -1,6 +1,6 @@
 /** Asks every member of an etcd how it is, also those that the URL does not name. */
 
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
 import { EtcdMember, type MemberCall } from './connection/member.js';
 import { loadEnvironment } from './environment.js';
 import { KeySpace } from './key-space.js';

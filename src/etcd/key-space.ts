@@ -6,7 +6,7 @@
  */
 import { isEmptySpan, keyText } from '../api/key-range.js';
 import type { KeySpan } from '../api/operation.js';
-import { invalidOption } from '../options/options.js';
+import { invalidOption } from '../base/options/options.js';
 import { bufferOf } from '../protocol/bytes.js';
 import { isOnceKey, onceEnd } from '../protocol/once-keys.js';
 import type { ResolvedEtcdOptions } from './options.js';

@@ -4,7 +4,7 @@
  * A new watch starts after it. So it has every change that begins later, whoever makes it, and none
  * that another store of this thread has waited for.
  */
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
 import { WatchStarts } from './watches/watch-starts.js';
 
 /** One history of an etcd. A restore from a backup ends it, and begins another. */

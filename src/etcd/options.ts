@@ -12,7 +12,7 @@ import {
   optional,
   text,
   whole,
-} from '../options/options.js';
+} from '../base/options/options.js';
 
 /** TLS. All files are in the PEM format. */
 export interface EtcdCredentials {

@@ -8,7 +8,7 @@
  *
  * A check is a read of that version. It also keeps the newest revision fresh for the next watch.
  */
-import type { Clock, Timer } from '../time/clock.js';
+import type { Clock, Timer } from '../base/time/clock.js';
 import type { EtcdEnvironment } from './environment.js';
 import { answerIn } from './failure.js';
 import type { EtcdTimeline, Newest } from './newest.js';

@@ -3,7 +3,7 @@
  *
  * Histories of any store can be checked here, and calls of any object against a model of one's own.
  */
-import '../runtime/disposal.js';
+import '../base/runtime/disposal.js';
 
 export { type CallsResult, type CheckOptions, checkCalls } from './check/call-check.js';
 export { type EventType, formatEvent, type HistoryEvent, type Nanoseconds } from './check/event.js';

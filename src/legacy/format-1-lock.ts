@@ -5,8 +5,8 @@
  * An upgrade must not replace files that such a process writes to, or begins to write to.
  */
 import { join } from 'node:path';
-import { orNothing } from '../errors.js';
-import { codeOf, type Files, isOutOfSpace } from '../system/system.js';
+import { orNothing } from '../base/errors.js';
+import { codeOf, type Files, isOutOfSpace } from '../base/system/system.js';
 
 /** A process as that release describes it. What the system does not tell is absent. */
 export interface Format1Holder {

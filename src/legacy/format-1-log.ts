@@ -5,7 +5,7 @@
  * becomes a set, and a repeated command is left out. A custom machine thus gets the same calls as
  * before. An import becomes the snapshot, and the entries before it go.
  */
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
 import { bufferOf, unpooled } from '../protocol/bytes.js';
 import { batchField, batchHeaderBytes, commandFlag, op, roundUp } from '../protocol/command.js';
 import type { Machine } from '../protocol/custom-machine.js';

@@ -2,7 +2,7 @@
  * Decides what each command of data format 1 did, by the rules of that format. It keeps only what
  * these decisions need: the sessions, an unfinished import, and the values that a cas looks at.
  */
-import { isRaftError } from '../errors.js';
+import { isRaftError } from '../base/errors.js';
 import { decodeValue } from '../protocol/value.js';
 import {
   type Format1Batch,

@@ -1,7 +1,7 @@
 /** How a rule picks messages by what they say. */
 
-import { isRecord } from '../options/fields.js';
-import type { Option } from '../options/options.js';
+import { isRecord } from '../base/options/fields.js';
+import type { Option } from '../base/options/options.js';
 
 /**
  * A function of the message, or the fields that the message must have, compared by `Object.is`.

@@ -8,7 +8,7 @@ import {
   type Option,
   text,
   unknownNode,
-} from '../options/options.js';
+} from '../base/options/options.js';
 import { type Link, linkOption } from './link.js';
 
 /**

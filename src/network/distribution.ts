@@ -1,8 +1,8 @@
 /** How long a frame travels, as a distribution to draw from. */
 
-import { assertNever } from '../errors.js';
-import { decimal, type Option, variants } from '../options/options.js';
-import type { Prng } from '../prng.js';
+import { assertNever } from '../base/errors.js';
+import { decimal, type Option, variants } from '../base/options/options.js';
+import type { Prng } from '../base/prng.js';
 
 /** A distribution of delays. All times are ms from 0 to 3,600,000, fractions allowed. */
 export type Distribution =

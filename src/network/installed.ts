@@ -2,7 +2,7 @@
  * The handles of installed faults. A handle takes its fault away again.
  */
 
-import { checkOptions, flag, type OptionTable, oneOf, text } from '../options/options.js';
+import { checkOptions, flag, type OptionTable, oneOf, text } from '../base/options/options.js';
 import type { Coverage } from './coverage.js';
 
 /** What happens to held frames when they are let go. */

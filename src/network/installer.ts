@@ -1,6 +1,6 @@
 /** Checks faults as users write them, gives them to a network as data, and returns their handles. */
 
-import { checkOption, checkOptions } from '../options/options.js';
+import { checkOption, checkOptions } from '../base/options/options.js';
 import { linksIn, type Participants } from './coverage.js';
 import {
   type ActivePartition,

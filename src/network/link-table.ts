@@ -5,7 +5,7 @@
  * a frame costs two look-ups, however many rules other links have.
  */
 
-import { checkOption, invalidValue, text } from '../options/options.js';
+import { checkOption, invalidValue, text } from '../base/options/options.js';
 import { covers } from './coverage.js';
 import type { ActivePartition, PartitionMode } from './installed.js';
 import type { Link, TrafficCounters } from './link.js';

@@ -5,7 +5,7 @@
  * share nothing, so a network may fail one way only.
  */
 
-import { group, type Option, text } from '../options/options.js';
+import { group, type Option, text } from '../base/options/options.js';
 
 /** A one-way link between two endpoints: nodes or clients. */
 export interface Link {

@@ -21,8 +21,8 @@
  * their way.
  */
 
-import { invalidValue } from '../options/options.js';
-import { forkSeed, type Key, keyOf } from '../prng.js';
+import { invalidValue } from '../base/options/options.js';
+import { forkSeed, type Key, keyOf } from '../base/prng.js';
 import { covers, type Participants } from './coverage.js';
 import { type ActivePartition, isDelivered, type ReleaseOptions } from './installed.js';
 import { type CheckedFault, Installer } from './installer.js';

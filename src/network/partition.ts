@@ -6,8 +6,8 @@
  * decides. For a random choice, shuffle them first, or give `cutLinks` a context.
  */
 
-import { assertNever } from '../errors.js';
-import { checkOption, invalidOption, listOf, optional, variants } from '../options/options.js';
+import { assertNever } from '../base/errors.js';
+import { checkOption, invalidOption, listOf, optional, variants } from '../base/options/options.js';
 import { majorityOf, minorityOf } from '../raft/quorum.js';
 import { type Link, linkOption } from './link.js';
 import {

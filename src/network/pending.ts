@@ -10,7 +10,7 @@
  * frame that would exceed them is refused. A frame that is due at once is never refused.
  */
 
-import { DueHeap } from '../time/due-heap.js';
+import { DueHeap } from '../base/time/due-heap.js';
 import type { Arrival, TrafficCounters } from './link.js';
 import type { ActiveRule, Delay } from './verdict.js';
 

@@ -15,7 +15,7 @@ import {
   text,
   variants,
   whole,
-} from '../options/options.js';
+} from '../base/options/options.js';
 import { type ContentPredicate, type ContentTest, contentOption } from './content.js';
 import { betweenIn, type Coverage, type Participants } from './coverage.js';
 import { type CheckedDelay, type Distribution, delayMsMax, delayOption } from './distribution.js';

@@ -3,9 +3,9 @@
  * written.
  */
 
-import { RaftError } from '../errors.js';
-import { checkOption, invalidOption, type Option, unknownNode } from '../options/options.js';
-import { Prng } from '../prng.js';
+import { RaftError } from '../base/errors.js';
+import { checkOption, invalidOption, type Option, unknownNode } from '../base/options/options.js';
+import { Prng } from '../base/prng.js';
 import { majorityOf, minorityOf } from '../raft/quorum.js';
 
 /**

@@ -11,8 +11,8 @@
  * test may add or dispose a rule, or send more on one link, and everything else stays the same.
  */
 
-import { assertNever } from '../errors.js';
-import { forkSeed, type Key, keyOf, Prng } from '../prng.js';
+import { assertNever } from '../base/errors.js';
+import { forkSeed, type Key, keyOf, Prng } from '../base/prng.js';
 import { passes } from './content.js';
 import { drawMs } from './distribution.js';
 import type { Corruption } from './link.js';

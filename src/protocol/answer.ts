@@ -15,11 +15,11 @@
  * changes it takes the next one (`outcome.ts`). If a batch has outcomes for its first calls only, the
  * others were not done, and the client sends them again.
  *
- * A note in UTF-8 may follow an answer with `outcome.full` (`store/room/room-note.ts`). `bytes` does
+ * A note in UTF-8 may follow an answer with `outcome.full` (`state-machine/room/room-note.ts`). `bytes` does
  * not count it, so clients of earlier releases pass it over, and no session keeps it. The same holds
  * for the errors of custom machines, which come last (`causes.ts`).
  */
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
 import { type ByteRange, copyBytes, viewOf } from './bytes.js';
 import { causeIn, causeMark, encodeCause } from './causes.js';
 import { roundUp } from './command.js';

@@ -5,8 +5,8 @@
  * refused, the method throws. The batch stays as it was in both cases.
  */
 import { isUint8Array } from 'node:util/types';
-import { RaftError } from '../errors.js';
-import { checkOption, invalidOption, invalidValue, whole } from '../options/options.js';
+import { RaftError } from '../base/errors.js';
+import { checkOption, invalidOption, invalidValue, whole } from '../base/options/options.js';
 import { viewOf } from './bytes.js';
 import {
   type BatchStamp,

@@ -4,7 +4,7 @@
  */
 // The global `Buffer` is a getter, which each use would call.
 import { Buffer } from 'node:buffer';
-import { setBytes } from '../memory/shared-copy.js';
+import { setBytes } from '../base/memory/shared-copy.js';
 
 /** A part of somebody else's memory. */
 export interface ByteRange {

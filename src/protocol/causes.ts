@@ -7,7 +7,7 @@
  *
  * All have the same length, so that no path changes the course of a simulation.
  */
-import { type ErrorRecord, orNothing, packError, unpackError } from '../errors.js';
+import { type ErrorRecord, orNothing, packError, unpackError } from '../base/errors.js';
 
 /** No note has this byte, because a note is UTF-8. */
 export const causeMark = 0xff;

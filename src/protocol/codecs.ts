@@ -7,7 +7,7 @@
  */
 
 import { isUint8Array } from 'node:util/types';
-import { invalidOption } from '../options/options.js';
+import { invalidOption } from '../base/options/options.js';
 import { bufferOf } from './bytes.js';
 import { jsonToBytes } from './encoding/json-writer.js';
 import { checkValueSize } from './encoding/refusal.js';

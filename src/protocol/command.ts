@@ -19,8 +19,8 @@
  * §6.3). The leader writes its time when it takes the batch into its log. Until then that field
  * says which batch this one follows (`BatchStamp`).
  */
-import { RaftError } from '../errors.js';
-import { asInteger } from '../memory/integer.js';
+import { RaftError } from '../base/errors.js';
+import { asInteger } from '../base/memory/integer.js';
 import { type ByteRange, viewOf } from './bytes.js';
 import { readAscii, readUtf8 } from './text.js';
 
@@ -101,7 +101,7 @@ export const op = {
   adopt: 20,
   /**
    * The first command of a leader. The key names the run of the cluster. From data format 4 on,
-   * the value has the settings (`store/settings.ts`). Arguments: the monotonic clock, and the
+   * the value has the settings (`state-machine/settings.ts`). Arguments: the monotonic clock, and the
    * calendar minus that clock. Its batch has no time.
    */
   clock: 21,
@@ -129,8 +129,8 @@ export const op = {
    */
   tickets: 28,
   /**
-   * The leader's limit for the bytes of keys and values (`store/commands/quota.ts`). Arguments:
-   * `bytesMax`, and perhaps `keyBytes`, `bytesMin` and a 1 for `isOverdrawn` (`store/capacity.ts`).
+   * The leader's limit for the bytes of keys and values (`state-machine/commands/quota.ts`). Arguments:
+   * `bytesMax`, and perhaps `keyBytes`, `bytesMin` and a 1 for `isOverdrawn` (`state-machine/capacity.ts`).
    */
   limit: 29,
   /** Stands for a command that the leader had no room for. It ends as `full`. */
@@ -140,7 +140,7 @@ export const op = {
   /** Within a commit. The key names a lock. Arguments: the token that its holder must have. */
   checkLock: 32,
   /**
-   * Leaves revisions out (`store/commands/revision-skip.ts`). Arguments: the one to go on from, and
+   * Leaves revisions out (`state-machine/commands/revision-skip.ts`). Arguments: the one to go on from, and
    * from data format 7 on a 1, which ends all sessions without a name.
    */
   skip: 33,
@@ -161,7 +161,7 @@ export const op = {
    * their new prefix. Arguments: the most keys, and the most bytes of a new key.
    */
   move: 40,
-  /** See `store/sessions/deferral-notes.ts`. Arguments: index, session, serial number, applied commands. */
+  /** See `state-machine/sessions/deferral-notes.ts`. Arguments: index, session, serial number, applied commands. */
   deferral: 41,
 } as const;
 

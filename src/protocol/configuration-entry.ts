@@ -1,5 +1,5 @@
 /** The payload of a configuration entry: the configuration as JSON, with the voters first. */
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
 import type { Configuration } from '../raft/index.js';
 import type { ByteRange } from './bytes.js';
 

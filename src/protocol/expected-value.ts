@@ -4,7 +4,7 @@
  * A value may fill half of a batch. If the new and the expected one do not fit into a batch
  * together, the command has the SHA-256 hash of the expected one in its place.
  */
-import { nodeCrypto } from '../runtime/builtins.js';
+import { nodeCrypto } from '../base/runtime/builtins.js';
 import { isSameValue, presentBytesOf } from './value.js';
 
 /** What a `cas` says about the value that it expects. */

@@ -6,7 +6,7 @@
  * `total`, a count of `deleted` keys or the `result` of a command, it ends with that member, which is 0. The arguments are
  * `ttlMs`, the position of the codec in `codecNames`, `valueBytesMax`, and the sum of `onceNotes`.
  */
-import { isRaftError } from '../errors.js';
+import { isRaftError } from '../base/errors.js';
 import { bufferOf, bytesIn, copyBytes } from './bytes.js';
 import { type Codec, codecs } from './codecs.js';
 import { hashTextOf } from './expected-value.js';

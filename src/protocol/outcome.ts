@@ -48,7 +48,7 @@ export const outcome = {
   keyTooLong: 19,
   /**
    * The batch is not applied under these serial numbers, and has no other outcome. Its
-   * session keeps too many answers (`store/sessions/answer-limits.ts`).
+   * session keeps too many answers (`state-machine/sessions/answer-limits.ts`).
    */
   deferred: 20,
 } as const;

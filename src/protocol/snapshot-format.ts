@@ -4,7 +4,7 @@
  * The bytes follow from the state alone. Replicas with equal states write equal bytes, whatever
  * each of them did before, and whatever it applies while the pieces are taken.
  */
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
 import { viewOf } from './bytes.js';
 import { roundUp } from './command.js';
 import { decodeValue, encodeValue, type Value, valueByteLength } from './value.js';

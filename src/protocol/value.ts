@@ -17,7 +17,7 @@
  */
 import { Buffer } from 'node:buffer';
 import { isUint8Array } from 'node:util/types';
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
 import { readV8Value } from '../legacy/v8-value.js';
 import { bufferCopyOf, bufferOf, copyBytes, copyOf } from './bytes.js';
 import { ByteReader } from './encoding/byte-reader.js';

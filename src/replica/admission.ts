@@ -22,8 +22,8 @@ import {
 } from '../protocol/command.js';
 import type { RefusalReason } from '../protocol/frames.js';
 import { hasQuorum } from '../raft/quorum.js';
-import { type Quota, storeBytesDefault } from '../store/capacity.js';
-import { mayAdd } from '../store/commands/quota.js';
+import { type Quota, storeBytesDefault } from '../state-machine/capacity.js';
+import { mayAdd } from '../state-machine/commands/quota.js';
 import type { ReplicaOptions } from './parts.js';
 import type { LogSpace } from './snapshots/log-space.js';
 import { type Shortage, shortage, type UsageMonitor } from './usage-monitor.js';

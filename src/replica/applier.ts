@@ -6,8 +6,8 @@
 import type { SnapshotReader } from '../protocol/snapshot-format.js';
 import { isVoter } from '../raft/configuration.js';
 import type { NodeId, SnapshotPart } from '../raft/index.js';
+import type { Work } from '../state-machine/work.js';
 import type { SnapshotSink } from '../storage/storage.js';
-import type { Work } from '../store/work.js';
 import { DigestCheck } from './corruption/digest-check.js';
 import type { ReplicaOptions } from './parts.js';
 import type { Proposals } from './proposals.js';

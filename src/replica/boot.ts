@@ -4,14 +4,14 @@
  */
 
 import type { ActorId } from '../actor/space.js';
-import type { Member, MemberTable } from '../memory/member-table.js';
-import { Prng } from '../prng.js';
+import type { Member, MemberTable } from '../base/memory/member-table.js';
+import { Prng } from '../base/prng.js';
 import { decodeConfiguration, encodeConfiguration } from '../protocol/configuration-entry.js';
 import { type NodeId, Raft, type RaftMembership, type RaftOptions } from '../raft/index.js';
+import { type HistoryLimits, historyLimitsOf } from '../state-machine/keys/history.js';
+import type { StoreLimits } from '../state-machine/settings.js';
+import { StateMachine, type StoreParts } from '../state-machine/state-machine.js';
 import type { Storage } from '../storage/storage.js';
-import { type HistoryLimits, historyLimitsOf } from '../store/keys/history.js';
-import type { StoreLimits } from '../store/settings.js';
-import { StateMachine, type StoreParts } from '../store/state-machine.js';
 import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
 import { checkReplay, ownSettings, trimEarlierVersions } from './own-settings.js';

@@ -1,9 +1,9 @@
 /** The internal bounds of a node. No option changes them, and the simulator makes them tiny. */
-import { type StoreBounds, storeBounds } from '../store/bounds.js';
-import { pieceBounds } from '../store/snapshot/contents-snapshot.js';
+import { type StoreBounds, storeBounds } from '../state-machine/bounds.js';
+import { pieceBounds } from '../state-machine/snapshot/contents-snapshot.js';
 
 export interface NodeBounds extends StoreBounds {
-  /** Keys that one flush may change, even within an entry (`store/work.ts`). They take 1 to 4 ms. */
+  /** Keys that one flush may change, even within an entry (`state-machine/work.ts`). They take 1 to 4 ms. */
   readonly applyStepsMax: number;
   /** An entry of this size gets no further batch. The records that it changes must fit into a cache. */
   readonly entryBytesWanted: number;

@@ -6,8 +6,8 @@
  * whole. The writer fills the other, and then moves the word. So a writer that stalls or dies hides
  * nothing. A reader that saw the word move reads again, so it never sees half of an update.
  */
-import { advanceSequence, isSequenceKept } from '../memory/fences.js';
-import type { MemberTable } from '../memory/member-table.js';
+import { advanceSequence, isSequenceKept } from '../base/memory/fences.js';
+import type { MemberTable } from '../base/memory/member-table.js';
 import type { NodeId, Role } from '../raft/index.js';
 
 const roles: readonly Role[] = ['follower', 'pre-candidate', 'candidate', 'leader'];

@@ -1,10 +1,9 @@
 /** The settings that a node logs when it leads, and whether its code fits the log that it has. */
-import { invalidOption } from '../options/options.js';
+import { invalidOption } from '../base/options/options.js';
 import { BatchReader, op } from '../protocol/command.js';
 import { valueByteLength } from '../protocol/value.js';
-import type { Storage, StoredLog } from '../storage/storage.js';
-import { loggedMachine } from '../store/commands/logged-machine.js';
-import type { Machines } from '../store/machine-host.js';
+import { loggedMachine } from '../state-machine/commands/logged-machine.js';
+import type { Machines } from '../state-machine/machine-host.js';
 import {
   type MachineStamp,
   presentRules,
@@ -12,8 +11,9 @@ import {
   type StoreSettings,
   settingsIn,
   storeLimitsOf,
-} from '../store/settings.js';
-import type { StateMachine } from '../store/state-machine.js';
+} from '../state-machine/settings.js';
+import type { StateMachine } from '../state-machine/state-machine.js';
+import type { Storage, StoredLog } from '../storage/storage.js';
 
 /** Room in an entry for the rest of the batch that has the settings. */
 const headBytes = 256;

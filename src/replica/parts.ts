@@ -1,11 +1,11 @@
 /** What a replica is made of, and its limits. */
 
 import type { ActorId } from '../actor/space.js';
-import type { Member, MemberTable } from '../memory/member-table.js';
+import type { Member, MemberTable } from '../base/memory/member-table.js';
 import type { Raft, RaftMembership, Ready } from '../raft/index.js';
+import type { StoreSettings } from '../state-machine/settings.js';
+import type { StateMachine } from '../state-machine/state-machine.js';
 import type { Storage } from '../storage/storage.js';
-import type { StoreSettings } from '../store/settings.js';
-import type { StateMachine } from '../store/state-machine.js';
 import type { NodeBounds } from './bounds.js';
 import type { Exchange } from './channel.js';
 import type { DigestReport } from './corruption/digest-tally.js';

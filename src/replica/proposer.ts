@@ -3,7 +3,7 @@
 import { isOneBatch } from '../protocol/batch-check.js';
 import { type ByteRange, viewOf } from '../protocol/bytes.js';
 import type { RefusalReason } from '../protocol/frames.js';
-import type { StoreSettings } from '../store/settings.js';
+import type { StoreSettings } from '../state-machine/settings.js';
 import type { Admission } from './admission.js';
 import type { LeaseExpiry } from './leases/lease-expiry.js';
 import type { ReplicaParts } from './parts.js';

@@ -2,11 +2,11 @@
  * Writes the answer to one batch of reads, in as many frames as it needs. If the values are large,
  * only the first reads are answered. The client asks again for the others.
  */
-import { isRaftError } from '../errors.js';
+import { isRaftError } from '../base/errors.js';
 import type { ByteRange } from '../protocol/bytes.js';
 import type { RefusalReason } from '../protocol/frames.js';
-import type { ReadTime } from '../store/queries/query.js';
-import type { StateMachine } from '../store/state-machine.js';
+import type { ReadTime } from '../state-machine/queries/query.js';
+import type { StateMachine } from '../state-machine/state-machine.js';
 import { type NodeBounds, nodeBounds } from './bounds.js';
 import type { Origin, Replies } from './replies.js';
 

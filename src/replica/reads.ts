@@ -9,7 +9,7 @@
  */
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import { consistencyCode, readHeaderBytes } from '../protocol/frames.js';
-import { pageLooks } from '../store/queries/range-read.js';
+import { pageLooks } from '../state-machine/queries/range-read.js';
 import type { NodeClock } from './node-clock.js';
 import type { ReplicaOptions } from './parts.js';
 import { answerRead, type ReadRequest } from './read-answer.js';

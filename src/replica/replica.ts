@@ -18,13 +18,13 @@
 import type { Frame } from '../actor/mailbox/mailbox.js';
 import type { ClientSilence } from '../actor/silences.js';
 import type { ActorId } from '../actor/space.js';
-import { RaftError } from '../errors.js';
-import type { MemberTable } from '../memory/member-table.js';
+import { RaftError } from '../base/errors.js';
+import type { MemberTable } from '../base/memory/member-table.js';
 import { clientFrame, gatewayFrame } from '../protocol/frames.js';
 import type { NodeId, Raft, Ready, TickOptions } from '../raft/index.js';
 import { isResponse } from '../raft/message.js';
+import type { Work } from '../state-machine/work.js';
 import type { Storage } from '../storage/storage.js';
-import type { Work } from '../store/work.js';
 import { Admission } from './admission.js';
 import { Applier } from './applier.js';
 import { DuplicateFilter } from './duplicate-filter.js';

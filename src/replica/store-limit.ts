@@ -1,5 +1,5 @@
 /**
- * The limit on the bytes of a store, as a leader logs it (`store/commands/quota.ts`). The state
+ * The limit on the bytes of a store, as a leader logs it (`state-machine/commands/quota.ts`). The state
  * machine counts keys and values. The leader takes all else off their limit.
  *
  * The records of commands have some room of their own, so a keyed command can empty a full machine.
@@ -13,9 +13,9 @@ import {
   keyMemoryBytes,
   type Quota,
   storeBytesDefault,
-} from '../store/capacity.js';
-import { memoryBytesMax, pageBytes } from '../store/memory/memory.js';
-import { costOfRecords } from '../store/once-sizing.js';
+} from '../state-machine/capacity.js';
+import { memoryBytesMax, pageBytes } from '../state-machine/memory/memory.js';
+import { costOfRecords } from '../state-machine/once-sizing.js';
 import type { ReplicaOptions } from './parts.js';
 
 /** The limit in the log moves in steps of this share, so that it is rarely written. */

@@ -7,7 +7,7 @@
  */
 
 import type { ActorId } from '../actor/space.js';
-import type { Member, MemberTable } from '../memory/member-table.js';
+import type { Member, MemberTable } from '../base/memory/member-table.js';
 import type { OutboundMessage, Raft } from '../raft/index.js';
 import { hasQuorum } from '../raft/quorum.js';
 import type { Exchange } from './channel.js';

@@ -15,8 +15,8 @@
  */
 
 import type { Frame } from '../actor/mailbox/mailbox.js';
-import { asInteger } from '../memory/integer.js';
-import { setBytes } from '../memory/shared-copy.js';
+import { asInteger } from '../base/memory/integer.js';
+import { setBytes } from '../base/memory/shared-copy.js';
 import { bytesIn, copyBytes, viewOf } from '../protocol/bytes.js';
 import { decodeConfiguration } from '../protocol/configuration-entry.js';
 import { clientFrame } from '../protocol/frames.js';

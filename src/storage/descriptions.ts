@@ -16,7 +16,7 @@ export interface Identity {
   /** The limits of the last start that differ from the defaults. Absent: none does. */
   readonly limits?: StoredLimits | undefined;
   /**
-   * The limits with which the log begins, until an entry has settings (`store/settings.ts`). They
+   * The limits with which the log begins, until an entry has settings (`state-machine/settings.ts`). They
    * never change. Absent: they are not known yet.
    */
   readonly initialLimits?: InitialLimits | undefined;

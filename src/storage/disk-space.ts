@@ -6,7 +6,7 @@
  * ballast can be given up for the snapshot after them, and that snapshot frees the rest.
  */
 import { join } from 'node:path';
-import { isOutOfSpace } from '../system/system.js';
+import { isOutOfSpace } from '../base/system/system.js';
 import { readIdentity } from './directory/identity.js';
 import type { FileStorageOptions } from './file-storage-options.js';
 import type { FileSystem } from './file-system/file-system.js';

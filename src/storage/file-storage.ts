@@ -11,10 +11,10 @@
  * A full disk does not end it, as long as the caller asks `disk` before it appends.
  */
 
-import { RaftError } from '../errors.js';
-import { releaseScratch } from '../memory/scratch.js';
+import { RaftError } from '../base/errors.js';
+import { releaseScratch } from '../base/memory/scratch.js';
+import { isOutOfSpace } from '../base/system/system.js';
 import type { Entry, HardState } from '../raft/index.js';
-import { isOutOfSpace } from '../system/system.js';
 import { identityPath } from './directory/identity.js';
 import { DiskSpace } from './disk-space.js';
 import type { FileStorageOptions } from './file-storage-options.js';

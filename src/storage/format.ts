@@ -1,6 +1,6 @@
 /** The version of what balsa stores. `docs/formats.md` describes each one. */
 
-import { RaftError } from '../errors.js';
+import { RaftError } from '../base/errors.js';
 import type { EntryKind } from '../raft/index.js';
 
 /** Every identity, segment, snapshot and export that is written says this number. */

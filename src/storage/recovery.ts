@@ -5,7 +5,7 @@
  * Applying the log takes more of a start than reading and checking it.
  */
 
-import { isRaftError } from '../errors.js';
+import { isRaftError } from '../base/errors.js';
 import type { FileSystem, OpenFile } from './file-system/file-system.js';
 import {
   listSnapshots,

@@ -1,9 +1,9 @@
 /** The errors of a directory that cannot be used. */
 
 import { dirname } from 'node:path';
-import { isRaftError, RaftError } from '../errors.js';
-import { messageWithFlag } from '../runtime/permission.js';
-import { codeOf } from '../system/system.js';
+import { isRaftError, RaftError } from '../base/errors.js';
+import { messageWithFlag } from '../base/runtime/permission.js';
+import { codeOf } from '../base/system/system.js';
 
 /** The log of a node is gone. The message names the command that repairs it. */
 export function lost(directory: string): RaftError {

@@ -83,7 +83,7 @@ export type SnapshotName = Pick<Snapshot, 'index' | 'term'>;
 /** A snapshot that is about to be written. */
 export interface SnapshotHead extends SnapshotName {
   /**
-   * Whether it needs the memory of this node's store (`store/snapshot/partial-snapshot.ts`). Only a
+   * Whether it needs the memory of this node's store (`state-machine/snapshot/partial-snapshot.ts`). Only a
    * storage in memory takes such a snapshot.
    */
   readonly isPartial?: boolean;

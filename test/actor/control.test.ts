@@ -3,8 +3,8 @@ import { MessageChannel } from 'node:worker_threads';
 import test from 'ava';
 import { ControlClient, type ControlMethods, exposeControl } from '../../src/actor/control.js';
 import { stopped } from '../../src/actor/failure.js';
-import { RaftError } from '../../src/errors.js';
-import type { Clock } from '../../src/time/clock.js';
+import { RaftError } from '../../src/base/errors.js';
+import type { Clock } from '../../src/base/time/clock.js';
 
 interface Ends extends Disposable {
   readonly client: ControlClient;

@@ -5,8 +5,8 @@ import type { Child } from '../../src/actor/supervisor/child.js';
 import { CrashWarnings } from '../../src/actor/supervisor/crash-warnings.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
-import { systemClock } from '../../src/time/clock.js';
-import { until } from '../until.js';
+import { systemClock } from '../../src/base/time/clock.js';
+import { until } from '../support/until.js';
 import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.js';
 
 type Warning = Error & { code: string; detail: string };

@@ -1,7 +1,7 @@
 /** Actors in threads and guests have the same kind of context. */
 import test from 'ava';
 import { actorRef, messageActor, openGuest, Supervisor } from '../../src/actor/index.js';
-import { callDestructured, membersOf } from '../destructuring.js';
+import { callDestructured, membersOf } from '../support/destructuring.js';
 
 test('every method of an actor context can be destructured', async (t) => {
   await using supervisor = new Supervisor();

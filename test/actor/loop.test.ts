@@ -2,8 +2,8 @@ import test from 'ava';
 import { Loop, type Runnable } from '../../src/actor/loop.js';
 import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { Space } from '../../src/actor/space.js';
-import { systemClock } from '../../src/time/clock.js';
-import { until } from '../until.js';
+import { systemClock } from '../../src/base/time/clock.js';
+import { until } from '../support/until.js';
 import { livingSpace, type Pair, pair, received } from './fixtures/one-thread.js';
 
 /** Any parts of a runnable but its mailbox. The rest has defaults. */

@@ -2,8 +2,8 @@
 import test from 'ava';
 import type { Child } from '../../src/actor/supervisor/child.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import { RaftError } from '../../src/errors.js';
-import { until } from '../until.js';
+import { RaftError } from '../../src/base/errors.js';
+import { until } from '../support/until.js';
 import { obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.js';
 

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import type { FrameMemory } from '../../src/actor/mailbox/envelope.js';
 import { allocateLink, LinkMemory } from '../../src/actor/mailbox/link.js';
 import { type RingLayout, RingReader, RingWriter } from '../../src/actor/mailbox/ring.js';
-import { soak } from '../soak.js';
+import { soak } from '../support/soak.js';
 
 const dataStart = 64;
 

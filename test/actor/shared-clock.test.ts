@@ -1,6 +1,6 @@
 import test from 'ava';
 import { allocateClock, SharedClock } from '../../src/actor/shared-clock.js';
-import { systemClock } from '../../src/time/clock.js';
+import { systemClock } from '../../src/base/time/clock.js';
 
 /** So slow that it stands still for as long as a test runs. */
 const almostStill = 1e9;

@@ -2,8 +2,8 @@
 import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
-import { soak, test } from '../soak.js';
-import { until } from '../until.js';
+import { soak, test } from '../support/soak.js';
+import { until } from '../support/until.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.js';
 

@@ -2,10 +2,10 @@
 import type { ChildSpec } from '../../src/actor/supervisor/child-spec.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
 import type { SupervisorOptions } from '../../src/actor/supervisor/supervisor-options.js';
-import type { ErrorRecord, RaftError } from '../../src/errors.js';
-import { type Clock, systemClock } from '../../src/time/clock.js';
-import { soak, test } from '../soak.js';
-import { until } from '../until.js';
+import type { ErrorRecord, RaftError } from '../../src/base/errors.js';
+import { type Clock, systemClock } from '../../src/base/time/clock.js';
+import { soak, test } from '../support/soak.js';
+import { until } from '../support/until.js';
 import { type ObligingData, obligingRef } from './fixtures/obliging-protocol.js';
 import { deathOf, eventOf, recorded, obligingWorker as worker } from './fixtures/waits.js';
 

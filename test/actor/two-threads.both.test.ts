@@ -3,8 +3,8 @@ import { openGuest } from '../../src/actor/guest.js';
 import { envelopeBytes } from '../../src/actor/mailbox/envelope.js';
 import type { Lane } from '../../src/actor/mailbox/link.js';
 import { Supervisor } from '../../src/actor/supervisor/supervisor.js';
-import { soak, test } from '../soak.js';
-import { until } from '../until.js';
+import { soak, test } from '../support/soak.js';
+import { until } from '../support/until.js';
 import { pingKind } from './fixtures/kinds.js';
 import { eventOf, floodingWorker as worker } from './fixtures/waits.js';
 

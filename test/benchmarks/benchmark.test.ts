@@ -1,8 +1,8 @@
 import test from 'ava';
 import { benchmarks } from '../../benchmarks/catalogue.js';
 import { benchmark, type Result } from '../../benchmarks/harness/benchmark.js';
-import { ms } from '../../src/format/figures.js';
-import { withoutEmpty } from '../../src/format/table.js';
+import { ms } from '../../src/base/format/figures.js';
+import { withoutEmpty } from '../../src/base/format/table.js';
 
 const record = benchmark({
   ...{ name: 'x', question: 'How long?', method: '', examples: {}, tiny: '', options: {} },

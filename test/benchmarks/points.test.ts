@@ -7,8 +7,8 @@ import { checkPoints } from '../../benchmarks/cluster/point-checks.js';
 import type { Throughput } from '../../benchmarks/cluster/run.js';
 import { scheduleOf } from '../../benchmarks/cluster/schedule.js';
 import { advisedTimeoutMs, boundsOf } from '../../benchmarks/cluster/theory.js';
-import { csvOf } from '../../src/format/csv.js';
-import { Prng } from '../../src/prng.js';
+import { csvOf } from '../../src/base/format/csv.js';
+import { Prng } from '../../src/base/prng.js';
 
 test('a network, even without a delay, and a fault take the short cut of reads away', (t) => {
   const modes = [{}, { delayMs: 0 }, { fault: 'crash-n1@1s' }].map((one) => pointOf(one).readMode);

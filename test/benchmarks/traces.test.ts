@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { generatedTraces, hitsOfLru, readTrace } from '../../benchmarks/cache/traces.js';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 
 test('an exact LRU evicts the key that was used least recently', (t) => {
   const keys = [1, 2, 1, 3, 1, 2, 3, 3];

@@ -1,4 +1,4 @@
-import { soak, test } from '../soak.js';
+import { soak, test } from '../support/soak.js';
 import { lineWith, start } from './balsa.js';
 
 test('a line is found among others that came in the same piece', async (t) => {

@@ -3,7 +3,7 @@ import { type ChildProcess, execFile } from 'node:child_process';
 import { on } from 'node:events';
 import { createInterface, type Interface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { hangMs } from '../hang.js';
+import { hangMs } from '../support/hang.js';
 
 export interface Ended {
   readonly exitCode: number | null;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { builtFile } from '../../src/built-file.js';
 import { emptyProject, filesIn, link, manifest, root, run } from '../package/project.js';
-import { soak, test } from '../soak.js';
+import { soak, test } from '../support/soak.js';
 
 function copyOfPackage(t: ExecutionContext): string {
   const cwd = emptyProject(t);

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test from 'ava';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 import { balsa } from './balsa.js';
 
 const onUnix = process.platform === 'win32' ? test.serial.skip : test.serial;

@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
-import { directoryOf } from '../directory.js';
-import { soak, test } from '../soak.js';
+import { directoryOf } from '../support/directory.js';
+import { soak, test } from '../support/soak.js';
 import { type Ended, lineWith, type Preload, pathOf, type Running, start } from './balsa.js';
 import { closedPlace } from './store/stores.js';
 

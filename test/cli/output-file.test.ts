@@ -3,7 +3,7 @@ import { readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { tryFile } from '../../src/cli/output-file.js';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 
 test('a trial leaves no new file, and keeps a link to a file that is not there yet', async (t) => {
   const directory = directoryOf(t);

@@ -1,4 +1,4 @@
-import { soak, test } from '../soak.js';
+import { soak, test } from '../support/soak.js';
 import { forgetFirstKeys } from './fixtures/forgetful.js';
 import { balsaHere } from './in-process.js';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { Deadlines } from '../../src/api/deadlines.js';
+import { Interruption } from '../../src/base/time/interruption.js';
 import { VirtualTime } from '../../src/lab/sim/virtual-time.js';
-import { Interruption } from '../../src/time/interruption.js';
 
 const never = new Promise(() => undefined);
 

@@ -1,6 +1,6 @@
 import test from 'ava';
+import { createMemberTable } from '../../src/base/memory/member-table.js';
 import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.js';
-import { createMemberTable } from '../../src/memory/member-table.js';
 import { reactions, ready, writes } from './conversation.js';
 import type { FakeCluster } from './fake-cluster.js';
 import { causeCode, messageOf, watch } from './watch.js';

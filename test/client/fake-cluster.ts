@@ -14,17 +14,17 @@ import {
 } from '../../src/actor/mailbox/link.js';
 import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space, supervisorId } from '../../src/actor/space.js';
-import type { ClientActor } from '../../src/client/client-actor.js';
-import { EmbeddedClient } from '../../src/client/embedded-client.js';
-import type { ClientOptions } from '../../src/client/options.js';
-import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.js';
 import {
   createMemberTable,
   type Member,
   type MemberRow,
   type MemberTable,
   publishMembership,
-} from '../../src/memory/member-table.js';
+} from '../../src/base/memory/member-table.js';
+import type { ClientActor } from '../../src/client/client-actor.js';
+import { EmbeddedClient } from '../../src/client/embedded-client.js';
+import type { ClientOptions } from '../../src/client/options.js';
+import { allocateFailures, FailureBoard } from '../../src/client/routing/failure-board.js';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { batchField } from '../../src/protocol/command.js';
 import {
@@ -37,8 +37,8 @@ import {
   refusalCode,
 } from '../../src/protocol/frames.js';
 import type { StoreOptions } from '../../src/replica/boot.js';
-import { StoreReader } from '../../src/store/reader.js';
-import { StateMachine } from '../../src/store/state-machine.js';
+import { StoreReader } from '../../src/state-machine/reader.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { ManualClock } from './manual-clock.js';
 
 /** What becomes of a request at a node. */

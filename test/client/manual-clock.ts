@@ -1,5 +1,5 @@
 /** Time that stands still until it is told to pass. */
-import type { Clock, Timer } from '../../src/time/clock.js';
+import type { Clock, Timer } from '../../src/base/time/clock.js';
 
 interface Alarm {
   readonly dueMs: number;

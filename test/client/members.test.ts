@@ -1,8 +1,8 @@
 /** A client while nodes come and go. A new node may get the slot and the actor of a removed one. */
 import test from 'ava';
+import type { RaftError } from '../../src/base/errors.js';
+import { createMemberTable, publishMembership } from '../../src/base/memory/member-table.js';
 import { Routing } from '../../src/client/routing/routing.js';
-import type { RaftError } from '../../src/errors.js';
-import { createMemberTable, publishMembership } from '../../src/memory/member-table.js';
 import { reactions, ready, writes } from './conversation.js';
 import type { FakeCluster } from './fake-cluster.js';
 import { messageOf, watch } from './watch.js';

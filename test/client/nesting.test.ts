@@ -1,7 +1,7 @@
 /** Which transactions are refused as nested, whenever they begin, and what finding that out costs. */
 import test from 'ava';
 import fc from 'fast-check';
-import { propertySeed } from '../seeds.js';
+import { propertySeed } from '../support/seeds.js';
 import { Simulated } from './simulated.js';
 
 async function pause(microtasks: number): Promise<void> {

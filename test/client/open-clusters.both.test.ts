@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads';
 import { Piscina } from 'piscina';
 import { poolOptions } from '../../src/built-file.js';
 import { connect, createCluster } from '../../src/index.js';
-import { soak, test } from '../soak.js';
+import { soak, test } from '../support/soak.js';
 
 const quick = { size: 1 };
 const fixture = new URL('fixtures/finds-cluster.js', import.meta.url);

@@ -4,8 +4,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { connect, createCluster } from '../../src/index.js';
-import { hangMs } from '../hang.js';
-import { until } from '../until.js';
+import { hangMs } from '../support/hang.js';
+import { until } from '../support/until.js';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;

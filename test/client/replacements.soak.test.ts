@@ -4,8 +4,8 @@ import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
 import { type Cluster, type ClusterOptions, connect, createCluster } from '../../src/index.js';
 import type { Peeked } from '../cluster/fixtures/peeking-thread.js';
-import { soak } from '../soak.js';
-import { until } from '../until.js';
+import { soak } from '../support/soak.js';
+import { until } from '../support/until.js';
 import { jobs, openWork, patient, type WorkReport } from './fixtures/open-work.js';
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

@@ -1,9 +1,9 @@
 /** Silent clients and revoked leases, with real nodes under virtual time. */
 import type { Lock } from '../../src/api/store.js';
+import { Prng } from '../../src/base/prng.js';
 import type { SimClient } from '../../src/lab/sim/client.js';
-import { Prng } from '../../src/prng.js';
-import { seedsOf } from '../seeds.js';
-import { soak, test } from '../soak.js';
+import { seedsOf } from '../support/seeds.js';
+import { soak, test } from '../support/soak.js';
 import { Simulated } from './simulated.js';
 
 /** The first client reads shared memory. */

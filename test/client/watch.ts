@@ -1,5 +1,5 @@
 /** A promise whose state a test can look at whenever it likes. */
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
 
 export interface Watched<T> {
   state: 'pending' | 'done' | 'failed';

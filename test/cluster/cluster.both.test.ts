@@ -1,7 +1,7 @@
 import { setEnvironmentData } from 'node:worker_threads';
 import { createCluster } from '../../src/index.js';
-import { soak, test } from '../soak.js';
-import { until } from '../until.js';
+import { soak, test } from '../support/soak.js';
+import { until } from '../support/until.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import test from 'ava';
 import { type Cluster, createCluster } from '../../src/index.js';
 import { balsaHere } from '../cli/in-process.js';
-import { directoryOf } from '../directory.js';
-import { until } from '../until.js';
+import { directoryOf } from '../support/directory.js';
+import { until } from '../support/until.js';
 
 let modules = 0;
 

@@ -1,11 +1,11 @@
 import test from 'ava';
 import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
 import { allocateSpace, Space } from '../../src/actor/space.js';
+import { createMemberTable } from '../../src/base/memory/member-table.js';
 import { bulkBytesOf } from '../../src/cluster/inflight-window.js';
 import type { ClusterMembers, MemberNode } from '../../src/cluster/members.js';
 import { specOf } from '../../src/cluster/node-spec.js';
 import { resolveOptions } from '../../src/cluster/options.js';
-import { createMemberTable } from '../../src/memory/member-table.js';
 import type { NodeRecord } from '../../src/replica/node/node.js';
 import { encodeMessage } from '../../src/replica/wire.js';
 

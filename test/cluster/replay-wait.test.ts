@@ -1,7 +1,7 @@
 /** The start of a cluster whose nodes have a long log to apply. */
 import test from 'ava';
+import type { Clock } from '../../src/base/time/clock.js';
 import { waitForReplay } from '../../src/cluster/replay-wait.js';
-import type { Clock } from '../../src/time/clock.js';
 
 /** Its timers come at once. */
 const clock = {

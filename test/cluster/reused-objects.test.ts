@@ -1,7 +1,7 @@
 /** A cluster shares no mutable object with its caller. */
 import test from 'ava';
 import { createCluster } from '../../src/index.js';
-import { virtually } from '../queue/helpers.js';
+import { virtually } from '../features/queue/helpers.js';
 
 test.serial('modifying the array of cluster.nodes does not affect the cluster', async (t) => {
   await using cluster = await createCluster({ threads: 0 });

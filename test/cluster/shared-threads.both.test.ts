@@ -6,8 +6,8 @@ import { syncBuiltinESMExports } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
 import { type Cluster, createCluster } from '../../src/index.js';
-import { directoryOf } from '../directory.js';
-import { soak, test } from '../soak.js';
+import { directoryOf } from '../support/directory.js';
+import { soak, test } from '../support/soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

@@ -6,7 +6,7 @@ import { Worker } from 'node:worker_threads';
 import { Piscina } from 'piscina';
 import { poolOptions } from '../../src/built-file.js';
 import { connect, createCluster } from '../../src/index.js';
-import { soak, test } from '../soak.js';
+import { soak, test } from '../support/soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 const fixture = (name: string): URL => new URL(`fixtures/${name}`, import.meta.url);

@@ -1,9 +1,9 @@
 import test from 'ava';
+import { RaftError } from '../../src/base/errors.js';
+import { type Clock, systemClock } from '../../src/base/time/clock.js';
 import type { Assembly } from '../../src/cluster/assembly.js';
 import { Waits } from '../../src/cluster/waits.js';
-import { RaftError } from '../../src/errors.js';
 import type { ClusterStatus, Inspection } from '../../src/status/status.js';
-import { type Clock, systemClock } from '../../src/time/clock.js';
 
 const assembly = { closing: new AbortController().signal, clock: systemClock as Clock } as Assembly;
 

@@ -1,7 +1,7 @@
 /** Exact borders of revisions, times and outcomes, on the simulated etcd. */
 import test from 'ava';
 import { meaningOf } from '../../src/etcd/failure.js';
-import { codeOf, inShort } from '../store/suite/stage.js';
+import { codeOf, inShort } from '../api/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
 import { refusal } from './simulated/keys.js';
 

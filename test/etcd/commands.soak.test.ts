@@ -5,7 +5,7 @@ import { openStore } from '../../src/index.js';
 import { type Ended, lineWith, start } from '../cli/balsa.js';
 import { balsaHere } from '../cli/in-process.js';
 import { patient } from '../cli/store/stores.js';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 import { etcdOfFile, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile({ size: 1 });

@@ -1,7 +1,7 @@
 /** The cures of the public bugs run again and again on a real etcd, while its leader is killed. */
 import { openStore } from '../../src/open-store.js';
 import { bugs } from '../lab/test/public-bugs/bugs.js';
-import { until } from '../until.js';
+import { until } from '../support/until.js';
 import { etcdOfFile, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile();

@@ -1,7 +1,8 @@
 /** The leases of TTLs stay few over a long time, and no key ends early, whatever etcd lists. */
+
+import { Prng } from '../../src/base/prng.js';
 import type { EtcdStore } from '../../src/etcd/store.js';
-import { Prng } from '../../src/prng.js';
-import { sized, test, times } from '../soak.js';
+import { sized, test, times } from '../support/soak.js';
 import { DrivenEtcd } from './simulated/driven.js';
 import type { Weaknesses } from './simulated/etcd.js';
 import { refusal } from './simulated/keys.js';

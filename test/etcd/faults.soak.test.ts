@@ -5,14 +5,14 @@
 import { once } from 'node:events';
 import type { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
 import type { Store } from '../../src/api/store.js';
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
+import { systemClock } from '../../src/base/time/clock.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import type { HistoryEvent } from '../../src/lab/check/event.js';
 import { checkHistory } from '../../src/lab/check/history-check.js';
 import { operationsOf } from '../../src/lab/check/operation.js';
 import { HistoryRecorder } from '../../src/lab/faults/recorder.js';
-import { systemClock } from '../../src/time/clock.js';
-import { until } from '../store/suite/stage.js';
+import { until } from '../api/suite/stage.js';
 import { ask, etcdOfFile, leaseNamed, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile();

@@ -1,6 +1,6 @@
 /** Locks exclude those of etcd's own clients: `etcdctl lock`, and the lock service used here. */
 import { openEtcdStore } from '../../src/etcd/store.js';
-import { all } from '../store/suite/stage.js';
+import { all } from '../api/suite/stage.js';
 import { ask, base64, etcdOfFile, quickEtcd, urlOf, waitersAre, withEtcd } from './members.js';
 
 const etcd = etcdOfFile(quickEtcd);

@@ -2,7 +2,7 @@
 import { loadEnvironment } from '../../src/etcd/environment.js';
 import { resolveEtcdOptions } from '../../src/etcd/options.js';
 import { EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
-import { codeOf } from '../store/suite/stage.js';
+import { codeOf } from '../api/suite/stage.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
 import { Relay } from './relay.js';
 

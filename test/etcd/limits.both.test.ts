@@ -1,6 +1,6 @@
 /** What etcd refuses for good: a write beyond its stated limits, and all writes during an alarm. */
 import { openEtcdStore } from '../../src/etcd/store.js';
-import { all, codeOf } from '../store/suite/stage.js';
+import { all, codeOf } from '../api/suite/stage.js';
 import { ask, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile(quickEtcd);

@@ -3,7 +3,7 @@ import type { ExecutionContext } from 'ava';
 import type { Lock } from '../../src/api/store.js';
 import type { EtcdOptions } from '../../src/etcd/options.js';
 import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
-import { all, inShort, until } from '../store/suite/stage.js';
+import { all, inShort, until } from '../api/suite/stage.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, waitersAre, withEtcd } from './members.js';
 import { type Exchange, Relay } from './relay.js';
 

@@ -4,8 +4,8 @@ import type { ExecutionContext } from 'ava';
 import type { Lease } from '../../src/api/store.js';
 import type { EtcdOptions } from '../../src/etcd/options.js';
 import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
-import { times } from '../soak.js';
-import { all, codeOf } from '../store/suite/stage.js';
+import { all, codeOf } from '../api/suite/stage.js';
+import { times } from '../support/soak.js';
 import {
   ask,
   etcdOfFile,

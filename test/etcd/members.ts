@@ -3,9 +3,9 @@ import test from 'ava';
 import { EtcdMembers } from '../../benchmarks/harness/etcd/etcd-members.js';
 import type { EtcdStore } from '../../src/etcd/store.js';
 import { ScratchDirectory } from '../../src/lab/measure/scratch-directory.js';
-import { needing } from '../slow.js';
-import { soak } from '../soak.js';
-import { until } from '../until.js';
+import { needing } from '../support/slow.js';
+import { soak } from '../support/soak.js';
+import { until } from '../support/until.js';
 import { isInstalled } from './installed.js';
 
 /** Without it, these tests are skipped. */
@@ -14,7 +14,7 @@ export const isEtcdInstalled: boolean = isInstalled('etcd');
 /** A test that runs if etcd is installed. */
 export const withEtcd: typeof test.serial.skip = needing(isEtcdInstalled);
 
-/** The same for `soak` of test/soak.ts. */
+/** The same for `soak` of test/support/soak.ts. */
 export const soakWithEtcd: typeof soak = needing(isEtcdInstalled, soak);
 
 export interface EtcdPlan {

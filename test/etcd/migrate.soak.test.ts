@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createCluster, openStore } from '../../src/index.js';
 import { balsaHere } from '../cli/in-process.js';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 import { etcdOfFile, shortLeasesEnd, urlOf, withEtcd } from './members.js';
 import { Relay } from './relay.js';
 

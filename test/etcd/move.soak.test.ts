@@ -1,6 +1,6 @@
 /** The plan of a move on etcd. The suite of the store has its promises. */
 import { openEtcdStore } from '../../src/etcd/store.js';
-import { codeOf } from '../store/suite/stage.js';
+import { codeOf } from '../api/suite/stage.js';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
 import { Relay } from './relay.js';
 

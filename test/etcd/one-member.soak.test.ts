@@ -3,9 +3,9 @@
  * `store.soak.test.ts` runs the suite on three members, without a proxy.
  */
 
+import { systemClock } from '../../src/base/time/clock.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
-import { systemClock } from '../../src/time/clock.js';
-import { testStore } from '../store/suite.js';
+import { testStore } from '../api/suite.js';
 import { etcdOfFile, quickEtcd, withEtcd } from './members.js';
 import { newestOfFile } from './newest-version.js';
 

@@ -1,6 +1,6 @@
 /** What a write says when it fails. A proxy before a real etcd loses, delays and forges answers. */
 import type { ExecutionContext } from 'ava';
-import { RaftError } from '../../src/errors.js';
+import { RaftError } from '../../src/base/errors.js';
 import { type EtcdOptions, openStore } from '../../src/index.js';
 import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
 import { type Exchange, Relay } from './relay.js';

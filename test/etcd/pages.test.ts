@@ -1,10 +1,10 @@
 /** Long pages have a bound in bytes, and a connection of their own. */
 import test from 'ava';
-import { RaftError } from '../../src/errors.js';
+import { RaftError } from '../../src/base/errors.js';
 import { etcdLimits } from '../../src/etcd/limits.js';
 import { barePages } from '../../src/etcd/locks/lock-keys.js';
 import { fittingPage } from '../../src/etcd/reads/fitting-page.js';
-import { all } from '../store/suite/stage.js';
+import { all } from '../api/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
 import { refusal } from './simulated/keys.js';
 

@@ -3,14 +3,14 @@
  * A proxy notes each request that leaves the prefix or is denied, so the store cannot hide one.
  */
 import test from 'ava';
+import { systemClock } from '../../src/base/time/clock.js';
 import { healthOfEtcd } from '../../src/etcd/health.js';
 import { methods } from '../../src/etcd/protobuf/messages.js';
 import { decode } from '../../src/etcd/protobuf/wire.js';
 import { type EtcdStore, openEtcdStore } from '../../src/etcd/store.js';
-import { systemClock } from '../../src/time/clock.js';
-import { codeOf } from '../store/suite/stage.js';
-import { testStore } from '../store/suite.js';
-import { until } from '../until.js';
+import { codeOf } from '../api/suite/stage.js';
+import { testStore } from '../api/suite.js';
+import { until } from '../support/until.js';
 import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
 import { type Exchange, Relay } from './relay.js';
 import { spansOutside } from './spans-outside.js';

@@ -7,8 +7,8 @@ import type { ExecutionContext } from 'ava';
 import { encode } from '../../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { openStore } from '../../src/index.js';
-import { directoryOf } from '../directory.js';
-import { until } from '../store/suite/stage.js';
+import { until } from '../api/suite/stage.js';
+import { directoryOf } from '../support/directory.js';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
 import { Balancer, listen, Relay } from './relay.js';
 

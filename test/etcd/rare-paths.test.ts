@@ -1,6 +1,6 @@
 /** What a store does only at an internal bound, or in a rare order of messages. */
 import test from 'ava';
-import { all, codeOf } from '../store/suite/stage.js';
+import { all, codeOf } from '../api/suite/stage.js';
 import { DrivenEtcd } from './simulated/driven.js';
 
 test.serial('pages grow again after a range whose values have each filled one', async (t) => {

@@ -1,5 +1,5 @@
 /** What a real etcd refuses: large values, strangers, and all calls without a majority. */
-import type { RaftError } from '../../src/errors.js';
+import type { RaftError } from '../../src/base/errors.js';
 import { openStore } from '../../src/index.js';
 import { etcdOfFile, urlOf, withEtcd } from './members.js';
 

@@ -1,6 +1,6 @@
 /** The option `retry` on a real etcd, and the order of writes there. */
 import { openStore } from '../../src/open-store.js';
-import { until } from '../until.js';
+import { until } from '../support/until.js';
 import { etcdOfFile, urlOf, withEtcd } from './members.js';
 import { Relay } from './relay.js';
 

@@ -1,11 +1,11 @@
 /** Ranges in descending order, on a model of etcd that counts what it has to load. */
 import test from 'ava';
 import fc from 'fast-check';
+import { systemClock } from '../../src/base/time/clock.js';
 import type { Connection } from '../../src/etcd/connection/connection.js';
 import type { EtcdSpan } from '../../src/etcd/key-space.js';
 import { etcdLimits } from '../../src/etcd/limits.js';
 import { ReverseReader } from '../../src/etcd/reads/reverse-reader.js';
-import { systemClock } from '../../src/time/clock.js';
 
 const call = { timeoutMs: 1_000, signal: undefined, node: undefined };
 type Request = EtcdSpan & { readonly limit: number; readonly sortOrder?: number };

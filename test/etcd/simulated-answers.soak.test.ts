@@ -1,11 +1,12 @@
 /** The simulated etcd and a real one give the same answers to random requests. */
+
+import { Prng } from '../../src/base/prng.js';
 import { EtcdMember } from '../../src/etcd/connection/member.js';
 import { loadEnvironment } from '../../src/etcd/environment.js';
 import { resolveEtcdOptions } from '../../src/etcd/options.js';
 import type { MethodName } from '../../src/etcd/protobuf/messages.js';
 import { responsesOf } from '../../src/etcd/watches/watch-attempt.js';
-import { Prng } from '../../src/prng.js';
-import { propertySeed, trials } from '../seeds.js';
+import { propertySeed, trials } from '../support/seeds.js';
 import { etcdOfFile, quickEtcd, withEtcd } from './members.js';
 import { DrivenEtcd } from './simulated/driven.js';
 

@@ -1,7 +1,7 @@
 /** Each fault of the simulated etcd reaches a store, heals, and repeats with its seed. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { simulate } from '../../src/lab/test/index.js';
-import { soak } from '../soak.js';
+import { soak } from '../support/soak.js';
 import { type FaultName, faults } from './simulated/faults.js';
 import { etcdStage } from './simulated/stage.js';
 

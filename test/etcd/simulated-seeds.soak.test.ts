@@ -1,6 +1,6 @@
 /** The generated programs on the simulated etcd, with its faults and with tiny bounds. */
 import test from 'ava';
-import { seedsOf } from '../seeds.js';
+import { seedsOf } from '../support/seeds.js';
 import { runGenerated } from './simulated/generated.js';
 
 const seeds = {

@@ -1,6 +1,6 @@
 /** The suite of every store passes on the simulated etcd, as it does on a real one. */
 import test from 'ava';
-import { testStore } from '../store/suite.js';
+import { testStore } from '../api/suite.js';
 import { DrivenEtcd } from './simulated/driven.js';
 import { smallEtcdLimits } from './simulated/small-limits.js';
 

@@ -10,7 +10,7 @@ import { openEtcdStore } from '../../src/etcd/store.js';
 import { Watch } from '../../src/etcd/watches/watch.js';
 import { WatchStream } from '../../src/etcd/watches/watch-stream.js';
 import type { RaftError } from '../../src/index.js';
-import { all, until } from '../store/suite/stage.js';
+import { all, until } from '../api/suite/stage.js';
 import { ask, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
 import { type Exchange, Relay } from './relay.js';
 

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { balsaHere } from '../cli/in-process.js';
 import { codesOf, patient, statusOf } from '../cli/running/running.js';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 import { ask, base64, etcdOfFile, quickEtcd, urlOf, withEtcd } from './members.js';
 
 const three = etcdOfFile();

@@ -1,8 +1,8 @@
 /** A real etcd with three members is a store, whatever its codec, with exactlyOnce and without. */
 
+import { systemClock } from '../../src/base/time/clock.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
-import { systemClock } from '../../src/time/clock.js';
-import { testStore } from '../store/suite.js';
+import { testStore } from '../api/suite.js';
 import { etcdOfFile, urlOf, withEtcd } from './members.js';
 
 const etcd = etcdOfFile();

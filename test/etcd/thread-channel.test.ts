@@ -6,7 +6,7 @@ import { Metadata, status } from '@grpc/grpc-js';
 import test from 'ava';
 import { meaningOf } from '../../src/etcd/failure.js';
 import { ThreadChannel } from '../../src/etcd/transport/thread-channel.js';
-import { hangMs } from '../hang.js';
+import { hangMs } from '../support/hang.js';
 
 test('a channel that closes does not end the requests of the others in its thread', async (t) => {
   const silent = createServer((socket) => socket.on('error', () => {}).resume());

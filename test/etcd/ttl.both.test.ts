@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
-import { codeOf, inShort, until } from '../store/suite/stage.js';
-import { until as eventually } from '../until.js';
+import { codeOf, inShort, until } from '../api/suite/stage.js';
+import { until as eventually } from '../support/until.js';
 import {
   ask,
   etcdOfFile,

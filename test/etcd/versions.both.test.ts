@@ -1,7 +1,7 @@
 /** The store on other versions of etcd than the installed one, as a proxy plays them. */
 import { decode, encode } from '../../src/etcd/protobuf/wire.js';
 import { openEtcdStore } from '../../src/etcd/store.js';
-import { all, codeOf } from '../store/suite/stage.js';
+import { all, codeOf } from '../api/suite/stage.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, waitersAre, withEtcd } from './members.js';
 import { answerAsNewest, withVersion } from './newest-version.js';
 import { Relay } from './relay.js';

@@ -2,12 +2,12 @@
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
 import type { RevisionChanges, Store } from '../../src/api/store.js';
+import { systemClock } from '../../src/base/time/clock.js';
 import { loadEnvironment } from '../../src/etcd/environment.js';
 import { resolveEtcdOptions } from '../../src/etcd/options.js';
 import { EtcdStore } from '../../src/etcd/store.js';
 import { openStore } from '../../src/index.js';
-import { systemClock } from '../../src/time/clock.js';
-import { inShort } from '../store/suite/stage.js';
+import { inShort } from '../api/suite/stage.js';
 import { ask, base64, etcdOfFile, quickEtcd, soakWithEtcd, urlOf, withEtcd } from './members.js';
 import { Balancer, Relay } from './relay.js';
 

@@ -1,7 +1,7 @@
 /** What the manual promises where etcd promises less than one expects, and reports of other clients. */
 import type { Lock } from '../../src/api/store.js';
-import { soak, test } from '../soak.js';
-import { codeOf, inShort } from '../store/suite/stage.js';
+import { codeOf, inShort } from '../api/suite/stage.js';
+import { soak, test } from '../support/soak.js';
 import { DrivenEtcd } from './simulated/driven.js';
 import type { Weaknesses } from './simulated/etcd.js';
 

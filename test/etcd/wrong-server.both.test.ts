@@ -8,16 +8,16 @@ import { createServer as createTlsServer } from 'node:tls';
 import { promisify } from 'node:util';
 import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import type { ExecutionContext } from 'ava';
+import type { RaftError } from '../../src/base/errors.js';
 import { Cluster } from '../../src/cluster/cluster.js';
-import type { RaftError } from '../../src/errors.js';
 import { clusterMethods } from '../../src/etcd/cluster-methods.js';
 import { loadGrpc } from '../../src/etcd/connection/grpc.js';
 import { methods } from '../../src/etcd/protobuf/messages.js';
 import { encode } from '../../src/etcd/protobuf/wire.js';
 import { EtcdStore } from '../../src/etcd/store.js';
 import { type EtcdOptions, openStore } from '../../src/index.js';
-import { directoryOf } from '../directory.js';
-import { soak, test } from '../soak.js';
+import { directoryOf } from '../support/directory.js';
+import { soak, test } from '../support/soak.js';
 
 /** For servers that never answer. All others are refused at once, and need no limit. */
 const soon = { requestTimeoutMs: 2_000 };

@@ -1,7 +1,7 @@
 /** The clients of a program, as the program sees them: in this thread, or in other processes. */
-import { StoreCache } from '../../src/cache/cache.js';
-import { cacheLimits } from '../../src/cache/limits.js';
-import * as queues from '../../src/queue/index.js';
+import { StoreCache } from '../../src/features/cache/cache.js';
+import { cacheLimits } from '../../src/features/cache/limits.js';
+import * as queues from '../../src/features/queue/index.js';
 import { clientOf, type Event, type Outcome, perform } from './agent.js';
 import type { Call } from './dice.js';
 import { methods } from './methods.js';

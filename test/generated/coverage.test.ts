@@ -115,9 +115,12 @@ test('each method is drawn with each of its options, and without any', (t) => {
 });
 
 test('each public type of options belongs to a method that is drawn', (t) => {
-  const declared = ['src/api/store-options.ts', 'src/queue/types.ts', 'src/cache/types.ts'].flatMap(
-    (path) =>
-      Array.from(read(path).matchAll(/^export interface (\w+Options)\b/gm), ([, name]) => name),
+  const declared = [
+    'src/api/store-options.ts',
+    'src/features/queue/types.ts',
+    'src/features/cache/types.ts',
+  ].flatMap((path) =>
+    Array.from(read(path).matchAll(/^export interface (\w+Options)\b/gm), ([, name]) => name),
   );
   const used = rows.flatMap(({ types = [] }) => types);
 

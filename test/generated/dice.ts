@@ -2,7 +2,7 @@
  * The random choices of a program. Each seed prefers some methods and options, and leaves others
  * out, so that rare ones meet each other (swarm testing).
  */
-import { Prng } from '../../src/prng.js';
+import { Prng } from '../../src/base/prng.js';
 
 /** A call as plain data, so that it can be printed, and sent to a process of another release. */
 export interface Call {

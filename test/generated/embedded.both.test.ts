@@ -1,6 +1,6 @@
 /** The generated programs on the embedded engine, under virtual time. */
-import { seedsOf } from '../seeds.js';
-import { sized, times } from '../soak.js';
+import { seedsOf } from '../support/seeds.js';
+import { sized, times } from '../support/soak.js';
 import { runEmbedded } from './embedded.js';
 import { seen } from './machine/fixtures/journal-machine.js';
 import { raftPrograms } from './programs.js';

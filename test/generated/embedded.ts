@@ -1,7 +1,7 @@
 /** One seed of a generated program on the embedded engine. The museum runs it, too. */
-import { Prng } from '../../src/prng.js';
+import { Prng } from '../../src/base/prng.js';
 import { simulateEach } from '../lab/test/many-seeds.js';
-import { openSmallQueue } from '../small-limits.js';
+import { openSmallQueue } from '../support/small-limits.js';
 import type { History } from './history.js';
 import { urlsOf } from './machine/methods.js';
 import { type Plan, runProgram, storeSetupOf } from './rounds.js';

@@ -1,7 +1,7 @@
 /** The generated programs on a real etcd. They keep the models, and the simulated etcd, honest. */
 import { openEtcdStore } from '../../src/etcd/store.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
-import { seedsOf } from '../seeds.js';
+import { seedsOf } from '../support/seeds.js';
 import { programs } from './programs.js';
 import { names, runProgram, storeSetupOf } from './rounds.js';
 

@@ -1,6 +1,6 @@
 /** The generated programs on real processes of one shared store. The release check mixes releases. */
 import test from 'ava';
-import { seedsOf } from '../seeds.js';
+import { seedsOf } from '../support/seeds.js';
 import { raftPrograms } from './programs.js';
 import { runMixed, thisCheckout } from './releases/mixed.js';
 

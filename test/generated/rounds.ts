@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Prng } from '../../src/prng.js';
+import { Prng } from '../../src/base/prng.js';
 import { nowMs, type Outcome } from './agent.js';
 import { type Clients, clientsOn, type Listeners, observer } from './clients.js';
 import { type Call, Dice } from './dice.js';

@@ -1,8 +1,8 @@
 /** Where a generated program runs: an engine with its clients and its faults. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BalsaStore } from '../../src/api/balsa-store.js';
+import { Prng } from '../../src/base/prng.js';
 import type { Sim } from '../../src/lab/test/index.js';
-import { Prng } from '../../src/prng.js';
 
 /** An engine whose clients live in this thread. */
 export interface Stage {

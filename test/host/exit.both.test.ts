@@ -1,8 +1,8 @@
 /** A process that exits in order leaves no lock, also where nobody could tell that it is stale. */
 import { createCluster } from '../../src/index.js';
-import { directoryOf } from '../directory.js';
 import { filesIn } from '../package/project.js';
-import { soak, test } from '../soak.js';
+import { directoryOf } from '../support/directory.js';
+import { soak, test } from '../support/soak.js';
 import { runProgram } from './program.js';
 
 for (const way of ['calls process.exit', 'throws', 'runs out of work', 'exits beside its thread']) {

@@ -1,10 +1,10 @@
 /** Calls, time limits, failover and close under the fake timers of a test, and after them. */
 
+import { FakeTime } from '../../src/base/time/fake-time.js';
 import { createCluster } from '../../src/index.js';
-import { FakeTime } from '../../src/time/fake-time.js';
-import { directoryOf } from '../directory.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
-import { soak, test } from '../soak.js';
+import { directoryOf } from '../support/directory.js';
+import { soak, test } from '../support/soak.js';
 import { runProgram } from './program.js';
 
 const etcd = etcdOfFile(quickEtcd);

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 import { runProgram } from './program.js';
 
 const isStable = process.allowedNodeEnvironmentFlags.has('--permission');

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import { freezes, sleep, systemClock } from '../../src/time/clock.js';
-import { Freezes } from '../../src/time/freezes.js';
+import { freezes, sleep, systemClock } from '../../src/base/time/clock.js';
+import { Freezes } from '../../src/base/time/freezes.js';
 import { fixture } from './program.js';
 
 const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;

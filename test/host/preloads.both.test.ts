@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Preloads } from '../../src/actor/supervisor/preloads.js';
 import { emptyProject } from '../package/project.js';
-import { soak, test } from '../soak.js';
+import { soak, test } from '../support/soak.js';
 import { type Launch, runProgram } from './program.js';
 
 const machineOf = (answer: string): string => `export const createStateMachine = () => ({

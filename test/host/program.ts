@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { hangMs } from '../hang.js';
+import { hangMs } from '../support/hang.js';
 
 export interface Launch {
   /** Options of Node.js. */

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
 import test from 'ava';
 import { type SimulationError, simulate } from '../../src/lab/test/index.js';
-import { exampleFiles } from '../markdown.js';
+import { exampleFiles } from '../docs/markdown.js';
 import { addPackages, installed, link, run } from '../package/project.js';
 import {
   failingName,

@@ -1,7 +1,8 @@
 /** After `unref()`, a store keeps its process alive only while a call is under way. */
-import { directoryOf } from '../directory.js';
+
 import { machineOf } from '../sharing/peer/puppet.js';
-import { soak } from '../soak.js';
+import { directoryOf } from '../support/directory.js';
+import { soak } from '../support/soak.js';
 import { runProgram } from './program.js';
 
 const run = (options: object, ...words: string[]) =>

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { DefaultSerializer } from 'node:v8';
 import test from 'ava';
 import fc from 'fast-check';
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
 import { viewNames } from '../../src/protocol/encoding/structured-format.js';
 import { numberAt } from '../../src/protocol/number.js';
 import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
 import { anyValue, decoded, outline, withStack } from '../protocol/values.js';
-import { trials } from '../seeds.js';
+import { trials } from '../support/seeds.js';
 
 const runs = { numRuns: trials(200, 20_000) };
 const stored = (hex: string): Buffer => Buffer.from(`06ff0f${hex}`, 'hex');

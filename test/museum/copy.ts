@@ -9,10 +9,12 @@ const sources = new URL('../../src/', import.meta.url);
 const museum = new URL('../../museum/', import.meta.url);
 
 /** The simulator needs none of these. */
-const unused = ['adapters', 'cli'];
+const unused = ['cli'];
 
 /** Some seeds are tests. This is their file below test/. A copy gets it, so that it imports its sources. */
 export function seedsTestOf(exhibit: Exhibit): string | undefined {
+  const simulator = (['sharing', 'ownership', 'directories'] as const).find((one) => exhibit[one]);
+  if (simulator !== undefined) return `lab/sim/${simulator}/simulation.js`;
   const kind = (['queue', 'cache', 'etcd', 'network'] as const).find((one) => exhibit[one]);
   return kind && `museum/${kind}-seeds.js`;
 }
@@ -44,7 +46,7 @@ export async function copyWith(exhibit: Exhibit): Promise<{ root: URL } & AsyncD
   for (const room of (await readdir(sources)).filter(isUsed)) {
     await cp(new URL(room, sources), new URL(room, root), {
       recursive: true,
-      filter: (path) => !/\.(?:d\.ts|map)$/.test(path),
+      filter: (path) => !/(?:\.d\.ts|\.map|adapters)$/.test(path),
     });
   }
   const seedsTest = seedsTestOf(exhibit);

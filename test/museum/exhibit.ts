@@ -26,9 +26,9 @@ export interface Exhibit {
   readonly coordinator?: true;
   /** The seeds of a shared store look for it. */
   readonly sharing?: true;
-  /** The seeds of `lab/sim/ownership/` look for it. */
+  /** The seeds of `test/lab/sim/ownership/` look for it. */
   readonly ownership?: true;
-  /** The seeds of `lab/sim/directories/` look for it. */
+  /** The seeds of `test/lab/sim/directories/` look for it. */
   readonly directories?: true;
   /** The seeds of the job queue look for it (`queue-seeds.ts`). */
   readonly queue?: true;

@@ -23,10 +23,7 @@ function kindOf({ changes, coordinator }: Exhibit): SwarmKind {
 /** The module whose `runSeeds` looks for a bug. */
 function seedsFileOf(exhibit: Exhibit, root: URL): string {
   const seedsTest = seedsTestOf(exhibit);
-  if (seedsTest) return new URL(`test/${seedsTest}`, root).href;
-  const folder =
-    (['sharing', 'ownership', 'directories'] as const).find((kind) => exhibit[kind]) ?? '.';
-  return new URL(`lab/sim/${folder}/simulation.js`, root).href;
+  return new URL(seedsTest ? `test/${seedsTest}` : 'lab/sim/simulation.js', root).href;
 }
 
 /** A seed of harmed disks costs a tenth of the others, so ten times as many run. */

@@ -2,8 +2,9 @@
  * Seeds that check how well a simulated cluster copes with a bad network. The other seeds accept a
  * cluster that is correct but slow. These compare virtual time and bytes with what theory predicts.
  */
+
+import { Prng } from '../../src/base/prng.js';
 import { World } from '../../src/lab/sim/world.js';
-import { Prng } from '../../src/prng.js';
 import { base } from './plan.js';
 
 const heartbeatMs = 50;

@@ -33,7 +33,7 @@ const randomMutants = [
   '',
   '| code | mutants | tests | noticed at first | noticed with the tests added for the survivors |',
   '| --- | --- | --- | ---: | ---: |',
-  '| `store/commands` | 30, drawn from 329 | the quick tests of `store` | 26 | 30 |',
+  '| `state-machine/commands` | 30, drawn from 329 | the quick tests of `store` | 26 | 30 |',
   '| `raft/snapshot.ts`, `raft/membership/reconfiguration.ts` | all 78 | the quick tests of `raft` | 59 | 72 |',
   '| `etcd` | 30, drawn from 815 | the quick tests of `etcd` | 12 | 23 |',
   '',

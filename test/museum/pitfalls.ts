@@ -52,7 +52,7 @@ export const pitfalls: readonly Pitfall[] = [
   { title: 'a node goes on after its disk has failed' },
   {
     title: 'an await lets another message come in between a check and its write',
-    absent: 'the core and the replica never await; `test/tidy.test.ts` sees to it',
+    absent: 'the core and the replica never await; `test/tidy/tidy.test.ts` sees to it',
   },
   {
     title: 'a message to or from an earlier life of a node arrives late',

@@ -1,8 +1,8 @@
 /** Promises of the job queue that random faults would excuse, or hardly reach. They run without. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openQueue } from '../../src/queue/index.js';
-import { gate, untilAbort } from '../queue/helpers.js';
+import { openQueue } from '../../src/features/queue/index.js';
+import { gate, untilAbort } from '../features/queue/helpers.js';
 
 const ignore = () => {};
 

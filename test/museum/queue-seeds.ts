@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeedsTask } from '../../src/lab/sim/simulation.js';
 import { simulate } from '../../src/lab/test/index.js';
+import { faults, programs } from '../features/queue/programs.js';
 import { runEmbedded } from '../generated/embedded.js';
 import { queueProgram } from '../generated/queue/program.js';
-import { faults, programs } from '../queue/programs.js';
 import { cases } from './queue-cases.js';
 
 /** What a hunt reads of a seed. The invariant is the title of the program that has failed. */

@@ -1,8 +1,8 @@
 import test from 'ava';
 import fc from 'fast-check';
+import { checkOption } from '../../src/base/options/options.js';
+import { Prng } from '../../src/base/prng.js';
 import { type Distribution, delayOption, drawMs } from '../../src/network/distribution.js';
-import { checkOption } from '../../src/options/options.js';
-import { Prng } from '../../src/prng.js';
 
 const draws = (distribution: number | Distribution, count = 20_000): number[] => {
   const checked = checkOption(delayOption, 'delay', distribution);

@@ -1,5 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
+import { Prng } from '../../src/base/prng.js';
 import type { Link } from '../../src/network/link.js';
 import {
   bridge,
@@ -11,7 +12,6 @@ import {
   type PartitionShape,
   symmetric,
 } from '../../src/network/partition.js';
-import { Prng } from '../../src/prng.js';
 
 const nodesOf = (size: number): string[] =>
   Array.from({ length: size }, (_, position) => `n${position + 1}`);

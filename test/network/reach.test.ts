@@ -1,10 +1,10 @@
 /** Which clients count as cut off. */
 import test from 'ava';
+import { Prng } from '../../src/base/prng.js';
 import { Network } from '../../src/network/network.js';
 import { cutLinks, type PartitionShape } from '../../src/network/partition.js';
 import { cutOffClients } from '../../src/network/reach.js';
 import type { Rule } from '../../src/network/rule.js';
-import { Prng } from '../../src/prng.js';
 
 const nodes = ['n1', 'n2', 'n3'];
 const clients = ['a', 'b'];

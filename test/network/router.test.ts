@@ -5,11 +5,11 @@ import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
 import { Links } from '../../src/actor/mailbox/links.js';
 import { Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { allocateSpace, ringReason, Space } from '../../src/actor/space.js';
+import { monotonicMs } from '../../src/base/time/thread-time.js';
 import { linksIn } from '../../src/network/coverage.js';
 import { Router } from '../../src/network/live/router.js';
 import { Network } from '../../src/network/network.js';
 import { checkRule } from '../../src/network/rule.js';
-import { monotonicMs } from '../../src/time/thread-time.js';
 import { anySteps, nodes } from './steps.js';
 
 const routerId = 4;

@@ -1,6 +1,6 @@
 import test from 'ava';
+import { Prng } from '../../src/base/prng.js';
 import { resolve, roles, type Selector, type SelectorContext } from '../../src/network/selector.js';
-import { Prng } from '../../src/prng.js';
 
 const nodesOf = (size: number): string[] =>
   Array.from({ length: size }, (_, position) => `n${position + 1}`);

@@ -5,10 +5,10 @@ import { cpSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { directoryOf } from '../directory.js';
 import { etcdOfFile, isEtcdInstalled, quickEtcd, urlOf } from '../etcd/members.js';
-import { hangMs } from '../hang.js';
-import { until } from '../until.js';
+import { directoryOf } from '../support/directory.js';
+import { hangMs } from '../support/hang.js';
+import { until } from '../support/until.js';
 import { addPackages, installed, type ProjectFiles, root, run } from './project.js';
 
 const etcd = etcdOfFile(quickEtcd);

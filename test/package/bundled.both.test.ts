@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { compileFunction } from 'node:vm';
 import { build } from 'esbuild';
 import { warnOfBuildOutput } from '../../src/cluster/directories/build-output.js';
-import { directoryOf } from '../directory.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../etcd/members.js';
-import { soak, test } from '../soak.js';
+import { directoryOf } from '../support/directory.js';
+import { soak, test } from '../support/soak.js';
 import { filesIn, link, root, run, unpacked } from './project.js';
 
 const etcd = etcdOfFile(quickEtcd);
@@ -91,7 +91,7 @@ test('the library has no code that Turbopack or Nitro would misread', (t) => {
   const folder = join(root, 'lib/src');
   const scripts = filesIn(folder).filter((path) => /^[^/]*\.c?js$/.test(path));
   const misread = [
-    // Turbopack compiles the whole folder for it (src/runtime/new-thread.ts).
+    // Turbopack compiles the whole folder for it (src/base/runtime/new-thread.ts).
     /new (?:\w+\.)?Worker\d*\(/,
     // Nitro replaces these, even in a string. src/built-file.ts copes with that.
     /import\.meta(?!\.url \?\? "file:)/,

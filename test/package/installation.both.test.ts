@@ -2,7 +2,7 @@
 import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { soak, test } from '../soak.js';
+import { soak, test } from '../support/soak.js';
 import { embeddedIn } from './embedded.js';
 import { apps, emptyProject, filesIn, manifest, root, run, unpacked } from './project.js';
 import { sourcesOf } from './sources.js';
@@ -149,7 +149,7 @@ test('the main entry loads none of the code that applies commands', (t) => {
     const sources = chunks.flatMap((name) => sourcesOf(`src/${name}`)).join();
 
     t.regex(sources, /src\/open-store\./);
-    t.notRegex(sources, /src\/store\/state-machine\./);
+    t.notRegex(sources, /src\/state-machine\/state-machine\./);
   }
 });
 

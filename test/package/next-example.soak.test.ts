@@ -6,9 +6,9 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import test from 'ava';
-import { directoryOf } from '../directory.js';
-import { hangMs } from '../hang.js';
-import { until } from '../until.js';
+import { directoryOf } from '../support/directory.js';
+import { hangMs } from '../support/hang.js';
+import { until } from '../support/until.js';
 import { freePort } from './application.js';
 import { addPackages, installed, run } from './project.js';
 

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { until } from '../until.js';
+import { until } from '../support/until.js';
 import { application, checkTour, readBeside, serve } from './application.js';
 import { run } from './project.js';
 

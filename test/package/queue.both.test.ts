@@ -1,7 +1,7 @@
 /** The entry `balsa/queue`, as the package has it. It shares no file with the library. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { soak, test } from '../soak.js';
+import { soak, test } from '../support/soak.js';
 import { root, run, unpacked } from './project.js';
 import { sourcesOf } from './sources.js';
 
@@ -61,7 +61,7 @@ test('the queue contains no store, and the library no queue', (t) => {
 
   for (const extension of ['js', 'cjs']) {
     const sources = sourcesOf(`src/queue.${extension}`).join();
-    t.regex(sources, /src\/queue\//);
+    t.regex(sources, /src\/features\/queue\//);
     t.notRegex(sources, /src\/(?:client|cluster|etcd)\//);
     const chunks = read(`index.${extension}`).match(/chunk-\w+\.c?js/g) ?? [];
     t.true(chunks.length > 0);

@@ -1,8 +1,8 @@
 /** `balsa/test` by import and by require, beside the main entry of either kind. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { directoryOf } from '../directory.js';
-import { soak, test } from '../soak.js';
+import { directoryOf } from '../support/directory.js';
+import { soak, test } from '../support/soak.js';
 import { root, run } from './project.js';
 import { sourcesOf } from './sources.js';
 

@@ -1,7 +1,7 @@
 /** Stack traces of the installed package lead to its sources. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { soak, test } from '../soak.js';
+import { soak, test } from '../support/soak.js';
 import { filesIn, root, run, unpacked } from './project.js';
 
 /** Prints the stack of a call in a node, and that of an error of the library. */

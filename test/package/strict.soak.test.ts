@@ -3,7 +3,7 @@ import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { outline } from '../../build/reference/outline.js';
-import { examplesOf, type Page, pages } from '../markdown.js';
+import { examplesOf, type Page, pages } from '../docs/markdown.js';
 import { machinePrograms } from './machine-types.js';
 import { emptyProject, link, type ProjectFiles, root, run } from './project.js';
 

@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Lifetime } from '../directory.js';
 import { addPackages, root, run } from '../package/project.js';
+import type { Lifetime } from '../support/directory.js';
 import type { Command, Plan } from './fixtures/stage.js';
 
 export interface Platform extends Plan {

@@ -11,8 +11,8 @@ import { once } from 'node:events';
 import { cpSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { directoryOf, type Lifetime } from '../directory.js';
 import { installed } from '../package/project.js';
+import { directoryOf, type Lifetime } from '../support/directory.js';
 import { platforms } from './platforms.js';
 
 /** The release check has no time limit, but a tour that hangs must end. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
 import { AnswerReader, AnswerWriter, numbersAsBytes } from '../../src/protocol/answer.js';
 import type { ByteRange } from '../../src/protocol/bytes.js';
 import { type Outcome, outcome, outcomeName } from '../../src/protocol/outcome.js';

@@ -15,8 +15,8 @@ import {
 import { outcomeName } from '../../src/protocol/outcome.js';
 import { readTicketUpdates } from '../../src/protocol/ticket.js';
 import { decodeValue, type Value } from '../../src/protocol/value.js';
-import type { EntryPosition } from '../../src/store/entry-applier.js';
-import type { StateMachine } from '../../src/store/state-machine.js';
+import type { EntryPosition } from '../../src/state-machine/entry-applier.js';
+import type { StateMachine } from '../../src/state-machine/state-machine.js';
 
 export type Command =
   | {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
 import { type ByteRange, viewOf } from '../../src/protocol/bytes.js';
 import {

@@ -9,7 +9,7 @@ import { readPlain } from '../../src/protocol/encoding/plain-reader.js';
 import { printOf, storedRecord, storedSuccess } from '../../src/protocol/once-record.js';
 import { utf8Of } from '../../src/protocol/text.js';
 import { countAt, decodeValue, encodeValue, valueToBytes } from '../../src/protocol/value.js';
-import { propertySeed } from '../seeds.js';
+import { propertySeed } from '../support/seeds.js';
 
 const runs = { seed: propertySeed(), numRuns: 300 };
 const orError = (call: () => unknown) => {

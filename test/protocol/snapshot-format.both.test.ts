@@ -5,9 +5,9 @@ import fc from 'fast-check';
 import type { Machine } from '../../src/protocol/custom-machine.js';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
 import type { Value } from '../../src/protocol/value.js';
-import { MachineHost } from '../../src/store/machine-host.js';
-import { StateMachine } from '../../src/store/state-machine.js';
-import { trials } from '../seeds.js';
+import { MachineHost } from '../../src/state-machine/machine-host.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { trials } from '../support/seeds.js';
 import { apply, type Batch, del, register, set } from './batches.js';
 import { restore, snapshotOf } from './snapshots.js';
 

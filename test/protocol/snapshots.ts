@@ -1,6 +1,6 @@
 /** Whole snapshots, for tests that do not care about their pieces. */
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
-import type { StateMachine } from '../../src/store/state-machine.js';
+import type { StateMachine } from '../../src/state-machine/state-machine.js';
 
 export function snapshotOf(machine: StateMachine): Uint8Array {
   return bytesOf(machine.snapshot());

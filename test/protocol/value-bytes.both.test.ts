@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { Packr } from 'msgpackr/pack';
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
 import { numberAt } from '../../src/protocol/number.js';
 import { isSameValue, valueToBytes } from '../../src/protocol/value.js';
-import { trials } from '../seeds.js';
-import { soak } from '../soak.js';
+import { trials } from '../support/seeds.js';
+import { soak } from '../support/soak.js';
 import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.js';
 
 const runs = { numRuns: trials(200, 20_000) };

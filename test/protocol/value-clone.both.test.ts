@@ -6,9 +6,9 @@ import { BlockList, SocketAddress } from 'node:net';
 import { compileFunction, runInNewContext, Script } from 'node:vm';
 import test from 'ava';
 import fc from 'fast-check';
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
 import { valueToBytes } from '../../src/protocol/value.js';
-import { trials } from '../seeds.js';
+import { trials } from '../support/seeds.js';
 import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.js';
 
 const runs = { numRuns: trials(200, 20_000) };

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import fc from 'fast-check';
 import { type Codec, codecs } from '../../src/api/codec.js';
-import { soak } from '../soak.js';
+import { soak } from '../support/soak.js';
 
 const anything = fc.anything({
   withBigInt: true,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
 import { decodeValue, encodeValue, valueByteLength } from '../../src/protocol/value.js';
 
 const memory = Buffer.from(new SharedArrayBuffer(1 << 20));

@@ -1,6 +1,6 @@
 /** Leases: pitfall 31 of docs/museum.md. */
-import { seedsOf, trials } from '../seeds.js';
-import { sized, test } from '../soak.js';
+import { seedsOf, trials } from '../support/seeds.js';
+import { sized, test } from '../support/soak.js';
 import { appended, heartbeat, heartbeatAnswer, only, requestVote } from './harness/messages.js';
 import { TestNetwork } from './harness/network.js';
 import type { TestNode } from './harness/node.js';

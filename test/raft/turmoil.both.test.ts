@@ -5,8 +5,8 @@
  */
 import test from 'ava';
 import fc from 'fast-check';
-import { trials } from '../seeds.js';
-import { sized, soak } from '../soak.js';
+import { trials } from '../support/seeds.js';
+import { sized, soak } from '../support/soak.js';
 import { TestNetwork } from './harness/network.js';
 import {
   type Outcome,

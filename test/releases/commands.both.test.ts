@@ -5,9 +5,9 @@ import type { ExecutionContext } from 'ava';
 import { createCluster } from '../../src/index.js';
 import { balsa } from '../cli/balsa.js';
 import { balsaHere } from '../cli/in-process.js';
-import { directoryOf } from '../directory.js';
-import { needing } from '../slow.js';
-import { soak, test } from '../soak.js';
+import { directoryOf } from '../support/directory.js';
+import { needing } from '../support/slow.js';
+import { soak, test } from '../support/soak.js';
 
 const etcdFile = process.env['PATH']
   ?.split(':')

@@ -2,7 +2,7 @@
 import test from 'ava';
 import { convertedSnapshot } from '../../src/legacy/format-2-snapshot.js';
 import { bytesOf } from '../../src/protocol/snapshot-format.js';
-import { StateMachine } from '../../src/store/state-machine.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
 
 const entries = new Map(
   Array.from({ length: 300 }, (_, at) => [`key ${at}`, 'v'.repeat(at === 7 ? 400_000 : 10 * at)]),

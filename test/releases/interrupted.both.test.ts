@@ -3,20 +3,20 @@
  * of power, or by a full disk. The next start finds one whole state on all nodes.
  */
 import { dirname } from 'node:path';
+import { Prng } from '../../src/base/prng.js';
 import { replaceFrom } from '../../src/cluster/backups/restore.js';
 import { NodeDirectories } from '../../src/cluster/directories/node-directories.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { readableSnapshot } from '../../src/legacy/format-2-snapshot.js';
-import { Prng } from '../../src/prng.js';
+import { skipEntry } from '../../src/state-machine/commands/revision-skip.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
 import type { Identity } from '../../src/storage/descriptions.js';
 import { readIdentity } from '../../src/storage/directory/identity.js';
 import type { FileSystem } from '../../src/storage/file-system/file-system.js';
 import { verifyLog } from '../../src/storage/index.js';
 import { type NodeContents, readContents } from '../../src/storage/node-contents.js';
 import { BackupReader } from '../../src/storage/snapshot/backup-file.js';
-import { skipEntry } from '../../src/store/commands/revision-skip.js';
-import { StateMachine } from '../../src/store/state-machine.js';
-import { sized, soak, test, times } from '../soak.js';
+import { sized, soak, test, times } from '../support/soak.js';
 import { expectedOf, segmentBytes, storedFiles } from './fixtures/stored.js';
 
 const directories = { n1: '/data/n1', n2: '/data/n2', n3: '/data/n3' };

@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { balsaHere } from '../cli/in-process.js';
 import { isInstalled } from '../etcd/installed.js';
-import { needing } from '../slow.js';
-import { soak, test } from '../soak.js';
+import { needing } from '../support/slow.js';
+import { soak, test } from '../support/soak.js';
 
 const list = new URL('../../../test/releases/json-fields.txt', import.meta.url);
 const hasEtcd = isInstalled('etcd') && isInstalled('h2load');

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { type ClusterOptions, createCluster } from '../../src/index.js';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.js';
 import { balsaHere } from '../cli/in-process.js';
-import { damageLog } from '../directory.js';
-import { soak, test } from '../soak.js';
+import { damageLog } from '../support/directory.js';
+import { soak, test } from '../support/soak.js';
 import { bytesIn, contentsOf, listMachine, unpack } from './fixtures/stored.js';
 
 const machine = { stateMachine: listMachine };

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { lazy } from '../lazy.js';
+import { lazy } from '../support/lazy.js';
 import { compareSurface, differenceOf } from './surface.js';
 
 const compared = lazy(compareSurface);

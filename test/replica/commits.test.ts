@@ -6,7 +6,7 @@ import { Admission } from '../../src/replica/admission.js';
 import { Proposals } from '../../src/replica/proposals.js';
 import { nobody } from '../../src/replica/replies.js';
 import { shortage } from '../../src/replica/usage-monitor.js';
-import { StateMachine } from '../../src/store/state-machine.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, del, move, payloadOf, set } from '../protocol/batches.js';
 
 const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];

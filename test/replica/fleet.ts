@@ -6,7 +6,11 @@
 import { allocateLink, LinkWriter } from '../../src/actor/mailbox/link.js';
 import { type Frame, Mailbox } from '../../src/actor/mailbox/mailbox.js';
 import { type ActorId, allocateSpace, Space } from '../../src/actor/space.js';
-import { createMemberTable, type Member, type MemberTable } from '../../src/memory/member-table.js';
+import {
+  createMemberTable,
+  type Member,
+  type MemberTable,
+} from '../../src/base/memory/member-table.js';
 import { AnswerReader } from '../../src/protocol/answer.js';
 import { BatchWriter } from '../../src/protocol/batch-writer.js';
 import { op } from '../../src/protocol/command.js';
@@ -23,10 +27,10 @@ import { decodeValue, type Value } from '../../src/protocol/value.js';
 import type { Raft, Ready } from '../../src/raft/index.js';
 import { bootReplica } from '../../src/replica/boot.js';
 import type { Replica } from '../../src/replica/replica.js';
+import type { HistoryLimits } from '../../src/state-machine/keys/history.js';
+import { reserveStoreMemory } from '../../src/state-machine/memory/memory.js';
+import type { StateMachine } from '../../src/state-machine/state-machine.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
-import type { HistoryLimits } from '../../src/store/keys/history.js';
-import { reserveStoreMemory } from '../../src/store/memory/memory.js';
-import type { StateMachine } from '../../src/store/state-machine.js';
 
 /** One node of the fleet. */
 export interface FleetNode extends Member {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { createMemberTable } from '../../src/memory/member-table.js';
+import { createMemberTable } from '../../src/base/memory/member-table.js';
 import { allocateGauges, GaugeBoard, type Gauges } from '../../src/replica/gauges.js';
 
 const members = createMemberTable(['n1', 'n2'].map((id, at) => ({ id, actor: at + 1 })));

@@ -3,8 +3,8 @@ import test from 'ava';
 import { Applier } from '../../src/replica/applier.js';
 import { nodeBounds } from '../../src/replica/bounds.js';
 import { Pace } from '../../src/replica/snapshots/pace.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { createMemory, openMemoryStorage } from '../../src/storage/index.js';
-import { StateMachine } from '../../src/store/state-machine.js';
 import { makeEntry } from '../storage/model.js';
 
 /** What a node applies that started in term 1, with so many committed entries on its disk. */

@@ -3,7 +3,7 @@ import { BatchReader, op } from '../../src/protocol/command.js';
 import { ownerName } from '../../src/protocol/frames.js';
 import { nodeBounds } from '../../src/replica/bounds.js';
 import { LeaseExpiry } from '../../src/replica/leases/lease-expiry.js';
-import { StateMachine } from '../../src/store/state-machine.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock } from '../protocol/batches.js';
 
 const actor = 7;

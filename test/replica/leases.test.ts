@@ -3,7 +3,7 @@ import test from 'ava';
 import type { BatchWriter } from '../../src/protocol/batch-writer.js';
 import { op } from '../../src/protocol/command.js';
 import { clientFrame, ownerName } from '../../src/protocol/frames.js';
-import { finish } from '../../src/store/work.js';
+import { finish } from '../../src/state-machine/work.js';
 import { clientActor, Fleet, type FleetNode } from './fleet.js';
 
 /** A tick of the fleet is a ms. */

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { builtFile } from '../../src/built-file.js';
 import { openScript, writeBytecode } from '../../src/replica/node/node-script.js';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 
 const run = promisify(execFile);
 const quoted = (path: string): string => JSON.stringify(builtFile(path));

@@ -1,7 +1,7 @@
 /** What counts against a limit that follows the memory of the process. */
 import test from 'ava';
 import { StoreLimit } from '../../src/replica/store-limit.js';
-import { StateMachine } from '../../src/store/state-machine.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, clock, set } from '../protocol/batches.js';
 import { restore, snapshotOf } from '../protocol/snapshots.js';
 

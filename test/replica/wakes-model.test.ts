@@ -1,8 +1,8 @@
 /** Generated turns of a leader, against a model of which followers sleep on a message. */
 import { equal } from 'node:assert/strict';
 import test from 'ava';
-import { createMemberTable } from '../../src/memory/member-table.js';
-import { Prng } from '../../src/prng.js';
+import { createMemberTable } from '../../src/base/memory/member-table.js';
+import { Prng } from '../../src/base/prng.js';
 import type { Configuration, OutboundMessage } from '../../src/raft/index.js';
 import { Wakes } from '../../src/replica/wakes.js';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { createMemberTable } from '../../src/memory/member-table.js';
+import { createMemberTable } from '../../src/base/memory/member-table.js';
 import type { OutboundMessage } from '../../src/raft/index.js';
 import { Wakes } from '../../src/replica/wakes.js';
 

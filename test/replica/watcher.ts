@@ -14,7 +14,7 @@ import {
 } from '../../src/protocol/watch-message.js';
 import { nodeBounds } from '../../src/replica/bounds.js';
 import { Watches } from '../../src/replica/watches/watches.js';
-import type { StateMachine } from '../../src/store/state-machine.js';
+import type { StateMachine } from '../../src/state-machine/state-machine.js';
 
 export interface Heard {
   readonly changes: StoreEntry[];

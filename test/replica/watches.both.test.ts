@@ -4,9 +4,9 @@ import fc from 'fast-check';
 import { viewOf } from '../../src/protocol/bytes.js';
 import { clientFrame } from '../../src/protocol/frames.js';
 import { WatchIndex } from '../../src/replica/watches/watch-index.js';
-import { StateMachine } from '../../src/store/state-machine.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
 import { apply, set } from '../protocol/batches.js';
-import { soak } from '../soak.js';
+import { soak } from '../support/soak.js';
 import { frameOf, Watcher } from './watcher.js';
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

@@ -5,9 +5,9 @@ import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } fr
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import test from 'ava';
-import { directoryOf } from '../directory.js';
 import { root } from '../package/project.js';
-import { until } from '../until.js';
+import { directoryOf } from '../support/directory.js';
+import { until } from '../support/until.js';
 
 const require = createRequire(join(root, 'test/runner/'));
 const { filesOf, testPaths } = require('./groups.js');
@@ -48,7 +48,7 @@ function repositoryOf(t) {
   }
   write('.ci/turn', '1\n');
   write('package.json', '{ "type": "module" }');
-  write('dist/test/failed-seeds.js', 'export const failedSeeds = {};');
+  write('dist/test/support/failed-seeds.js', 'export const failedSeeds = {};');
   write('src/etcd/größe.ts', 'export {};\n');
   git('init', '--quiet');
   git('add', '.');
@@ -141,12 +141,12 @@ test.serial('--since sees both places of a moved file, and one that git lacks', 
   };
 
   t.deepEqual(await foldersSince('HEAD'), []);
-  mkdirSync(join(cwd, 'src/adapters'));
-  git('mv', 'src/etcd/größe.ts', 'src/adapters/größe.ts');
+  mkdirSync(join(cwd, 'src/features/adapters'));
+  git('mv', 'src/etcd/größe.ts', 'src/features/adapters/größe.ts');
   git('commit', '--quiet', '--no-gpg-sign', '--message', 'second');
   t.deepEqual(await foldersSince('HEAD~1'), ['adapters', 'etcd', 'generated', 'museum']);
   write('test/host/fixtures/a new one.ts');
-  rmSync(join(cwd, 'src/adapters'), { recursive: true });
+  rmSync(join(cwd, 'src/features/adapters'), { recursive: true });
   t.deepEqual(await foldersSince('HEAD'), ['adapters', 'host']);
 });
 

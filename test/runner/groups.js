@@ -22,20 +22,22 @@ const largeFolders = ['cli', 'cluster', 'lab'];
 
 /**
  * Outside the soak, these folders share a process. They run the same code, or their tests take less
- * time than a start. `modules` also has the loose files.
+ * time than a start.
  */
 const joinedFolders = {
   core: ['network', 'protocol', 'raft', 'replica'],
-  features: ['adapters', 'cache', 'generated', 'queue'],
+  features: ['features', 'generated'],
+  store: ['api', 'state-machine'],
   modules: [
+    'base',
     'benchmarks',
-    'format',
+    'docs',
     'host',
     'legacy',
     'museum',
     'package',
     'runner',
-    'system',
+    'support',
     'tidy',
     'web',
   ],
@@ -44,16 +46,16 @@ const joinedFolders = {
 /** Files that have a process of their own. */
 const alone = [
   // They change their process for good.
-  /^reference\./,
+  /^docs\/reference\./,
   /^cli\/directories\/node-directory\./,
   // They measure the memory of their process, which the rests of other tests would move.
   /^client\/removed-nodes\./,
   /^cluster\/limits\/(?:resident|writable-memory)\./,
   // They work, or keep an etcd, until their process ends.
-  /^store\/virtual-store\./,
+  /^api\/virtual-store\./,
   /^(?:etcd\/.*|generated\/etcd)\.soak\./,
   // It keeps a core busy for long, in other processes.
-  /^store\/get-model\//,
+  /^state-machine\/get-model\//,
   // It runs the store's suite four times, and keeps an etcd.
   /^host\/runtimes\//,
   // Each builds whole applications, so CI can give it to another part.
@@ -62,10 +64,10 @@ const alone = [
 
 /** These have one only in the soak. */
 const aloneInSoak = [
-  // They would share the stores of adapters/stores.ts.
-  /^adapters\/.*\.both\./,
+  // They would share the stores of features/adapters/stores.ts.
+  /^features\/adapters\/.*\.both\./,
   // It would make its group the last one to end.
-  /^package\./,
+  /^package\/package\./,
 ];
 
 /**
@@ -89,8 +91,8 @@ export function checkMode(mode) {
 export function groupOf(path, mode) {
   const patterns = mode === undefined ? alone : [...alone, ...aloneInSoak];
   if (patterns.some((pattern) => pattern.test(path))) return path.replace(/\.test\.ts$/, '');
-  const [top, ...rest] = path.split('/');
-  if (rest.length === 0) return 'modules';
+  const [top, next] = path.split('/');
+  if (mode !== undefined && top === 'features') return `${top}/${next}`;
   if (mode !== undefined) return largeFolders.includes(top) ? dirname(path) : top;
   const joined = Object.keys(joinedFolders).find((name) => joinedFolders[name].includes(top));
   return joined ?? /^lab\/(?:sim|test)\b/.exec(path)?.[0] ?? top;

@@ -19,13 +19,13 @@ export const releaseOnly = [
 /** Stored bytes must not depend on the version of V8, and virtual time uses private fields of timers. */
 export const newestFolders = [
   ...['protocol', 'storage', 'legacy', 'client/codec', 'releases/stored-', 'package/source-maps'],
-  ...['host', 'lab/test', 'clock'],
+  ...['host', 'lab/test', 'base/time/clock'],
 ];
 
 /** A change that touches these tests can break those of the last release. */
 const publicFolders = [
-  ...['actor/', 'adapters/', 'cache/', 'cli/', 'cluster/', 'etcd/', 'host/', 'lab/', 'queue/'],
-  ...['releases/', 'sharing/', 'store/'],
+  ...['actor/', 'api/', 'cli/', 'cluster/', 'etcd/', 'features/', 'host/', 'lab/'],
+  ...['releases/', 'sharing/', 'state-machine/'],
 ];
 
 /** A search for moved seeds takes time, and each shard has a time limit of its own. */

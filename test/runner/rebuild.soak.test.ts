@@ -6,10 +6,10 @@ import { join, relative } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import test from 'ava';
 import fc from 'fast-check';
-import { directoryOf } from '../directory.js';
-import { hangMs } from '../hang.js';
 import { root } from '../package/project.js';
-import { until } from '../until.js';
+import { directoryOf } from '../support/directory.js';
+import { hangMs } from '../support/hang.js';
+import { until } from '../support/until.js';
 
 const ava = 'node_modules/ava/entrypoints/cli.mjs';
 // ava refuses to watch in CI.

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import fc from 'fast-check';
-import { directoryOf } from '../directory.js';
 import { root } from '../package/project.js';
-import { checksumOf } from '../rotation.js';
-import { chooseSeeds } from '../seeds.js';
+import { directoryOf } from '../support/directory.js';
+import { checksumOf } from '../support/rotation.js';
+import { chooseSeeds } from '../support/seeds.js';
 import { fileOf } from './cost-meter.js';
 
 const require = createRequire(import.meta.url);
@@ -33,11 +33,11 @@ test('BALSA_SOAK refuses what is no mode', (t) => {
 });
 
 test('the files of a folder share a process, unless they need their own', (t) => {
-  const files = ['raft/paper/a', 'cli/chi/a', 'lab/sim/a', 'legacy/a', 'prng', 'reference'];
+  const files = ['raft/paper/a', 'cli/chi/a', 'lab/sim/a', 'legacy/a', 'base/a', 'docs/reference'];
   const groups = (mode) => files.map((file) => groupOf(`${file}.test.ts`, mode));
 
-  t.deepEqual(groups(), ['core', 'cli', 'lab/sim', 'modules', 'modules', 'reference']);
-  t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'legacy', 'modules', 'reference']);
+  t.deepEqual(groups(), ['core', 'cli', 'lab/sim', 'modules', 'modules', 'docs/reference']);
+  t.deepEqual(groups('1'), ['raft', 'cli/chi', 'lab/sim', 'legacy', 'base', 'docs/reference']);
 });
 
 test('a command keeps its files if another one chooses others of the same group', (t) => {

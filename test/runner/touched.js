@@ -3,7 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { posix } from 'node:path';
 
 /** The generated programs and the mutants run all modules but these. */
-const unmodelled = /^src\/(?:adapters|cli|format|lab\/(?:chistributed|live|load|measure))\//;
+const unmodelled =
+  /^src\/(?:base\/format|cli|features\/adapters|lab\/(?:chistributed|live|load|measure))\//;
 const modelTests = ['generated/', 'etcd/simulated-seeds', 'museum/'];
 
 /**
@@ -12,14 +13,20 @@ const modelTests = ['generated/', 'etcd/simulated-seeds', 'museum/'];
  */
 export const testedBy = [
   ['src/actor/', ['host/']],
-  ['src/adapters/unstorage/', ['package/nitro']],
-  ['src/api/', ['store/', 'client/', 'cluster/calls/', 'etcd/', 'adapters/', 'lab/test/']],
-  ['src/cache/', ['adapters/', 'package/next']],
-  ['src/cli/', ['etcd/commands', 'etcd/migrate', 'releases/', 'package', 'docs.']],
-  ['src/client/', ['store/', 'cluster/calls/', 'sharing/', 'lab/sim/', 'lab/test/']],
+  ['src/features/adapters/unstorage/', ['package/nitro']],
+  [
+    'src/api/',
+    ['state-machine/', 'client/', 'cluster/calls/', 'etcd/', 'features/adapters/', 'lab/test/'],
+  ],
+  ['src/features/cache/', ['features/adapters/', 'package/next']],
+  ['src/cli/', ['etcd/commands', 'etcd/migrate', 'releases/', 'package', 'docs/docs.']],
+  [
+    'src/client/',
+    ['api/', 'state-machine/', 'cluster/calls/', 'sharing/', 'lab/sim/', 'lab/test/'],
+  ],
   ['src/cluster/', ['host/', 'sharing/', 'releases/', 'lab/sim/']],
   ['src/etcd/connection/grpc', ['package/bundled', 'package/next', 'package/nitro']],
-  ['src/format/', ['cli/bench/']],
+  ['src/base/format/', ['cli/bench/']],
   ['src/lab/live/', ['web/', 'cli/lab/']],
   ['src/lab/load/', ['cli/bench/']],
   ['src/lab/measure/', ['cli/bench/']],
@@ -29,38 +36,47 @@ export const testedBy = [
   ['src/lab/sim/', ['lab/test/', 'storage/owner/', 'cli/lab/']],
   ['src/lab/chistributed/', ['cli/chi/']],
   ['src/legacy/', ['releases/']],
-  ['src/memory/', ['actor/', 'store/', 'cluster/limits/']],
+  ['src/base/memory/', ['actor/', 'api/', 'state-machine/', 'cluster/limits/']],
   ['src/network/', ['cluster/faults/', 'lab/sim/']],
-  ['src/print/', ['print.', 'lab/live/', 'cli/store/', 'options']],
-  ['src/protocol/', ['store/', 'releases/']],
+  ['src/base/print/', ['base/print.', 'lab/live/', 'cli/store/', 'base/options']],
+  ['src/protocol/', ['api/', 'state-machine/', 'releases/']],
   ['src/raft/', ['replica/', 'lab/sim/']],
   ['src/replica/', ['cluster/faults/', 'cluster/limits/', 'lab/sim/']],
-  ['src/runtime/', ['host/', 'package', 'platforms/']],
-  ['src/queue/', ['cli/store/queue', 'cli/bench/queue', 'package/queue', 'sharing/peer/express']],
+  ['src/base/runtime/', ['host/', 'package', 'platforms/']],
+  [
+    'src/features/queue/',
+    ['cli/store/queue', 'cli/bench/queue', 'package/queue', 'sharing/peer/express'],
+  ],
   ['src/sharing/', ['cli/running/', 'lab/sim/']],
   ['src/status/', ['cli/running/', 'lab/live/']],
   ['src/storage/', ['cluster/directories/', 'releases/', 'lab/sim/']],
-  ['src/store/', ['cluster/calls/', 'releases/', 'lab/sim/']],
-  ['src/system/', ['storage/', 'sharing/', 'platforms/']],
-  ['src/time/', ['host/', 'lab/test/', 'clock']],
+  ['src/state-machine/', ['api/', 'cluster/calls/', 'releases/', 'lab/sim/']],
+  ['src/base/system/', ['storage/', 'sharing/', 'platforms/']],
+  ['src/base/time/', ['host/', 'lab/test/']],
   ['benchmarks/', ['cli/bench/']],
   ['build', ['package', 'platforms/', 'runner/']],
   ['build/compile', ['']],
-  ['examples/', ['docs.', 'package', 'cli/chi/', 'lab/chistributed/', 'lab/test/', 'sharing/']],
+  [
+    'examples/',
+    ['docs/docs.', 'package', 'cli/chi/', 'lab/chistributed/', 'lab/test/', 'sharing/'],
+  ],
   ['examples/raft-over-tcp/', ['raft/over-tcp/']],
   ['web/', ['web/', 'lab/live/']],
   ['docs/museum.json', ['museum/']],
-  ['docs/', ['docs.', 'recipes.', 'lab/test/', 'storage/owner/']],
-  ['README.md', ['docs.', 'package']],
+  ['docs/', ['docs/docs.', 'docs/recipes.', 'lab/test/', 'storage/owner/']],
+  ['README.md', ['docs/docs.', 'package']],
   ['test/generated/', modelTests],
-  ['test/projects/', ['adapters/', 'cache/orms', 'host/', 'package', 'platforms/', 'releases/']],
+  [
+    'test/projects/',
+    ['features/adapters/', 'features/cache/orms', 'host/', 'package', 'platforms/', 'releases/'],
+  ],
   ['.ci/', ['runner/']],
   // The runner loads every test, though none imports it.
   ...['compiled', 'groups', 'property', 'rebuild', 'shared'].map((name) => [
     `test/runner/${name}`,
     [''],
   ]),
-  ...['ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md'].map((path) => [path, ['docs.']]),
+  ...['ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md'].map((path) => [path, ['docs/docs.']]),
   // The checks of every run read these.
   ...['biome.json', 'knip.config.js', '.git'].map((path) => [path, []]),
 ];
@@ -110,7 +126,7 @@ function foldersOf(path, entries) {
  * @returns {string[]}
  */
 function placesOf(path) {
-  const module = /^src\/((?:lab\/)?[^/]+\/)/.exec(path)?.[1];
+  const module = /^src\/((?:(?:base|features|lab)\/)?[^/]+\/)/.exec(path)?.[1];
   if (module !== undefined) return [module];
   const names = path.startsWith('test/') ? path.split('/').slice(1, -1) : [];
   return names.map((_, at) => `${names.slice(0, at + 1).join('/')}/`).reverse();

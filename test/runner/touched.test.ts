@@ -13,11 +13,11 @@ const { testedBy, touchedTests } = require('./touched.js');
 const texts = new Map([
   ['cli/bench/a.soak.test.ts', ''],
   ['cli/chi/a.soak.test.ts', "new URL('../../etcd/fixtures/program.js', import.meta.url)"],
-  ['etcd/a.soak.test.ts', "import { suite } from '../store/suite.js';"],
+  ['etcd/a.soak.test.ts', "import { suite } from '../api/suite.js';"],
   ['etcd/fixtures/program.ts', ''],
   ['lab/text/a.both.test.ts', "import { a } from '../../../src/etcd/limits.js';"],
-  ['store/suite.ts', "import { until } from '../until.js';"],
-  ['until.ts', "new URL('./fixtures/' + name, import.meta.url)"],
+  ['api/suite.ts', "import { until } from '../support/until.js';"],
+  ['support/until.ts', "new URL('./fixtures/' + name, import.meta.url)"],
 ]);
 const touched = (...changed) =>
   touchedTests(changed, texts).map((path) => path.replace(/\/a\..*/, ''));
@@ -31,13 +31,18 @@ test('a change touches the tests of its folder, and those that import it', (t) =
 });
 
 test('a file of the tests touches all that use it, also through others', (t) => {
-  t.deepEqual(touched('test/until.ts'), ['etcd']);
-  t.deepEqual(touched('test/fixtures/any.ts'), ['etcd']);
+  t.deepEqual(touched('test/support/until.ts'), ['etcd']);
+  t.deepEqual(touched('test/support/fixtures/any.ts'), ['etcd']);
   t.deepEqual(touched('test/etcd/fixtures/program.ts'), ['cli/chi', 'etcd']);
 });
 
 test('a file without a known place touches all tests, and a setting of the linter none', (t) => {
-  const unknown = ['src/new/a.ts', 'src/errors.ts', 'package-lock.json', 'test/runner/groups.js'];
+  const unknown = [
+    'src/new/a.ts',
+    'src/base/errors.ts',
+    'package-lock.json',
+    'test/runner/groups.js',
+  ];
 
   for (const path of unknown) t.is(touched(path).length, 4, path);
   t.deepEqual(touched('biome.json'), []);
@@ -49,7 +54,11 @@ test('a change of the build touches the applications of Next.js and Nitro', (t) 
   const changes = ['build.js', 'build/embedded.js', 'package.json', 'src/built-file.ts'];
 
   t.true(applications.every((path) => testPaths().includes(path)));
-  for (const path of [...changes, 'src/runtime/new-thread.ts', 'test/projects/next/package.json']) {
+  for (const path of [
+    ...changes,
+    'src/base/runtime/new-thread.ts',
+    'test/projects/next/package.json',
+  ]) {
     const found = touchedTests([path], withThem).filter((test) => test.startsWith('package/'));
     t.deepEqual(found, applications, path);
   }
@@ -75,7 +84,7 @@ test('every row of the table counts, also after another one that fits', (t) => {
 
   const found = touchedTests(['docs/museum.json'], all);
 
-  t.true(found.includes('museum/museum.test.ts') && found.includes('docs.both.test.ts'));
+  t.true(found.includes('museum/museum.test.ts') && found.includes('docs/docs.both.test.ts'));
 });
 
 test('the table of what a change touches names only folders that exist', (t) => {

@@ -8,8 +8,8 @@ import test, { type ExecutionContext } from 'ava';
 import fc from 'fast-check';
 import type { Storage } from '../../src/storage/index.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
-import { trials } from '../seeds.js';
-import { sized } from '../soak.js';
+import { trials } from '../support/seeds.js';
+import { sized } from '../support/soak.js';
 import { makeEntry, observe, perform, StorageModel, steps } from './model.js';
 
 /** The least that the place under test must hold. It may hold more. */

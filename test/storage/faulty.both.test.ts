@@ -3,12 +3,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import fc from 'fast-check';
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
+import { Prng } from '../../src/base/prng.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { Prng } from '../../src/prng.js';
 import { type DiskFaults, FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
-import { sized, soak, times } from '../soak.js';
+import { sized, soak, times } from '../support/soak.js';
 import { testConformance } from './conformance.js';
 import {
   endlessStorage,

@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 
 import { join } from 'node:path';
 import test from 'ava';
 import { nodeFileSystem, readOnlyFileSystem } from '../../src/storage/file-system/file-system.js';
-import { directoryOf } from '../directory.js';
-import { needing } from '../slow.js';
+import { directoryOf } from '../support/directory.js';
+import { needing } from '../support/slow.js';
 
 test('a directory is made with those above it, and may be there already', (t) => {
   const path = join(directoryOf(t), 'a', 'b', 'c');

@@ -1,8 +1,8 @@
 /** A disk without room for one more segment: the log goes on in the one that it has. */
 
 import test from 'ava';
+import { Prng } from '../../src/base/prng.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { Prng } from '../../src/prng.js';
 import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import type { FileSystem, OpenFile } from '../../src/storage/file-system/file-system.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';

@@ -11,7 +11,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import { GradualRemoval } from '../../src/storage/directory/gradual-removal.js';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 
 const mib = 2 ** 20;
 

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { isRaftError } from '../../src/errors.js';
+import { isRaftError } from '../../src/base/errors.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import type { Identity, MachineNames } from '../../src/storage/descriptions.js';
 import {
@@ -10,7 +10,7 @@ import {
   writeIdentity,
 } from '../../src/storage/directory/identity.js';
 import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 
 const none: MachineNames = {};
 const nameless: MachineNames = { '': '' };

@@ -11,8 +11,8 @@ import {
 } from '../../src/storage/index.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
 import { balsa } from '../cli/balsa.js';
-import { directoryOf } from '../directory.js';
-import { soak, test } from '../soak.js';
+import { directoryOf } from '../support/directory.js';
+import { soak, test } from '../support/soak.js';
 import { makeEntry } from './model.js';
 
 const nodes = ['n1', 'n2', 'n3'];

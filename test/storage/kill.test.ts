@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
 import fc from 'fast-check';
-import { reserveMemory } from '../../src/memory/lazy-memory.js';
+import { reserveMemory } from '../../src/base/memory/lazy-memory.js';
 import {
   createMemory,
   type MemoryStorageBuffers,

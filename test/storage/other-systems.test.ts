@@ -3,8 +3,10 @@ import fs from 'node:fs';
 import { constants } from 'node:os';
 import { basename, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { platformOf } from '../../src/base/runtime/platform.js';
+import { nodeFiles } from '../../src/base/system/node-files.js';
+import { systemError } from '../../src/base/system/system.js';
 import { createCluster } from '../../src/index.js';
-import { platformOf } from '../../src/runtime/platform.js';
 import { isSameDirectory } from '../../src/storage/directory/real-directories.js';
 import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import { freeBytesOf, nodeFileSystem } from '../../src/storage/file-system/file-system.js';
@@ -12,10 +14,8 @@ import { QueuedFileSystem } from '../../src/storage/file-system/queued-file-syst
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { Fence } from '../../src/storage/owner/fence.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
-import { nodeFiles } from '../../src/system/node-files.js';
-import { systemError } from '../../src/system/system.js';
-import { directoryOf } from '../directory.js';
-import { pretend, replaceInFs } from '../pretence.js';
+import { directoryOf } from '../support/directory.js';
+import { pretend, replaceInFs } from '../support/pretence.js';
 import { makeEntry } from './model.js';
 
 const windows = platformOf('win32');

@@ -5,13 +5,13 @@
 
 import test from 'ava';
 import fc from 'fast-check';
+import { Prng } from '../../src/base/prng.js';
 import { SimulatedDisk, type Survival } from '../../src/lab/sim/disk/simulated-disk.js';
-import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
-import { failedSeeds } from '../failed-seeds.js';
-import { propertySeed, seedsOf } from '../seeds.js';
-import { times } from '../soak.js';
+import { failedSeeds } from '../support/failed-seeds.js';
+import { propertySeed, seedsOf } from '../support/seeds.js';
+import { times } from '../support/soak.js';
 import {
   endlessStorage,
   makeEntry,

@@ -3,14 +3,14 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
-import { Prng } from '../../src/prng.js';
+import { Prng } from '../../src/base/prng.js';
 import { draftNames } from '../../src/storage/disk-space.js';
 import { FaultyFileSystem } from '../../src/storage/file-system/faulty.js';
 import { QueuedFileSystem, readAhead } from '../../src/storage/file-system/queued-file-system.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { saveSnapshot } from '../../src/storage/storage.js';
-import { directoryOf } from '../directory.js';
-import { needing } from '../slow.js';
+import { directoryOf } from '../support/directory.js';
+import { needing } from '../support/slow.js';
 import { makeEntry } from './model.js';
 
 const sizes = { directoryId: 1, segmentBytes: 65_536, entryBytesMax: 8_192 };

@@ -7,12 +7,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { Prng } from '../../src/prng.js';
+import { Prng } from '../../src/base/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import { loadSnapshot } from '../../src/storage/storage.js';
-import { directoryOf } from '../directory.js';
-import { hangMs } from '../hang.js';
-import { trials } from '../seeds.js';
+import { directoryOf } from '../support/directory.js';
+import { hangMs } from '../support/hang.js';
+import { trials } from '../support/seeds.js';
 import { makeEntry } from './model.js';
 
 const kills = trials(3, 200);

@@ -6,7 +6,7 @@ import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
 import { openFileStorage, type Storage, verifyLog } from '../../src/storage/index.js';
 import { snapshotPath } from '../../src/storage/snapshot/snapshot-files.js';
 import { loadSnapshot, saveSnapshot } from '../../src/storage/storage.js';
-import { times } from '../soak.js';
+import { times } from '../support/soak.js';
 import { makeEntry } from './model.js';
 
 const options = {

@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
+import { Prng } from '../../src/base/prng.js';
 import { SimulatedDisk } from '../../src/lab/sim/disk/simulated-disk.js';
-import { Prng } from '../../src/prng.js';
 import { openFileStorage, type Storage } from '../../src/storage/index.js';
 import {
   type RecordPosition,

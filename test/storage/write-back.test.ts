@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { nodeFileSystem } from '../../src/storage/file-system/file-system.js';
 import { SegmentMaker } from '../../src/storage/wal/wal-segment.js';
-import { directoryOf } from '../directory.js';
+import { directoryOf } from '../support/directory.js';
 
 const mib = 2 ** 20;
 

@@ -1,15 +1,15 @@
 /** Each internal bound is a parameter that seeds make tiny, or is listed as fixed (`bounds.ts`). */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { cacheLimits } from '../../src/cache/limits.js';
 import { clientBounds } from '../../src/client/bounds.js';
+import { cacheLimits } from '../../src/features/cache/limits.js';
+import { queueLimits } from '../../src/features/queue/limits.js';
 import { simBounds } from '../../src/lab/sim/bounds.js';
 import { smallBounds } from '../../src/lab/sim/swarm/bound-swarm.js';
-import { queueLimits } from '../../src/queue/limits.js';
 import { nodeBounds } from '../../src/replica/bounds.js';
 import { gatewayBounds } from '../../src/sharing/gateway/bounds.js';
 import { storageBounds } from '../../src/storage/bounds.js';
-import { smallCacheLimits, smallQueueLimits } from '../small-limits.js';
+import { smallCacheLimits, smallQueueLimits } from '../support/small-limits.js';
 import { database, fixed, promised } from './bounds.js';
 import { readSources } from './source.js';
 

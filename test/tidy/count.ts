@@ -14,7 +14,7 @@ const files = readSources(new URL('../../../', import.meta.url), /\.(?:ts|css|ht
   .map(({ path, code }) => ({
     part: parts.find(({ paths }) => paths.test(path))?.name,
     // `src/raft/log.ts` is in `src/raft`, `src/lab/sim/world.ts` in `src/lab/sim`.
-    module: /^(?:src\/lab\/[^/]+|src\/[^/]+|[^/]+)(?=\/)/.exec(path)?.[0] ?? '',
+    module: /^(?:src\/(?:base|features|lab)\/[^/]+|src\/[^/]+|[^/]+)(?=\/)/.exec(path)?.[0] ?? '',
     lines: code.split('\n').filter((line) => line.trim() !== '').length,
   }))
   .filter(({ part }) => part !== undefined);

@@ -30,7 +30,7 @@ test('every dependency has an exact version', (t) => {
 
 test('every module is in the code map of ARCHITECTURE.md', (t) => {
   const page = read('ARCHITECTURE.md');
-  const modules = [...foldersIn('src/'), ...foldersIn('src/lab/')];
+  const modules = ['src/', 'src/base/', 'src/features/', 'src/lab/'].flatMap(foldersIn);
 
   const missing = modules.filter((folder) => !page.includes(`\`${folder}`));
 

@@ -1,6 +1,6 @@
 /**
  * The rules of the project, each a function from a file to what is wrong with it. A finding says
- * where, what, and what to do. Which rule holds where is data in `test/tidy.test.ts`.
+ * where, what, and what to do. Which rule holds where is data in `test/tidy/tidy.test.ts`.
  */
 
 import { importsOf, lineAt, resolveImport, type SourceFile } from './source.js';
@@ -15,12 +15,13 @@ export type Rule = (file: SourceFile) => string[];
 export type ImportTable = Readonly<Record<string, readonly string[]>>;
 
 /**
- * The module that a file belongs to: `src/raft/log.ts` to `raft`, `src/errors.ts` to `errors`. The
- * modules of the laboratory have two names: `src/lab/sim/world.ts` belongs to `lab/sim`.
+ * The module that a file belongs to: `src/raft/log.ts` belongs to `raft`. In the folders that group
+ * modules, the name has two parts: `src/lab/sim/world.ts` belongs to `lab/sim`.
  */
 function moduleOf(path: string): string {
   const [top = '', ...names] = path.replace(/(\.d)?\.[jt]s$/, '').split('/');
   if (top !== 'src') return top;
+  if (names[0] === 'base' || names[0] === 'features') return names.slice(0, 2).join('/');
   const hasModules =
     ['lab', 'sharing'].includes(names[0] ?? '') || (names[0] === 'legacy' && names[1] === 'import');
   return names.slice(0, hasModules && names.length > 2 ? 2 : 1).join('/');
@@ -60,21 +61,21 @@ function forbids(pattern: RegExp, advice: string): Rule {
 const clocks =
   /\b(?:(?:Date|performance)\.now|hrtime|set(?:Timeout|Interval)|Date(?!(?<=new Date)\([^)]))\s*\(/;
 
-export const noOwnClock: Rule = forbids(clocks, 'take a Clock (src/time/clock.ts)');
+export const noOwnClock: Rule = forbids(clocks, 'take a Clock (src/base/time/clock.ts)');
 
 export const noOwnPlatform: Rule = forbids(
   /\bprocess\.platform\b/,
-  'ask for a fact of src/runtime/platform.ts',
+  'ask for a fact of src/base/runtime/platform.ts',
 );
 
 export const noGlobalPromise: Rule = forbids(
   /\binstanceof Promise\b|[=(]\s*await Promise\.allSettled\b|\bPromise\.resolve\(\)\.then\b/,
-  'the host may have replaced Promise; use src/runtime/promises.ts',
+  'the host may have replaced Promise; use src/base/runtime/promises.ts',
 );
 
 export const noOwnChance: Rule = forbids(
   /\bMath\.random\b|\brandomUUID\b|\brandomBytes\b|\bgetRandomValues\b/,
-  'take a Prng (src/prng.ts), so that one seed fixes the run',
+  'take a Prng (src/base/prng.ts), so that one seed fixes the run',
 );
 
 export const noLater: Rule = forbids(

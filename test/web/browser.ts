@@ -6,14 +6,14 @@ import type { Json } from '../../src/lab/check/json.js';
 import { webPage } from '../../src/lab/check/page/web-page.js';
 import type { PageData } from '../../src/lab/recording/live.js';
 import type { Recording } from '../../src/lab/recording/recording.js';
-import { needing } from '../slow.js';
-import { soak } from '../soak.js';
+import { needing } from '../support/slow.js';
+import { soak } from '../support/soak.js';
 import { executablePath } from './executable.js';
 
 /** Without Chromium, these tests are skipped. */
 export const withBrowser: typeof test.serial.skip = needing(existsSync(executablePath));
 
-/** The same for `soak` of test/soak.ts. */
+/** The same for `soak` of test/support/soak.ts. */
 export const soakWithBrowser: typeof soak = needing(existsSync(executablePath), soak);
 
 /** Nobody answers there but the test. */

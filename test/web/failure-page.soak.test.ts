@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { directoryOf } from '../directory.js';
 import { failureOf } from '../lab/test/programs.js';
+import { directoryOf } from '../support/directory.js';
 import { pageOfFile, withBrowser } from './browser.js';
 
 const open = pageOfFile();

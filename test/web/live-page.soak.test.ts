@@ -4,8 +4,8 @@ import type { Locator, Page } from 'playwright-core';
 import type { Cluster } from '../../src/index.js';
 import { dashboard } from '../../src/lab/live/index.js';
 import { lineWith, start } from '../cli/balsa.js';
-import { directoryOf } from '../directory.js';
 import { steadyCluster } from '../lab/live/steady-cluster.js';
+import { directoryOf } from '../support/directory.js';
 import { pageOfFile, withBrowser } from './browser.js';
 
 const open = pageOfFile();

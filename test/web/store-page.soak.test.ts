@@ -2,12 +2,12 @@
 import { once } from 'node:events';
 import type { ExecutionContext } from 'ava';
 import type { BrowserContextOptions, Page } from 'playwright-core';
-import { openCache } from '../../src/cache/index.js';
 import { openAsOperator } from '../../src/cluster/shared/operator.js';
-import { openQueue } from '../../src/queue/index.js';
+import { openCache } from '../../src/features/cache/index.js';
+import { openQueue } from '../../src/features/queue/index.js';
 import { lineWith, start } from '../cli/balsa.js';
 import { kill, placeOf, runningCluster, startSharing } from '../cli/running/running.js';
-import { until } from '../until.js';
+import { until } from '../support/until.js';
 import { pageOfFile, withBrowser } from './browser.js';
 
 const open = pageOfFile();

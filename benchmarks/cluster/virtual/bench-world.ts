@@ -13,9 +13,9 @@ import type { SimNode } from '../../../src/lab/sim/node.js';
 import type { ScenarioOptions } from '../../../src/lab/sim/scenario.js';
 import type { Machine } from '../../../src/protocol/custom-machine.js';
 import { failoverCandidate } from '../../../src/replica/failover.js';
+import { memoryBytesMax } from '../../../src/state-machine/memory/memory.js';
 import type { ClusterEvent } from '../../../src/status/event.js';
 import { entriesMaxDefault } from '../../../src/storage/memory/layout.js';
-import { memoryBytesMax } from '../../../src/store/memory/memory.js';
 import { clusterOptionsOf, resendIntervalOf } from '../cluster-options.js';
 import type { Point } from '../point.js';
 

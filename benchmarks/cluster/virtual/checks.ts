@@ -2,7 +2,7 @@
  * Rejects what cannot be measured in virtual time. CPU time is not modelled, so a loop of calls that
  * wait for neither the network nor a disk would never reach the end of its run.
  */
-import { invalidOption } from '../../../src/options/options.js';
+import { invalidOption } from '../../../src/base/options/options.js';
 import type { Point } from '../point.js';
 import { boundsOf } from '../theory.js';
 

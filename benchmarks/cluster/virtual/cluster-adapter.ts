@@ -1,7 +1,7 @@
 /** Gives a simulated cluster the methods of `Cluster` that a run uses. */
-import { RaftError } from '../../../src/errors.js';
+import { RaftError } from '../../../src/base/errors.js';
+import { type Clock, sleep } from '../../../src/base/time/clock.js';
 import { leaderOf } from '../../../src/lab/sim/checks/agreement.js';
-import { type Clock, sleep } from '../../../src/time/clock.js';
 import type { TestedCluster } from '../testbed.js';
 import type { BenchWorld } from './bench-world.js';
 

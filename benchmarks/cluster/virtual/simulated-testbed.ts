@@ -1,9 +1,9 @@
 /** A testbed in virtual time. Each run gets a new one, so runs share only the user's modules. */
-import { RaftError } from '../../../src/errors.js';
+import { RaftError } from '../../../src/base/errors.js';
+import { type Clock, nextTurn, sleep, systemClock } from '../../../src/base/time/clock.js';
 import { clientsInVirtualTime } from '../../../src/lab/load/clients.js';
 import { importWorkload } from '../../../src/lab/load/custom-workload.js';
 import { loadMachineMaker } from '../../../src/replica/node/machine-module.js';
-import { type Clock, nextTurn, sleep, systemClock } from '../../../src/time/clock.js';
 import type { Context } from '../../harness/benchmark.js';
 import type { Modules } from '../modules.js';
 import { heartbeatOf, type Point } from '../point.js';

@@ -2,6 +2,11 @@
  * Makes the timers, clocks and random numbers of a workload and a machine follow the simulation.
  * Importing this module wraps some globals, so it is loaded on demand, before the user's modules.
  */
+
+import { invalidOption } from '../../../src/base/options/options.js';
+import { Prng } from '../../../src/base/prng.js';
+import { assertNodeJs } from '../../../src/base/runtime/engine.js';
+import type { Clock } from '../../../src/base/time/clock.js';
 import { thrownText } from '../../../src/lab/load/thrown-text.js';
 import type { World } from '../../../src/lab/sim/world.js';
 import {
@@ -10,10 +15,6 @@ import {
   type Surroundings,
 } from '../../../src/lab/test/ambient/ambient.js';
 import { assertTimersAreVirtual } from '../../../src/lab/test/ambient/self-check.js';
-import { invalidOption } from '../../../src/options/options.js';
-import { Prng } from '../../../src/prng.js';
-import { assertNodeJs } from '../../../src/runtime/engine.js';
-import type { Clock } from '../../../src/time/clock.js';
 import type { Testbed } from '../testbed.js';
 
 interface Simulation {

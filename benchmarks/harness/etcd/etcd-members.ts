@@ -8,7 +8,7 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { systemClock } from '../../../src/time/clock.js';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { PeerFailure } from '../peer-failure.js';
 
 export interface EtcdMembersOptions {

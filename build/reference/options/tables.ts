@@ -3,17 +3,10 @@
 import { askOptions } from '../../../src/actor/messages/messenger.js';
 import { childSpec } from '../../../src/actor/supervisor/child-spec.js';
 import { supervisorOptions } from '../../../src/actor/supervisor/supervisor-options.js';
-import { placementOptions } from '../../../src/adapters/entries/placement.js';
-import {
-  adapterOptions,
-  levelOptions,
-  sessionStoreOptions,
-  timeoutOptions,
-} from '../../../src/adapters/options.js';
-import { socketIoOptions } from '../../../src/adapters/socket-io/options.js';
-import { itemTtl, unstorageOptions } from '../../../src/adapters/unstorage/options.js';
 import { idempotencyKey, methodOptions, writeName } from '../../../src/api/call-options.js';
-import * as cache from '../../../src/cache/options.js';
+import type { Option } from '../../../src/base/options/options.js';
+import { onceOptions } from '../../../src/base/runtime/events.js';
+import { waitOptions } from '../../../src/base/time/waiting.js';
 import { wantedOption } from '../../../src/client/open-clusters.js';
 import { portOptions } from '../../../src/client/port.js';
 import { exportOptions } from '../../../src/cluster/backups/backup.js';
@@ -24,7 +17,18 @@ import { logLength } from '../../../src/cluster/observer.js';
 import { clusterOptions } from '../../../src/cluster/options.js';
 import { appliedOptions, leaderOptions } from '../../../src/cluster/waits.js';
 import { etcdOptions } from '../../../src/etcd/options.js';
-import { callOptions, changeOptions } from '../../../src/feature/arguments.js';
+import { placementOptions } from '../../../src/features/adapters/entries/placement.js';
+import {
+  adapterOptions,
+  levelOptions,
+  sessionStoreOptions,
+  timeoutOptions,
+} from '../../../src/features/adapters/options.js';
+import { socketIoOptions } from '../../../src/features/adapters/socket-io/options.js';
+import { itemTtl, unstorageOptions } from '../../../src/features/adapters/unstorage/options.js';
+import * as cache from '../../../src/features/cache/options.js';
+import * as queue from '../../../src/features/queue/options.js';
+import { callOptions, changeOptions } from '../../../src/features/shared/arguments.js';
 import { bounds } from '../../../src/lab/check/call-check.js';
 import { historyCheckOptions } from '../../../src/lab/check/history-check.js';
 import { dashboardOptions } from '../../../src/lab/live/dashboard.js';
@@ -33,10 +37,6 @@ import { clientFaultOptions } from '../../../src/lab/test/sim.js';
 import { distributions } from '../../../src/network/distribution.js';
 import { partitionOptions, releaseOptions } from '../../../src/network/installed.js';
 import { effectOption, linkOptions, ruleOptions } from '../../../src/network/rule.js';
-import type { Option } from '../../../src/options/options.js';
-import * as queue from '../../../src/queue/options.js';
-import { onceOptions } from '../../../src/runtime/events.js';
-import { waitOptions } from '../../../src/time/waiting.js';
 import { type LimitTable, limitsOf } from './limits.js';
 import { changeLimits, raftLimits } from './raft-limits.js';
 

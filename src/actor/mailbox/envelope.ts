@@ -7,8 +7,8 @@
  * Source and destination are written on every frame, although a link implies them, so that a
  * routed frame can be forwarded by the supervisor as it is.
  */
-import { crc32 } from '../../runtime/builtins.js';
-import { monotonicMs } from '../../time/thread-time.js';
+import { crc32 } from '../../base/runtime/builtins.js';
+import { monotonicMs } from '../../base/time/thread-time.js';
 import type { ActorId } from '../space.js';
 
 export const envelopeBytes = 32;

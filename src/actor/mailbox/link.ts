@@ -6,9 +6,9 @@
  * producer goes back to express only once everything that it sent on the detour has settled, so
  * the order of a link is kept whatever the switch does.
  */
-import { addFenced, exchangeFenced } from '../../memory/fences.js';
-import { bytesOf, growMemory, reserveMemory } from '../../memory/lazy-memory.js';
-import { setBytes } from '../../memory/shared-copy.js';
+import { addFenced, exchangeFenced } from '../../base/memory/fences.js';
+import { bytesOf, growMemory, reserveMemory } from '../../base/memory/lazy-memory.js';
+import { setBytes } from '../../base/memory/shared-copy.js';
 import type { ActorId, Space } from '../space.js';
 import {
   envelopeBytes,

@@ -2,7 +2,7 @@
  * The behavior of actors that live on messages: one handler for each kind.
  */
 
-import { isThenable } from '../../runtime/promises.js';
+import { isThenable } from '../../base/runtime/promises.js';
 import type { ActorContext, Behavior } from '../behavior.js';
 import { rejected } from '../failure.js';
 import { actorRef, type Handlers } from './message.js';

@@ -9,7 +9,7 @@
  *     const total = await supervisor.ask(counter, { kind: 'add', by: 2 });   // a number
  */
 import { deserialize, serialize } from 'node:v8';
-import { packError, RaftError } from '../../errors.js';
+import { packError, RaftError } from '../../base/errors.js';
 import type { Frame } from '../mailbox/mailbox.js';
 import type { ActorId } from '../space.js';
 

@@ -5,15 +5,15 @@
  * and settles every question exactly once: by the answer, a time limit, an abort, or a death.
  */
 
-import { type ErrorRecord, type RaftError, unpackError } from '../../errors.js';
+import { type ErrorRecord, type RaftError, unpackError } from '../../base/errors.js';
 import {
   abortSignal,
   checkOptions,
   decimal,
   type OptionTable,
   optional,
-} from '../../options/options.js';
-import type { Clock } from '../../time/clock.js';
+} from '../../base/options/options.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { DownNotice } from '../down-notice.js';
 import { nodeDown, rejected } from '../failure.js';
 import type { LinkWriter } from '../mailbox/link.js';

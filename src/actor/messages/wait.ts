@@ -1,8 +1,8 @@
 /** How a question ends: once, by its answer, a time limit, an abort, or a death. */
 
-import { RaftError } from '../../errors.js';
-import { CallDeadline } from '../../time/call-deadline.js';
-import type { Clock } from '../../time/clock.js';
+import { RaftError } from '../../base/errors.js';
+import { CallDeadline } from '../../base/time/call-deadline.js';
+import type { Clock } from '../../base/time/clock.js';
 
 /** How long to wait for an answer. */
 export interface AskOptions {

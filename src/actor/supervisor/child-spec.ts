@@ -8,7 +8,7 @@ import {
   optional,
   text,
   whole,
-} from '../../options/options.js';
+} from '../../base/options/options.js';
 import type { Host } from '../host.js';
 import type { ActorId } from '../space.js';
 import type { Inheritance } from './preloads.js';

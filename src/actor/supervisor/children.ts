@@ -7,9 +7,9 @@
  * healthy siblings along. With `one-for-all` it is counted for the group, which stops as a whole.
  */
 
-import { unknownNode } from '../../options/options.js';
-import type { KeepAlive } from '../../runtime/keep-alive.js';
-import type { Clock } from '../../time/clock.js';
+import { unknownNode } from '../../base/options/options.js';
+import type { KeepAlive } from '../../base/runtime/keep-alive.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { DownNotice, DownReason } from '../down-notice.js';
 import { stopped } from '../failure.js';
 import type { ActorRecord } from '../live-context.js';

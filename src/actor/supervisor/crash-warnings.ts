@@ -1,7 +1,7 @@
 /** The warning for a child that dies of an error while nobody listens. */
-import type { ErrorRecord } from '../../errors.js';
-import { printableLines } from '../../runtime/printable.js';
-import { type Clock, mainProcess } from '../../time/clock.js';
+import type { ErrorRecord } from '../../base/errors.js';
+import { printableLines } from '../../base/runtime/printable.js';
+import { type Clock, mainProcess } from '../../base/time/clock.js';
 import type { DownNotice } from '../down-notice.js';
 
 /** A child that keeps crashing with the same error causes one warning in this interval. */

@@ -8,8 +8,8 @@ import {
   oneOf,
   optional,
   whole,
-} from '../../options/options.js';
-import { type Clock, systemClock } from '../../time/clock.js';
+} from '../../base/options/options.js';
+import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { RingOptions } from '../mailbox/link.js';
 
 /** `one-for-one`: the dead child alone; `one-for-all`: all of its siblings with it. */

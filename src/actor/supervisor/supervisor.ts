@@ -3,12 +3,12 @@
  * itself actor 0, through which routed frames take their detour.
  */
 import { type MessagePort, threadId } from 'node:worker_threads';
-import { isRaftError, packError } from '../../errors.js';
-import { anyList, checkOption, checkOptions, invalidValue } from '../../options/options.js';
-import { EventHub } from '../../runtime/events.js';
-import { KeepAlive } from '../../runtime/keep-alive.js';
-import { type Clock, systemClock } from '../../time/clock.js';
-import { timeToAdopt } from '../../time/thread-time.js';
+import { isRaftError, packError } from '../../base/errors.js';
+import { anyList, checkOption, checkOptions, invalidValue } from '../../base/options/options.js';
+import { EventHub } from '../../base/runtime/events.js';
+import { KeepAlive } from '../../base/runtime/keep-alive.js';
+import { type Clock, systemClock } from '../../base/time/clock.js';
+import { timeToAdopt } from '../../base/time/thread-time.js';
 import { throwUncaught } from '../actor.js';
 import { ControlClient } from '../control.js';
 import type { DownNotice } from '../down-notice.js';

@@ -1,7 +1,7 @@
 /** The first module of a worker thread, and its end. */
 import { MessageChannel, type Worker, type WorkerOptions } from 'node:worker_threads';
-import { isExitFinal } from '../../runtime/engine.js';
-import { newThread } from '../../runtime/new-thread.js';
+import { isExitFinal } from '../../base/runtime/engine.js';
+import { newThread } from '../../base/runtime/new-thread.js';
 import type { Inheritance } from './preloads.js';
 
 export interface StartedThread {

@@ -7,10 +7,10 @@
  */
 
 import { MessageChannel } from 'node:worker_threads';
-import { isRaftError, packError, RaftError, unpackError } from '../../errors.js';
-import type { Refable } from '../../runtime/keep-alive.js';
-import { messageWithFlag } from '../../runtime/permission.js';
-import { afterInput, type Clock } from '../../time/clock.js';
+import { isRaftError, packError, RaftError, unpackError } from '../../base/errors.js';
+import type { Refable } from '../../base/runtime/keep-alive.js';
+import { messageWithFlag } from '../../base/runtime/permission.js';
+import { afterInput, type Clock } from '../../base/time/clock.js';
 import type { IncarnationEnd, WorkerRecord } from '../actor.js';
 import { type ControlCallOptions, ControlClient } from '../control.js';
 import type { DownNotice, DownReason } from '../down-notice.js';

@@ -1,8 +1,8 @@
 /** Finds out whether a thread can import some modules, in a thread that does nothing else. */
 import { workerData } from 'node:worker_threads';
-import { newThread } from '../../runtime/new-thread.js';
-import { CallDeadline } from '../../time/call-deadline.js';
-import { systemClock } from '../../time/clock.js';
+import { newThread } from '../../base/runtime/new-thread.js';
+import { CallDeadline } from '../../base/time/call-deadline.js';
+import { systemClock } from '../../base/time/clock.js';
 import type { Inheritance } from './preloads.js';
 
 const trialMark = 'a trial import of balsa';

@@ -1,5 +1,5 @@
 /** One call of an adapter or a queue. It counts its writes, to tell the outcome of them all. */
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import type { CallOptions, Store } from '../store.js';
 import { failureOf, outcomeSaidBy } from '../write-outcome.js';
 import { boundedStore } from './bounded-store.js';

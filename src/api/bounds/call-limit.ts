@@ -5,13 +5,13 @@
  * store refuses all further calls. So nothing begins after the caller was told that it failed.
  */
 import timers from 'node:timers';
-import { RaftError } from '../../errors.js';
-import { type Option, optional, whole } from '../../options/options.js';
-import { inMicrotask } from '../../runtime/promises.js';
-import { CallDeadline } from '../../time/call-deadline.js';
-import { type Clock, systemClock } from '../../time/clock.js';
-import { onAbort } from '../../time/on-abort.js';
-import { simulations, unfaked } from '../../time/real-timers.js';
+import { RaftError } from '../../base/errors.js';
+import { type Option, optional, whole } from '../../base/options/options.js';
+import { inMicrotask } from '../../base/runtime/promises.js';
+import { CallDeadline } from '../../base/time/call-deadline.js';
+import { type Clock, systemClock } from '../../base/time/clock.js';
+import { onAbort } from '../../base/time/on-abort.js';
+import { simulations, unfaked } from '../../base/time/real-timers.js';
 import type { Store } from '../store.js';
 import { BoundedCall, type Call, unboundedCall } from './bounded-call.js';
 import { boundedStore } from './bounded-store.js';

@@ -5,15 +5,15 @@
  *                   ^       and what was read is unchanged
  *                   └──────────────────────────────────┘
  */
-import { isRaftError } from '../../errors.js';
-import { invalidOption } from '../../options/options.js';
+import { isRaftError } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
+import type { Clock } from '../../base/time/clock.js';
 import {
   leavesKeyFree,
   type RecordedResult,
   recordIn,
   storedRecord,
 } from '../../protocol/once-record.js';
-import type { Clock } from '../../time/clock.js';
 import { isOnceKey, remainderOf, type WriteCall } from '../call-options.js';
 import type { CallQueue } from '../call-queue.js';
 import { Contender, type Contention } from '../contention.js';

@@ -1,5 +1,5 @@
 /** The methods that change keys: from their arguments to a `Write`, and from its outcome to theirs. */
-import { anyList, checkOption, invalidOption, invalidValue } from '../../options/options.js';
+import { anyList, checkOption, invalidOption, invalidValue } from '../../base/options/options.js';
 import { step } from '../atomic.js';
 import { isOnceKey, type MethodOptions, timeToLive, type WriteCall } from '../call-options.js';
 import { checkValue } from '../codec.js';

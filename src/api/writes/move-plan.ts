@@ -5,7 +5,7 @@
  *                 ^                                     │
  *                 └─────────────────────────────────────┘
  */
-import { invalidOption } from '../../options/options.js';
+import { invalidOption } from '../../base/options/options.js';
 import { moveBytesMax } from '../../protocol/prefix.js';
 import { remainderOf, type WriteCall } from '../call-options.js';
 import { Contender } from '../contention.js';

@@ -1,5 +1,11 @@
 /** `move` of an atomic write: which arguments it accepts, and what all engines share. */
-import { checkOption, group, invalidOption, type Option, whole } from '../../options/options.js';
+import {
+  checkOption,
+  group,
+  invalidOption,
+  type Option,
+  whole,
+} from '../../base/options/options.js';
 import { beginsWith, isMovable, moveKeysMax, overlap } from '../../protocol/prefix.js';
 import type { Codec } from '../codec.js';
 import { type KeyOptions, keyBytes, keyText } from '../key-range.js';

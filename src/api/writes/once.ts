@@ -2,8 +2,8 @@
  * Idempotency keys. A write with `once: 'key'` also sets a record, in the same commit, and requires
  * that there was none. A repeat finds the record, which has the first result.
  */
-import { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options/options.js';
+import { RaftError } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
 import {
   leavesKeyFree,
   type OnceRecord,

@@ -3,7 +3,7 @@
  * plan says which keys to read first, and turns what it finds into operations that the engine has.
  * `commits.ts` carries it out.
  */
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import { numberAt } from '../../protocol/number.js';
 import { isSameValue } from '../../protocol/value.js';
 import { type Codec, codecs } from '../codec.js';

@@ -1,8 +1,8 @@
 /** What came of a batch: a table for people, JSON, TAP and JUnit for programs. */
-import { fixed } from '../../format/figures.js';
-import { escaped as xml } from '../../format/markup.js';
-import { spreadOf } from '../../format/spread.js';
-import { alignedLines } from '../../format/table.js';
+import { fixed } from '../../base/format/figures.js';
+import { escaped as xml } from '../../base/format/markup.js';
+import { spreadOf } from '../../base/format/spread.js';
+import { alignedLines } from '../../base/format/table.js';
 import type { JudgedRun } from './batch-run.js';
 
 /** What came of each script that was run, in the order of their names. */

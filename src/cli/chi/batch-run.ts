@@ -4,13 +4,13 @@ import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { Piscina } from 'piscina';
+import { RaftError } from '../../base/errors.js';
+import { systemClock } from '../../base/time/clock.js';
 import { builtFile, poolOptions } from '../../built-file.js';
-import { RaftError } from '../../errors.js';
 import type { BatchRun, BatchTask } from '../../lab/chistributed/batch-task.js';
 import { type Departure, Expectation } from '../../lab/chistributed/expectation.js';
 import { mistakeText } from '../../lab/chistributed/mistake.js';
 import { firstDifference, lookalikeIn } from '../../lab/text/typography.js';
-import { systemClock } from '../../time/clock.js';
 import { readInput } from '../input-file.js';
 import { writeFor } from '../output-file.js';
 

@@ -1,9 +1,9 @@
 /** `balsa chi batch`: the scripts of a folder, many times. */
 
 import { availableParallelism } from 'node:os';
+import { decimal, flag, invalidOption, optional, text, whole } from '../../base/options/options.js';
+import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { clusterSeed } from '../../cluster/options.js';
-import { decimal, flag, invalidOption, optional, text, whole } from '../../options/options.js';
-import { setting, type ValuesOf } from '../../options/setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../define-command.js';
 import { tryFile, tryFolder, writeOutput } from '../output-file.js';

@@ -1,8 +1,8 @@
 /** `balsa chi`: the simulator of the course, with its options, on a cluster in this process. */
 
+import { flag, optional } from '../../base/options/options.js';
+import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { clusterSeed } from '../../cluster/options.js';
-import { flag, optional } from '../../options/options.js';
-import { setting, type ValuesOf } from '../../options/setting.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import { batchCommand } from './batch.js';

@@ -3,7 +3,7 @@
  * ignores unknown arguments: they belong to the script.
  */
 import { parseArgs } from 'node:util';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 
 export interface NodeArguments {
   readonly name: string;

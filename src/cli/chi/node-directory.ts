@@ -10,9 +10,9 @@
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
+import { whenFreeSync } from '../../base/system/held-files.js';
 import { markOf, mayLive } from '../../storage/directory/process-mark.js';
-import { whenFreeSync } from '../../system/held-files.js';
 import type { NodeArguments } from './node-arguments.js';
 
 /** Makes the directory of a node, and removes those of brokers that are gone. */

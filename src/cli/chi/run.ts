@@ -1,8 +1,8 @@
 /** `balsa run FILE.chi`: runs a script of chistributed on a cluster in this process. */
 
+import { flag, optional } from '../../base/options/options.js';
+import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { clusterSeed } from '../../cluster/options.js';
-import { flag, optional } from '../../options/options.js';
-import { setting, type ValuesOf } from '../../options/setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../define-command.js';
 import { addConfigOptions, type ConfigOptions } from './options.js';

@@ -1,6 +1,6 @@
 /** Runs what `balsa chi` and `balsa-chistributed` were asked for: a script, then lines. */
 import { existsSync } from 'node:fs';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import type { ConfigurationSource } from '../../lab/chistributed/configuration.js';
 import { type Mistake, mistakeText } from '../../lab/chistributed/mistake.js';
 import type { ChiOutput } from '../../lab/chistributed/printer.js';

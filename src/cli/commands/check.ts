@@ -2,7 +2,9 @@
 
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import { orNothing, RaftError } from '../../errors.js';
+import { orNothing, RaftError } from '../../base/errors.js';
+import { decimal, type Option, optional, text } from '../../base/options/options.js';
+import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { readHistory } from '../../lab/check/history.js';
 import { checkHistory } from '../../lab/check/history-check.js';
 import { withInitialValue } from '../../lab/check/initial-value.js';
@@ -10,8 +12,6 @@ import { type Json, parseJson } from '../../lab/check/json.js';
 import type { Operation } from '../../lab/check/operation.js';
 import type { PageHistory } from '../../lab/check/page/history-page.js';
 import { stopwatch } from '../../lab/measure/stopwatch.js';
-import { decimal, type Option, optional, text } from '../../options/options.js';
-import { setting, type ValuesOf } from '../../options/setting.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import { storyOf } from '../fault-list.js';

@@ -1,7 +1,7 @@
 /** `balsa compile`: makes the bytecode of a node for this version of Node.js. */
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
+import { assertNodeJs } from '../../base/runtime/engine.js';
 import { writeBytecode } from '../../replica/node/node-script.js';
-import { assertNodeJs } from '../../runtime/engine.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 

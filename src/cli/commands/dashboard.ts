@@ -1,15 +1,15 @@
 /** `balsa dashboard`: a store and its cluster on a page in the browser. */
 
+import { isRaftError } from '../../base/errors.js';
+import { flag, optional, text } from '../../base/options/options.js';
+import { setting, type ValuesOf } from '../../base/options/setting.js';
+import { printable } from '../../base/runtime/printable.js';
 import { createCluster } from '../../cluster/create-cluster.js';
 import { clusterIn } from '../../cluster/directories/stored-cluster.js';
 import { type ClusterOptions, clusterSeed, clusterSize } from '../../cluster/options.js';
-import { isRaftError } from '../../errors.js';
 import { portOption } from '../../lab/live/dashboard.js';
 import { checkPort } from '../../lab/live/server.js';
 import type { Access } from '../../lab/recording/store-view.js';
-import { flag, optional, text } from '../../options/options.js';
-import { setting, type ValuesOf } from '../../options/setting.js';
-import { printable } from '../../runtime/printable.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import { refuseAddress } from '../open-directory.js';

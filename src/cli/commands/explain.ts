@@ -1,9 +1,9 @@
 /** `balsa explain`: steps through a transcript of the Raft core (`docs/transcripts/`). */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { flag, invalidValue } from '../../base/options/options.js';
+import { setting } from '../../base/options/setting.js';
 import { builtFile } from '../../built-file.js';
-import { flag, invalidValue } from '../../options/options.js';
-import { setting } from '../../options/setting.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 import type { Output, Terminal } from '../terminal/terminal.js';

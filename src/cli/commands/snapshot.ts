@@ -1,5 +1,9 @@
 /** `balsa snapshot`: the state of a cluster on disk as a file, and back. */
 
+import { type ErrorCode, isRaftError, orNothing, RaftError } from '../../base/errors.js';
+import { flag, text, whole } from '../../base/options/options.js';
+import { setting, type ValuesOf } from '../../base/options/setting.js';
+import { printable } from '../../base/runtime/printable.js';
 import { checkBackupPath } from '../../cluster/backups/backup-path.js';
 import { foundFrom, openBackup, replaceFrom } from '../../cluster/backups/restore.js';
 import { inSteps } from '../../cluster/directories/in-steps.js';
@@ -12,10 +16,6 @@ import {
 } from '../../cluster/directories/stored-cluster.js';
 import { resolveStored } from '../../cluster/directories/stored-nodes.js';
 import { clusterSize } from '../../cluster/options.js';
-import { type ErrorCode, isRaftError, orNothing, RaftError } from '../../errors.js';
-import { flag, text, whole } from '../../options/options.js';
-import { setting, type ValuesOf } from '../../options/setting.js';
-import { printable } from '../../runtime/printable.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';

@@ -1,9 +1,11 @@
 /** `balsa unlock`: frees directories whose process has ended where nothing can prove that. */
 import { accessSync, constants, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { orNothing } from '../../errors.js';
-import { invalidValue } from '../../options/options.js';
-import { printable } from '../../runtime/printable.js';
+import { orNothing } from '../../base/errors.js';
+import { invalidValue } from '../../base/options/options.js';
+import { printable } from '../../base/runtime/printable.js';
+import { nodeSystem as system } from '../../base/system/node-system.js';
+import type { ProcessMark } from '../../base/system/system.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { identityPath } from '../../storage/directory/identity.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
@@ -11,8 +13,6 @@ import { claimsIn } from '../../storage/owner/claim.js';
 import { whyLocked } from '../../storage/owner/lock.js';
 import { revokeClaims } from '../../storage/owner/revocation.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import { nodeSystem as system } from '../../system/node-system.js';
-import type { ProcessMark } from '../../system/system.js';
 import type { CommandMaker } from '../command.js';
 import { define } from '../define-command.js';
 

@@ -1,6 +1,6 @@
 /** Opens the browser of the person who typed the command. */
 import { spawn } from 'node:child_process';
-import { platform } from '../../runtime/platform.js';
+import { platform } from '../../base/runtime/platform.js';
 
 /** Resolves to whether there was a browser to open. It may still be starting then. */
 export function openBrowser(url: string): Promise<boolean> {

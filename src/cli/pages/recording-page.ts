@@ -1,11 +1,11 @@
 /** Writes the page of a recording: one file to open, or to send to a friend. */
 
+import { optional, text } from '../../base/options/options.js';
+import { type Setting, setting } from '../../base/options/setting.js';
 import type { Json } from '../../lab/check/json.js';
 import { webPage } from '../../lab/check/page/web-page.js';
 import type { PageData } from '../../lab/recording/live.js';
 import type { Recording } from '../../lab/recording/recording.js';
-import { optional, text } from '../../options/options.js';
-import { type Setting, setting } from '../../options/setting.js';
 import { writeOutput } from '../output-file.js';
 
 export const pageSetting: Setting<string | undefined> = setting(

@@ -4,10 +4,10 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { orNothing, RaftError } from '../../errors.js';
+import { orNothing, RaftError } from '../../base/errors.js';
+import { systemClock } from '../../base/time/clock.js';
 import { callEvents, loadEvents } from '../../lab/recording/events.js';
 import type { RecordedEvent } from '../../lab/recording/recording.js';
-import { systemClock } from '../../time/clock.js';
 import { exitCode } from '../command.js';
 import { readWritten } from '../input-file.js';
 import { writeFor } from '../output-file.js';

@@ -1,8 +1,8 @@
 /** What a chapter of the report is, and what all chapters are made of. */
-import { type Markup, markup } from '../../format/markup.js';
-import { drawLinePlot, type LinePlot } from '../../format/plot/line-plot.js';
-import { drawPlot, type Plot, plotWidth } from '../../format/plot/plot.js';
-import type { Table } from '../../format/table.js';
+import { type Markup, markup } from '../../base/format/markup.js';
+import { drawLinePlot, type LinePlot } from '../../base/format/plot/line-plot.js';
+import { drawPlot, type Plot, plotWidth } from '../../base/format/plot/plot.js';
+import type { Table } from '../../base/format/table.js';
 
 /** How much a report measures. */
 export interface Effort {

@@ -2,8 +2,8 @@
 import { createReadStream } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { count, counted } from '../../format/figures.js';
-import { markup } from '../../format/markup.js';
+import { count, counted } from '../../base/format/figures.js';
+import { markup } from '../../base/format/markup.js';
 import { readHistory } from '../../lab/check/history.js';
 import type { NemesisName } from '../../lab/faults/fault-plan.js';
 import { runBalsa } from '../../lab/measure/balsa-process.js';

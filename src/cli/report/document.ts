@@ -1,7 +1,7 @@
 /** The whole report as one HTML file: a summary, the contents, the chapters. */
 
-import { Markup, markup } from '../../format/markup.js';
-import { plotStyle } from '../../format/plot/plot-style.js';
+import { Markup, markup } from '../../base/format/markup.js';
+import { plotStyle } from '../../base/format/plot/plot-style.js';
 import { webFile } from '../../lab/check/page/web-page.js';
 import { type Chapter, prose, verdictMarkup } from './chapter.js';
 

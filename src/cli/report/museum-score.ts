@@ -35,9 +35,9 @@ export interface ScoredBug {
   readonly coordinator?: true;
   /** The seeds are those of a shared store. */
   readonly sharing?: true;
-  /** The seeds are those of `lab/sim/ownership/`. */
+  /** The seeds are those of `test/lab/sim/ownership/`. */
   readonly ownership?: true;
-  /** The seeds are those of `lab/sim/directories/`. */
+  /** The seeds are those of `test/lab/sim/directories/`. */
   readonly directories?: true;
   /** The seeds are those of the job queue. */
   readonly queue?: true;

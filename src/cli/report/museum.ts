@@ -5,9 +5,9 @@
  * minutes. So the report shows the score that was recorded, and says at which commit.
  */
 import { availableParallelism } from 'node:os';
-import { count } from '../../format/figures.js';
-import { type Markup, markup } from '../../format/markup.js';
-import type { Plot } from '../../format/plot/plot.js';
+import { count } from '../../base/format/figures.js';
+import { type Markup, markup } from '../../base/format/markup.js';
+import type { Plot } from '../../base/format/plot/plot.js';
 import { runSwarm } from '../sim/sim.js';
 import { swarmText } from '../sim/summary.js';
 import { createOutput } from '../terminal/terminal.js';

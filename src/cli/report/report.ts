@@ -1,10 +1,10 @@
 /** `balsa report`: tests and measures everything, and writes it up for people. */
 import { resolve } from 'node:path';
+import { invalidValue, oneOf, optional, text } from '../../base/options/options.js';
+import { setting, type ValuesOf } from '../../base/options/setting.js';
+import { calendarMs } from '../../base/time/clock.js';
 import { clusterSeed, resolveOptions } from '../../cluster/options.js';
 import { describeCommit, describeMachine } from '../../lab/measure/machine.js';
-import { invalidValue, oneOf, optional, text } from '../../options/options.js';
-import { setting, type ValuesOf } from '../../options/setting.js';
-import { calendarMs } from '../../time/clock.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../define-command.js';
 import { tryFile, writeOutput } from '../output-file.js';

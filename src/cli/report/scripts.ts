@@ -2,9 +2,9 @@
 import { readFile } from 'node:fs/promises';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { seconds } from '../../base/format/figures.js';
+import { type Markup, markup } from '../../base/format/markup.js';
 import { builtFile } from '../../built-file.js';
-import { seconds } from '../../format/figures.js';
-import { type Markup, markup } from '../../format/markup.js';
 import type { JudgedRun } from '../chi/batch-run.js';
 import {
   type Chapter,

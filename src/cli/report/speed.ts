@@ -5,10 +5,10 @@ import type { Benchmark } from '../../../benchmarks/harness/benchmark.js';
 import { reelection as reelectionBenchmark } from '../../../benchmarks/reelection.js';
 import { type Measured, measureExamples } from '../../../benchmarks/report/runs.js';
 import { throughput } from '../../../benchmarks/throughput.js';
-import { count } from '../../format/figures.js';
-import { type Markup, markup } from '../../format/markup.js';
-import type { Plot, PlotMark } from '../../format/plot/plot.js';
-import { withoutEmpty } from '../../format/table.js';
+import { count } from '../../base/format/figures.js';
+import { type Markup, markup } from '../../base/format/markup.js';
+import type { Plot, PlotMark } from '../../base/format/plot/plot.js';
+import { withoutEmpty } from '../../base/format/table.js';
 import {
   type Chapter,
   figureOf,

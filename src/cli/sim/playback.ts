@@ -2,11 +2,11 @@
 
 import { basename, join, resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
+import { flag } from '../../base/options/options.js';
+import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { type LoggedLine, type PlaybackDeparture, playBack } from '../../lab/sim/playback.js';
 import { PlaybackProbe } from '../../lab/sim/recording/playback-probe.js';
-import { flag } from '../../options/options.js';
-import { setting, type ValuesOf } from '../../options/setting.js';
 import type { InputRecord } from '../../replica/input-log/input-log.js';
 import { inputLogsIn, readInputLog } from '../../replica/input-log/input-log-file.js';
 import { type CommandMaker, exitCode } from '../command.js';

@@ -1,10 +1,10 @@
 /** `balsa sim replay`: one seed again, with everything that happens. */
 
+import { flag, type Option, whole } from '../../base/options/options.js';
+import { type Setting, setting, type ValuesOf } from '../../base/options/setting.js';
 import { type RecordedRun, recordScenario } from '../../lab/sim/recording/recorded-run.js';
 import { type RunResult, runScenario } from '../../lab/sim/simulation.js';
 import { drawScenario, type SwarmKind } from '../../lab/sim/swarm/swarm.js';
-import { flag, type Option, whole } from '../../options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../options/setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define, readWord } from '../define-command.js';
 import { tryFile } from '../output-file.js';

@@ -3,13 +3,13 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { text, whole } from '../../base/options/options.js';
+import { setting, type ValuesOf } from '../../base/options/setting.js';
 import { recordScenario } from '../../lab/sim/recording/recorded-run.js';
 import { testSource, timelineOf } from '../../lab/sim/report.js';
 import { shrinkScenario } from '../../lab/sim/shrink.js';
 import { runScenario } from '../../lab/sim/simulation.js';
 import { drawScenario } from '../../lab/sim/swarm/swarm.js';
-import { text, whole } from '../../options/options.js';
-import { setting, type ValuesOf } from '../../options/setting.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define, readWord } from '../define-command.js';
 import { tryFolder } from '../output-file.js';

@@ -1,11 +1,11 @@
 /** `balsa sim`: clusters under virtual time, one a seed, with everything that can go wrong. */
 import { availableParallelism } from 'node:os';
+import { decimal, flag, type Option, optional, whole } from '../../base/options/options.js';
+import { setting, type ValuesOf } from '../../base/options/setting.js';
+import { systemClock } from '../../base/time/clock.js';
 import { runSeeds, type SeedRange } from '../../lab/sim/seed-pool.js';
 import type { SeedReport } from '../../lab/sim/simulation.js';
 import type { SwarmKind } from '../../lab/sim/swarm/swarm.js';
-import { decimal, flag, type Option, optional, whole } from '../../options/options.js';
-import { setting, type ValuesOf } from '../../options/setting.js';
-import { systemClock } from '../../time/clock.js';
 import { type CommandMaker, exitCode } from '../command.js';
 import { define } from '../define-command.js';
 import { createProgress } from '../terminal/progress.js';

@@ -6,8 +6,8 @@
  * `exit` is emitted last, which removes the temporary directories (`ScratchDirectory`).
  */
 import { constants } from 'node:os';
-import { platform } from '../../runtime/platform.js';
-import { type Clock, systemClock } from '../../time/clock.js';
+import { platform } from '../../base/runtime/platform.js';
+import { type Clock, systemClock } from '../../base/time/clock.js';
 import { exitCode } from '../command.js';
 
 /** Closing a cluster ends its threads one after the other; it has never needed a second. */

@@ -8,8 +8,8 @@
 import { type Codec, codecs } from '../../api/codec.js';
 import type { Key, SetResult, StoreEntry } from '../../api/store.js';
 import { unreadableAt } from '../../api/stored-value.js';
-import { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options/options.js';
+import { RaftError } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
 import type { AnswerReader } from '../../protocol/answer.js';
 import { type ByteRange, bufferCopyOf } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';

@@ -15,8 +15,9 @@
 
 import type { WriteResult } from '../../api/store.js';
 import { Attempts } from '../../api/write-outcome.js';
-import type { FailedOutcome } from '../../errors.js';
-import type { Prng } from '../../prng.js';
+import type { FailedOutcome } from '../../base/errors.js';
+import type { Prng } from '../../base/prng.js';
+import { ExponentialBackoff } from '../../base/time/backoff.js';
 import type { AnswerReader } from '../../protocol/answer.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { type BatchStamp, batchHeaderBytes } from '../../protocol/command.js';
@@ -24,7 +25,6 @@ import type { Consistency, RefusalReason } from '../../protocol/frames.js';
 import type { Outcome } from '../../protocol/outcome.js';
 import { EncodedValue } from '../../protocol/value.js';
 import type { NodeId } from '../../raft/index.js';
-import { ExponentialBackoff } from '../../time/backoff.js';
 import { BatchQueue } from './batch-queue.js';
 import { ClientSession, type OwnCommand } from './client-session.js';
 

@@ -10,11 +10,11 @@
  * exceed them waits. Otherwise a repeat of the oldest command would look like a new command.
  *
  * The nodes defer batches when they keep too many answers for this session
- * (`store/sessions/answer-limits.ts`). The window then shrinks to one batch, and grows by each
+ * (`state-machine/sessions/answer-limits.ts`). The window then shrinks to one batch, and grows by each
  * batch that is answered.
  */
 import { type BatchStamp, followsNone, op } from '../../protocol/command.js';
-import { ownerRules } from '../../store/sessions/answer-limits.js';
+import { ownerRules } from '../../state-machine/sessions/answer-limits.js';
 import { BatchQueue } from './batch-queue.js';
 
 /** What a session has to know of a batch (`batch.ts`). It changes only `previous`. */

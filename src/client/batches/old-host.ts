@@ -2,9 +2,9 @@
  * Keeps commands from a host that does not know them. Such a host refuses them only after it has
  * logged them, and releases 0.3.0 and 0.4.0 apply them when they take over and replay that log.
  */
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import { BatchReader, unknownOp } from '../../protocol/command.js';
-import { presentRules } from '../../store/settings.js';
+import { presentRules } from '../../state-machine/settings.js';
 import type { Batch } from './batch.js';
 
 /** `undefined` if the release of this data format knows all commands of the batch. */

@@ -15,8 +15,10 @@ import { OutstandingBytes } from '../../api/client-limits.js';
 import { type Codec, codecs } from '../../api/codec.js';
 import { stopped } from '../../api/refusal.js';
 import { failureOf, outcomeSaidBy, type Settle } from '../../api/write-outcome.js';
-import type { FailedOutcome } from '../../errors.js';
-import { Prng } from '../../prng.js';
+import type { FailedOutcome } from '../../base/errors.js';
+import { Prng } from '../../base/prng.js';
+import { type Clock, systemClock, type Timer } from '../../base/time/clock.js';
+import { onAbort } from '../../base/time/on-abort.js';
 import { AnswerReader } from '../../protocol/answer.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
@@ -29,9 +31,7 @@ import {
   refusalReason,
 } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
-import { presentRules } from '../../store/settings.js';
-import { type Clock, systemClock, type Timer } from '../../time/clock.js';
-import { onAbort } from '../../time/on-abort.js';
+import { presentRules } from '../../state-machine/settings.js';
 import { type ClientBounds, clientBounds } from '../bounds.js';
 import type { ClientCounters } from '../client.js';
 import type { ClientActor } from '../client-actor.js';

@@ -10,13 +10,13 @@
  */
 
 import { tooLarge } from '../../api/write-limits.js';
-import type { Prng } from '../../prng.js';
+import type { Prng } from '../../base/prng.js';
+import type { Clock } from '../../base/time/clock.js';
 import { bytesIn, viewOf } from '../../protocol/bytes.js';
 import { commandFlag, firstFlagsOffset, op, stampBatch } from '../../protocol/command.js';
 import { clientFrame, type RefusalReason, readHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
-import { deferringRules } from '../../store/sessions/answer-limits.js';
-import type { Clock } from '../../time/clock.js';
+import { deferringRules } from '../../state-machine/sessions/answer-limits.js';
 import type { ClientBounds } from '../bounds.js';
 import type { ClientActor, ClientLink } from '../client-actor.js';
 import { nodeDown } from '../failure.js';

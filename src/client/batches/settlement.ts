@@ -6,7 +6,7 @@
  */
 
 import { failureOf } from '../../api/write-outcome.js';
-import { orNothing, type Settled } from '../../errors.js';
+import { orNothing, type Settled } from '../../base/errors.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
 import { sessionExpired } from '../failure.js';

@@ -12,12 +12,12 @@
 import { lockLost, notFree, stopped } from '../../api/refusal.js';
 import type { Lease, Lock } from '../../api/store.js';
 import { failureOf } from '../../api/write-outcome.js';
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
+import { type Clock, sleep, type Timer } from '../../base/time/clock.js';
+import { onAbort } from '../../base/time/on-abort.js';
 import { op } from '../../protocol/command.js';
 import { ticketState } from '../../protocol/ticket.js';
 import { EncodedValue } from '../../protocol/value.js';
-import { type Clock, sleep, type Timer } from '../../time/clock.js';
-import { onAbort } from '../../time/on-abort.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { ClientCore } from '../core.js';

@@ -6,7 +6,7 @@
  * the end, whichever of them has seen the silence last long enough.
  */
 import type { Silence } from '../../actor/silences.js';
-import type { Clock, Timer } from '../../time/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 
 interface Watched {
   readonly ttlMs: number;

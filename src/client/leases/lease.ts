@@ -1,6 +1,6 @@
 /** A lease and a lock of a store in this process, as their holder sees them. */
 import type { Lease, LeaseId, Lock } from '../../api/store.js';
-import { inMicrotask } from '../../runtime/promises.js';
+import { inMicrotask } from '../../base/runtime/promises.js';
 
 interface HoldingParts {
   /** Asks the nodes to end it. */

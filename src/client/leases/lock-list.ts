@@ -1,7 +1,7 @@
 /** `locks()`: asks a node for all locks, page by page, and sorts them as keys are sorted. */
 import type { LockInfo } from '../../api/store.js';
 import { op } from '../../protocol/command.js';
-import type { LockPage } from '../../store/leases/lock-table.js';
+import type { LockPage } from '../../state-machine/leases/lock-table.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { BatchOptions } from '../batches/batch.js';
 import type { Batcher } from '../batches/batcher.js';

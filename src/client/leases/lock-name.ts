@@ -1,6 +1,6 @@
 /** Which names a lock may have. */
 import { type KeyOptions, keyBytes } from '../../api/key-range.js';
-import { checkOption, text } from '../../options/options.js';
+import { checkOption, text } from '../../base/options/options.js';
 import { isWellFormed } from '../../protocol/text.js';
 
 const lockName = text('the name of a lock');

@@ -9,7 +9,8 @@
  */
 
 import { failureOf, outcomeSaidBy } from '../../api/write-outcome.js';
-import { isRaftError, type Settled } from '../../errors.js';
+import { isRaftError, type Settled } from '../../base/errors.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
@@ -19,7 +20,6 @@ import {
   type TicketUpdate,
   ticketState,
 } from '../../protocol/ticket.js';
-import type { Clock, Timer } from '../../time/clock.js';
 import type { CommandAnswer } from '../batches/answers.js';
 import type { ClientCore } from '../core.js';
 

@@ -3,8 +3,8 @@
  * list to the port, and then raises the counter (`cluster/store-memories.ts`).
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
-import { collector } from '../../memory/collection.js';
-import type { MemorySource } from '../../store/reader.js';
+import { collector } from '../../base/memory/collection.js';
+import type { MemorySource } from '../../state-machine/reader.js';
 
 export interface MemoryList {
   /** By slot. */

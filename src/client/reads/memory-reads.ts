@@ -6,11 +6,16 @@ import { type Observation, observationOf } from '../../api/key-locks.js';
 import { type KeyOptions, keyBytes, keyText } from '../../api/key-range.js';
 import type { ReadBudget } from '../../api/read-budget.js';
 import type { Key, StoreEntry } from '../../api/store.js';
+import { isThenable } from '../../base/runtime/promises.js';
 import { bufferCopyOf } from '../../protocol/bytes.js';
 import { leaseName, overdueMs } from '../../protocol/entry.js';
 import { writeUtf8 } from '../../protocol/text.js';
-import { isThenable } from '../../runtime/promises.js';
-import { isAbsent, isOutdated, isUnreadable, type StoreReader } from '../../store/reader.js';
+import {
+  isAbsent,
+  isOutdated,
+  isUnreadable,
+  type StoreReader,
+} from '../../state-machine/reader.js';
 import { decode } from '../batches/answers.js';
 import type { ClientBounds } from '../bounds.js';
 import { encodableKey } from '../command-encoder.js';

@@ -1,6 +1,6 @@
 /** The nodes that have failed for good, in memory that all clients share. */
-import { exchangeFenced, isSequenceKept } from '../../memory/fences.js';
-import type { MemberTable } from '../../memory/member-table.js';
+import { exchangeFenced, isSequenceKept } from '../../base/memory/fences.js';
+import type { MemberTable } from '../../base/memory/member-table.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 

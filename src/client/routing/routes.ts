@@ -1,5 +1,5 @@
 /** The routes of a client: to the leader or to one node, and for a named session or for none. */
-import { unknownNode } from '../../options/options.js';
+import { unknownNode } from '../../base/options/options.js';
 import type { ClientRoute } from '../batches/batch.js';
 import type { Requests } from '../batches/requests.js';
 

@@ -11,7 +11,7 @@
  */
 
 import type { ActorId, Space } from '../../actor/space.js';
-import type { MemberTable } from '../../memory/member-table.js';
+import type { MemberTable } from '../../base/memory/member-table.js';
 import { noActor } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorumOfBits } from '../../raft/quorum.js';

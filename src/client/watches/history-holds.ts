@@ -7,11 +7,11 @@
  */
 
 import type { Hold } from '../../api/pages.js';
-import { Link, LinkedList } from '../../memory/linked-list.js';
+import { Link, LinkedList } from '../../base/memory/linked-list.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
+import { onAbort } from '../../base/time/on-abort.js';
 import { clientFrame, holdHeaderBytes } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
-import type { Clock, Timer } from '../../time/clock.js';
-import { onAbort } from '../../time/on-abort.js';
 import type { ClientActor } from '../client-actor.js';
 import type { Routing } from '../routing/routing.js';
 

@@ -4,11 +4,11 @@
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
+import type { Clock } from '../../base/time/clock.js';
 import { clientFrame } from '../../protocol/frames.js';
 import { OrderedChannel } from '../../protocol/ordered-channel.js';
 import { encodeRequest, rowBytes, type WatchRow } from '../../protocol/watch-message.js';
 import type { NodeId } from '../../raft/index.js';
-import type { Clock } from '../../time/clock.js';
 import type { ClientActor } from '../client-actor.js';
 import type { Routing } from '../routing/routing.js';
 import type { ClientWatch } from './watch.js';

@@ -11,9 +11,9 @@
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { compacted } from '../../api/refusal.js';
+import type { Timer } from '../../base/time/clock.js';
 import { type ReportHead, readRecords, readReportHead } from '../../protocol/watch-message.js';
 import type { NodeId } from '../../raft/index.js';
-import type { Timer } from '../../time/clock.js';
 import type { ReportedChange, SharedReport } from './backlog.js';
 import type { Holds } from './history-holds.js';
 import type { ClientWatch, WatchOwner } from './watch.js';

@@ -8,8 +8,8 @@
 
 import type { Codec } from '../../api/codec.js';
 import type { RevisionChanges } from '../../api/store.js';
+import { onAbort } from '../../base/time/on-abort.js';
 import type { KeyString } from '../../protocol/watch-message.js';
-import { onAbort } from '../../time/on-abort.js';
 import type { Backlog } from './backlog.js';
 
 type Result = IteratorResult<RevisionChanges, undefined>;

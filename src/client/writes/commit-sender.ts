@@ -1,6 +1,6 @@
 /**
  * The way of every write of the embedded engine: its guards and operations become commands, which
- * share a batch with other calls. The state machine decides them together (`store/commands/commit.ts`).
+ * share a batch with other calls. The state machine decides them together (`state-machine/commands/commit.ts`).
  *
  *     op.atomic | locks | other guards | operations | op.once or op.move
  *

@@ -1,4 +1,4 @@
-/** A command of a custom machine with an idempotency key (`store/commands/machine-command.ts`). */
+/** A command of a custom machine with an idempotency key (`state-machine/commands/machine-command.ts`). */
 import type { Codec } from '../../api/codec.js';
 import type { WriteResult } from '../../api/store.js';
 import type { OnceUse } from '../../api/writes/once.js';

@@ -9,7 +9,7 @@ import type { CalledWrite } from '../../api/writes/commits.js';
 import { movedValue, moveIn } from '../../api/writes/move.js';
 import type { OnceUse } from '../../api/writes/once.js';
 import { isDeletion, type Outcome, type WriteMethod } from '../../api/writes/write.js';
-import { orNothing, type RaftError } from '../../errors.js';
+import { orNothing, type RaftError } from '../../base/errors.js';
 import type { AnswerReader } from '../../protocol/answer.js';
 import { numberAt } from '../../protocol/number.js';
 import { outcome } from '../../protocol/outcome.js';

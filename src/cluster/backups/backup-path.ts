@@ -1,8 +1,8 @@
 /** What an export must never replace. It gets its name by a rename, which removes what is there. */
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { orNothing } from '../../errors.js';
-import { invalidOption } from '../../options/options.js';
+import { orNothing } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
 import { identityPath } from '../../storage/directory/identity.js';
 
 const nodeFile = /^(?:identity\.json|members\.json|[\d-]+\.(?:wal|snapshot))(?:\.staged)?$/;

@@ -1,14 +1,14 @@
 /** Backups of a running cluster: a file with every write that was acknowledged before the call. */
 import { resolve } from 'node:path';
+import { isRaftError } from '../../base/errors.js';
+import { checkOption, checkOptions, text, whole } from '../../base/options/options.js';
+import { ExponentialBackoff } from '../../base/time/backoff.js';
+import { CallDeadline } from '../../base/time/call-deadline.js';
+import { limitClock, sleep } from '../../base/time/clock.js';
+import { timedOut, type WaitOptions, waitOptions } from '../../base/time/waiting.js';
 import type { Client } from '../../client/client.js';
-import { isRaftError } from '../../errors.js';
-import { checkOption, checkOptions, text, whole } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { NodeAnswer, NodeCall, NodeCalls } from '../../replica/node/node-calls.js';
-import { ExponentialBackoff } from '../../time/backoff.js';
-import { CallDeadline } from '../../time/call-deadline.js';
-import { limitClock, sleep } from '../../time/clock.js';
-import { timedOut, type WaitOptions, waitOptions } from '../../time/waiting.js';
 import type { Assembly } from '../assembly.js';
 import { checkBackupPath } from './backup-path.js';
 import { type ExportedSnapshot, writeExport } from './export-file.js';

@@ -1,15 +1,16 @@
 /** Writes the parts of an export to a file. The thread never waits for the disk. */
+
+import { atExit } from '../../base/runtime/exit.js';
+import { untilAborted } from '../../base/time/call-deadline.js';
+import { cleanUp } from '../../base/time/clean-up.js';
+import { limitClock } from '../../base/time/clock.js';
+import { onAbort } from '../../base/time/on-abort.js';
 import type { ExportPart } from '../../replica/snapshots/export-stream.js';
-import { atExit } from '../../runtime/exit.js';
 import type { BackupDescription } from '../../storage/descriptions.js';
 import { nodeFileSystem } from '../../storage/file-system/file-system.js';
 import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.js';
 import { BackupWriter, pathsOfBackup } from '../../storage/snapshot/backup-file.js';
 import { attempt, storageFailure } from '../../storage/storage-error.js';
-import { untilAborted } from '../../time/call-deadline.js';
-import { cleanUp } from '../../time/clean-up.js';
-import { limitClock } from '../../time/clock.js';
-import { onAbort } from '../../time/on-abort.js';
 
 /** The file that was written. */
 export interface ExportedSnapshot {

@@ -1,12 +1,12 @@
 /** `Cluster.importSnapshot`: checks that an export fits the cluster, and has it imported. */
 import { resolve } from 'node:path';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import { checkOption, checkOptions, text, whole } from '../../base/options/options.js';
+import { waitOptions } from '../../base/time/waiting.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
-import { isRaftError, RaftError } from '../../errors.js';
 import { type ImportedSnapshot, importState } from '../../legacy/import/import-snapshot.js';
-import { checkOption, checkOptions, text, whole } from '../../options/options.js';
+import { commandRoomOf } from '../../state-machine/capacity.js';
 import { checkCodec, checkMachines } from '../../storage/directory/identity.js';
-import { commandRoomOf } from '../../store/capacity.js';
-import { waitOptions } from '../../time/waiting.js';
 import type { ResolvedOptions } from '../options.js';
 import { isLimited } from '../reservation.js';
 import type { BackupOptions } from './backup.js';

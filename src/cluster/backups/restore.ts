@@ -1,8 +1,12 @@
 /** A new cluster that begins with the state of a backup. */
 
-import { isRaftError, RaftError } from '../../errors.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
+import { calendarMs } from '../../base/time/clock.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
-import { invalidOption } from '../../options/options.js';
+import { commandRoomOf, snapshotBytesFor, withReserve } from '../../state-machine/capacity.js';
+import { skipEntry } from '../../state-machine/commands/revision-skip.js';
+import { headerIn, withoutMembership } from '../../state-machine/snapshot/snapshot-header.js';
 import type { Identity } from '../../storage/descriptions.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import { checkCodec, checkMachines, leadingNodes } from '../../storage/directory/identity.js';
@@ -22,10 +26,6 @@ import {
 import { dataFormat } from '../../storage/format.js';
 import { type MemoryStorageBuffers, openMemoryStorage } from '../../storage/index.js';
 import { BackupReader } from '../../storage/snapshot/backup-file.js';
-import { commandRoomOf, snapshotBytesFor, withReserve } from '../../store/capacity.js';
-import { skipEntry } from '../../store/commands/revision-skip.js';
-import { headerIn, withoutMembership } from '../../store/snapshot/snapshot-header.js';
-import { calendarMs } from '../../time/clock.js';
 import { inSteps } from '../directories/in-steps.js';
 import type { Layout } from '../directories/layout.js';
 import { isKnown } from '../directories/logged-members.js';

@@ -1,5 +1,5 @@
 /** Nodes such as `a` and `A` get one directory on the usual disks of Windows and macOS. */
-import { invalidOption } from '../../options/options.js';
+import { invalidOption } from '../../base/options/options.js';
 import { differOnlyInCase } from '../../storage/directory/real-directories.js';
 
 /** Throws `RAFT_INVALID_OPTION` if two of these absolute paths name one directory by their case. */

@@ -5,7 +5,7 @@
  * Where the evidence is unclear, it refuses: it never guesses, and never starts empty.
  */
 import { basename } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import { leadingNodes } from '../../storage/directory/identity.js';

@@ -1,8 +1,8 @@
 /** Does long disk work in steps. The caller's thread is free between them. */
 
+import { nextTurn } from '../../base/time/clock.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { QueuedFileSystem } from '../../storage/file-system/queued-file-system.js';
-import { nextTurn } from '../../time/clock.js';
 
 /**
  * Runs a generator that uses the disk. At each `yield`, the thread does other work until the disk

@@ -3,7 +3,7 @@
  * which the stored entries were written, and a node that lags must still get these entries.
  */
 
-import { orNothing } from '../../errors.js';
+import { orNothing } from '../../base/errors.js';
 import type { Identity } from '../../storage/descriptions.js';
 import { readOnlyFileSystem as fs } from '../../storage/file-system/file-system.js';
 import { recoverWal } from '../../storage/wal/wal-recovery.js';

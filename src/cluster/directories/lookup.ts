@@ -1,6 +1,6 @@
 /** Surveys a `dataDir`, and names the clusters in it. It only looks. */
 
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { clustersIn, type FoundCluster } from './found-clusters.js';
 import { type Directories, homeOf, type Layout, listOf } from './layout.js';

@@ -1,8 +1,8 @@
 /** The files of a node that joins a cluster, or leaves it. */
 
 import { basename, dirname, join, resolve } from 'node:path';
-import { orNothing } from '../../errors.js';
-import { checkOption, invalidOption, text } from '../../options/options.js';
+import { orNothing } from '../../base/errors.js';
+import { checkOption, invalidOption, text } from '../../base/options/options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Identity } from '../../storage/descriptions.js';
 import {

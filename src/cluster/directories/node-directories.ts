@@ -4,7 +4,7 @@
  * remember the cluster.
  */
 
-import { isRaftError, RaftError } from '../../errors.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
 import type { Identity, StoredCodec } from '../../storage/descriptions.js';
 import { type DirectoryLock, takeDirectory } from '../../storage/directory/directory-lock.js';

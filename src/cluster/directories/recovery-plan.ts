@@ -1,6 +1,6 @@
 /** What is left of a closed cluster, and which cluster its survivors would be. It only looks. */
-import { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options/options.js';
+import { RaftError } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
 import type { Configuration, NodeId } from '../../raft/index.js';
 import { refuseNewerFiles } from '../../storage/directory/newer-files.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';

@@ -1,9 +1,9 @@
 /** Makes a new cluster of the survivors of one that has lost its majority for good. */
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
+import { skipEntry } from '../../state-machine/commands/revision-skip.js';
 import { lockDirectories } from '../../storage/directory/directory-lock.js';
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { whyLocked } from '../../storage/owner/lock.js';
-import { skipEntry } from '../../store/commands/revision-skip.js';
 import type { RecoveryPlan, Remains } from './recovery-plan.js';
 import { endingWith, refound } from './refounding.js';
 

@@ -2,7 +2,7 @@
  * A cluster can be recovered twice, each time while the disks of the other recovery were away.
  * Nothing orders the two, and each may have writes that the other lacks.
  */
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
 import { seedsOf } from './found-clusters.js';
 import { listOf } from './layout.js';

@@ -11,7 +11,7 @@
  */
 
 import { dirname } from 'node:path';
-import { orNothing, RaftError } from '../../errors.js';
+import { orNothing, RaftError } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
 import type { Identity } from '../../storage/descriptions.js';

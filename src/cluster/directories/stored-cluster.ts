@@ -1,8 +1,8 @@
 /** What a command must know to open a directory without its program. It only looks. */
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import type { CodecName } from '../../api/codec.js';
-import { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options/options.js';
+import { RaftError } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
 import { absentMachineUrl } from '../../replica/node/absent-machine.js';
 import { socketPlacesOf } from '../../sharing/socket/socket-folder.js';
 import type { MachineNames } from '../../storage/descriptions.js';

@@ -1,7 +1,7 @@
 /** Which codec the values of a cluster have, as its directories or its backup record it. */
 
 import { type CodecName, codecs } from '../../api/codec.js';
-import { orNothing } from '../../errors.js';
+import { orNothing } from '../../base/errors.js';
 import { BatchReader, op } from '../../protocol/command.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';

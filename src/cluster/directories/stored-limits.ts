@@ -1,10 +1,10 @@
 /** The limits that a directory records: those of its last start, and those of its first entries. */
 
-import { checkOptions } from '../../options/options.js';
+import { checkOptions } from '../../base/options/options.js';
+import { storeBytesDefault } from '../../state-machine/capacity.js';
 import type { Identity, InitialLimits, StoredLimits } from '../../storage/descriptions.js';
 import { leadingNodes } from '../../storage/directory/identity.js';
 import { replayedFormat, settingsFormat } from '../../storage/format.js';
-import { storeBytesDefault } from '../../store/capacity.js';
 import { unconstrainedStoreBytes } from '../memory-limit.js';
 import { clusterOptions, type ResolvedOptions } from '../options.js';
 

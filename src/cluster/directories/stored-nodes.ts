@@ -1,6 +1,6 @@
 /** The options of a cluster, with the nodes that its directories record. It only looks. */
-import { orNothing } from '../../errors.js';
-import { checkOption, whole } from '../../options/options.js';
+import { orNothing } from '../../base/errors.js';
+import { checkOption, whole } from '../../base/options/options.js';
 import { hasData } from '../../storage/directory/restore.js';
 import type { RosterRecord } from '../../storage/directory/roster-file.js';
 import { type FileSystem, readOnlyFileSystem } from '../../storage/file-system/file-system.js';

@@ -6,9 +6,10 @@
  * a roster in one of them could lead.
  */
 import { basename, join, resolve } from 'node:path';
-import { orNothing, type RaftError } from '../../errors.js';
+import { orNothing, type RaftError } from '../../base/errors.js';
 import { decodeConfiguration } from '../../protocol/configuration-entry.js';
 import type { Configuration } from '../../raft/index.js';
+import { membershipIn } from '../../state-machine/snapshot/snapshot-header.js';
 import type { Identity } from '../../storage/descriptions.js';
 import { identityPath, readIdentity } from '../../storage/directory/identity.js';
 import { placeOf } from '../../storage/directory/real-directories.js';
@@ -17,7 +18,6 @@ import { type RosterRecord, readRoster, rosterPath } from '../../storage/directo
 import type { FileSystem } from '../../storage/file-system/file-system.js';
 import { type NodeContents, readContents } from '../../storage/node-contents.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import { membershipIn } from '../../store/snapshot/snapshot-header.js';
 import { commonParentOf, type Directories, isSignpostName, pathIn } from './layout.js';
 
 /** A `members.json`, in the folder of a node or as a signpost. */

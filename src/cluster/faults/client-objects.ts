@@ -1,7 +1,8 @@
 /** A fault accepts a client wherever it accepts the id of one. */
+
+import { copyFields, fieldNames, isRecord } from '../../base/options/fields.js';
+import { invalidOption } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
-import { copyFields, fieldNames, isRecord } from '../../options/fields.js';
-import { invalidOption } from '../../options/options.js';
 
 /** `T`, but a client object is accepted in place of its id. */
 export type WithClients<T> = {

@@ -6,7 +6,7 @@ import {
   type OptionTable,
   optional,
   whole,
-} from '../../options/options.js';
+} from '../../base/options/options.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 
 export type { DiskFaults };

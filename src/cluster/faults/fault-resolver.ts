@@ -3,14 +3,14 @@
  * and refuses a fault that could do nothing. Live and simulated clusters share it.
  */
 
+import { isRecord } from '../../base/options/fields.js';
+import { checkOption } from '../../base/options/options.js';
+import type { Prng } from '../../base/prng.js';
 import type { Participants } from '../../network/coverage.js';
 import type { Link } from '../../network/link.js';
 import { cutLinks, type PartitionShape } from '../../network/partition.js';
 import type { Direction, Ends, LinkOptions, Rule } from '../../network/rule.js';
 import { isRole, resolve, type Selector, type SelectorContext } from '../../network/selector.js';
-import { isRecord } from '../../options/fields.js';
-import { checkOption } from '../../options/options.js';
-import type { Prng } from '../../prng.js';
 import { type WithClients, withIds } from './client-objects.js';
 import { checkCut, checkLinkScope, checkRuleScope, withPresentKinds } from './fault-scope.js';
 

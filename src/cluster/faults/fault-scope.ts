@@ -3,18 +3,18 @@
  * without having tested anything, and a fault whose name is `undefined` would hit everything.
  */
 
-import { covers, type Participants } from '../../network/coverage.js';
-import type { Link } from '../../network/link.js';
-import type { PartitionShape } from '../../network/partition.js';
-import type { LinkOptions, Rule } from '../../network/rule.js';
-import { type CheckedRule, checkLink, checkRule } from '../../network/rule.js';
 import {
   checkOption,
   invalidOption,
   invalidValue,
   oneOf,
   unknownNode,
-} from '../../options/options.js';
+} from '../../base/options/options.js';
+import { covers, type Participants } from '../../network/coverage.js';
+import type { Link } from '../../network/link.js';
+import type { PartitionShape } from '../../network/partition.js';
+import type { LinkOptions, Rule } from '../../network/rule.js';
+import { type CheckedRule, checkLink, checkRule } from '../../network/rule.js';
 import { clientFrame } from '../../protocol/frames.js';
 import { fieldsOf, frameName } from '../../replica/wire.js';
 

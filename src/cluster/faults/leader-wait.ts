@@ -2,7 +2,7 @@
  * The wait of a fault that names the leader. On a busy machine an election can begin at any moment,
  * also right after a write, so a program cannot know that there is a leader when it calls.
  */
-import { isRaftError, RaftError } from '../../errors.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
 import type { NodeId } from '../../raft/index.js';
 import type { NodeStatus } from '../../status/status.js';
 import type { Assembly } from '../assembly.js';

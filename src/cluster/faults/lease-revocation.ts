@@ -1,9 +1,9 @@
 /** Ends the leases of a client on demand. `Cluster.endLeases` describes it. */
 
-import { isRaftError } from '../../errors.js';
-import { checkOption, checkOptions, text, unknownNode } from '../../options/options.js';
-import { sleep } from '../../time/clock.js';
-import { timedOut, type WaitOptions, waitOptions } from '../../time/waiting.js';
+import { isRaftError } from '../../base/errors.js';
+import { checkOption, checkOptions, text, unknownNode } from '../../base/options/options.js';
+import { sleep } from '../../base/time/clock.js';
+import { timedOut, type WaitOptions, waitOptions } from '../../base/time/waiting.js';
 import { withIds } from './client-objects.js';
 import type { LeaderWaitParts } from './leader-wait.js';
 

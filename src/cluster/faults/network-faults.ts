@@ -8,7 +8,10 @@ import type { Frame } from '../../actor/mailbox/mailbox.js';
 import { type ActorId, supervisorId } from '../../actor/space.js';
 import { Preloads } from '../../actor/supervisor/preloads.js';
 import type { Supervisor } from '../../actor/supervisor/supervisor.js';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
+import { isRecord } from '../../base/options/fields.js';
+import { checkOptions, type OptionTable, text } from '../../base/options/options.js';
+import { Prng } from '../../base/prng.js';
 import {
   type Installed,
   type PartitionOptions,
@@ -22,9 +25,6 @@ import type { ThreadSpec } from '../../network/live/router-thread.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions, Rule } from '../../network/rule.js';
 import type { Selector } from '../../network/selector.js';
-import { isRecord } from '../../options/fields.js';
-import { checkOptions, type OptionTable, text } from '../../options/options.js';
-import { Prng } from '../../prng.js';
 import { ownerName } from '../../protocol/frames.js';
 import type { NodeId } from '../../raft/index.js';
 import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';

@@ -3,11 +3,11 @@
  * describe them.
  */
 
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
+import { checkOptions, flag, type OptionTable } from '../../base/options/options.js';
+import { systemClock } from '../../base/time/clock.js';
 import { needsLeader, type Selector } from '../../network/selector.js';
-import { checkOptions, flag, type OptionTable } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
-import { systemClock } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import { checkFaults, type DiskFaults } from './disk-faults.js';
 import { refuseNobody } from './fault-scope.js';

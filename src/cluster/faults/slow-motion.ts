@@ -4,9 +4,9 @@
  * stays.
  */
 import type { SharedClock } from '../../actor/shared-clock.js';
+import { decimal, type OptionTable } from '../../base/options/options.js';
 import type { Installed } from '../../network/installed.js';
 import type { Installer } from '../../network/installer.js';
-import { decimal, type OptionTable } from '../../options/options.js';
 import type { ResolvedOptions } from '../options.js';
 
 /** How slow the cluster runs. */

@@ -8,13 +8,13 @@
  * voter. That is why the first part can always be taken back, even without a leader.
  */
 
-import { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options/options.js';
+import { RaftError } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
+import { untilAborted } from '../../base/time/call-deadline.js';
 import { isMember } from '../../raft/configuration.js';
 import type { MemberChange, NodeId } from '../../raft/index.js';
 import { majorityOf } from '../../raft/quorum.js';
 import type { LeaderView } from '../../replica/membership/leader-changes.js';
-import { untilAborted } from '../../time/call-deadline.js';
 import type { CopyCheck } from './copies.js';
 import type { ChangeHost } from './host.js';
 import type { LeaderLine } from './leader-line.js';

@@ -7,11 +7,11 @@
  */
 
 import { failureOf } from '../../api/write-outcome.js';
-import { RaftError, type Settled } from '../../errors.js';
+import { RaftError, type Settled } from '../../base/errors.js';
+import { CallDeadline, untilAborted } from '../../base/time/call-deadline.js';
+import { cleanUp } from '../../base/time/clean-up.js';
+import { timedOut, type WaitLimit } from '../../base/time/waiting.js';
 import type { NodeId } from '../../raft/index.js';
-import { CallDeadline, untilAborted } from '../../time/call-deadline.js';
-import { cleanUp } from '../../time/clean-up.js';
-import { timedOut, type WaitLimit } from '../../time/waiting.js';
 import { RunningChange, settle } from './change.js';
 import { CopyCheck } from './copies.js';
 import type { ChangeHost } from './host.js';

@@ -4,11 +4,11 @@
  * A running node serves from its memory, so it does not notice that its files are damaged or gone.
  * Only its next start would, and by then the other copies are deleted.
  */
-import { isRaftError, RaftError } from '../../errors.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import { sleep } from '../../base/time/clock.js';
 import type { NodeId } from '../../raft/index.js';
 import { majorityOf } from '../../raft/quorum.js';
 import { isStorageFailure } from '../../replica/node/node-storage.js';
-import { sleep } from '../../time/clock.js';
 import type { ChangeHost } from './host.js';
 import { isAwake } from './majority.js';
 

@@ -1,9 +1,10 @@
 /** What the coordinator needs of a cluster. A live cluster provides it, and so does the simulator. */
+
+import type { Clock } from '../../base/time/clock.js';
 import type { Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
 import type { NodeAnswer, NodeCall } from '../../replica/node/node-calls.js';
 import type { NodeState } from '../../status/status.js';
-import type { Clock } from '../../time/clock.js';
 import type { MemberList, ReportedMembership } from './member-list.js';
 import type { Roster } from './roster.js';
 

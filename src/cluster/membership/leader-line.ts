@@ -6,11 +6,11 @@
  * earlier order, even if that order got no answer.
  */
 
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
+import { ExponentialBackoff } from '../../base/time/backoff.js';
+import { sleep } from '../../base/time/clock.js';
 import type { MemberChange, NodeId } from '../../raft/index.js';
 import type { ChangeAnswer, LeaderView } from '../../replica/membership/leader-changes.js';
-import { ExponentialBackoff } from '../../time/backoff.js';
-import { sleep } from '../../time/clock.js';
 import type { CallLimit, ChangeHost } from './host.js';
 import { electable } from './majority.js';
 

@@ -1,8 +1,9 @@
 /** A cluster on threads, as the coordinator sees it. */
+
+import { invalidOption } from '../../base/options/options.js';
+import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Selector } from '../../network/selector.js';
-import { invalidOption } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
-import { type Clock, systemClock } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import { reachOf } from '../faults/leader-wait.js';
 import { assertMemoryForNodes } from '../memory-limit.js';

@@ -2,8 +2,7 @@
  * The calls that change the members. Each makes a plan for the coordinator. The methods of the same
  * names in `Cluster` describe them.
  */
-import { RaftError } from '../../errors.js';
-import { needsLeader, type Selector } from '../../network/selector.js';
+import { RaftError } from '../../base/errors.js';
 import {
   checkOption,
   checkOptions,
@@ -11,7 +10,8 @@ import {
   text,
   unknownNode,
   whole,
-} from '../../options/options.js';
+} from '../../base/options/options.js';
+import { needsLeader, type Selector } from '../../network/selector.js';
 import type { NodeId } from '../../raft/index.js';
 import { refuseNobody } from '../faults/fault-scope.js';
 import { Coordinator } from './coordinator.js';

@@ -1,6 +1,7 @@
 /** The roster of a running cluster: which nodes exist, who votes, and which names are free. */
+
+import { invalidValue } from '../../base/options/options.js';
 import { isRole } from '../../network/selector.js';
-import { invalidValue } from '../../options/options.js';
 import { isVoter } from '../../raft/configuration.js';
 import type { Configuration, NodeId, RaftMembership } from '../../raft/index.js';
 import type { Roster } from './roster.js';

@@ -6,9 +6,9 @@ import {
   type OptionTable,
   optional,
   text,
-} from '../../options/options.js';
+} from '../../base/options/options.js';
+import { type WaitLimit, waitOptions } from '../../base/time/waiting.js';
 import { nodeIdLengthMax } from '../../storage/memory/layout.js';
-import { type WaitLimit, waitOptions } from '../../time/waiting.js';
 
 /** The timeout of a membership change. */
 export interface ChangeLimit {

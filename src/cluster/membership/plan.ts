@@ -1,9 +1,9 @@
 /** What one call wants to change, and whether the cluster can bear it. */
-import { RaftError } from '../../errors.js';
-import { invalidOption } from '../../options/options.js';
+import { RaftError } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
 import { isMember } from '../../raft/configuration.js';
 import type { Configuration, MemberChange, NodeId } from '../../raft/index.js';
-import { slotsMax } from '../../store/memory/published.js';
+import { slotsMax } from '../../state-machine/memory/published.js';
 import type { ChangeHost } from './host.js';
 import { electable, obstaclesOf } from './majority.js';
 

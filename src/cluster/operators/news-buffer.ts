@@ -1,5 +1,5 @@
 /** Keeps the elections and the messages of a cluster until an operator looks again. */
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import type { ClusterNews } from '../../sharing/socket/operator-messages.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { SeenMessage } from '../../status/network-status.js';

@@ -1,13 +1,13 @@
 /** The supervisor's side of `operator-messages.ts`: a session for each operator who is attached. */
 import type { MessageTo } from '../../actor/messages/message.js';
 import type { Delivered } from '../../actor/messages/messenger.js';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
+import { systemClock, type Timer } from '../../base/time/clock.js';
 import type {
   FaultCondition,
   NumberedFault,
   OperatorHandlers,
 } from '../../sharing/socket/operator-messages.js';
-import { systemClock, type Timer } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import type { Fault } from '../faults/network-faults.js';
 import type { MemberChanges } from '../membership/member-changes.js';

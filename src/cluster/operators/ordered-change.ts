@@ -3,14 +3,14 @@
  * no session: it goes on, and stays, when the operator leaves.
  */
 
-import { RaftError } from '../../errors.js';
-import { invalidValue } from '../../options/options.js';
+import { RaftError } from '../../base/errors.js';
+import { invalidValue } from '../../base/options/options.js';
+import { systemClock } from '../../base/time/clock.js';
 import type {
   ChangeOrder,
   ChangeOutcome,
   OperatorHandlers,
 } from '../../sharing/socket/operator-messages.js';
-import { systemClock } from '../../time/clock.js';
 import type { Assembly } from '../assembly.js';
 import type { ClusterMembers } from '../members.js';
 import type { MemberChanges } from '../membership/member-changes.js';

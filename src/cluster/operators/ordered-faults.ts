@@ -2,8 +2,8 @@
  * The faults that one operator has ordered. They are remembered here, in the process of the
  * cluster, because an operator who is killed cannot take them back.
  */
-import { assertNever } from '../../errors.js';
-import { checkOptions } from '../../options/options.js';
+import { assertNever } from '../../base/errors.js';
+import { checkOptions } from '../../base/options/options.js';
 import type { NodeId } from '../../raft/index.js';
 import type { FaultOrder } from '../../sharing/socket/operator-messages.js';
 import type { Assembly } from '../assembly.js';

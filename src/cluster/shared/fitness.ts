@@ -4,17 +4,17 @@
  */
 import { dirname } from 'node:path';
 import { runTrial } from '../../actor/supervisor/trial-import.js';
-import { orNothing, RaftError } from '../../errors.js';
-import { describe } from '../../options/options.js';
+import { orNothing, RaftError } from '../../base/errors.js';
+import { describe } from '../../base/options/options.js';
+import { messageWithFlag } from '../../base/runtime/permission.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import { checkMachine, loadMachine, machineMethods } from '../../replica/node/machine-module.js';
-import { messageWithFlag } from '../../runtime/permission.js';
 import type { SharedDirectory } from '../../sharing/peer/hosted.js';
 import type { Welcome } from '../../sharing/socket/notices.js';
+import { MachineHost } from '../../state-machine/machine-host.js';
 import { assertSyncAllowed } from '../../storage/directory/directory-lock.js';
 import { checkMachines, readIdentity } from '../../storage/directory/identity.js';
 import { readOnlyFileSystem } from '../../storage/file-system/file-system.js';
-import { MachineHost } from '../../store/machine-host.js';
 import { inheritanceOf } from '../node-preloads.js';
 import type { ResolvedOptions } from '../options.js';
 

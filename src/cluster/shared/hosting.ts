@@ -1,8 +1,8 @@
 /** The real directory and the real cluster, as a peer takes them (`sharing/peer/hosted.ts`). */
 import { openGuest } from '../../actor/guest.js';
+import { MemberTable } from '../../base/memory/member-table.js';
 import { type FeedRecord, MemoryFeed } from '../../client/reads/memory-feed.js';
 import { FailureBoard } from '../../client/routing/failure-board.js';
-import { MemberTable } from '../../memory/member-table.js';
 import type { Hosted, SharedDirectory } from '../../sharing/peer/hosted.js';
 import { SocketFolder, socketPlacesOf } from '../../sharing/socket/socket-folder.js';
 import { isLocked } from '../../storage/directory/directory-lock.js';

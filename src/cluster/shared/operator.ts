@@ -4,19 +4,19 @@
  */
 
 import type { CodecName } from '../../api/codec.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
+import type { EventSource } from '../../base/runtime/events.js';
+import type { WaitOptions } from '../../base/time/waiting.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
 import type { ClientSetup } from '../../client/setup.js';
-import { isRaftError, RaftError } from '../../errors.js';
-import { invalidOption } from '../../options/options.js';
 import { scriptPath } from '../../replica/node/node-script.js';
-import type { EventSource } from '../../runtime/events.js';
 import type { Hosted } from '../../sharing/peer/hosted.js';
 import { Peer, type PeerOptions, type PeerView } from '../../sharing/peer/peer.js';
 import type { HostRun } from '../../sharing/socket/presence.js';
 import type { SharedEvent } from '../../status/shared-event.js';
 import { actAsOwner } from '../../storage/directory/directory-owner.js';
 import { dataFormat, sharedFormat } from '../../storage/format.js';
-import type { WaitOptions } from '../../time/waiting.js';
 import { Cluster } from '../cluster.js';
 import type { Directories } from '../directories/layout.js';
 import { type StoredCluster, storedClusterIn } from '../directories/stored-cluster.js';

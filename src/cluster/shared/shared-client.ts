@@ -1,13 +1,15 @@
 /** The client of a store that processes share. */
 import { resolve } from 'node:path';
 import type { Value } from '../../api/store.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import { checkOption, checkOptions, text } from '../../base/options/options.js';
+import type { EventSource } from '../../base/runtime/events.js';
+import { calendarMs } from '../../base/time/clock.js';
+import { type WaitOptions, waitOptions } from '../../base/time/waiting.js';
 import type { Client } from '../../client/client.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
 import type { ClientSetup } from '../../client/setup.js';
-import { isRaftError, RaftError } from '../../errors.js';
-import { checkOption, checkOptions, text } from '../../options/options.js';
 import type { NodeId } from '../../raft/index.js';
-import type { EventSource } from '../../runtime/events.js';
 import type { PeerView } from '../../sharing/peer/peer.js';
 import {
   type ChangeOrder,
@@ -18,8 +20,6 @@ import { prometheusText } from '../../status/prometheus.js';
 import { clusterStatusOf } from '../../status/reading.js';
 import type { SharedEvent } from '../../status/shared-event.js';
 import type { ClusterMetrics, ClusterStatus } from '../../status/status.js';
-import { calendarMs } from '../../time/clock.js';
-import { type WaitOptions, waitOptions } from '../../time/waiting.js';
 import { type ReplaceNodeOptions, replaceNodeOptions } from '../membership/options.js';
 import { socketClock } from './socket-clock.js';
 

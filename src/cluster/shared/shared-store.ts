@@ -1,6 +1,6 @@
 /** Opens a store that the processes of a machine share: `openStore({ shared: true })`. */
 import { resolve } from 'node:path';
-import { invalidOption } from '../../options/options.js';
+import { invalidOption } from '../../base/options/options.js';
 import type { Hosted } from '../../sharing/peer/hosted.js';
 import { Peer } from '../../sharing/peer/peer.js';
 import { Cluster } from '../cluster.js';

@@ -1,5 +1,11 @@
 /** The clock for the time limits of a client whose answers come over a socket. */
-import { afterInput, type Cancel, type Clock, limitClock, systemClock } from '../../time/clock.js';
+import {
+  afterInput,
+  type Cancel,
+  type Clock,
+  limitClock,
+  systemClock,
+} from '../../base/time/clock.js';
 
 /** If the thread was busy for longer than this, more may have come in the meantime. */
 const busyMs = 50;

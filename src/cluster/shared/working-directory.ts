@@ -3,8 +3,8 @@ import { chmodSync, mkdtempSync, realpathSync, rmdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
-import { atExit } from '../../runtime/exit.js';
-import { codeOf } from '../../system/system.js';
+import { atExit } from '../../base/runtime/exit.js';
+import { codeOf } from '../../base/system/system.js';
 
 /**
  * Moves such a process to an empty directory that cannot be written to. So relative paths keep

@@ -12,8 +12,8 @@
 
 import { type CheckedCall, remainderOf } from '../../api/call-options.js';
 import { stopped } from '../../api/refusal.js';
-import { isRaftError, RaftError } from '../../errors.js';
-import { type Clock, sleep } from '../../time/clock.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import { type Clock, sleep } from '../../base/time/clock.js';
 import type { EtcdEnvironment } from '../environment.js';
 import { KeySpace } from '../key-space.js';
 import { Renewals } from '../leases/renewals.js';

@@ -1,6 +1,6 @@
 /** Opens connections to one address. */
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
-import { invalidOption } from '../../options/options.js';
+import { invalidOption } from '../../base/options/options.js';
 import type { Certificates } from '../options.js';
 import { type ChannelSource, type GrpcChannel, LocalChannel } from '../transport/channel.js';
 import type { Target } from '../transport/protocol.js';

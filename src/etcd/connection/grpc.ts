@@ -1,7 +1,7 @@
 /** The package `@grpc/grpc-js`, which only a store on etcd needs. So it is loaded late. */
 import type * as Grpc from '@grpc/grpc-js';
+import { RaftError } from '../../base/errors.js';
 import { builtFile } from '../../built-file.js';
-import { RaftError } from '../../errors.js';
 import { chooseThread, needsThread } from '../transport/switching-channel.js';
 
 export type GrpcPackage = typeof Grpc;

@@ -1,10 +1,10 @@
 /** One address of the URL: a member of etcd, or a proxy or load balancer before several. */
 
 import type { Metadata } from '@grpc/grpc-js';
-import { ExponentialBackoff } from '../../time/backoff.js';
-import { CallDeadline } from '../../time/call-deadline.js';
-import type { Clock } from '../../time/clock.js';
-import { onAbort } from '../../time/on-abort.js';
+import { ExponentialBackoff } from '../../base/time/backoff.js';
+import { CallDeadline } from '../../base/time/call-deadline.js';
+import type { Clock } from '../../base/time/clock.js';
+import { onAbort } from '../../base/time/on-abort.js';
 import type { EtcdEnvironment } from '../environment.js';
 import { answerIn, type FailureMeaning, meaningOf } from '../failure.js';
 import type { ResolvedEtcdOptions } from '../options.js';

@@ -9,9 +9,9 @@
  * chosen.
  */
 
-import { type ErrorCode, RaftError } from '../../errors.js';
-import { unknownNode } from '../../options/options.js';
-import { type Clock, sleep } from '../../time/clock.js';
+import { type ErrorCode, RaftError } from '../../base/errors.js';
+import { unknownNode } from '../../base/options/options.js';
+import { type Clock, sleep } from '../../base/time/clock.js';
 import { needsMajority } from '../failure.js';
 import type { ResponseOf } from '../protobuf/messages.js';
 import type { EtcdMember } from './member.js';

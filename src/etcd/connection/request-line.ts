@@ -4,9 +4,9 @@
  * An attempt has a second. A burst that takes this thread longer would time out as a whole, and its
  * repeats and the renewals of leases with it, again and again.
  */
-import { Link, LinkedList } from '../../memory/linked-list.js';
-import type { Clock, Timer } from '../../time/clock.js';
-import { onAbort } from '../../time/on-abort.js';
+import { Link, LinkedList } from '../../base/memory/linked-list.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
+import { onAbort } from '../../base/time/on-abort.js';
 
 /** An older request does not count: it may hang at a member that the others no longer use. */
 const countedMs = 1_000;

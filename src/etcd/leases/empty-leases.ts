@@ -28,7 +28,7 @@
  */
 
 import type { LeaseId } from '../../api/store.js';
-import type { Timer } from '../../time/clock.js';
+import type { Timer } from '../../base/time/clock.js';
 import { type Connection, cleanUpCall } from '../connection/connection.js';
 import type { KeySpace } from '../key-space.js';
 import { barePages, type RangeReader } from '../locks/lock-keys.js';

@@ -8,8 +8,8 @@
 
 import type { CheckedCall } from '../../api/call-options.js';
 import type { LeaseId } from '../../api/store.js';
-import { isRaftError } from '../../errors.js';
-import type { Clock, Timer } from '../../time/clock.js';
+import { isRaftError } from '../../base/errors.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { EtcdEnvironment } from '../environment.js';
 import type { Given, Received } from '../protobuf/messages.js';
 

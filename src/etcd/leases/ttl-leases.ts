@@ -12,7 +12,7 @@
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import type { LeaseId } from '../../api/store.js';
-import { CallDeadline } from '../../time/call-deadline.js';
+import { CallDeadline } from '../../base/time/call-deadline.js';
 import type { Connection } from '../connection/connection.js';
 import { leaseIs } from '../connection/request.js';
 import type { KeySpace } from '../key-space.js';

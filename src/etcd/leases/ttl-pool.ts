@@ -8,8 +8,8 @@
  */
 
 import type { LeaseId } from '../../api/store.js';
-import type { Timer } from '../../time/clock.js';
-import { wallOffsetMs } from '../../time/thread-time.js';
+import type { Timer } from '../../base/time/clock.js';
+import { wallOffsetMs } from '../../base/time/thread-time.js';
 import type { Connection } from '../connection/connection.js';
 import type { KeySpace } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';

@@ -1,6 +1,6 @@
 /** A lock in etcd, as its holder sees it. */
 import type { Lease, Lock } from '../../api/store.js';
-import { invalidOption } from '../../options/options.js';
+import { invalidOption } from '../../base/options/options.js';
 import type { LockKey } from './line.js';
 
 const keys = new WeakMap<Lock, LockKey>();

@@ -11,8 +11,8 @@
 
 import type { CheckedCall } from '../../api/call-options.js';
 import type { Change } from '../../api/store.js';
-import { isRaftError, RaftError } from '../../errors.js';
-import { onAbort } from '../../time/on-abort.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import { onAbort } from '../../base/time/on-abort.js';
 import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan } from '../key-space.js';
 import type { EtcdTimeline } from '../newest.js';

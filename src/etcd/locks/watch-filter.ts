@@ -6,7 +6,7 @@
  * delete. etcd could send the old value with each event, but that would double the traffic.
  */
 
-import { Semaphore } from '../../time/semaphore.js';
+import { Semaphore } from '../../base/time/semaphore.js';
 import { answerIn } from '../failure.js';
 import { nameOf, spanFrom } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';

@@ -6,7 +6,7 @@
  * grpc-js has that bound only for a whole connection, and other answers cannot be divided. So long
  * pages have a connection of their own (`connection/member.ts`).
  */
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import type { Given, Received } from '../protobuf/messages.js';
 
 /** With etcd's default limit of a write, a page of so many has at most 6 MiB. */

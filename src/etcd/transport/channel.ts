@@ -1,6 +1,6 @@
 /** A connection of gRPC, as the store sees it, and the plain one of this thread. */
 import type { Client as GrpcClient, Metadata } from '@grpc/grpc-js';
-import { calendarMs } from '../../time/clock.js';
+import { calendarMs } from '../../base/time/clock.js';
 import { asIs } from './protocol.js';
 
 export type Ended = (failure: unknown, answer?: Buffer) => void;

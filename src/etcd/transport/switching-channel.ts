@@ -5,8 +5,8 @@
  * that fakes are seen, requests go through a thread of their own, where the timers are real.
  */
 
-import { systemClock } from '../../time/clock.js';
-import { areTimersFake } from '../../time/fake-time.js';
+import { systemClock } from '../../base/time/clock.js';
+import { areTimersFake } from '../../base/time/fake-time.js';
 import type { Ended, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
 import type { Target } from './protocol.js';
 import { ThreadChannel } from './thread-channel.js';

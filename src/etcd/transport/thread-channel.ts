@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs';
 import type { Worker } from 'node:worker_threads';
 import { Preloads } from '../../actor/supervisor/preloads.js';
 import { entryFor } from '../../actor/supervisor/thread-entry.js';
+import { newThread } from '../../base/runtime/new-thread.js';
 import { builtFile } from '../../built-file.js';
-import { newThread } from '../../runtime/new-thread.js';
 import type { Ended, GrpcChannel, GrpcRequest, GrpcStream } from './channel.js';
 import { bufferOf, type ChannelNews, type ChannelOrder, type Target } from './protocol.js';
 

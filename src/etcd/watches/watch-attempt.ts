@@ -1,5 +1,5 @@
 /** One stream of a watch, and what the next one has to know of it. */
-import { onAbort } from '../../time/on-abort.js';
+import { onAbort } from '../../base/time/on-abort.js';
 import type { EtcdMember } from '../connection/member.js';
 import { answerIn } from '../failure.js';
 import type { Given, Received } from '../protobuf/messages.js';

@@ -6,7 +6,7 @@
  */
 
 import type { Metadata } from '@grpc/grpc-js';
-import type { Clock, Timer } from '../../time/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { EtcdEnvironment } from '../environment.js';
 import type { EtcdLimits } from '../limits.js';
 import { type Given, methods } from '../protobuf/messages.js';

@@ -3,7 +3,7 @@
  * could overtake a watch that the program has opened before, and end it.
  */
 import type { CheckedCall } from '../../api/call-options.js';
-import { type Clock, sleep } from '../../time/clock.js';
+import { type Clock, sleep } from '../../base/time/clock.js';
 
 /** etcd serves the watches that have to catch up every 100 ms. */
 const catchUpMs = 250;

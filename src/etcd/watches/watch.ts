@@ -13,10 +13,10 @@
 import type { CheckedCall, CheckedWatch } from '../../api/call-options.js';
 import { compacted, notYet } from '../../api/refusal.js';
 import type { Change, RevisionChanges } from '../../api/store.js';
-import { CallDeadline } from '../../time/call-deadline.js';
-import { sleep } from '../../time/clock.js';
-import { onAbort } from '../../time/on-abort.js';
-import { timedOut } from '../../time/waiting.js';
+import { CallDeadline } from '../../base/time/call-deadline.js';
+import { sleep } from '../../base/time/clock.js';
+import { onAbort } from '../../base/time/on-abort.js';
+import { timedOut } from '../../base/time/waiting.js';
 import type { Connection } from '../connection/connection.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { RangeReader } from '../locks/lock-keys.js';

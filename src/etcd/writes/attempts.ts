@@ -5,7 +5,7 @@
  * Their errors say nothing about the write. Only its own attempts do, and they are counted here.
  */
 import { Attempts, failureOf, type Settle } from '../../api/write-outcome.js';
-import { isRaftError, RaftError } from '../../errors.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
 import type { AttemptEffect } from '../failure.js';
 
 export class WriteAttempts {

@@ -7,7 +7,7 @@
  */
 import type { CheckedCall } from '../../api/call-options.js';
 import { failureOf } from '../../api/write-outcome.js';
-import { RaftError, type Settled } from '../../errors.js';
+import { RaftError, type Settled } from '../../base/errors.js';
 import type { Connection } from '../connection/connection.js';
 import { revisionIs } from '../connection/request.js';
 import { answerIn } from '../failure.js';

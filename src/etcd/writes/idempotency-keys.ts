@@ -12,7 +12,7 @@
  * fail because the lease is gone. `idempotency-key-use.ts` settles a write, and frees its key.
  */
 import type { CheckedCall } from '../../api/call-options.js';
-import { sleep } from '../../time/clock.js';
+import { sleep } from '../../base/time/clock.js';
 import type { Connection } from '../connection/connection.js';
 import { type EtcdTransaction, revisionIs } from '../connection/request.js';
 import { answerIn } from '../failure.js';

@@ -6,7 +6,7 @@
  * holds. So lock keys that have come since the run do no harm, and no history is needed.
  */
 
-import { invalidOption } from '../../options/options.js';
+import { invalidOption } from '../../base/options/options.js';
 import type { OperationOf } from '../connection/request.js';
 import type { EtcdSpan, KeySpace } from '../key-space.js';
 import type { EtcdLimits } from '../limits.js';

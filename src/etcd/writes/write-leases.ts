@@ -2,7 +2,7 @@
 import type { CheckedCall } from '../../api/call-options.js';
 import { leaseEnded } from '../../api/refusal.js';
 import type { LeaseId } from '../../api/store.js';
-import { cleanUp } from '../../time/clean-up.js';
+import { cleanUp } from '../../base/time/clean-up.js';
 import type { Connection } from '../connection/connection.js';
 import type { EtcdOperation, Sum } from '../connection/request.js';
 import type { KeySpace } from '../key-space.js';

@@ -1,6 +1,6 @@
 /** Checks the calls of any object against any model. It knows no rules but those of the model. */
 
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import {
   anyList,
   checkOption,
@@ -9,8 +9,8 @@ import {
   describe,
   type Option,
   type OptionTable,
-} from '../../options/options.js';
-import { type Clock, systemClock } from '../../time/clock.js';
+} from '../../base/options/options.js';
+import { type Clock, systemClock } from '../../base/time/clock.js';
 import { EntryList, type Positions, positionsOf, stuckAfter } from './entry-list.js';
 import type { Nanoseconds } from './event.js';
 import type { Call, Model } from './model.js';

@@ -7,10 +7,10 @@
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import type { Worker } from 'node:worker_threads';
+import { newThread } from '../../base/runtime/new-thread.js';
+import { CallDeadline } from '../../base/time/call-deadline.js';
+import { systemClock } from '../../base/time/clock.js';
 import { builtFile, embeddedText } from '../../built-file.js';
-import { newThread } from '../../runtime/new-thread.js';
-import { CallDeadline } from '../../time/call-deadline.js';
-import { systemClock } from '../../time/clock.js';
 import type { CheckTask } from './check-task.js';
 import type { PartResult } from './part.js';
 

@@ -1,5 +1,5 @@
 /** The check of a part of a history on a thread of a pool: plain data in, plain data out. */
-import { systemClock } from '../../time/clock.js';
+import { systemClock } from '../../base/time/clock.js';
 import { checkPart, type PartProblem, type PartResult } from './part.js';
 
 export interface CheckTask {

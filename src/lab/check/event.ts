@@ -8,9 +8,9 @@
  * error `precondition`. `info`, or no completion: it may take effect at any later time, or never.
  */
 
-import { orNothing, RaftError } from '../../errors.js';
-import { describe } from '../../options/options.js';
-import { jsonText } from '../../print/json-text.js';
+import { orNothing, RaftError } from '../../base/errors.js';
+import { describe } from '../../base/options/options.js';
+import { jsonText } from '../../base/print/json-text.js';
 import { withoutStrings } from '../text/scanning.js';
 import { lookalikeIn } from '../text/typography.js';
 import { type StoreFields, wrongField } from './fields.js';

@@ -7,8 +7,8 @@ import {
   type OptionTable,
   optional,
   whole,
-} from '../../options/options.js';
-import { systemClock } from '../../time/clock.js';
+} from '../../base/options/options.js';
+import { systemClock } from '../../base/time/clock.js';
 import { bounds, type CheckLimits } from './call-check.js';
 import { checkInThreads, type PoolOptions } from './check-pool.js';
 import type { CheckTask } from './check-task.js';

@@ -1,5 +1,5 @@
 /** Reads a history from chunks of bytes. */
-import { invalidValue } from '../../options/options.js';
+import { invalidValue } from '../../base/options/options.js';
 import { LineReader, TextError } from '../text/line-reader.js';
 import { invalidHistory } from './event.js';
 import { EventReader } from './formats/event-reader.js';

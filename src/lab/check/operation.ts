@@ -4,7 +4,7 @@
  * Times decide the order of events. Only events with equal times keep the order of their lines. So
  * the lines of several recorders may be put together in any order.
  */
-import { anyList, checkOption } from '../../options/options.js';
+import { anyList, checkOption } from '../../base/options/options.js';
 import { firstDifference } from '../text/typography.js';
 import {
   checkedEvent,

@@ -5,7 +5,7 @@
  * A configuration is the placed operations and the state after them. The search leaves a dead end,
  * and does not enter it again. The space says which operations may be placed next.
  */
-import type { Clock } from '../../time/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 
 /** What is searched. Operations are numbers from 0: first the required ones, by invocation. */
 export interface SearchSpace {

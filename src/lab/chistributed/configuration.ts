@@ -1,7 +1,7 @@
 /** The configuration of chistributed: which nodes there are. */
 import { readFile, stat } from 'node:fs/promises';
 import { parse, YAMLParseError } from 'yaml';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import { decodeText, TextError } from '../text/line-reader.js';
 import { lookalikeIn } from '../text/typography.js';
 

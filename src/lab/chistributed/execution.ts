@@ -2,7 +2,7 @@
  * Executes a line: finds the command, reads its options, acts, and reports what fails. A line that
  * fails never ends the run.
  */
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import { lookalikeIn } from '../text/typography.js';
 import { type Command, commands, refusedCommands } from './commands/commands.js';
 import { parseOptions, usageLines } from './commands/options.js';

@@ -9,7 +9,7 @@
  *
  * Sequences of `either` may hold further blocks; a block of any order holds lines only.
  */
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 
 /**
  * What may come next; `undefined` is the end. A plain line is a block of one line in any order.

@@ -1,5 +1,5 @@
 /** Where the lines of a run go. Colours on a terminal only. */
-import type { Clock } from '../../time/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import { type Mistake, mistakesMax } from './mistake.js';
 
 /** A place for text. `process.stdout` is one. */

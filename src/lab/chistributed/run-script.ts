@@ -1,7 +1,7 @@
 /** The front door: runs a `.chi` script on a cluster of its own. */
 import { setImmediate } from 'node:timers/promises';
-import { isRaftError } from '../../errors.js';
-import { checkOption, decimal, invalidOption } from '../../options/options.js';
+import { isRaftError } from '../../base/errors.js';
+import { checkOption, decimal, invalidOption } from '../../base/options/options.js';
 import { type Completion, completeLine } from './completion.js';
 import { type ConfigurationSource, readNodes } from './configuration.js';
 import { execute } from './execution.js';

@@ -1,7 +1,7 @@
 /** One run of a script: the nodes as the script knows them, and what its commands share. */
 
-import { RaftError } from '../../errors.js';
-import { sleep } from '../../time/clock.js';
+import { RaftError } from '../../base/errors.js';
+import { sleep } from '../../base/time/clock.js';
 import type { InForce } from '../faults/nemesis.js';
 import type { ParsedOptions } from './commands/options.js';
 import { ScriptRequests } from './commands/requests.js';

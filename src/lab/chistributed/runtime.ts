@@ -1,6 +1,7 @@
 /** Where the nodes of a script live: on threads, or simulated under virtual time. */
+
+import type { Clock } from '../../base/time/clock.js';
 import type { LogTail } from '../../status/status.js';
-import type { Clock } from '../../time/clock.js';
 import type { ClusterMethods } from '../faults/nemesis.js';
 import type { Printer } from './printer.js';
 import type { JsonValue } from './python.js';

@@ -2,7 +2,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import { decodeText, TextError } from '../text/line-reader.js';
 import { splitWords, withoutQuotes } from './line.js';
 

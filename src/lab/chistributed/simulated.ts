@@ -6,7 +6,7 @@
  * waited for, it gets a turn of the event loop before the cluster goes on. So the output depends on
  * the script and the seed only.
  */
-import type { Clock, Timer } from '../../time/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import { VirtualTime } from '../sim/virtual-time.js';
 import { logEvent } from './event-log.js';
 import { ObservedCluster } from './observed-cluster.js';

@@ -1,6 +1,6 @@
 /** Finds the nodes of a script that has no configuration. */
 import { dirname } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import { commands } from './commands/commands.js';
 import { parseOptions } from './commands/options.js';
 import { readLine } from './line.js';

@@ -1,8 +1,8 @@
 /** Scripts on threads: a cluster in this process, by the clock of the machine. */
 
+import { systemClock } from '../../base/time/clock.js';
 import { createCluster } from '../../cluster/create-cluster.js';
 import { resolveOptions } from '../../cluster/options.js';
-import { systemClock } from '../../time/clock.js';
 import { logEvent } from './event-log.js';
 import type { Printer } from './printer.js';
 import type { OpenCluster, Runtime } from './runtime.js';

@@ -11,8 +11,8 @@ import type {
   Store,
   WriteOptions,
 } from '../../api/store.js';
-import { isRaftError, RaftError } from '../../errors.js';
-import type { Clock } from '../../time/clock.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import type { Clock } from '../../base/time/clock.js';
 import { keyUsed, precondition } from '../check/event.js';
 import { isRead, type SeenEntry } from '../check/fields.js';
 import type { Json } from '../check/json.js';

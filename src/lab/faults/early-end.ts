@@ -1,6 +1,6 @@
 /** Ways in which a program ends its own call early: it throws, it aborts, or it has little time. */
-import { RaftError } from '../../errors.js';
-import type { Prng } from '../../prng.js';
+import { RaftError } from '../../base/errors.js';
+import type { Prng } from '../../base/prng.js';
 import type { OperationName } from '../check/event.js';
 
 /**

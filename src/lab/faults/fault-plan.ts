@@ -1,10 +1,10 @@
 /** A plan of faults for a live cluster, drawn from one seed. */
 
+import { invalidOption } from '../../base/options/options.js';
+import { Prng } from '../../base/prng.js';
 import { votersMax } from '../../cluster/membership/plan.js';
 import { cutLinks } from '../../network/partition.js';
 import { resolve } from '../../network/selector.js';
-import { invalidOption } from '../../options/options.js';
-import { Prng } from '../../prng.js';
 import { minorityOf } from '../../raft/quorum.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { FaultSpec, PlannedFault } from './fault.js';

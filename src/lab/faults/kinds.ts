@@ -1,8 +1,9 @@
 /** How bad a fault is: the plans for threads and the swarm of the simulator draw from these. */
+
+import type { Prng } from '../../base/prng.js';
 import type { PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
 import type { SelectorRole } from '../../network/selector.js';
-import type { Prng } from '../../prng.js';
 import type { FaultSpec } from './fault.js';
 
 export const shapes: readonly PartitionShape[] = [

@@ -1,14 +1,14 @@
 /** Carries out a plan of faults on a cluster, and takes every one of them back. */
 
-import { isRaftError, RaftError } from '../../errors.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import type { Prng } from '../../base/prng.js';
+import { type Clock, sleep } from '../../base/time/clock.js';
 import type { PartitionOptions, ReleaseOptions } from '../../network/installed.js';
 import type { Link } from '../../network/link.js';
 import { cutLinks, type PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
 import { resolve, type SelectorContext } from '../../network/selector.js';
-import type { Prng } from '../../prng.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import { type Clock, sleep } from '../../time/clock.js';
 import type { ChangeFault } from './change.js';
 import { isSimulated, type PlannedFault, type SimulatedFault } from './fault.js';
 import { faultSentence, linksOf, type Victims } from './sentence.js';

@@ -1,9 +1,9 @@
 /** Runs the processes of a workload against stores, and records what they asked and were told. */
 
 import type { Store } from '../../api/store.js';
-import { Prng } from '../../prng.js';
-import { type Clock, sleep } from '../../time/clock.js';
-import { onAbort } from '../../time/on-abort.js';
+import { Prng } from '../../base/prng.js';
+import { type Clock, sleep } from '../../base/time/clock.js';
+import { onAbort } from '../../base/time/on-abort.js';
 import type { HistoryEvent } from '../check/event.js';
 import { Caller } from './call.js';
 import type { Answer } from './request.js';

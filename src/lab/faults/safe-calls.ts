@@ -2,7 +2,7 @@
  * The calls that make a program safe: writes with idempotency keys and fences, conditions, changes
  * of TTLs, and transactions with ranges. The nemesis and the swarm draw them from here.
  */
-import type { Prng } from '../../prng.js';
+import type { Prng } from '../../base/prng.js';
 import type { SeenRange, SeenStep } from '../check/fields.js';
 import type { Request } from './request.js';
 

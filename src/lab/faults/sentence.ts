@@ -2,7 +2,7 @@
  * A fault as a sentence about the cluster: `n1 is cut off from n2`, `the disk of n2 is full`.
  * People read it on the pages, in `balsa top`, and in the list of faults beside a history.
  */
-import { assertNever } from '../../errors.js';
+import { assertNever } from '../../base/errors.js';
 import { covers } from '../../network/coverage.js';
 import type { Link } from '../../network/link.js';
 import { checkLink, type LinkOptions } from '../../network/rule.js';

@@ -4,7 +4,7 @@
  * Its operation stays open in the history until then. It ends as `ok` with its revision, or as
  * `fail`. So the check judges the claim of `settle()` as it judges any answer.
  */
-import { isRaftError, type RaftError, type Settled } from '../../errors.js';
+import { isRaftError, type RaftError, type Settled } from '../../base/errors.js';
 import type { Answer, Request } from './request.js';
 
 /** After these, another try cannot find out more. */

@@ -5,7 +5,7 @@
  * is a cas from all accounts to all accounts. So if an append is lost or doubled, or money appears
  * or disappears, the history is not linearizable.
  */
-import type { Prng } from '../../prng.js';
+import type { Prng } from '../../base/prng.js';
 import type { Json } from '../check/json.js';
 import { drawEarlyEnd, type EarlyEnd } from './early-end.js';
 import type { Answer, Request } from './request.js';

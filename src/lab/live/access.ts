@@ -1,6 +1,6 @@
 /** Which orders a page may give. Changes of the data do not bring the faults with them. */
-import { RaftError } from '../../errors.js';
-import { type Option, oneOf } from '../../options/options.js';
+import { RaftError } from '../../base/errors.js';
+import { type Option, oneOf } from '../../base/options/options.js';
 import type { Order, StoreOrder } from '../recording/live.js';
 import type { Access } from '../recording/store-view.js';
 import { isWrite } from './console.js';

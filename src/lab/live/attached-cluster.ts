@@ -4,7 +4,9 @@
  */
 
 import type { BalsaStore } from '../../api/balsa-store.js';
-import { isRaftError, RaftError } from '../../errors.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import { sleep, systemClock } from '../../base/time/clock.js';
+import type { WaitOptions } from '../../base/time/waiting.js';
 import {
   type ChangeOrder,
   type ChangeOutcome,
@@ -24,8 +26,6 @@ import type { ClusterEvent } from '../../status/event.js';
 import type { SeenMessage } from '../../status/network-status.js';
 import { clusterStatusOf } from '../../status/reading.js';
 import type { LinkTraffic, LogTail, NodeStatus, Reports } from '../../status/status.js';
-import { sleep, systemClock } from '../../time/clock.js';
-import type { WaitOptions } from '../../time/waiting.js';
 import type { LiveCluster, LiveFault, LiveStore, OrderLimit, SeenStatus } from './live-cluster.js';
 
 /** A connection to the process that runs the cluster. */

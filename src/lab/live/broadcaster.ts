@@ -4,7 +4,7 @@
  * Who comes gets all that is remembered, and then what is new. When the last viewer has gone, the
  * recording goes on for a moment, because a page may only be loaded again.
  */
-import { systemClock, type Timer } from '../../time/clock.js';
+import { systemClock, type Timer } from '../../base/time/clock.js';
 import type { RecordedEvent } from '../recording/recording.js';
 import { Projector } from '../recording/scene.js';
 import type { SeenCluster } from './live-cluster.js';

@@ -3,9 +3,9 @@
  * memory are not on it.
  */
 import { tracingChannel } from 'node:diagnostics_channel';
-import { isRaftError } from '../../errors.js';
-import { describe } from '../../options/options.js';
-import { systemClock } from '../../time/clock.js';
+import { isRaftError } from '../../base/errors.js';
+import { describe } from '../../base/options/options.js';
+import { systemClock } from '../../base/time/clock.js';
 import type { CallEvent, LoadEvent } from '../recording/recording.js';
 
 /** What the channel tells of a call. The same object comes at its beginning and at its end. */

@@ -4,7 +4,7 @@
  */
 
 import type { Store } from '../../api/store.js';
-import { calendarMs, systemClock } from '../../time/clock.js';
+import { calendarMs, systemClock } from '../../base/time/clock.js';
 import type { HistoryEvent } from '../check/event.js';
 import { checkHistory, type KeyResult } from '../check/history-check.js';
 import { fullLabelOf } from '../check/label.js';

@@ -6,9 +6,9 @@
  * Keys that begin in the same way are written with a star: `keys user/*`.
  */
 
-import { orNothing, RaftError } from '../../errors.js';
-import { describe } from '../../options/options.js';
-import { jsonText } from '../../print/json-text.js';
+import { orNothing, RaftError } from '../../base/errors.js';
+import { describe } from '../../base/options/options.js';
+import { jsonText } from '../../base/print/json-text.js';
 import type { LiveStore } from './live-cluster.js';
 
 /** What a watch has seen. `change` is `x = 1` or `x was deleted`. */

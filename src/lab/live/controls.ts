@@ -3,9 +3,9 @@
  * back when nobody looks any longer: a program must not suffer from a page that was closed.
  */
 
-import { assertNever, RaftError } from '../../errors.js';
+import { assertNever, RaftError } from '../../base/errors.js';
+import { allSettled } from '../../base/runtime/promises.js';
 import type { LinkOptions } from '../../network/rule.js';
-import { allSettled } from '../../runtime/promises.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { Order, OrderResult } from '../recording/live.js';
 import type { Access } from '../recording/store-view.js';

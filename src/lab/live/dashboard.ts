@@ -1,5 +1,5 @@
 /** The live page of a cluster: its recording, and its data, and controls for faults. */
-import type { Cluster } from '../../cluster/cluster.js';
+
 import {
   checkOptions,
   flag,
@@ -8,7 +8,8 @@ import {
   type Option,
   type OptionTable,
   whole,
-} from '../../options/options.js';
+} from '../../base/options/options.js';
+import type { Cluster } from '../../cluster/cluster.js';
 import type { Json } from '../check/json.js';
 import { webPage } from '../check/page/web-page.js';
 import type { PageData } from '../recording/live.js';

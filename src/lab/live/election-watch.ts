@@ -1,5 +1,5 @@
 /** Asks the nodes for their election timers and refused votes: in slow motion, and after a campaign. */
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import type { NodeStatus, Reports } from '../../status/status.js';
 import type { RecordedEvent, TimerEvent } from '../recording/recording.js';
 import { refusalEvents } from '../recording/refusals.js';

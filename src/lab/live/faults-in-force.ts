@@ -1,6 +1,6 @@
 /** Everything that is wrong with a live cluster now, as sentences about it. */
 
-import { assertNever } from '../../errors.js';
+import { assertNever } from '../../base/errors.js';
 import type { Link } from '../../network/link.js';
 import type { Rule } from '../../network/rule.js';
 import type { FaultEffect } from '../../status/network-status.js';

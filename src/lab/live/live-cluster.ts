@@ -3,6 +3,7 @@
  * and `attached-cluster.ts` gives it for one in another process.
  */
 import type { BalsaStore } from '../../api/balsa-store.js';
+import type { WaitOptions } from '../../base/time/waiting.js';
 import type { Cluster } from '../../cluster/cluster.js';
 import type { Fault } from '../../cluster/faults/network-faults.js';
 import type { PartitionShape } from '../../network/partition.js';
@@ -10,7 +11,6 @@ import type { LinkOptions } from '../../network/rule.js';
 import type { Presence } from '../../sharing/socket/presence.js';
 import type { ClusterStatus, NodeStatus, ReportQuery, Reports } from '../../status/status.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
-import type { WaitOptions } from '../../time/waiting.js';
 
 type Soon<T> = T | Promise<T>;
 

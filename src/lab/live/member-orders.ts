@@ -1,5 +1,5 @@
 /** Carries out the orders that change the members. Unlike faults, they are never taken back. */
-import { assertNever, isRaftError, RaftError } from '../../errors.js';
+import { assertNever, isRaftError, RaftError } from '../../base/errors.js';
 import type { Order } from '../recording/live.js';
 import type { LiveCluster } from './live-cluster.js';
 

@@ -1,6 +1,6 @@
 /** A message between two nodes in a few words. */
 
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import type { SeenMessage } from '../../status/network-status.js';
 import type { MessageEvent } from '../recording/recording.js';
 

@@ -1,6 +1,5 @@
 /** Checks what a person asks of a live cluster (`recording/live.ts`): it comes from outside. */
 
-import { nameOption } from '../../feature/arguments.js';
 import {
   checkOption,
   checkOptions,
@@ -12,8 +11,9 @@ import {
   optional,
   text,
   whole,
-} from '../../options/options.js';
-import { anyStateOption, idOption } from '../../queue/options.js';
+} from '../../base/options/options.js';
+import { anyStateOption, idOption } from '../../features/queue/options.js';
+import { nameOption } from '../../features/shared/arguments.js';
 import type { Order } from '../recording/live.js';
 
 type Named<Name, One = Order> = One extends Order

@@ -10,11 +10,11 @@
  * Nothing of this exists while nobody records.
  */
 import { setMaxListeners } from 'node:events';
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
+import { systemClock, type Timer } from '../../base/time/clock.js';
 import type { ClusterEvent } from '../../status/event.js';
 import type { SeenMessage } from '../../status/network-status.js';
 import type { NodeStatus } from '../../status/status.js';
-import { systemClock, type Timer } from '../../time/clock.js';
 import { membersEvent } from '../recording/members.js';
 import type {
   ElectionEvent,

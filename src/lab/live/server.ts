@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import type { OrderResult } from '../recording/live.js';
 import type { Viewer } from './broadcaster.js';
 import { type Denial, Gate } from './gate.js';

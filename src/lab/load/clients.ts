@@ -4,9 +4,9 @@
  */
 import type { WorkerOptions } from 'node:worker_threads';
 import { Piscina } from 'piscina';
+import { Prng } from '../../base/prng.js';
 import { builtFile, poolOptions } from '../../built-file.js';
 import type { Cluster } from '../../cluster/cluster.js';
-import { Prng } from '../../prng.js';
 import type { LoadReport, LoadSize, LoadTarget } from './load.js';
 import { type LoadSpec, type LoadTask, runLoadSpec, type VirtualLoad } from './load-task.js';
 

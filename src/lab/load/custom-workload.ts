@@ -1,9 +1,9 @@
 /** A user's workload: a module whose default export makes one call. */
 import type { ReadOptions } from '../../api/store.js';
+import type { Prng } from '../../base/prng.js';
+import { isThenable } from '../../base/runtime/promises.js';
+import { nextTurn } from '../../base/time/clock.js';
 import { bindMethods } from '../../client/bound-methods.js';
-import type { Prng } from '../../prng.js';
-import { isThenable } from '../../runtime/promises.js';
-import { nextTurn } from '../../time/clock.js';
 import type { CustomCall, LoadTarget } from './load.js';
 import { aliasMachine } from './machine-alias.js';
 

@@ -1,10 +1,10 @@
 /** Kills the leader of a cluster that is under load, and times the failover. */
 
+import { RaftError } from '../../base/errors.js';
+import { systemClock } from '../../base/time/clock.js';
 import type { Cluster } from '../../cluster/cluster.js';
-import { RaftError } from '../../errors.js';
 import type { NodeId } from '../../raft/index.js';
 import type { NodeStatus } from '../../status/status.js';
-import { systemClock } from '../../time/clock.js';
 import type { SteadyLoad } from './steady-load.js';
 
 /** The end of one leader. Times are in ms since its thread was told to end. */

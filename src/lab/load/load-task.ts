@@ -1,6 +1,7 @@
 /** A load as plain data, which any thread can run. */
+
+import { Prng } from '../../base/prng.js';
 import { type ClientPort, openClient } from '../../client/port.js';
-import { Prng } from '../../prng.js';
 import { type CustomWorkload, customCallOf, importWorkload } from './custom-workload.js';
 import {
   type LoadOptions,

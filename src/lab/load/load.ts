@@ -15,7 +15,7 @@
  */
 
 import type { ReadOptions, SetResult, Store } from '../../api/store.js';
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import {
   checkOptions,
   decimal,
@@ -23,9 +23,9 @@ import {
   optional,
   text,
   whole,
-} from '../../options/options.js';
-import type { Prng } from '../../prng.js';
-import { type Clock, systemClock, type Timer } from '../../time/clock.js';
+} from '../../base/options/options.js';
+import type { Prng } from '../../base/prng.js';
+import { type Clock, systemClock, type Timer } from '../../base/time/clock.js';
 import { type WriteGap, WriteGaps } from './downtime.js';
 import { addLatencies, countLatency, emptyLatencies, type LatencyCounts } from './latency.js';
 import { acknowledge, emptyLedger, type LoadLedger, stampBytes, writeStamp } from './ledger.js';

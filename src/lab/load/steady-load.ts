@@ -4,7 +4,7 @@
  * It tells when writes are acknowledged again after a fault, and what they take in each stage of a
  * measurement. Every key is written in turn, so a write that gets lost is not soon overwritten.
  */
-import { systemClock } from '../../time/clock.js';
+import { systemClock } from '../../base/time/clock.js';
 import { countLatency, emptyLatencies, type LatencyMicros, summarizeLatencies } from './latency.js';
 import { type LoadOptions, type LoadReport, runLoad } from './load.js';
 

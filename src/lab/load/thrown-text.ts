@@ -1,5 +1,5 @@
 /** Whatever a custom call has thrown, as text. */
-import { describe } from '../../options/options.js';
+import { describe } from '../../base/options/options.js';
 
 export function thrownText(thrown: unknown): string {
   return thrown instanceof Error ? String(thrown) : describe(thrown);

@@ -1,7 +1,8 @@
 /** Whether a cluster has kept its word: every acknowledged write is there, all nodes agree. */
+
+import { isRaftError } from '../../base/errors.js';
+import { untilAborted } from '../../base/time/call-deadline.js';
 import type { Cluster } from '../../cluster/cluster.js';
-import { isRaftError } from '../../errors.js';
-import { untilAborted } from '../../time/call-deadline.js';
 import { type LoadLedger, type Verification, verifyLoad } from './ledger.js';
 
 export interface LoadVerdict extends Omit<Verification, 'samples'> {

@@ -1,5 +1,5 @@
 /** Measures windows of load, and what they cost the process. */
-import { type Clock, systemClock } from '../../time/clock.js';
+import { type Clock, systemClock } from '../../base/time/clock.js';
 import type { Clients } from './clients.js';
 import { type Downtime, downtimeOf } from './downtime.js';
 import { type LatencyCounts, type LatencyMicros, summarizeLatencies } from './latency.js';

@@ -1,5 +1,5 @@
 /** Keys of which a few are hot: key k is drawn in proportion to 1 / (k + 1) ^ exponent. */
-import type { Prng } from '../../prng.js';
+import type { Prng } from '../../base/prng.js';
 
 /** Returns what draws a key, from 0 to `keys` - 1. */
 export function zipfKeys(keys: number, exponent: number, prng: Prng): () => number {

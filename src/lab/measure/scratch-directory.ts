@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 
 /** Threads that are being ended may still make a file while the directory is removed. */
 const removal = { recursive: true, force: true, maxRetries: 10, retryDelay: 20 } as const;

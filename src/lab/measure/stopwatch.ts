@@ -1,5 +1,5 @@
 /** Measures what something takes, and lets time pass. */
-import { sleep, systemClock } from '../../time/clock.js';
+import { sleep, systemClock } from '../../base/time/clock.js';
 
 /** In ms: time, and CPU time of the whole process. */
 export interface Elapsed {

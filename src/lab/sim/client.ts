@@ -1,12 +1,12 @@
 /** A client of the simulator: the real one of the store, under virtual time. */
 
 import type { ActorId } from '../../actor/space.js';
+import type { MemberTable } from '../../base/memory/member-table.js';
+import type { Prng } from '../../base/prng.js';
+import type { Clock, Timer, TimerOptions } from '../../base/time/clock.js';
 import { EmbeddedClient } from '../../client/embedded-client.js';
 import type { ClientOptions } from '../../client/options.js';
-import type { MemberTable } from '../../memory/member-table.js';
-import type { Prng } from '../../prng.js';
-import type { MemorySource } from '../../store/reader.js';
-import type { Clock, Timer, TimerOptions } from '../../time/clock.js';
+import type { MemorySource } from '../../state-machine/reader.js';
 import { boundsOf } from './bounds.js';
 import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';

@@ -4,11 +4,11 @@
  */
 
 import type { CallOptions, ReadOptions, SetResult, Value } from '../../api/store.js';
+import type { Prng } from '../../base/prng.js';
 import type { Client } from '../../client/client.js';
 import type { Installed, PartitionOptions } from '../../network/installed.js';
 import { cutLinks, type PartitionShape } from '../../network/partition.js';
 import type { LinkOptions } from '../../network/rule.js';
-import type { Prng } from '../../prng.js';
 import { type MessageRecord, recordOf } from '../../replica/records/message-record.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { ChangeFault } from '../faults/change.js';

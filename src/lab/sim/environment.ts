@@ -1,5 +1,5 @@
 /** What simulated nodes and clients share. `World` provides it. */
-import type { Prng } from '../../prng.js';
+import type { Prng } from '../../base/prng.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import type { ProcessHost } from './process-host.js';
 import type { Scenario } from './scenario.js';

@@ -4,17 +4,17 @@
  */
 
 import type { ActorId, Space } from '../../actor/space.js';
-import type { MemberRow, MemberTable } from '../../memory/member-table.js';
-import type { Prng } from '../../prng.js';
+import type { MemberRow, MemberTable } from '../../base/memory/member-table.js';
+import type { Prng } from '../../base/prng.js';
+import type { Timer } from '../../base/time/clock.js';
 import type { RaftMembership } from '../../raft/index.js';
 import { type BootedReplica, bootReplica, type ReplicaRecord } from '../../replica/boot.js';
 import type { DigestReport } from '../../replica/corruption/digest-tally.js';
 import { isStorageFailure } from '../../replica/node/node-storage.js';
 import { Timekeeper } from '../../replica/node/timekeeper.js';
+import { MachineHost } from '../../state-machine/machine-host.js';
+import { reserveStoreMemory } from '../../state-machine/memory/memory.js';
 import type { Storage } from '../../storage/storage.js';
-import { MachineHost } from '../../store/machine-host.js';
-import { reserveStoreMemory } from '../../store/memory/memory.js';
-import type { Timer } from '../../time/clock.js';
 import type { Disk } from './disk/disk.js';
 import type { SimEnvironment } from './environment.js';
 import { Inbox, type SimFrame } from './inbox.js';

@@ -9,7 +9,7 @@
 import type { Lane } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
-import { createMemberTable } from '../../memory/member-table.js';
+import { createMemberTable } from '../../base/memory/member-table.js';
 import { type BootedReplica, bootReplica } from '../../replica/boot.js';
 import type { Channel, Exchange } from '../../replica/channel.js';
 import {

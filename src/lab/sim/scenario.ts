@@ -5,7 +5,7 @@
 
 import type { Consistency } from '../../protocol/frames.js';
 import type { ReplicaRecord, StoreOptions } from '../../replica/boot.js';
-import { snapshotBytesFor, withReserve } from '../../store/capacity.js';
+import { snapshotBytesFor, withReserve } from '../../state-machine/capacity.js';
 import type { OperationName } from '../check/event.js';
 import type { EarlyEnd } from '../faults/early-end.js';
 import type { PlannedFault } from '../faults/fault.js';

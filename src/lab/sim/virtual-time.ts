@@ -4,8 +4,8 @@
  * Timers that are due at the same moment run in the order in which they were set. The simulator has
  * no other clock.
  */
-import { type Clock, nextTick, type Timer } from '../../time/clock.js';
-import { DueHeap } from '../../time/due-heap.js';
+import { type Clock, nextTick, type Timer } from '../../base/time/clock.js';
+import { DueHeap } from '../../base/time/due-heap.js';
 
 class Appointment implements Disposable {
   readonly dueMs: number;

@@ -6,9 +6,9 @@
  * other work of the thread can come in between.
  */
 
+import type { MemberRow, MemberTable } from '../../base/memory/member-table.js';
+import { Prng } from '../../base/prng.js';
 import type { ReportedMembership } from '../../cluster/membership/member-list.js';
-import type { MemberRow, MemberTable } from '../../memory/member-table.js';
-import { Prng } from '../../prng.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 import type { MemberChange } from '../../raft/index.js';
 import { type DigestReport, DigestTally } from '../../replica/corruption/digest-tally.js';

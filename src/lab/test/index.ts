@@ -1,5 +1,5 @@
 /** `balsa/test`: test your own code under faults. */
-import '../../runtime/disposal.js';
+import '../../base/runtime/disposal.js';
 
 export type { FaultName } from './faults/names.js';
 export type { SimulateOptions } from './options.js';

@@ -1,11 +1,12 @@
 /** The methods of `SimCluster` that change the members. They call the coordinator of `Cluster`. */
+
+import { checkOptions, flag } from '../../base/options/options.js';
+import { sleep } from '../../base/time/clock.js';
 import type { FaultResolver } from '../../cluster/faults/fault-resolver.js';
 import { MemberChanges } from '../../cluster/membership/member-changes.js';
 import { MemberList } from '../../cluster/membership/member-list.js';
 import { newNodeName } from '../../cluster/membership/options.js';
 import type { Selector } from '../../network/selector.js';
-import { checkOptions, flag } from '../../options/options.js';
-import { sleep } from '../../time/clock.js';
 import { ProgramThread } from '../sim/coordinator/program-thread.js';
 import { SimulatedHost } from '../sim/coordinator/simulated-host.js';
 import type { TestBed } from './test-bed.js';

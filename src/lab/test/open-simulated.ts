@@ -1,7 +1,8 @@
 /** What `openStore`, `createCluster` and `connect` give to simulated code. */
+
+import { checkOption, flag, invalidOption, type Option } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
 import { clusterOptions } from '../../cluster/options.js';
-import { checkOption, flag, invalidOption, type Option } from '../../options/options.js';
 import { notedStore } from './calls/noted-store.js';
 import type { TestBed } from './test-bed.js';
 import type { SimThread } from './thread.js';

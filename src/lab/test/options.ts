@@ -1,6 +1,5 @@
 /** The options of `simulate`: their documentation, their defaults and their ranges. */
 import { type CodecName, codecOption } from '../../api/codec.js';
-import { clusterOptions, clusterSeed, clusterSize } from '../../cluster/options.js';
 import {
   abortSignal,
   checkOption,
@@ -13,7 +12,8 @@ import {
   optional,
   text,
   whole,
-} from '../../options/options.js';
+} from '../../base/options/options.js';
+import { clusterOptions, clusterSeed, clusterSize } from '../../cluster/options.js';
 import {
   type FaultGroup,
   type FaultName,

@@ -5,7 +5,7 @@
  * Each question wakes the nodes. So while no fault happens, the questions get rarer, and a client
  * can wait for days in a few steps. Every fault brings them back to their usual pace.
  */
-import type { Clock, Timer } from '../../time/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 
 interface Poll {
   readonly usualMs: number;

@@ -1,7 +1,7 @@
 /** Runs the function of a simulation once, and says how it ended. */
 
-import { RaftError } from '../../errors.js';
-import { nextTurn, systemClock } from '../../time/clock.js';
+import { RaftError } from '../../base/errors.js';
+import { nextTurn, systemClock } from '../../base/time/clock.js';
 import type { Recording } from '../recording/recording.js';
 import { inside } from './ambient/ambient.js';
 import type { BegunCall, EndedCall } from './calls/call.js';

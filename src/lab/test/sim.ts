@@ -1,5 +1,5 @@
 /** What the function of a simulation is given. */
-import type { Client } from '../../client/client.js';
+
 import {
   callback,
   checkOption,
@@ -9,8 +9,9 @@ import {
   type OptionTable,
   optional,
   text,
-} from '../../options/options.js';
-import { isThenable } from '../../runtime/promises.js';
+} from '../../base/options/options.js';
+import { isThenable } from '../../base/runtime/promises.js';
+import type { Client } from '../../client/client.js';
 import { inside } from './ambient/ambient.js';
 import { notedStore } from './calls/noted-store.js';
 import { ClientFaults } from './faults/client-faults.js';

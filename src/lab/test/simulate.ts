@@ -1,10 +1,10 @@
 /** Runs a program's own code on a simulated cluster, once for each seed. */
-import { isRaftError } from '../../errors.js';
-import { callback, checkOption, invalidOption } from '../../options/options.js';
+import { isRaftError } from '../../base/errors.js';
+import { callback, checkOption, invalidOption } from '../../base/options/options.js';
+import { assertNodeJs } from '../../base/runtime/engine.js';
+import { untilAborted } from '../../base/time/call-deadline.js';
+import { mainProcess } from '../../base/time/clock.js';
 import { loadMachineMaker } from '../../replica/node/machine-module.js';
-import { assertNodeJs } from '../../runtime/engine.js';
-import { untilAborted } from '../../time/call-deadline.js';
-import { mainProcess } from '../../time/clock.js';
 import { installAmbient } from './ambient/ambient.js';
 import { current } from './ambient/context.js';
 import { assertTimersAreVirtual } from './ambient/self-check.js';

@@ -1,8 +1,8 @@
 /** The error of a seed that has failed. */
 
 import { stripVTControlCharacters } from 'node:util';
-import { isRaftError, packError, RaftError } from '../../errors.js';
-import { describe } from '../../options/options.js';
+import { isRaftError, packError, RaftError } from '../../base/errors.js';
+import { describe } from '../../base/options/options.js';
 import { type BegunCall, placedText } from './calls/call.js';
 import { framesText, userFramesOf } from './calls/call-site.js';
 

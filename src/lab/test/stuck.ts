@@ -1,7 +1,7 @@
 /** Finds out that a program will never end, and says what it waits for. */
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import { ownerOf } from '../../protocol/frames.js';
-import { isTicket } from '../../store/leases/lease-row.js';
+import { isTicket } from '../../state-machine/leases/lease-row.js';
 import { type BegunCall, featureOf, placedText } from './calls/call.js';
 import { roundedText } from './faults/fault-log.js';
 import type { TestBed } from './test-bed.js';

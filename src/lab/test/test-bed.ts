@@ -1,13 +1,14 @@
 /** The simulated cluster of one seed, with the threads of the program and what happened to them. */
+
+import { RaftError } from '../../base/errors.js';
+import { checkOption, describe, invalidValue, type Option } from '../../base/options/options.js';
+import { Prng } from '../../base/prng.js';
 import { clientIdOption } from '../../client/client-name.js';
-import { RaftError } from '../../errors.js';
 import { isRole } from '../../network/selector.js';
-import { checkOption, describe, invalidValue, type Option } from '../../options/options.js';
-import { Prng } from '../../prng.js';
 import { batchField } from '../../protocol/command.js';
 import { clientFrame } from '../../protocol/frames.js';
 import type { BootedReplica } from '../../replica/boot.js';
-import { StoreReader } from '../../store/reader.js';
+import { StoreReader } from '../../state-machine/reader.js';
 import { leaderOf } from '../sim/checks/agreement.js';
 import type { SimClient, SimClientOptions } from '../sim/client.js';
 import { SimulatedCluster } from '../sim/cluster.js';

@@ -1,4 +1,6 @@
 /** A live cluster for one test. */
+
+import { checkOption, invalidOption, type Option, text } from '../../base/options/options.js';
 import type { Client } from '../../client/client.js';
 import { connect } from '../../client/open-clusters.js';
 import { Cluster } from '../../cluster/cluster.js';
@@ -6,7 +8,6 @@ import { copyClusterOptions } from '../../cluster/create-cluster.js';
 import { openWith } from '../../cluster/opening.js';
 import type { ClusterOptions } from '../../cluster/options.js';
 import { openAfterCommands, refuseShared } from '../../cluster/other-processes.js';
-import { checkOption, invalidOption, type Option, text } from '../../options/options.js';
 
 /** Registers a function that a test runner calls at the end of the test. */
 export type Teardown = (close: () => Promise<void>) => unknown;

@@ -2,10 +2,11 @@
  * One thread of the program under test: a simulated client, and the surroundings of the code that
  * uses it. While it is paused, its timers, its answers and its unsent calls wait.
  */
+
+import type { Prng } from '../../base/prng.js';
+import type { Feature, FeatureObserver } from '../../base/runtime/simulated.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
-import type { Prng } from '../../prng.js';
 import { clientFrame } from '../../protocol/frames.js';
-import type { Feature, FeatureObserver } from '../../runtime/simulated.js';
 import { SimClient, type SimClientOptions } from '../sim/client.js';
 import type { SimFrame } from '../sim/inbox.js';
 import type { End } from '../sim/wire.js';

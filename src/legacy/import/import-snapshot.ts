@@ -1,11 +1,11 @@
 /** The client's side of `importSnapshot`: sends a state through the log of a running cluster. */
 
 import { failureOf } from '../../api/write-outcome.js';
+import { RaftError } from '../../base/errors.js';
+import { limitClock } from '../../base/time/clock.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
-import { RaftError } from '../../errors.js';
 import { op } from '../../protocol/command.js';
 import { outcome } from '../../protocol/outcome.js';
-import { limitClock } from '../../time/clock.js';
 import { type ExportedState, payloadOf } from './payload.js';
 
 /** What was imported. */

@@ -1,21 +1,21 @@
 /**
- * Turns the state of an export into the payload that `store/commands/import-commands.ts` applies.
+ * Turns the state of an export into the payload that `state-machine/commands/import-commands.ts` applies.
  */
 
+import { calendarMs, nextTurn } from '../../base/time/clock.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { anyRevision, op } from '../../protocol/command.js';
 import { deadlineOf, firstDeadlineId } from '../../protocol/entry.js';
 import { EncodedValue } from '../../protocol/value.js';
-import { storeBounds } from '../../store/bounds.js';
-import { Contents } from '../../store/contents.js';
-import { isOfCommand, isRecordKey } from '../../store/keys/once-usage.js';
-import { valueBytesOf, valueStartOf } from '../../store/keys/version.js';
-import { MachineHost, type Machines } from '../../store/machine-host.js';
-import { Pages, reserveStoreMemory } from '../../store/memory/memory.js';
-import { storeLimitsOf } from '../../store/settings.js';
-import { snapshotReaderOf } from '../../store/snapshot/state-snapshot.js';
-import { StoreTime } from '../../store/store-time.js';
-import { calendarMs, nextTurn } from '../../time/clock.js';
+import { storeBounds } from '../../state-machine/bounds.js';
+import { Contents } from '../../state-machine/contents.js';
+import { isOfCommand, isRecordKey } from '../../state-machine/keys/once-usage.js';
+import { valueBytesOf, valueStartOf } from '../../state-machine/keys/version.js';
+import { MachineHost, type Machines } from '../../state-machine/machine-host.js';
+import { Pages, reserveStoreMemory } from '../../state-machine/memory/memory.js';
+import { storeLimitsOf } from '../../state-machine/settings.js';
+import { snapshotReaderOf } from '../../state-machine/snapshot/state-snapshot.js';
+import { StoreTime } from '../../state-machine/store-time.js';
 
 /** An export whose checksums are right. */
 export interface ExportedState {

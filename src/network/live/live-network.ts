@@ -13,7 +13,7 @@
  */
 import type { ActorId } from '../../actor/space.js';
 import type { Supervisor } from '../../actor/supervisor/supervisor.js';
-import { nextTick, systemClock } from '../../time/clock.js';
+import { nextTick, systemClock } from '../../base/time/clock.js';
 import { isDelivered, type ReleaseOptions } from '../installed.js';
 import { type CheckedFault, Installer } from '../installer.js';
 import { LocalRouter } from './local-router.js';

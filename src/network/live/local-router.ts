@@ -1,7 +1,7 @@
 /** A router in the supervisor's thread, which is the program's. */
 import { throwUncaught } from '../../actor/actor.js';
 import type { Loop } from '../../actor/loop.js';
-import { afterInput, type Cancel, systemClock } from '../../time/clock.js';
+import { afterInput, type Cancel, systemClock } from '../../base/time/clock.js';
 import type { Router, RouterHost, RouterState } from './router.js';
 
 /** A timer may be this late. So the event loop is polled for the last part of a delay. */

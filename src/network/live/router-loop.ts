@@ -4,7 +4,7 @@
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { type ActorId, Space, type SpaceBuffers, supervisorId } from '../../actor/space.js';
-import { adoptTime, monotonicMs } from '../../time/thread-time.js';
+import { adoptTime, monotonicMs } from '../../base/time/thread-time.js';
 import { type FrameReader, Router, type RouterMethod, type RouterState } from './router.js';
 
 /** The `workerData` of the thread. */

@@ -6,9 +6,9 @@
 import { MessageChannel, receiveMessageOnPort, type WorkerOptions } from 'node:worker_threads';
 import { throwUncaught } from '../../actor/actor.js';
 import { type StartedThread, startThread } from '../../actor/supervisor/thread-entry.js';
-import { RaftError } from '../../errors.js';
-import { exchangeFenced } from '../../memory/fences.js';
-import { timeToAdopt } from '../../time/thread-time.js';
+import { RaftError } from '../../base/errors.js';
+import { exchangeFenced } from '../../base/memory/fences.js';
+import { timeToAdopt } from '../../base/time/thread-time.js';
 import type { RouterHost, RouterOptions, RouterState } from './router.js';
 import { phase, type RouterCall, type RouterRecord, word } from './router-loop.js';
 

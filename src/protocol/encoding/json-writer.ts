@@ -5,7 +5,7 @@
  * `toJSON` has turned a Buffer into an array that takes eight times its size on the heap.
  */
 import * as types from 'node:util/types';
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import { bufferCopyOf } from '../bytes.js';
 import { writeWellFormed } from '../text.js';
 import { anyValueBytesMax, ByteWriter } from './byte-writer.js';

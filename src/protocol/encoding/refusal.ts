@@ -1,6 +1,6 @@
 /** The errors for a value that cannot be stored: it is too large, or a part of it is to blame. */
 import { isMap, isSet } from 'node:util/types';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 
 /** From an object to one of its parts. */
 export interface PathStep {

@@ -5,7 +5,7 @@
  */
 
 import * as types from 'node:util/types';
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import { keysOfArray } from './array-keys.js';
 import { levelsMax } from './byte-reader.js';
 import type { ByteWriter } from './byte-writer.js';

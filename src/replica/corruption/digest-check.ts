@@ -9,7 +9,7 @@
  * - the first entry of each interval, by the time in its batches.
  */
 import { pieceBytes } from '../../protocol/snapshot-format.js';
-import type { Work } from '../../store/work.js';
+import type { Work } from '../../state-machine/work.js';
 import type { ReplicaOptions } from '../parts.js';
 import { costOf, type Pace } from '../snapshots/pace.js';
 

@@ -8,8 +8,8 @@
 import { openSync, writeSync } from 'node:fs';
 import { access, constants, mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RaftError } from '../../errors.js';
-import { crc32 } from '../../runtime/builtins.js';
+import { RaftError } from '../../base/errors.js';
+import { crc32 } from '../../base/runtime/builtins.js';
 import { type BeginRecord, type InputRecord, inputLogFormat } from './input-log.js';
 
 const suffix = '.tape';

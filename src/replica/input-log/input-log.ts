@@ -16,7 +16,7 @@
 import type { Lane } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
-import type { Member } from '../../memory/member-table.js';
+import type { Member } from '../../base/memory/member-table.js';
 import type { Entry, HardState, NodeId } from '../../raft/index.js';
 import { loadSnapshot, type Storage, saveSnapshot } from '../../storage/storage.js';
 import type { BootedReplica, ReplicaRecord } from '../boot.js';

@@ -1,7 +1,7 @@
 /** Boots a replica whose input is logged, and writes the first record of that log. */
 
-import { RaftError } from '../../errors.js';
-import { systemClock } from '../../time/clock.js';
+import { RaftError } from '../../base/errors.js';
+import { systemClock } from '../../base/time/clock.js';
 import { type BootedReplica, bootReplica, type Incarnation, type ReplicaRecord } from '../boot.js';
 import { contentsOf, InputLog } from './input-log.js';
 import { inputLogName, openInputLogFile } from './input-log-file.js';

@@ -1,6 +1,6 @@
 /**
  * What a leader does for the time and the leases of its store. It writes its clock into every
- * batch, and so all nodes agree on when a lease or a key ends (`store/store-time.ts`).
+ * batch, and so all nodes agree on when a lease or a key ends (`state-machine/store-time.ts`).
  *
  *     it begins to lead                    its first batch has the run, the calendar and settings
  *     something ends while nobody writes   the leader proposes a batch without commands
@@ -16,8 +16,8 @@ import { op } from '../../protocol/command.js';
 import { overdueMs } from '../../protocol/entry.js';
 import { isPeerOwner, ownerOf, ownerState } from '../../protocol/frames.js';
 import { valueByteLength } from '../../protocol/value.js';
-import type { StoreSettings } from '../../store/settings.js';
-import type { StateMachine } from '../../store/state-machine.js';
+import type { StoreSettings } from '../../state-machine/settings.js';
+import type { StateMachine } from '../../state-machine/state-machine.js';
 import type { NodeBounds } from '../bounds.js';
 import type { NodeClock } from '../node-clock.js';
 import type { PeerOwners } from './peer-owners.js';

@@ -5,7 +5,7 @@
 import type { ActorId } from '../../actor/space.js';
 import { clientFrame, gatewayFrame, isPeerOwner, ownerOf } from '../../protocol/frames.js';
 import { type TicketState, type TicketUpdate, writeTicketUpdates } from '../../protocol/ticket.js';
-import type { TicketRow } from '../../store/leases/lease-row.js';
+import type { TicketRow } from '../../state-machine/leases/lease-row.js';
 import type { NodeBounds } from '../bounds.js';
 import type { Replies } from '../replies.js';
 

@@ -1,8 +1,8 @@
 /** Finds the leases that a leader ends because of a fault of their client (`actor/silences.ts`). */
 import type { ClientSilence } from '../../actor/silences.js';
 import { ownerName } from '../../protocol/frames.js';
-import type { LeaseRow } from '../../store/leases/lease-row.js';
-import type { LeaseTable } from '../../store/leases/lease-table.js';
+import type { LeaseRow } from '../../state-machine/leases/lease-row.js';
+import type { LeaseTable } from '../../state-machine/leases/lease-table.js';
 import { nodeBounds } from '../bounds.js';
 
 /** The leader waits so much longer than the holder, whose timer may be late. */

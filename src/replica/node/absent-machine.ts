@@ -4,7 +4,7 @@
  * It skips the commands of the machine. So a node that has one must never save its state
  * (`ReplicaLimits.isIncomplete`): the log keeps those commands for the real machine.
  */
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import type { Machine } from '../../protocol/custom-machine.js';
 
 const scheme = 'balsa-absent:';

@@ -10,10 +10,10 @@
 import * as fs from 'node:fs';
 // Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
 import { constants } from 'node:fs';
-import { crc32 } from '../../runtime/builtins.js';
-import { isNodeJs } from '../../runtime/engine.js';
-import { platform } from '../../runtime/platform.js';
-import { whenFreeSync } from '../../system/held-files.js';
+import { crc32 } from '../../base/runtime/builtins.js';
+import { isNodeJs } from '../../base/runtime/engine.js';
+import { platform } from '../../base/runtime/platform.js';
+import { whenFreeSync } from '../../base/system/held-files.js';
 
 const checksumBytes = 4;
 

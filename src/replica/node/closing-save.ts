@@ -2,7 +2,7 @@
  * How a node saves its state before it closes. The next incarnation reads a saved state, and has to
  * apply again what is only in the log.
  */
-import { nextTurn, sleep, systemClock } from '../../time/clock.js';
+import { nextTurn, sleep, systemClock } from '../../base/time/clock.js';
 import type { Replica } from '../replica.js';
 import { SavingLimit } from './saving-limit.js';
 

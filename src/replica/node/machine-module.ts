@@ -1,11 +1,11 @@
 /** Loads the module of a custom machine in the thread of a node, and makes the machine. */
 import { isAsyncFunction } from 'node:util/types';
 import { importHere } from '../../actor/host.js';
-import { RaftError } from '../../errors.js';
-import { describe } from '../../options/options.js';
+import { RaftError } from '../../base/errors.js';
+import { describe } from '../../base/options/options.js';
+import { messageWithFlag } from '../../base/runtime/permission.js';
 import type { Machine, MachineFactory } from '../../protocol/custom-machine.js';
 import { discardIfPromise, mustBeSynchronous } from '../../protocol/synchronous.js';
-import { messageWithFlag } from '../../runtime/permission.js';
 import { absentMachineOf, isAbsentMachine } from './absent-machine.js';
 
 /** Replaces `import()`. It is defined only in the script of a node (`node-script.ts`). */

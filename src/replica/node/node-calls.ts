@@ -4,9 +4,9 @@
  */
 import { type ControlMethods, callMethod } from '../../actor/control.js';
 import type { Delivered } from '../../actor/messages/messenger.js';
-import type { ErrorRecord } from '../../errors.js';
+import type { ErrorRecord } from '../../base/errors.js';
+import { isThenable } from '../../base/runtime/promises.js';
 import type { MemberChange, Raft } from '../../raft/index.js';
-import { isThenable } from '../../runtime/promises.js';
 import type { MachineNames } from '../../storage/descriptions.js';
 import type { DiskFaults } from '../../storage/file-system/faulty.js';
 import type { LogTail } from '../log-tail.js';

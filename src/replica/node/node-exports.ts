@@ -1,7 +1,7 @@
 /** The exports that a node runs. Whoever has begun one fetches its parts, and writes the file. */
 import type { ActorContext } from '../../actor/behavior.js';
-import { RaftError } from '../../errors.js';
-import { systemClock, type Timer } from '../../time/clock.js';
+import { RaftError } from '../../base/errors.js';
+import { systemClock, type Timer } from '../../base/time/clock.js';
 import type { ReplicaRecord } from '../boot.js';
 import { notRecordable } from '../input-log/logged-boot.js';
 import type { Replica } from '../replica.js';

@@ -1,15 +1,16 @@
 /** What a node tells an operator about its store and its elections. Reports are JSON, and change nothing. */
+
+import { systemClock } from '../../base/time/clock.js';
 import type { ElectionStatus, Raft } from '../../raft/index.js';
-import { type LockSurvey, surveyLocks } from '../../store/queries/lock-survey.js';
+import { type LockSurvey, surveyLocks } from '../../state-machine/queries/lock-survey.js';
 import {
   type KeyFacts,
   listKeys,
   type PrefixSurvey,
   surveyPrefixes,
-} from '../../store/queries/survey.js';
-import type { StateMachine } from '../../store/state-machine.js';
-import type { Work } from '../../store/work.js';
-import { systemClock } from '../../time/clock.js';
+} from '../../state-machine/queries/survey.js';
+import type { StateMachine } from '../../state-machine/state-machine.js';
+import type { Work } from '../../state-machine/work.js';
 import type { Replica } from '../replica.js';
 import type { NodeUsage } from '../usage-monitor.js';
 import type { Latency, WriteLatency } from './write-latency.js';

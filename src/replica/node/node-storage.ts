@@ -1,6 +1,7 @@
 /** The storage of a node, as its thread is told to open it. */
 
-import { type ErrorRecord, isRaftError, unpackError } from '../../errors.js';
+import { type ErrorRecord, isRaftError, unpackError } from '../../base/errors.js';
+import { systemClock } from '../../base/time/clock.js';
 import type { MachineNames, RecordedStart } from '../../storage/descriptions.js';
 import { GradualRemoval } from '../../storage/directory/gradual-removal.js';
 import { claimDirectory } from '../../storage/directory/identity.js';
@@ -16,7 +17,6 @@ import {
   type Storage,
 } from '../../storage/index.js';
 import { Fence } from '../../storage/owner/fence.js';
-import { systemClock } from '../../time/clock.js';
 
 /** Structured-cloneable. */
 export type NodeStorage =

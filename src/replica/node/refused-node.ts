@@ -6,7 +6,7 @@
 import type { ActorContext, Behavior } from '../../actor/behavior.js';
 import { actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
-import { type ErrorRecord, packError, unpackError } from '../../errors.js';
+import { type ErrorRecord, packError, unpackError } from '../../base/errors.js';
 import type { ReplicaRecord } from '../boot.js';
 
 /** What such a node tells its supervisor. */

@@ -13,8 +13,8 @@
  * revision. So the next revision consists of changes that had begun by then. Only the node writes.
  */
 
-import type { EndedRun } from '../../store/state.js';
-import type { StateMachine } from '../../store/state-machine.js';
+import type { EndedRun } from '../../state-machine/state.js';
+import type { StateMachine } from '../../state-machine/state-machine.js';
 
 const rowsMax = 2 ** 12;
 /** Rows that the node may write over while a reader looks at the others. */

@@ -1,6 +1,6 @@
 /** How long a node that closes may take to save its state, and to free the files it has removed. */
-import { backgroundCloses, closeWaitingDescriptors } from '../../system/background-close.js';
-import { systemClock } from '../../time/clock.js';
+import { backgroundCloses, closeWaitingDescriptors } from '../../base/system/background-close.js';
+import { systemClock } from '../../base/time/clock.js';
 
 /** For a node that is being stopped. Others may wait for their turn. */
 export const stoppingMsMax = 250;

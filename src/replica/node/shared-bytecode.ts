@@ -10,7 +10,7 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
-import { orNothing } from '../../errors.js';
+import { orNothing } from '../../base/errors.js';
 import { bytecodePath, mayUseBytecode } from './bytecode.js';
 
 interface Shared {

@@ -7,9 +7,9 @@
 
 import type { ClientSilence } from '../../actor/silences.js';
 import type { Space } from '../../actor/space.js';
-import type { Member, MemberTable } from '../../memory/member-table.js';
+import type { Member, MemberTable } from '../../base/memory/member-table.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { RaftOptions } from '../../raft/index.js';
-import type { Clock } from '../../time/clock.js';
 import type { Replica } from '../replica.js';
 
 /** A healthy cluster answers within this time. */

@@ -2,8 +2,8 @@
  * How long the turns of a node are, and how late its event loop is. The time during a save of its
  * state is measured separately.
  */
-import { nodePerfHooks } from '../../runtime/builtins.js';
-import { systemClock, type Timer } from '../../time/clock.js';
+import { nodePerfHooks } from '../../base/runtime/builtins.js';
+import { systemClock, type Timer } from '../../base/time/clock.js';
 import { CpuWait } from './cpu-wait.js';
 
 /** The slow turns of a node. */

@@ -12,9 +12,9 @@
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.js';
-import { orNothing } from '../../errors.js';
-import { jsonText } from '../../print/json-text.js';
-import { stringText } from '../../print/string-text.js';
+import { orNothing } from '../../base/errors.js';
+import { jsonText } from '../../base/print/json-text.js';
+import { stringText } from '../../base/print/string-text.js';
 import { BatchReader, commandFlag, op, opName } from '../../protocol/command.js';
 import { configurationText } from '../../protocol/configuration-entry.js';
 import { clientFrame, refusalReason } from '../../protocol/frames.js';

@@ -3,7 +3,7 @@
  * for messages that somebody writes by hand.
  */
 import type { Lane } from '../../actor/mailbox/link.js';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import { BatchWriter } from '../../protocol/batch-writer.js';
 import { batchHeaderBytes, op as opCode } from '../../protocol/command.js';
 import { clientFrame } from '../../protocol/frames.js';

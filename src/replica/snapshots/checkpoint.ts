@@ -5,9 +5,9 @@
  *                                            └──saved──> log-space.ts trims the log
  */
 
+import { keyPaddingBytes } from '../../state-machine/capacity.js';
+import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.js';
 import type { SnapshotName } from '../../storage/storage.js';
-import { keyPaddingBytes } from '../../store/capacity.js';
-import type { PartialSnapshot } from '../../store/snapshot/partial-snapshot.js';
 import { machineIsAbsent } from '../node/absent-machine.js';
 import type { ReplicaParts } from '../parts.js';
 import {

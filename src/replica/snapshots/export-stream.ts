@@ -1,5 +1,5 @@
 /** An export whose bytes somebody fetches part by part, to write the file. */
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import type { SnapshotName } from '../../storage/storage.js';
 
 export interface ExportOptions {

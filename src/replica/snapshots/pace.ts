@@ -9,7 +9,7 @@
  * It counts bytes and ticks, and reads no clock. So the simulator can repeat it.
  */
 import { pieceBytes } from '../../protocol/snapshot-format.js';
-import type { Work } from '../../store/work.js';
+import type { Work } from '../../state-machine/work.js';
 import { type NodeBounds, nodeBounds } from '../bounds.js';
 
 export interface LogAmount {

@@ -1,5 +1,5 @@
 /**
- * When a node in memory saves a partial snapshot (`store/snapshot/partial-snapshot.ts`), and when a
+ * When a node in memory saves a partial snapshot (`state-machine/snapshot/partial-snapshot.ts`), and when a
  * whole one.
  *
  * A partial one costs little, but it stops the history from forgetting. So the next one comes
@@ -8,7 +8,7 @@
  * A whole one is replaced as soon as no follower needs it. So the next whole one finds the same
  * memory free, and a node needs room for only one.
  */
-import type { PartialSnapshot } from '../../store/snapshot/partial-snapshot.js';
+import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snapshot.js';
 import type { ReplicaParts } from '../parts.js';
 
 /** Sessions, leases and custom machines are saved once for so many times their bytes of changes. */

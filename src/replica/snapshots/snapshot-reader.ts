@@ -1,10 +1,10 @@
 /** How a stored snapshot, or one that the leader sends, becomes the state of a node. */
 import { corruptSnapshot } from '../../protocol/snapshot-format.js';
+import { wholeSnapshotOf } from '../../state-machine/snapshot/partial-snapshot.js';
+import { membershipIn } from '../../state-machine/snapshot/snapshot-header.js';
+import type { StateMachine } from '../../state-machine/state-machine.js';
+import { finish, type Work } from '../../state-machine/work.js';
 import type { Storage } from '../../storage/storage.js';
-import { wholeSnapshotOf } from '../../store/snapshot/partial-snapshot.js';
-import { membershipIn } from '../../store/snapshot/snapshot-header.js';
-import type { StateMachine } from '../../store/state-machine.js';
-import { finish, type Work } from '../../store/work.js';
 import { nodeBounds } from '../bounds.js';
 
 const headerBytes = 2 ** 12;

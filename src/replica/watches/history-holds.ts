@@ -8,7 +8,7 @@
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
 import { holdHeaderBytes } from '../../protocol/frames.js';
-import type { History } from '../../store/keys/history.js';
+import type { History } from '../../state-machine/keys/history.js';
 
 interface ClientHolds {
   /** Frames may overtake each other, and the highest serial counts. */

@@ -23,9 +23,9 @@ import {
   type WatchRow,
   writeReportHead,
 } from '../../protocol/watch-message.js';
-import type { ChangeNumber, History } from '../../store/keys/history.js';
-import { firstRevision, type Records } from '../../store/keys/records.js';
-import { addEntry } from '../../store/queries/range-read.js';
+import type { ChangeNumber, History } from '../../state-machine/keys/history.js';
+import { firstRevision, type Records } from '../../state-machine/keys/records.js';
+import { addEntry } from '../../state-machine/queries/range-read.js';
 import type { NodeBounds } from '../bounds.js';
 import type { WatchIndex } from './watch-index.js';
 

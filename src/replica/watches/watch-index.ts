@@ -7,7 +7,7 @@
 import { viewOf } from '../../protocol/bytes.js';
 import { isOnceKey } from '../../protocol/once-keys.js';
 import type { KeyString } from '../../protocol/watch-message.js';
-import { type ByteSource, hashOf } from '../../store/keys/key-table.js';
+import { type ByteSource, hashOf } from '../../state-machine/keys/key-table.js';
 
 export interface Watched {
   readonly start: KeyString;

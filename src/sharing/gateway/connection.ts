@@ -1,7 +1,7 @@
 /** One connection to the gateway: its frames in both directions, and the back-pressure on it. */
 
-import { packError } from '../../errors.js';
-import type { Connection } from '../../system/system.js';
+import { packError } from '../../base/errors.js';
+import type { Connection } from '../../base/system/system.js';
 import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.js';
 import { addNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
 import type { GatewayBounds } from './bounds.js';

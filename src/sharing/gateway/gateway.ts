@@ -11,9 +11,12 @@ import type { ActorContext, Behavior } from '../../actor/behavior.js';
 import type { ControlMethods } from '../../actor/control.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
+import { MemberTable } from '../../base/memory/member-table.js';
+import { nodeSystem } from '../../base/system/node-system.js';
+import type { Connection, System } from '../../base/system/system.js';
+import type { Clock } from '../../base/time/clock.js';
 import { FailureBoard } from '../../client/routing/failure-board.js';
 import { Routing } from '../../client/routing/routing.js';
-import { MemberTable } from '../../memory/member-table.js';
 import { bytesIn } from '../../protocol/bytes.js';
 import {
   clientFrame,
@@ -24,9 +27,6 @@ import {
 } from '../../protocol/frames.js';
 import type { ClusterEvent } from '../../status/event.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import { nodeSystem } from '../../system/node-system.js';
-import type { Connection, System } from '../../system/system.js';
-import type { Clock } from '../../time/clock.js';
 import type { FrameReader } from '../socket/frames.js';
 import {
   type ClientNotice,

@@ -1,6 +1,6 @@
 /**
  * Answers reads of single keys from the memory of the leader, as a client in this process reads
- * them (`store/reader.ts`). So a `get` from another process wakes no node.
+ * them (`state-machine/reader.ts`). So a `get` from another process wakes no node.
  */
 import { AnswerWriter } from '../../protocol/answer.js';
 import { isOneBatch } from '../../protocol/batch-check.js';
@@ -10,7 +10,7 @@ import { entryBytes, writeEntry } from '../../protocol/entry.js';
 import { partHeaderBytes, readHeaderBytes } from '../../protocol/frames.js';
 import { outcome } from '../../protocol/outcome.js';
 import { PieceBuffer } from '../../protocol/snapshot-format.js';
-import { isAbsent, type StoreReader } from '../../store/reader.js';
+import { isAbsent, type StoreReader } from '../../state-machine/reader.js';
 import type { GatewayBounds } from './bounds.js';
 
 export class MemoryAnswers {

@@ -2,7 +2,7 @@
 import type { ActorContext } from '../../actor/behavior.js';
 import type { Lane } from '../../actor/mailbox/link.js';
 import type { ActorId } from '../../actor/space.js';
-import type { MemberTable } from '../../memory/member-table.js';
+import type { MemberTable } from '../../base/memory/member-table.js';
 
 export interface NodeFrame {
   readonly lane: Lane;

@@ -1,10 +1,10 @@
 /** The shared memory of the nodes that exist, as the supervisor has last sent it. */
 
-import { collector } from '../../memory/collection.js';
+import { collector } from '../../base/memory/collection.js';
 import type { NodeId } from '../../raft/index.js';
 import { RevisionTimeline } from '../../replica/node/revision-timeline.js';
-import { StoreReader } from '../../store/reader.js';
-import type { EndedRun } from '../../store/state.js';
+import { StoreReader } from '../../state-machine/reader.js';
+import type { EndedRun } from '../../state-machine/state.js';
 import type { GatewayNodes } from './record.js';
 
 export interface NodeMemory {

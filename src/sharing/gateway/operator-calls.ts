@@ -6,9 +6,8 @@
 import type { ActorContext } from '../../actor/behavior.js';
 import { type ActorRef, actorRef } from '../../actor/messages/message.js';
 import { supervisorId } from '../../actor/space.js';
-import { FailureBoard } from '../../client/routing/failure-board.js';
-import { isRaftError, RaftError } from '../../errors.js';
-import { MemberTable, startsOf } from '../../memory/member-table.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import { MemberTable, startsOf } from '../../base/memory/member-table.js';
 import {
   checkOption,
   checkOptions,
@@ -18,7 +17,9 @@ import {
   oneOf,
   unknownNode,
   whole,
-} from '../../options/options.js';
+} from '../../base/options/options.js';
+import { sleep, systemClock } from '../../base/time/clock.js';
+import { FailureBoard } from '../../client/routing/failure-board.js';
 import { GaugeBoard } from '../../replica/gauges.js';
 import type {
   NodeAnswer,
@@ -28,7 +29,6 @@ import type {
 } from '../../replica/node/node-calls.js';
 import { type NodeFacts, nodeStatusOf } from '../../status/reading.js';
 import type { NodeStatus, ReportQuery, Reports } from '../../status/status.js';
-import { sleep, systemClock } from '../../time/clock.js';
 import type {
   ChangeOrder,
   ClusterNews,

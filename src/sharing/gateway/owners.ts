@@ -6,8 +6,8 @@
  * the process does. So no timer decides, and no process has to send heartbeats.
  */
 
+import type { Connection } from '../../base/system/system.js';
 import { gatewayFrame, type OwnerState, ownerState } from '../../protocol/frames.js';
-import type { Connection } from '../../system/system.js';
 import type { SocketFolder } from '../socket/socket-folder.js';
 import type { NodeLinks } from './node-links.js';
 

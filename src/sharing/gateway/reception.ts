@@ -1,10 +1,10 @@
 /** Who may connect to the gateway, and what it answers to the notices of those who have. */
 
 import type { ActorContext } from '../../actor/behavior.js';
-import { packError, RaftError } from '../../errors.js';
+import { packError, RaftError } from '../../base/errors.js';
+import type { Clock } from '../../base/time/clock.js';
+import { timeOf } from '../../base/time/thread-time.js';
 import { isPeerOwner } from '../../protocol/frames.js';
-import type { Clock } from '../../time/clock.js';
-import { timeOf } from '../../time/thread-time.js';
 import {
   type ClientNotice,
   checkAgreement,

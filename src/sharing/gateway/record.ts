@@ -1,6 +1,6 @@
 /** What the gateway of a cluster is started with. Structured-cloneable. */
-import type { MemberRow } from '../../memory/member-table.js';
-import type { EndedRun } from '../../store/state.js';
+import type { MemberRow } from '../../base/memory/member-table.js';
+import type { EndedRun } from '../../state-machine/state.js';
 import type { Settings, Welcome } from '../socket/notices.js';
 import type { HostRun } from '../socket/presence.js';
 import type { SocketPlaces } from '../socket/socket-folder.js';

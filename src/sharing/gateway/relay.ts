@@ -7,6 +7,7 @@
 import type { ActorContext } from '../../actor/behavior.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
+import type { Clock } from '../../base/time/clock.js';
 import { bytesIn } from '../../protocol/bytes.js';
 import {
   clientFrame,
@@ -17,7 +18,6 @@ import {
   topicsOfClient,
 } from '../../protocol/frames.js';
 import { setTopic, topicOf } from '../../protocol/ordered-channel.js';
-import type { Clock } from '../../time/clock.js';
 import type { FrameReader } from '../socket/frames.js';
 import { notUnderstood } from '../socket/notices.js';
 import type { GatewayBounds } from './bounds.js';

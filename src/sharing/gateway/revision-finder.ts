@@ -1,5 +1,5 @@
 /** Finds the revision at which a watch of another process begins (`RevisionTimeline`). */
-import { type Clock, sleep } from '../../time/clock.js';
+import { type Clock, sleep } from '../../base/time/clock.js';
 import type { NodeMemories } from './node-memories.js';
 
 const lookEveryMs = 5;

@@ -4,8 +4,8 @@
  * That one listens on the socket `busy` meanwhile, and keeps each connection until it has finished.
  * If it dies, the kernel closes them. Either way the others wake up at once, and need not poll.
  */
-import type { Connection } from '../../system/system.js';
-import { sleep } from '../../time/clock.js';
+import type { Connection } from '../../base/system/system.js';
+import { sleep } from '../../base/time/clock.js';
 import type { SocketFolder } from '../socket/socket-folder.js';
 
 export const busyName = 'busy';

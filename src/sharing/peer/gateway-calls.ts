@@ -1,11 +1,11 @@
 /** Questions for the gateway itself, which no node answers. */
 
 import { stopped } from '../../api/refusal.js';
-import { RaftError, unpackError } from '../../errors.js';
-import { CallDeadline } from '../../time/call-deadline.js';
-import { type Clock, systemClock } from '../../time/clock.js';
-import { momentOf } from '../../time/thread-time.js';
-import type { WaitOptions } from '../../time/waiting.js';
+import { RaftError, unpackError } from '../../base/errors.js';
+import { CallDeadline } from '../../base/time/call-deadline.js';
+import { type Clock, systemClock } from '../../base/time/clock.js';
+import { momentOf } from '../../base/time/thread-time.js';
+import type { WaitOptions } from '../../base/time/waiting.js';
 import { type ClientNotice, type GatewayNotice, noticeBytesMax } from '../socket/notices.js';
 import type { HostConnection } from './host-connection.js';
 

@@ -6,11 +6,11 @@
  * its turn.
  */
 
+import { ExponentialBackoff } from '../../base/time/backoff.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { NodeFailure } from '../../client/routing/failure-board.js';
 import type { NodeId } from '../../raft/index.js';
 import { hasQuorum } from '../../raft/quorum.js';
-import { ExponentialBackoff } from '../../time/backoff.js';
-import type { Clock, Timer } from '../../time/clock.js';
 import type { Hosted } from './hosted.js';
 
 /** Files that are lost, corrupt or of another version are the same at the next start. */

@@ -1,7 +1,7 @@
 /** A connection to the gateway of the process that runs the cluster. */
 
-import { isRaftError, unpackError } from '../../errors.js';
-import type { Connection } from '../../system/system.js';
+import { isRaftError, unpackError } from '../../base/errors.js';
+import type { Connection } from '../../base/system/system.js';
 import { type FrameHead, FrameReader, FrameWriter } from '../socket/frames.js';
 import {
   addNotice,

@@ -10,12 +10,12 @@
  */
 
 import { dirname } from 'node:path';
-import { isRaftError, RaftError } from '../../errors.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import type { Connection } from '../../base/system/system.js';
+import { ExponentialBackoff } from '../../base/time/backoff.js';
+import { type Clock, sleep } from '../../base/time/clock.js';
 import { lockDirectory } from '../../storage/owner/lock.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import type { Connection } from '../../system/system.js';
-import { ExponentialBackoff } from '../../time/backoff.js';
-import { type Clock, sleep } from '../../time/clock.js';
 import { type Hello, storeReplaced, type Welcome } from '../socket/notices.js';
 import { isSecret, type PipeKey, readPipeKey, strangeHost } from '../socket/pipe-key.js';
 import { askToYield, hearAsking, type SocketFolder, yieldName } from '../socket/socket-folder.js';

@@ -1,11 +1,12 @@
 /** What a peer needs of a cluster that runs in its own process, and of the directory. */
+
+import type { MemberTable } from '../../base/memory/member-table.js';
+import type { Refable } from '../../base/runtime/keep-alive.js';
 import type { ClientActor } from '../../client/client-actor.js';
 import type { FailureBoard } from '../../client/routing/failure-board.js';
-import type { MemberTable } from '../../memory/member-table.js';
 import type { NodeId } from '../../raft/index.js';
-import type { Refable } from '../../runtime/keep-alive.js';
+import type { Memories } from '../../state-machine/reader.js';
 import type { ClusterEvent } from '../../status/event.js';
-import type { Memories } from '../../store/reader.js';
 import type { SocketFolder } from '../socket/socket-folder.js';
 
 export interface Hosted {

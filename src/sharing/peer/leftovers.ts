@@ -5,10 +5,10 @@
  * the leases of its owner would last for their whole time.
  */
 import { basename, dirname, join } from 'node:path';
-import { orNothing } from '../../errors.js';
+import { orNothing } from '../../base/errors.js';
+import { codeOf, type System } from '../../base/system/system.js';
 import { isPeerOwner } from '../../protocol/frames.js';
 import { lockDirectory } from '../../storage/owner/lock.js';
-import { codeOf, type System } from '../../system/system.js';
 import { SocketFolder, yieldName } from '../socket/socket-folder.js';
 import { busyName } from './busy-signal.js';
 

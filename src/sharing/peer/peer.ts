@@ -5,6 +5,11 @@
 
 import type { CodecName } from '../../api/codec.js';
 import { stopped } from '../../api/refusal.js';
+import { isRaftError, packError } from '../../base/errors.js';
+import { EventHub } from '../../base/runtime/events.js';
+import { inMicrotask } from '../../base/runtime/promises.js';
+import { ExponentialBackoff } from '../../base/time/backoff.js';
+import { type Clock, calendarMs, sleep } from '../../base/time/clock.js';
 import type { EmbeddedClient } from '../../client/embedded-client.js';
 import { lostHost } from '../../client/failure.js';
 import type { ClientOptions } from '../../client/options.js';
@@ -14,14 +19,9 @@ import {
   type NodeFailure,
 } from '../../client/routing/failure-board.js';
 import type { ClientSetup } from '../../client/setup.js';
-import { isRaftError, packError } from '../../errors.js';
-import { EventHub } from '../../runtime/events.js';
-import { inMicrotask } from '../../runtime/promises.js';
+import { slotsMax } from '../../state-machine/memory/published.js';
+import { StoreReader } from '../../state-machine/reader.js';
 import { type SharedEvent, sharedEventKinds } from '../../status/shared-event.js';
-import { slotsMax } from '../../store/memory/published.js';
-import { StoreReader } from '../../store/reader.js';
-import { ExponentialBackoff } from '../../time/backoff.js';
-import { type Clock, calendarMs, sleep } from '../../time/clock.js';
 import {
   formatOfHost,
   type GatewayNotice,

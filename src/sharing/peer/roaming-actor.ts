@@ -11,15 +11,15 @@
 import type { Lane, Refusal } from '../../actor/mailbox/link.js';
 import type { Frame } from '../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../actor/space.js';
-import { type ClientBounds, clientBounds } from '../../client/bounds.js';
-import type { ClientActor, ClientLink } from '../../client/client-actor.js';
 import {
   createMemberTable,
   type Member,
   type Membership,
   type MemberTable,
   publishMembership,
-} from '../../memory/member-table.js';
+} from '../../base/memory/member-table.js';
+import { type ClientBounds, clientBounds } from '../../client/bounds.js';
+import type { ClientActor, ClientLink } from '../../client/client-actor.js';
 import { clientFrame } from '../../protocol/frames.js';
 import type { FrameReader } from '../socket/frames.js';
 import type { GatewayNotice, NodesNotice } from '../socket/notices.js';

@@ -1,10 +1,10 @@
 /** The sign of life of a peer: a socket that listens as long as its leases shall last. */
 
 import { dirname } from 'node:path';
-import { orNothing } from '../../errors.js';
-import { KeepAlive } from '../../runtime/keep-alive.js';
+import { orNothing } from '../../base/errors.js';
+import { KeepAlive } from '../../base/runtime/keep-alive.js';
+import type { Connection } from '../../base/system/system.js';
 import { storageFailure } from '../../storage/storage-error.js';
-import type { Connection } from '../../system/system.js';
 import { newOwner, type SocketFolder } from '../socket/socket-folder.js';
 
 export interface Sign {

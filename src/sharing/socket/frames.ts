@@ -11,9 +11,9 @@
  * the same in all versions of the protocol, so that a version can refuse another one.
  */
 
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
+import type { Connection } from '../../base/system/system.js';
 import type { ByteRange } from '../../protocol/bytes.js';
-import type { Connection } from '../../system/system.js';
 
 export const headerBytes = 16;
 

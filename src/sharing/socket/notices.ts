@@ -8,10 +8,10 @@
  */
 
 import type { CodecName } from '../../api/codec.js';
+import { type ErrorRecord, RaftError } from '../../base/errors.js';
+import type { MemberRow } from '../../base/memory/member-table.js';
+import { invalidOption } from '../../base/options/options.js';
 import type { NodeFailure } from '../../client/routing/failure-board.js';
-import { type ErrorRecord, RaftError } from '../../errors.js';
-import type { MemberRow } from '../../memory/member-table.js';
-import { invalidOption } from '../../options/options.js';
 import type { ByteRange } from '../../protocol/bytes.js';
 import type { Configuration } from '../../raft/index.js';
 import type { ClusterEvent } from '../../status/event.js';

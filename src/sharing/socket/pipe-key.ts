@@ -9,8 +9,8 @@
  * has connected. So what it tells to a stranger's pipe is the secret of a gateway that has ended.
  */
 import { dirname, join } from 'node:path';
-import { orNothing, RaftError } from '../../errors.js';
-import { nodeCrypto } from '../../runtime/builtins.js';
+import { orNothing, RaftError } from '../../base/errors.js';
+import { nodeCrypto } from '../../base/runtime/builtins.js';
 import { hostName, type SocketFolder } from './socket-folder.js';
 
 /** It goes with the drafts of the gateway's socket. */

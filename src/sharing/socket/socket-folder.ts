@@ -15,17 +15,17 @@
  * and an empty file stands for each. `pipe-key.ts` says who may use that of the gateway.
  */
 import { dirname, join } from 'node:path';
-import { orNothing } from '../../errors.js';
-import { isPeerOwner } from '../../protocol/frames.js';
-import { listenLastingly } from '../../system/lasting-listener.js';
-import { nodeSystem } from '../../system/node-system.js';
+import { orNothing } from '../../base/errors.js';
+import { listenLastingly } from '../../base/system/lasting-listener.js';
+import { nodeSystem } from '../../base/system/node-system.js';
 import {
   type Connection,
   codeOf,
   type ListenOptions,
   type Reading,
   type System,
-} from '../../system/system.js';
+} from '../../base/system/system.js';
+import { isPeerOwner } from '../../protocol/frames.js';
 
 export type SocketPlaces = readonly [string, ...string[]];
 

@@ -1,6 +1,6 @@
 /** Small files of JSON whose last member is the checksum of the others. */
 import { dirname } from 'node:path';
-import { crc32 } from '../../runtime/builtins.js';
+import { crc32 } from '../../base/runtime/builtins.js';
 import type { FileSystem } from '../file-system/file-system.js';
 
 /** The members of the file, unchecked. */

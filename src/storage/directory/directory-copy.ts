@@ -4,8 +4,8 @@ import { existsSync, statSync } from 'node:fs';
 import { chmod, copyFile, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { RaftError } from '../../errors.js';
-import { isHeldExclusively, whenFree } from '../../system/held-files.js';
+import { RaftError } from '../../base/errors.js';
+import { isHeldExclusively, whenFree } from '../../base/system/held-files.js';
 import { storageFailure } from '../storage-error.js';
 import { isLocked, lockDirectories } from './directory-lock.js';
 

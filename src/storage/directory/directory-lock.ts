@@ -1,6 +1,6 @@
 /** Takes the directories of nodes. `storage/owner/` says how a process owns one. */
 import { fsyncSync } from 'node:fs';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import { QueuedFileSystem } from '../file-system/queued-file-system.js';
 import { type DirectoryLock, lockDirectory, whyLocked } from '../owner/lock.js';
 import { storageFailure } from '../storage-error.js';

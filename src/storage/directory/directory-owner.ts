@@ -6,7 +6,7 @@
  * that is killed leaves nothing wrong, and a link in the directory cannot lend out root's rights.
  */
 import { closeSync, openSync, statSync } from 'node:fs';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import { identityPath } from './identity.js';
 
 /** Whether another user than the present one owns the files of this node. */

@@ -7,7 +7,7 @@
 
 import { existsSync, readdirSync, rmdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { orNothing } from '../../errors.js';
+import { orNothing } from '../../base/errors.js';
 import type { Identity } from '../descriptions.js';
 import { nodeFileSystem } from '../file-system/file-system.js';
 import { readContents } from '../node-contents.js';

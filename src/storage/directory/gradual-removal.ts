@@ -6,10 +6,10 @@
  */
 import { closeSync, constants, fstatSync, ftruncate, openSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { orNothing } from '../../errors.js';
-import { platform } from '../../runtime/platform.js';
-import { closeInBackground } from '../../system/background-close.js';
-import { sleep, systemClock } from '../../time/clock.js';
+import { orNothing } from '../../base/errors.js';
+import { platform } from '../../base/runtime/platform.js';
+import { closeInBackground } from '../../base/system/background-close.js';
+import { sleep, systemClock } from '../../base/time/clock.js';
 
 /** The most that one step frees. It holds up a sync for a few ms. */
 const stepBytesMax = 2 ** 22;

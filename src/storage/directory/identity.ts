@@ -11,9 +11,9 @@
  */
 
 import { join } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
+import { crc32 } from '../../base/runtime/builtins.js';
 import { format3IdentityOf, oldIdentityOf } from '../../legacy/identity.js';
-import { crc32 } from '../../runtime/builtins.js';
 import type { Identity, MachineNames, RecordedStart, StoredCodec } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import {

@@ -1,5 +1,5 @@
 /** Looks for files of a later release before anything in a directory is changed. */
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { mayBeFlipped, refuseNewer } from '../format.js';
 import { listSnapshots, SnapshotFileReader, snapshotPath } from '../snapshot/snapshot-files.js';

@@ -5,9 +5,9 @@
  */
 
 import { join } from 'node:path';
-import { orNothing } from '../../errors.js';
-import { nodeSystem } from '../../system/node-system.js';
-import type { ProcessMark, System } from '../../system/system.js';
+import { orNothing } from '../../base/errors.js';
+import { nodeSystem } from '../../base/system/node-system.js';
+import type { ProcessMark, System } from '../../base/system/system.js';
 
 /** What a file is, and which process made it. */
 export interface MarkedName {

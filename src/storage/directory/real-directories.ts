@@ -1,8 +1,8 @@
 /** What only the disks of this machine can say or do about a directory. Nothing here throws. */
 import { type BigIntStats, rmdirSync, statSync } from 'node:fs';
-import { orNothing } from '../../errors.js';
-import { platform } from '../../runtime/platform.js';
-import { nodeFiles } from '../../system/node-files.js';
+import { orNothing } from '../../base/errors.js';
+import { platform } from '../../base/runtime/platform.js';
+import { nodeFiles } from '../../base/system/node-files.js';
 
 /** A link or a mount may give a directory a second path. */
 export function isSameDirectory(one: string, other: string): boolean {

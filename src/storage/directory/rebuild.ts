@@ -11,8 +11,8 @@
  */
 
 import { join } from 'node:path';
-import { isRaftError } from '../../errors.js';
-import { invalidOption } from '../../options/options.js';
+import { isRaftError } from '../../base/errors.js';
+import { invalidOption } from '../../base/options/options.js';
 import type { Identity } from '../descriptions.js';
 import type { FileStorageOptions } from '../file-storage-options.js';
 import { type FileSystem, nodeFileSystem } from '../file-system/file-system.js';

@@ -11,7 +11,7 @@
  * `cluster/directories/in-steps.ts` runs the generators of this file.
  */
 import { join } from 'node:path';
-import { isRaftError } from '../../errors.js';
+import { isRaftError } from '../../base/errors.js';
 import type { Identity } from '../descriptions.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { type NodeContents, writeContents } from '../node-contents.js';

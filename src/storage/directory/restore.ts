@@ -11,7 +11,7 @@
  * `cluster/directories/in-steps.ts` runs the generators of this file.
  */
 import { join } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import type { Entry } from '../../raft/index.js';
 import type { Identity } from '../descriptions.js';
 import { openFileStorage } from '../file-storage.js';

@@ -1,6 +1,6 @@
 /** A file system that wraps another one and fails by seed, as a disk does while it has power. */
 
-import { Prng } from '../../prng.js';
+import { Prng } from '../../base/prng.js';
 import type { FileSystem, IfHeld, OpenFile } from './file-system.js';
 
 /**

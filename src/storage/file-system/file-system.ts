@@ -10,18 +10,18 @@ import * as fs from 'node:fs';
 // Nitro 3 fails to trace a file that has both `fs.constants` and an imported `constants`.
 import { constants } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { orNothing } from '../../errors.js';
-import { platform } from '../../runtime/platform.js';
-import { closeInBackground } from '../../system/background-close.js';
-import { syncFolder } from '../../system/folder-sync.js';
+import { orNothing } from '../../base/errors.js';
+import { platform } from '../../base/runtime/platform.js';
+import { closeInBackground } from '../../base/system/background-close.js';
+import { syncFolder } from '../../base/system/folder-sync.js';
 import {
   createWhenFree,
   isHeld,
   isHeldExclusively,
   isListed,
   whenFreeSync,
-} from '../../system/held-files.js';
-import { codeOf } from '../../system/system.js';
+} from '../../base/system/held-files.js';
+import { codeOf } from '../../base/system/system.js';
 import { removed } from '../storage-error.js';
 
 /** A file that is open for reading and writing, until it is disposed. */
@@ -60,7 +60,7 @@ export function holding<T extends Disposable, R>(open: T, use: (open: T) => R): 
   }
 }
 
-/** What a call does if another program holds its file (`system/held-files.ts`). Default: it waits. */
+/** What a call does if another program holds its file (`base/system/held-files.ts`). Default: it waits. */
 export interface IfHeld {
   /** The caller repeats it. */
   readonly throws?: boolean;

@@ -12,8 +12,8 @@
  */
 import { closeSync, openSync, promises, read } from 'node:fs';
 import { basename, join } from 'node:path';
-import { syncFolderLater } from '../../system/folder-sync.js';
-import { isHeld, whenFree } from '../../system/held-files.js';
+import { syncFolderLater } from '../../base/system/folder-sync.js';
+import { isHeld, whenFree } from '../../base/system/held-files.js';
 import {
   type FileSystem,
   freeBytesOf,

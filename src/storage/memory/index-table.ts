@@ -2,7 +2,7 @@
  * The index of the log: one row for each entry, in a ring, so that an entry is found by its number.
  */
 
-import { asInteger } from '../../memory/integer.js';
+import { asInteger } from '../../base/memory/integer.js';
 import type { EntryHeader } from '../../raft/index.js';
 import { entryKinds } from '../format.js';
 import { rowCells } from './layout.js';

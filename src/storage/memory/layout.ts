@@ -5,8 +5,8 @@
  * grow as they are used, so a limit costs address space and nothing else.
  */
 
-import { reserveMemory } from '../../memory/lazy-memory.js';
-import { checkOptions, invalidValue, type OptionTable, whole } from '../../options/options.js';
+import { reserveMemory } from '../../base/memory/lazy-memory.js';
+import { checkOptions, invalidValue, type OptionTable, whole } from '../../base/options/options.js';
 
 /** The sizes of an in-memory storage. */
 export interface MemoryStorageOptions {

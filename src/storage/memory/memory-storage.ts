@@ -13,7 +13,7 @@
  * Opening reads the bounds and the rows within them. Everything else in the memory is ignored.
  */
 
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
 import type {
   SnapshotBytes,

@@ -10,8 +10,8 @@
  * dies in between, the old record stays complete.
  */
 
-import { RaftError } from '../../errors.js';
-import { asInteger } from '../../memory/integer.js';
+import { RaftError } from '../../base/errors.js';
+import { asInteger } from '../../base/memory/integer.js';
 import type { HardState } from '../../raft/index.js';
 import {
   boundsLocation,

@@ -4,8 +4,8 @@
  * A thread can be killed between any two stores. Since all stores pass through here, a test can
  * stop at each of them, and so try every way to die (`test/storage/kill.test.ts`).
  */
-import { bytesOf, growMemory } from '../../memory/lazy-memory.js';
-import { setBytes } from '../../memory/shared-copy.js';
+import { bytesOf, growMemory } from '../../base/memory/lazy-memory.js';
+import { setBytes } from '../../base/memory/shared-copy.js';
 import type { SnapshotSink, StorageResult } from '../storage.js';
 import type { MemoryStorageBuffers, SnapshotSlot, SnapshotSlots } from './layout.js';
 

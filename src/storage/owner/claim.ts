@@ -11,9 +11,9 @@
  * hash of the directory's inode, and a random part.
  */
 import { join } from 'node:path';
+import { crc32 } from '../../base/runtime/builtins.js';
+import type { Disk, FileKind, ProcessMark, System } from '../../base/system/system.js';
 import { readFormat1Lock } from '../../legacy/format-1-lock.js';
-import { crc32 } from '../../runtime/builtins.js';
-import type { Disk, FileKind, ProcessMark, System } from '../../system/system.js';
 import { readMark, readMarkedName, textOfMark } from '../directory/process-mark.js';
 
 /** A directory, as one process sees it. */

@@ -1,6 +1,6 @@
 /** Keeps a node whose process has lost its claim from acknowledging, and from changing files. */
 
-import { whenFreeSync } from '../../system/held-files.js';
+import { whenFreeSync } from '../../base/system/held-files.js';
 import {
   type FileSystem,
   type IfHeld,

@@ -7,11 +7,11 @@
  * it (`revocation.ts`).
  */
 import { join } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
+import { platform } from '../../base/runtime/platform.js';
+import { nodeSystem } from '../../base/system/node-system.js';
+import type { System } from '../../base/system/system.js';
 import { type Format1Lock, readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
-import { platform } from '../../runtime/platform.js';
-import { nodeSystem } from '../../system/node-system.js';
-import type { System } from '../../system/system.js';
 import { type Claim, claimsIn, type Place, placeOf, removeClaim, straysIn } from './claim.js';
 import { type OwnClaim, showClaim } from './own-claim.js';
 import { ask, judge } from './verdict.js';

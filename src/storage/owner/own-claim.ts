@@ -1,8 +1,8 @@
 /** The claim of this process, from its making to its end. */
 import { join } from 'node:path';
-import { orNothing } from '../../errors.js';
-import { listenLastingly } from '../../system/lasting-listener.js';
-import { codeOf } from '../../system/system.js';
+import { orNothing } from '../../base/errors.js';
+import { listenLastingly } from '../../base/system/lasting-listener.js';
+import { codeOf } from '../../base/system/system.js';
 import { type Claim, claimsIn, newClaim, type Place, removeClaim } from './claim.js';
 import { isShortage } from './verdict.js';
 

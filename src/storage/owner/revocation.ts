@@ -6,8 +6,8 @@
  * just before a write. So each file that it may have open is then replaced by a copy.
  */
 import { join } from 'node:path';
+import { codeOf, type ProcessMark, type System } from '../../base/system/system.js';
 import { readFormat1Lock, takeFormat1Lock } from '../../legacy/format-1-lock.js';
-import { codeOf, type ProcessMark, type System } from '../../system/system.js';
 import { draftNames } from '../disk-space.js';
 import type { FileSystem } from '../file-system/file-system.js';
 import { listSegments, preparedName, segmentPath } from '../wal/wal-segment.js';

@@ -1,6 +1,6 @@
 /** Whether the process behind a claim lives. It says `dead` only if a kernel has proven that. */
 import { join } from 'node:path';
-import { codeOf } from '../../system/system.js';
+import { codeOf } from '../../base/system/system.js';
 import { lookUp, type Verdict } from '../directory/process-mark.js';
 import type { Claim, Place } from './claim.js';
 

@@ -4,7 +4,7 @@
  * durable.
  */
 import { dirname, join } from 'node:path';
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import { descriptionOfAnyFormat } from '../../legacy/export-description.js';
 import { readableSnapshot } from '../../legacy/format-2-snapshot.js';
 import type { BackupDescription, Identity } from '../descriptions.js';

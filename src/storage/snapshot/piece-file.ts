@@ -11,8 +11,8 @@
  */
 
 import { dirname } from 'node:path';
-import { asInteger } from '../../memory/integer.js';
-import { crc32 } from '../../runtime/builtins.js';
+import { asInteger } from '../../base/memory/integer.js';
+import { crc32 } from '../../base/runtime/builtins.js';
 import { type FileSystem, holding, type OpenFile } from '../file-system/file-system.js';
 import type { SnapshotName } from '../storage.js';
 import { attempt } from '../storage-error.js';

@@ -6,7 +6,7 @@
  * A storage in memory keeps term, vote and bounds, because it knows their rules. Its entries and
  * snapshots are empty.
  */
-import { RaftError } from '../../errors.js';
+import { RaftError } from '../../base/errors.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
 import { type StorageBounds, storageBounds } from '../bounds.js';
 import type { FileSystem } from '../file-system/file-system.js';

@@ -2,7 +2,7 @@
  * Where the payloads of a log on disk are. A log may have 262,144 entries, so their rows are
  * numbers in one array, and no objects.
  */
-import { asInteger } from '../../memory/integer.js';
+import { asInteger } from '../../base/memory/integer.js';
 import { footprint } from '../memory/layout.js';
 import type { PayloadPlace } from './wal-record.js';
 

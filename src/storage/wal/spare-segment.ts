@@ -5,7 +5,7 @@
  * may free some. The unfinished file is removed, because that snapshot may need its room.
  */
 import { join } from 'node:path';
-import { isOutOfSpace } from '../../system/system.js';
+import { isOutOfSpace } from '../../base/system/system.js';
 import type { OpenFile } from '../file-system/file-system.js';
 import type { SegmentName } from './wal-record.js';
 import { preparedName, SegmentMaker, type SegmentOptions } from './wal-segment.js';

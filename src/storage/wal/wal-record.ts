@@ -16,9 +16,9 @@
  * everything after it: a torn tail, which nobody was told to be durable.
  */
 
-import { asInteger } from '../../memory/integer.js';
+import { asInteger } from '../../base/memory/integer.js';
+import { crc32 } from '../../base/runtime/builtins.js';
 import type { Entry, EntryHeader, HardState } from '../../raft/index.js';
-import { crc32 } from '../../runtime/builtins.js';
 import { entryKinds } from '../format.js';
 
 export const recordHeaderBytes = 24;

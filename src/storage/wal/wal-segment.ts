@@ -8,9 +8,9 @@
  */
 
 import { join } from 'node:path';
-import { RaftError } from '../../errors.js';
-import { allocateScratch } from '../../memory/scratch.js';
-import { crc32 } from '../../runtime/builtins.js';
+import { RaftError } from '../../base/errors.js';
+import { allocateScratch } from '../../base/memory/scratch.js';
+import { crc32 } from '../../base/runtime/builtins.js';
 import type { FileSystem, OpenFile } from '../file-system/file-system.js';
 import { dataFormat, isKnownVersion, refuseNewer } from '../format.js';
 import type { SegmentName } from './wal-record.js';

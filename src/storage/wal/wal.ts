@@ -6,8 +6,8 @@
  *     └────── gathered in memory ─────┘      one write, one fdatasync
  */
 
+import { platform } from '../../base/runtime/platform.js';
 import type { Entry, HardState } from '../../raft/index.js';
-import { platform } from '../../runtime/platform.js';
 import { type StorageBounds, storageBounds } from '../bounds.js';
 import { holding, type OpenFile } from '../file-system/file-system.js';
 import { dataFormat } from '../format.js';

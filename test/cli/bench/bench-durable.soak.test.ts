@@ -1,7 +1,7 @@
 /** `balsa bench --data-dir`: a cluster on disk, and a directory that is gone afterwards. */
 import { readdirSync } from 'node:fs';
 import test from 'ava';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 import { balsa, lineWith, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

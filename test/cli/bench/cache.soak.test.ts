@@ -3,7 +3,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { cache } from '../../../benchmarks/cache.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 import { balsa } from '../balsa.js';
 import { checkFigures } from './figures.js';
 

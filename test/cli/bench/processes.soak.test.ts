@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { Participant } from '../../../benchmarks/jobs/participant.js';
 import { processes } from '../../../benchmarks/processes.js';
-import { directoryOf } from '../../directory.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { until } from '../../support/until.js';
 import { balsa, start } from '../balsa.js';
 import { checkFigures } from './figures.js';
 

@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import test from 'ava';
 import { queue } from '../../../benchmarks/queue.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 import { balsa } from '../balsa.js';
 import { checkFigures } from './figures.js';
 

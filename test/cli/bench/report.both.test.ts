@@ -1,14 +1,14 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import type { RaftError } from '../../../src/base/errors.js';
+import { markup } from '../../../src/base/format/markup.js';
 import type { Chapter } from '../../../src/cli/report/chapter.js';
 import { documentOf } from '../../../src/cli/report/document.js';
 import { writePdf } from '../../../src/cli/report/pdf.js';
 import { createOutput } from '../../../src/cli/terminal/terminal.js';
-import type { RaftError } from '../../../src/errors.js';
-import { markup } from '../../../src/format/markup.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 import { balsaHere } from '../in-process.js';
 
 /** Prints a page with a browser that runs this script instead. */

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import { measurePoint } from '../../../benchmarks/cluster/sweep.js';
-import { directoryOf } from '../../directory.js';
-import { hangMs } from '../../hang.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { hangMs } from '../../support/hang.js';
+import { soak, test } from '../../support/soak.js';
 import { balsa, lineWith, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

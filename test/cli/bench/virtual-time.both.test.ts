@@ -1,10 +1,10 @@
 /** `balsa bench --virtual-time`. Results are exact, so they are compared with theory. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Prng } from '../../../src/prng.js';
-import { directoryOf } from '../../directory.js';
-import { seedsOf } from '../../seeds.js';
-import { sized, soak, test } from '../../soak.js';
+import { Prng } from '../../../src/base/prng.js';
+import { directoryOf } from '../../support/directory.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized, soak, test } from '../../support/soak.js';
 import { balsa } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

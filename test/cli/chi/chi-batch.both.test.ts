@@ -2,7 +2,7 @@ import { mkdir, readdir, readFile, watch } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runCommandLine } from '../../../src/cli/command-line.js';
 import { type TemporaryFolder, temporaryFolder } from '../../lab/chistributed/transcript.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { balsa, start } from '../balsa.js';
 import { inProcess } from '../in-process.js';
 

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { runTool } from '../../../src/cli/chi/chistributed-program.js';
 import { runCommandLine } from '../../../src/cli/command-line.js';
 import { temporaryFolder } from '../../lab/chistributed/transcript.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { balsa, type Ended, start } from '../balsa.js';
 import { inProcess } from '../in-process.js';
 

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { balsa } from '../balsa.js';
 
 /** This file runs from dist/test/cli. */

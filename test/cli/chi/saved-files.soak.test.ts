@@ -2,8 +2,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { directoryOf } from '../../directory.js';
 import { savings } from '../../lab/text/saved.js';
+import { directoryOf } from '../../support/directory.js';
 import { balsa } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

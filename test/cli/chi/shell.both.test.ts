@@ -1,9 +1,9 @@
 /** The shell needs a terminal: `script` makes one. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { stripVTControlCharacters } from 'node:util';
-import { hangMs } from '../../hang.js';
 import { temporaryFolder } from '../../lab/chistributed/transcript.js';
-import { soak, test } from '../../soak.js';
+import { hangMs } from '../../support/hang.js';
+import { soak, test } from '../../support/soak.js';
 import { pathOf } from '../balsa.js';
 
 /** A person at a terminal: types, and waits for what appears. */

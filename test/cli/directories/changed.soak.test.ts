@@ -3,9 +3,9 @@ import { cpSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { contentsOf, filesBelow, withCluster } from '../../cluster/directories/changed.js';
-import { directoryOf } from '../../directory.js';
-import { soak } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { balsaHere } from '../in-process.js';
 
 const patience = ['--timeout-ms', '60000'];

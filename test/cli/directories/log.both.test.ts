@@ -2,8 +2,8 @@ import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';
-import { damageLog, directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { damageLog, directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 import { balsaHere } from '../in-process.js';
 
 /** The directory of a cluster that has run and is closed. */

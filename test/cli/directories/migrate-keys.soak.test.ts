@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import test from 'ava';
 import { openStore } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 import { balsaHere } from '../in-process.js';
 
 for (const [what, key] of [

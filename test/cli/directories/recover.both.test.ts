@@ -3,8 +3,8 @@ import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createCluster } from '../../../src/index.js';
 import { contentsOf, filesBelow, withCluster } from '../../cluster/directories/changed.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 import type { Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

@@ -13,9 +13,9 @@ import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { lockDirectories } from '../../../src/storage/directory/directory-lock.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { balsaHere } from '../in-process.js';
 
 /** The directory of a cluster that has `k` and is closed, and a place beside it. */

@@ -1,12 +1,13 @@
 /** A copy of a store: complete, also after an interruption, and nothing is written twice. */
+
+import { Prng } from '../../../src/base/prng.js';
 import {
   type CopyOptions,
   copyStore,
   totalsOf,
 } from '../../../src/cli/commands/migrate/store-copy.js';
 import { type Cluster, createCluster, onceRange } from '../../../src/index.js';
-import { Prng } from '../../../src/prng.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 const quiet = { signal: new AbortController().signal, tell: () => undefined };
 

@@ -8,7 +8,7 @@ import test, { type ExecutionContext } from 'ava';
 import { openStore } from '../../../src/index.js';
 import { ask, pathOf } from '../../lab/live/request.js';
 import { bytesIn, unpack } from '../../releases/fixtures/stored.js';
-import { until } from '../../until.js';
+import { until } from '../../support/until.js';
 import { balsa, type Ended, lineWith, type Running, start, type User } from '../balsa.js';
 import { ann, bob, commonFolder, hasUsers, ordinary, programOf } from '../users.js';
 

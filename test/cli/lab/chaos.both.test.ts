@@ -6,10 +6,10 @@ import { storyOf } from '../../../src/cli/fault-list.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { readHistory } from '../../../src/lab/check/history.js';
 import type { ChangeFault } from '../../../src/lab/faults/change.js';
-import { directoryOf } from '../../directory.js';
-import { hangMs } from '../../hang.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { hangMs } from '../../support/hang.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { balsa, start } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

@@ -1,10 +1,10 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Prng } from '../../../src/base/prng.js';
 import { formatEvent, type HistoryEvent } from '../../../src/lab/check/event.js';
-import { Prng } from '../../../src/prng.js';
 import { Recorder } from '../../lab/check/recorder.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { balsa } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

@@ -1,7 +1,7 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { balsa } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

@@ -7,7 +7,7 @@ import type { ExecutionContext } from 'ava';
 import { exportRunning } from '../../../src/cli/running-export.js';
 import { type Operator, openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { type Cluster, createCluster } from '../../../src/index.js';
-import { soak } from '../../soak.js';
+import { soak } from '../../support/soak.js';
 import { balsa, type Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 import { patient, placeOf, runningCluster, startProgram } from './running.js';

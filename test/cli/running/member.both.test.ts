@@ -1,15 +1,15 @@
 /** `balsa member` on a program that runs, and on a closed directory. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { startParts } from '../../../src/cluster/opening.js';
 import { carryOutChange } from '../../../src/cluster/operators/ordered-change.js';
 import { resolveOptions } from '../../../src/cluster/options.js';
 import { openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { createCluster } from '../../../src/index.js';
 import { changeMembers } from '../../../src/sharing/socket/operator-messages.js';
-import { systemClock } from '../../../src/time/clock.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import type { Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 import { codesOf, patient, placeOf, runningCluster, startProgram, statusOf } from './running.js';

@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import type { Health } from '../../../src/cli/commands/status/health.js';
 import type { Cluster, ClusterOptions } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
 import { steadyCluster } from '../../lab/live/steady-cluster.js';
+import { directoryOf } from '../../support/directory.js';
 import { balsaHere } from '../in-process.js';
 
 /** More than a busy machine needs. */

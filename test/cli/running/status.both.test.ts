@@ -1,11 +1,11 @@
 /** `balsa status` on a directory. Threads: the clusters are real ones. */
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isRaftError } from '../../../src/errors.js';
+import { isRaftError } from '../../../src/base/errors.js';
 import { lockDirectories } from '../../../src/storage/directory/directory-lock.js';
-import { damageLog } from '../../directory.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { damageLog } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { balsaHere } from '../in-process.js';
 import {
   codesOf,

@@ -2,11 +2,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { openCache } from '../../../src/cache/index.js';
+import { openCache } from '../../../src/features/cache/index.js';
 import { type BalsaStore, openStore } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 import { balsaHere } from '../in-process.js';
 import { closedPlace, newPlace, patient } from './stores.js';
 

@@ -3,10 +3,10 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { directoryOf } from '../../directory.js';
 import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.js';
-import { needing } from '../../slow.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { needing } from '../../support/slow.js';
+import { soak, test } from '../../support/soak.js';
 import { balsa, lineWith, start } from '../balsa.js';
 import { closedPlace, placeAt } from './stores.js';
 

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { balsa, lineWith, start } from '../balsa.js';
 import { closedPlace, newPlace } from './stores.js';
 

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 import type { Ended } from '../balsa.js';
 import { balsaHere } from '../in-process.js';
 

@@ -5,7 +5,7 @@ import { type CodecName, codecs } from '../../../src/api/codec.js';
 import { keyOfWord, wordOfKey } from '../../../src/cli/commands/store/key-word.js';
 import { storedOfInput, type ValueInput } from '../../../src/cli/commands/store/value-input.js';
 import { jsonOfStored } from '../../../src/cli/commands/store/value-json.js';
-import { soak } from '../../soak.js';
+import { soak } from '../../support/soak.js';
 
 const printed = (value: unknown): string => jsonOfStored(codecs.balsa.encode(value), 'balsa');
 

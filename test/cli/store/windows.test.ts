@@ -2,14 +2,14 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { orNothing } from '../../../src/base/errors.js';
 import { windowsCommand } from '../../../src/cli/commands/store/windows-command.js';
 import { runOnWindows } from '../../../src/cli/commands/store/windows-job.js';
 import { interruptSelf } from '../../../src/cli/terminal/interruption.js';
-import { orNothing } from '../../../src/errors.js';
-import { directoryOf } from '../../directory.js';
-import { pretend } from '../../pretence.js';
-import { needing } from '../../slow.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { pretend } from '../../support/pretence.js';
+import { needing } from '../../support/slow.js';
+import { until } from '../../support/until.js';
 
 function setVariables(t: ExecutionContext, variables: Record<string, string>): void {
   for (const [name, value] of Object.entries(variables)) {

@@ -1,5 +1,5 @@
 /** Reads whose answers are too long for one turn of a node. `writer` reads by message only. */
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { kibi, Simulated } from '../simulated.js';
 
 const keys = Array.from({ length: 60 }, (_, at) => `key/${'x'.repeat(at % 7)}${at}`);

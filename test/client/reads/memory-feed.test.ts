@@ -4,11 +4,11 @@ import { MemoryFeed } from '../../../src/client/reads/memory-feed.js';
 import { StoreMemories } from '../../../src/cluster/store-memories.js';
 import { viewOf } from '../../../src/protocol/bytes.js';
 import { decodeValue } from '../../../src/protocol/value.js';
-import { reserveStoreMemory } from '../../../src/store/memory/memory.js';
-import { isUnreadable, StoreReader } from '../../../src/store/reader.js';
-import { StateMachine } from '../../../src/store/state-machine.js';
+import { reserveStoreMemory } from '../../../src/state-machine/memory/memory.js';
+import { isUnreadable, StoreReader } from '../../../src/state-machine/reader.js';
+import { StateMachine } from '../../../src/state-machine/state-machine.js';
 import { apply, set } from '../../protocol/batches.js';
-import { until } from '../../until.js';
+import { until } from '../../support/until.js';
 
 /** Three nodes that have `k: 'old'`. The first one leads term 1. */
 function threeNodes(t: ExecutionContext) {

@@ -2,7 +2,7 @@
 import { getEventListeners } from 'node:events';
 import type { ReadOptions } from '../../../src/api/store.js';
 import { listOf } from '../../../src/lab/sim/programs/program.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { mebi, Simulated } from '../simulated.js';
 
 /** `a` and `b` were 1 at revision 2, and are 2 at revision 3. All nodes know that. */

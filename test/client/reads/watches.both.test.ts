@@ -1,6 +1,6 @@
 /** What a watch survives, what it costs, and what it leaves behind. */
 import type { RevisionChanges } from '../../../src/api/store.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { kibi, mebi, Simulated } from '../simulated.js';
 
 const short = { historyBytes: 64 * kibi, historyBytesMax: 512 * kibi };

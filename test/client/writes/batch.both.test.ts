@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { BatchPool } from '../../../src/client/batches/batch-pool.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 const lengths: number[] = [...Array(100).fill(0), 100_000, 100_001, 2 ** 20];
 

@@ -2,7 +2,7 @@ import test from 'ava';
 import { BudgetShare } from '../../../src/api/call-budget.js';
 import { CallQueue } from '../../../src/api/call-queue.js';
 import { OutstandingBytes } from '../../../src/api/client-limits.js';
-import { systemClock } from '../../../src/time/clock.js';
+import { systemClock } from '../../../src/base/time/clock.js';
 
 /** How many of 1,000 calls begin at once. All of them end. */
 async function begun(bytes: number, share?: BudgetShare): Promise<number> {

@@ -3,12 +3,12 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
+import { cleanUp, cleanUpGraceMs } from '../../../src/base/time/clean-up.js';
 import { connect, createCluster } from '../../../src/index.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
-import { cleanUp, cleanUpGraceMs } from '../../../src/time/clean-up.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { ManualClock } from '../manual-clock.js';
 
 const patient = { threads: 0, retry: true };

@@ -1,7 +1,7 @@
 /** Writes are decided in the log, many in a batch. A host of an earlier release gets plans. */
-import { Prng } from '../../../src/prng.js';
+import { Prng } from '../../../src/base/prng.js';
 import { BatchReader, op } from '../../../src/protocol/command.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { isRegistration, reactions, ready } from '../conversation.js';
 
 /** The `op` of each command of each write that has arrived. */

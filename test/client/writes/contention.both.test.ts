@@ -1,6 +1,6 @@
 /** Clients that all read and write one key take turns, however quick each of them is. */
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { usualOptions } from '../simulated.js';
 
 /** The commits of each client in this time. The code of the `slow` ones takes a round trip. */

@@ -1,10 +1,11 @@
 /** Clients that hang or have ended, with more answers than the nodes keep. The limits are small. */
+
+import { Prng } from '../../../src/base/prng.js';
 import { EmbeddedClient } from '../../../src/client/embedded-client.js';
 import { SimClient } from '../../../src/lab/sim/client.js';
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import { Prng } from '../../../src/prng.js';
-import { seedsOf } from '../../seeds.js';
-import { sized, test } from '../../soak.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized, test } from '../../support/soak.js';
 import { isRegistration, ready, writes } from '../conversation.js';
 import { serialsOf } from '../fake-cluster.js';
 import { usualOptions } from '../simulated.js';

@@ -1,14 +1,15 @@
 /** Bursts of writes whose answers are far longer than the nodes keep, while answers get lost. */
+
+import { Prng } from '../../../src/base/prng.js';
 import { EmbeddedClient } from '../../../src/client/embedded-client.js';
 import { SimClient } from '../../../src/lab/sim/client.js';
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import { Prng } from '../../../src/prng.js';
 import { AnswerWriter } from '../../../src/protocol/answer.js';
 import { copyOf } from '../../../src/protocol/bytes.js';
 import { clientFrame } from '../../../src/protocol/frames.js';
 import { outcome } from '../../../src/protocol/outcome.js';
-import { seedsOf } from '../../seeds.js';
-import { sized, soak, test, times } from '../../soak.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized, soak, test, times } from '../../support/soak.js';
 import { isRegistration, ready } from '../conversation.js';
 import { serialsOf } from '../fake-cluster.js';
 import { mebi, usualOptions } from '../simulated.js';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { WriteName } from '../../../src/api/store.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 const name = (serial: number): { once: WriteName } => ({ once: { session: 'import', serial } });
 

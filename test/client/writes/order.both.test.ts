@@ -1,10 +1,11 @@
 /** The order of one client's writes, and `retry`, while its messages are lost and nodes die. */
+
+import { Prng } from '../../../src/base/prng.js';
 import { EmbeddedClient } from '../../../src/client/embedded-client.js';
 import { SimClient } from '../../../src/lab/sim/client.js';
 import { SimulatedCluster } from '../../../src/lab/sim/cluster.js';
-import { Prng } from '../../../src/prng.js';
-import { seedsOf } from '../../seeds.js';
-import { sized } from '../../soak.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized } from '../../support/soak.js';
 import { usualOptions } from '../simulated.js';
 
 /** Resolves to what 120 increments of one key return, which begin within a second. */

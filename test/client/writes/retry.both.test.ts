@@ -1,9 +1,9 @@
 /** The option `retry` in a live cluster and a shared store, and what an error says about a repeat. */
 import { connect, createCluster, errorCodes, openStore, RaftError } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
 import { machineOf } from '../../sharing/peer/puppet.js';
-import { sized, soak, test, times } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { sized, soak, test, times } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 
 test.serial('calls outlast a lost majority, and only their own limits end them', async (t) => {
   await using cluster = await createCluster({ threads: 0, retry: true, requestTimeoutMs: 20 });

@@ -1,5 +1,5 @@
 /** Transactions travel together, and take no room in an answer that other calls need. */
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { Simulated } from '../simulated.js';
 
 const keys = Array.from({ length: 100 }, (_, at) => `key/${at}`);

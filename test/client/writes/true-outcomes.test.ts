@@ -1,6 +1,6 @@
 /** What a failed call says of itself, and what `settle()` says, agree with what is stored. */
 import test from 'ava';
-import { RaftError } from '../../../src/errors.js';
+import { RaftError } from '../../../src/base/errors.js';
 import { isRegistration, reactions, ready } from '../conversation.js';
 import type { FakeCluster, Reaction } from '../fake-cluster.js';
 import { type Watched, watch } from '../watch.js';

@@ -8,7 +8,7 @@ import {
   RaftError,
   type Rule,
 } from '../../../src/index.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

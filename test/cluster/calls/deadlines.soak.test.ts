@@ -1,9 +1,9 @@
 /** `ttlMs` on a live cluster, while leaders change, the process restarts and the calendar jumps. */
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { createCluster } from '../../../src/index.js';
-import { systemClock } from '../../../src/time/clock.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 
 const patient = { requestTimeoutMs: 60_000 };
 const hourMs = 3_600_000;

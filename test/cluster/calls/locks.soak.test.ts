@@ -3,7 +3,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';
-import { until } from '../../until.js';
+import { until } from '../../support/until.js';
 
 test('a lock that was released while no node could hear it is free soon afterwards', async (t) => {
   await using cluster = await createCluster({ requestTimeoutMs: 300 });

@@ -4,7 +4,7 @@ import { Supervisor } from '../../../src/actor/index.js';
 import { type Cluster, connect, createCluster, openStore } from '../../../src/index.js';
 import { checkCalls, checkHistory, historyPage, registerModel } from '../../../src/lab/index.js';
 import { createTestCluster } from '../../../src/lab/test/test-cluster.js';
-import { impostors, withGetters } from '../../odd-objects.js';
+import { impostors, withGetters } from '../../support/odd-objects.js';
 
 const throwing = (): never => {
   throw new Error('boom');

@@ -3,10 +3,10 @@
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
-import { isRaftError } from '../../../src/errors.js';
+import { isRaftError } from '../../../src/base/errors.js';
 import { type Cluster, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 import type { Peeked, PeekerData } from '../fixtures/peeking-thread.js';
 
 const quick = {

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import test from 'ava';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
-import { directoryOf } from '../../directory.js';
-import { all } from '../../store/suite/stage.js';
+import { all } from '../../api/suite/stage.js';
+import { directoryOf } from '../../support/directory.js';
 
 test('the empty key is a key like any other, and the first one', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0 });

@@ -10,9 +10,9 @@ import {
   type RaftError,
 } from '../../../src/index.js';
 import { markedName } from '../../../src/storage/directory/process-mark.js';
-import { directoryOf } from '../../directory.js';
-import { hangMs } from '../../hang.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { hangMs } from '../../support/hang.js';
+import { soak, test } from '../../support/soak.js';
 
 const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 128 * 1024 };
 

@@ -5,12 +5,12 @@
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { Prng } from '../../../src/base/prng.js';
 import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
-import { Prng } from '../../../src/prng.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../directory.js';
-import { seedsOf } from '../../seeds.js';
-import { sized } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized } from '../../support/soak.js';
 import { damaged } from './damage/damages.js';
 import {
   type Files,

@@ -5,8 +5,8 @@ import type { Identity } from '../../../src/storage/descriptions.js';
 import { lockDirectory } from '../../../src/storage/directory/directory-lock.js';
 import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
-import { damageLog, directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { damageLog, directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 
 test.serial(
   'what was acknowledged is there after the cluster was closed and opened again',

@@ -6,7 +6,7 @@ import { writeExport } from '../../../src/cluster/backups/export-file.js';
 import { createCluster } from '../../../src/index.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
 import { BackupReader } from '../../../src/storage/snapshot/backup-file.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 
 /** Three parts. `beforeLast` may throw. */
 function sourceOf(fill: number, beforeLast: (aborter: AbortController) => void = () => {}) {

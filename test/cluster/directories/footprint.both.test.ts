@@ -3,9 +3,9 @@ import { readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { createCluster } from '../../../src/index.js';
 import { openFileStorage } from '../../../src/storage/index.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 
 const mib = 2 ** 20;
 const patient = { requestTimeoutMs: 600_000, checkpointBytes: 4 * mib };

@@ -3,10 +3,12 @@
  * Afterwards the node knows everything that it must know, or it does not start.
  */
 import { readdirSync } from 'node:fs';
+import type { RaftError } from '../../../src/base/errors.js';
+import { Prng } from '../../../src/base/prng.js';
 import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
-import type { RaftError } from '../../../src/errors.js';
 import { SimulatedDisk, type Survival } from '../../../src/lab/sim/disk/simulated-disk.js';
-import { Prng } from '../../../src/prng.js';
+import { skipEntry } from '../../../src/state-machine/commands/revision-skip.js';
+import { StateMachine } from '../../../src/state-machine/state-machine.js';
 import type { Identity } from '../../../src/storage/descriptions.js';
 import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.js';
 import { rebuildFrom } from '../../../src/storage/directory/rebuild.js';
@@ -16,14 +18,12 @@ import type { FileSystem, OpenFile } from '../../../src/storage/file-system/file
 import { openFileStorage } from '../../../src/storage/index.js';
 import { BackupReader, BackupWriter } from '../../../src/storage/snapshot/backup-file.js';
 import { loadSnapshot, saveSnapshot } from '../../../src/storage/storage.js';
-import { skipEntry } from '../../../src/store/commands/revision-skip.js';
-import { StateMachine } from '../../../src/store/state-machine.js';
-import { directoryOf } from '../../directory.js';
 import { snapshotOf } from '../../protocol/snapshots.js';
-import { seedsOf } from '../../seeds.js';
-import { sized, soak, test } from '../../soak.js';
 import { onDisk } from '../../storage/fixtures/simulated-disks.js';
 import { makeEntry } from '../../storage/model.js';
+import { directoryOf } from '../../support/directory.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized, soak, test } from '../../support/soak.js';
 
 const directories = { n1: '/d/n1', n2: '/d/n2', n3: '/d/n3' };
 const survivals: readonly Survival[] = ['none', 'all', 'some'];

@@ -3,9 +3,9 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
-import { hangMs } from '../../hang.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { hangMs } from '../../support/hang.js';
+import { until } from '../../support/until.js';
 import { quiescence } from '../quiescence.js';
 
 const mebi = 2 ** 20;

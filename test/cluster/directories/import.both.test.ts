@@ -4,12 +4,12 @@ import type { ExecutionContext } from 'ava';
 import type { Cluster } from '../../../src/cluster/cluster.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { EncodedValue } from '../../../src/protocol/value.js';
-import { StateMachine } from '../../../src/store/state-machine.js';
-import { directoryOf } from '../../directory.js';
+import { StateMachine } from '../../../src/state-machine/state-machine.js';
+import { all, inShort } from '../../api/suite/stage.js';
 import { apply, type Command, payloadOf, set } from '../../protocol/batches.js';
 import { restore, snapshotOf } from '../../protocol/snapshots.js';
-import { soak, test } from '../../soak.js';
-import { all, inShort } from '../../store/suite/stage.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 
 const quick = { size: 1, threads: 0 };
 const small = { entryBytesMax: 2 ** 13, checkpointBytes: 2 ** 13, requestTimeoutMs: 30_000 };

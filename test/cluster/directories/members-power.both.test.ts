@@ -1,6 +1,8 @@
 /** The power fails, or the disk, at every write of a change of members and of a recovery. */
 
 import test from 'ava';
+import type { RaftError } from '../../../src/base/errors.js';
+import { Prng } from '../../../src/base/prng.js';
 import { lookUp } from '../../../src/cluster/directories/lookup.js';
 import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
 import { recover } from '../../../src/cluster/directories/recovery.js';
@@ -8,9 +10,7 @@ import { planRecovery, remainsIn } from '../../../src/cluster/directories/recove
 import { RosterKeeper } from '../../../src/cluster/directories/roster-keeper.js';
 import { finishReplacement } from '../../../src/cluster/directories/upgrade.js';
 import type { Roster } from '../../../src/cluster/membership/roster.js';
-import type { RaftError } from '../../../src/errors.js';
 import { SimulatedDisk } from '../../../src/lab/sim/disk/simulated-disk.js';
-import { Prng } from '../../../src/prng.js';
 import { encodeConfiguration } from '../../../src/protocol/configuration-entry.js';
 import type { Configuration } from '../../../src/raft/index.js';
 import { directoryIdOf, readIdentity } from '../../../src/storage/directory/identity.js';
@@ -18,10 +18,10 @@ import { FaultyFileSystem } from '../../../src/storage/file-system/faulty.js';
 import type { FileSystem } from '../../../src/storage/file-system/file-system.js';
 import { openFileStorage } from '../../../src/storage/index.js';
 import { readContents } from '../../../src/storage/node-contents.js';
-import { seedsOf } from '../../seeds.js';
-import { sized, times } from '../../soak.js';
 import { onDisk } from '../../storage/fixtures/simulated-disks.js';
 import { makeEntry } from '../../storage/model.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized, times } from '../../support/soak.js';
 
 const inHome = (ids: readonly string[]) => Object.fromEntries(ids.map((id) => [id, `/d/${id}`]));
 const three = ['n1', 'n2', 'n3'];

@@ -5,8 +5,8 @@ import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
-import { directoryOf } from '../../directory.js';
-import { faultSteps } from '../../seeds.js';
+import { directoryOf } from '../../support/directory.js';
+import { faultSteps } from '../../support/seeds.js';
 import { withCluster } from './changed.js';
 
 const program = fileURLToPath(new URL('../fixtures/change-until-killed.js', import.meta.url));

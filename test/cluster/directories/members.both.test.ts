@@ -10,8 +10,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { createCluster, openStore } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 import { contentsOf, filesBelow, patient, withCluster } from './changed.js';
 
 const invalid = { code: 'RAFT_INVALID_OPTION' };

@@ -1,9 +1,9 @@
 /** Any limit may change at a restart, and no stored write does. */
 import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../directory.js';
 import { bytesIn, contentsOf, unpack } from '../../releases/fixtures/stored.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 
 const once = (order: number) => ({ once: { session: `order ${order}`, serial: 1 } });
 

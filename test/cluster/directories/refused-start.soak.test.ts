@@ -9,8 +9,8 @@ import { type ClusterOptions, createCluster, openStore } from '../../../src/inde
 import { readIdentity, writeIdentity } from '../../../src/storage/directory/identity.js';
 import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../directory.js';
 import { bytesIn, listMachine, unpack } from '../../releases/fixtures/stored.js';
+import { directoryOf } from '../../support/directory.js';
 
 const missing = new URL('../no-such-module.js', import.meta.url);
 

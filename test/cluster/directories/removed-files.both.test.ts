@@ -8,8 +8,8 @@ import {
   createCluster,
   type RaftError,
 } from '../../../src/index.js';
-import { directoryOf, removeInUse } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf, removeInUse } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 import { quiescence } from '../quiescence.js';
 
 async function start(

@@ -3,11 +3,11 @@ import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
-import { skipEntry } from '../../../src/store/commands/revision-skip.js';
-import { StateMachine } from '../../../src/store/state-machine.js';
+import { skipEntry } from '../../../src/state-machine/commands/revision-skip.js';
+import { StateMachine } from '../../../src/state-machine/state-machine.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 
 const options = { threads: 0, requestTimeoutMs: 60_000 };
 

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { type ClusterOptions, createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../directory.js';
 import { bytesIn, unpack } from '../../releases/fixtures/stored.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 
 const refusal = { code: 'RAFT_INVALID_OPTION', message: /have the codec 'json'/ };
 const late = { is: true };

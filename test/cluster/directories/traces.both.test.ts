@@ -3,8 +3,8 @@ import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createCluster, openStore } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 import { contentsOf, filesBelow, patient, withCluster } from './changed.js';
 
 const lose = (path: string): void => rmSync(path, { recursive: true, force: true });

@@ -1,7 +1,7 @@
 import { ManagedChild } from '../../../src/actor/supervisor/child.js';
 import { connect, createCluster, type RaftError } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 
 for (const [name, faults, code] of [
   ['EIO', { errorChance: 1 }, 'EIO'],

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { type Cluster, createCluster, type RaftError } from '../../../src/index.js';
-import { hangMs } from '../../hang.js';
-import { trials } from '../../seeds.js';
-import { sized, soak } from '../../soak.js';
+import { hangMs } from '../../support/hang.js';
+import { trials } from '../../support/seeds.js';
+import { sized, soak } from '../../support/soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 

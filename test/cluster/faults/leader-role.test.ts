@@ -1,7 +1,7 @@
 /** A fault of nodes that names the leader waits for one, but only if one can come. */
 import test from 'ava';
 import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
-import { until } from '../../until.js';
+import { until } from '../../support/until.js';
 
 const noLeader = { code: 'RAFT_NO_LEADER' };
 /** Longer than a test may take. */

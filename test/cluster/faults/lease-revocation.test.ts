@@ -1,6 +1,6 @@
 import test from 'ava';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { endLeases } from '../../../src/cluster/faults/lease-revocation.js';
-import { systemClock } from '../../../src/time/clock.js';
 
 /** The parts of a cluster with the client `a`. Each look at the status shows the next leader. */
 function clusterOf(leaders) {

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { type Client, type Cluster, connect, createCluster } from '../../../src/index.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 
 const patient = { timeoutMs: 60_000 };
 const invalid = { code: 'RAFT_INVALID_OPTION' };

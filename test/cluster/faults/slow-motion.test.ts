@@ -1,7 +1,7 @@
 // Real threads and real time: slow motion is about the time that messages take.
 import test from 'ava';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { createCluster, type SeenMessage } from '../../../src/index.js';
-import { systemClock } from '../../../src/time/clock.js';
 import { steadyCluster } from '../../lab/live/steady-cluster.js';
 
 /** A busy machine must not depose the leader. Half a second per hop would, without slow clocks. */

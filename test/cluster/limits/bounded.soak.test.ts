@@ -3,7 +3,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { type Cluster, connect, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 
 const small = { entryBytesMax: 64 * 1024, logBytesMax: 2 ** 21, checkpointBytes: 128 * 1024 };
 const keys = 20;

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { ExecutionContext } from 'ava';
 import { type Cluster, connect, createCluster, openStore, type Store } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { fill, large } from './bursts.js';
 
 const mebi = 2 ** 20;

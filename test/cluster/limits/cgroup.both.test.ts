@@ -2,11 +2,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { cgroupLimits } from '../../../src/memory/cgroup.js';
-import { corrected } from '../../../src/memory/process-limit.js';
-import { directoryOf, type Lifetime } from '../../directory.js';
+import { cgroupLimits } from '../../../src/base/memory/cgroup.js';
+import { corrected } from '../../../src/base/memory/process-limit.js';
 import { run } from '../../package/project.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf, type Lifetime } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 
 type Files = Readonly<Record<string, string | number>>;
 

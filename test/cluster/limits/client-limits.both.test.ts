@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { createCluster, openStore, type Store } from '../../../src/index.js';
+import { codeOf } from '../../api/suite/stage.js';
 import { etcdOfFile, quickEtcd, urlOf, withEtcd } from '../../etcd/members.js';
-import { soak, test } from '../../soak.js';
-import { codeOf } from '../../store/suite/stage.js';
+import { soak, test } from '../../support/soak.js';
 
 const etcd = etcdOfFile(quickEtcd);
 const common = { valueBytesMax: 100_000, requestTimeoutMs: 60_000 };

@@ -7,9 +7,9 @@ import {
   onceRange,
   type RaftError,
 } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 
 const storeBytesMax = 2 ** 20;
 const small = { threads: 0, storeBytesMax, entryBytesMax: 2 ** 16, logBytesMax: 2 ** 21 } as const;

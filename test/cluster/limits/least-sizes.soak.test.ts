@@ -2,7 +2,7 @@
 // be, and nothing may depend on there being more room.
 import test from 'ava';
 import { type Cluster, type ClusterOptions, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 
 const entryBytesMax = 4096;
 const least = {

@@ -5,9 +5,9 @@ import { storedClusterIn } from '../../../src/cluster/directories/stored-cluster
 import { limitsBySize } from '../../../src/cluster/memory-limit.js';
 import { resolveOptions } from '../../../src/cluster/options.js';
 import { type Cluster, createCluster, openStore, type Store } from '../../../src/index.js';
-import { keyMemoryBytes } from '../../../src/store/capacity.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { keyMemoryBytes } from '../../../src/state-machine/capacity.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 
 const mebi = 2 ** 20;
 const quick = { threads: 0, requestTimeoutMs: 60_000, syncPolicy: 'none' } as const;

@@ -3,8 +3,8 @@ import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster, onceRange, openStore } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../directory.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { until } from '../../support/until.js';
 
 const stateMachine = new URL('../fixtures/ticket-machine.js', import.meta.url);
 const storeBytesMax = 2 ** 16;

@@ -1,8 +1,8 @@
 /** Real threads, because only these are killed in the middle of a write. */
 
 import { createCluster } from '../../../src/index.js';
-import { trials } from '../../seeds.js';
-import { soak } from '../../soak.js';
+import { trials } from '../../support/seeds.js';
+import { soak } from '../../support/soak.js';
 
 soak(
   'a store in memory keeps its log short, and its keys when all threads are killed',

@@ -3,7 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { createCluster } from '../../../src/index.js';
-import { hangMs } from '../../hang.js';
+import { hangMs } from '../../support/hang.js';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;

@@ -5,8 +5,8 @@ import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import fc from 'fast-check';
 import { createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
-import { propertySeed } from '../../seeds.js';
+import { directoryOf } from '../../support/directory.js';
+import { propertySeed } from '../../support/seeds.js';
 
 const echoSource = `export function createStateMachine() {
   let count = 0;

@@ -1,7 +1,7 @@
 // Threads are the subject here: every node imports the machines in its own.
 import { type ClusterOptions, connect, createCluster } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
 const ledger = new URL('../fixtures/ledger-machine.js', import.meta.url);

@@ -13,7 +13,7 @@ import {
   type RaftError,
 } from '../../../src/index.js';
 import { commandsMaxOf, resultBytesMax } from '../../../src/protocol/custom-machine.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 const run = promisify(execFile);
 const ledger: ClusterOptions = {

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test from 'ava';
 import { createCluster, onceRange, openStore } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
 import { simulateEach } from '../../lab/test/many-seeds.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { until } from '../../support/until.js';
 
 const stateMachine = new URL('../fixtures/ticket-machine.js', import.meta.url);
 const usual = { stateMachine, size: 1, threads: 0, requestTimeoutMs: 60_000 };

@@ -1,7 +1,7 @@
 /** A state machine's factory and methods must be synchronous, and its module need not be. */
 import test from 'ava';
 import { createCluster, onceRange, openStore } from '../../../src/index.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 
 /** A sum whose methods can be replaced. */
 function sumWith(methods = '', factory = 'create'): URL {

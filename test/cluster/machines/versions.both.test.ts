@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 
 function open(dataDir: string | undefined, query: string, options: object = {}) {
   const stateMachine = new URL(`../fixtures/sum-machine.js?${query}`, import.meta.url);

@@ -1,7 +1,7 @@
 /** Nodes come and go while the cluster serves. */
 import { type Cluster, type ClusterEvent, createCluster } from '../../../src/index.js';
-import { trials } from '../../seeds.js';
-import { soak, test } from '../../soak.js';
+import { trials } from '../../support/seeds.js';
+import { soak, test } from '../../support/soak.js';
 
 /** A stalled machine must not turn into a failed write. */
 const patient = { requestTimeoutMs: 60_000 };

@@ -5,8 +5,8 @@
 import type { ExecutionContext } from 'ava';
 import type { Cluster, Fault } from '../../../src/index.js';
 import { steadyCluster } from '../../lab/live/steady-cluster.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 
 const limit = { timeoutMs: 60_000 };
 

@@ -1,5 +1,7 @@
 /** One thread that uses the simulated etcd: its stores, their connections, and the network. */
 import { EventEmitter } from 'node:events';
+import type { Prng } from '../../../src/base/prng.js';
+import type { Clock, Timer } from '../../../src/base/time/clock.js';
 import type { EtcdEnvironment } from '../../../src/etcd/environment.js';
 import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
 import { type EtcdOptions, resolveEtcdOptions } from '../../../src/etcd/options.js';
@@ -7,8 +9,6 @@ import { type MethodName, methods } from '../../../src/etcd/protobuf/messages.js
 import { decode, encode } from '../../../src/etcd/protobuf/wire.js';
 import { EtcdStore } from '../../../src/etcd/store.js';
 import type { Ended, GrpcChannel, GrpcRequest } from '../../../src/etcd/transport/channel.js';
-import type { Prng } from '../../../src/prng.js';
-import type { Clock, Timer } from '../../../src/time/clock.js';
 import type { Exchange, Member, SimulatedEtcd } from './etcd.js';
 
 /** What a fault does to a message: it returns the ms that it is late, or `Infinity` to lose it. */

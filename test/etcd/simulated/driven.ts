@@ -1,8 +1,9 @@
 /** The simulated etcd outside of `simulate`, for tests that move the time themselves. */
+
+import { Prng } from '../../../src/base/prng.js';
+import { nextTurn, sleep } from '../../../src/base/time/clock.js';
 import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
 import { untilSettled, VirtualTime } from '../../../src/lab/sim/virtual-time.js';
-import { Prng } from '../../../src/prng.js';
-import { nextTurn, sleep } from '../../../src/time/clock.js';
 import { type ClientSetup, SimulatedClient } from './client.js';
 import { SimulatedEtcd, type Weaknesses } from './etcd.js';
 

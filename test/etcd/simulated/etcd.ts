@@ -2,11 +2,12 @@
  * An etcd of three members under virtual time. It has no Raft: there is one true state, and a member
  * that is out of the cluster sees that state as it was. docs/internals/simulated-etcd.md says more.
  */
+
+import type { Prng } from '../../../src/base/prng.js';
+import type { Clock } from '../../../src/base/time/clock.js';
 import { nameOf } from '../../../src/etcd/key-space.js';
 import type { Given, MethodName, Received } from '../../../src/etcd/protobuf/messages.js';
 import { decode, encode } from '../../../src/etcd/protobuf/wire.js';
-import type { Prng } from '../../../src/prng.js';
-import type { Clock } from '../../../src/time/clock.js';
 import { type Applied, Keys, leaseNotFound, rangesOnly, refusal, validate } from './keys.js';
 import { electionMs, Leases } from './leases.js';
 import { ServedWatch } from './watch.js';

@@ -1,5 +1,5 @@
 /** What can go wrong with the simulated etcd, or between it and one client. */
-import type { Prng } from '../../../src/prng.js';
+import type { Prng } from '../../../src/base/prng.js';
 import type { Hazard, SimulatedClient } from './client.js';
 import type { Outage, SimulatedEtcd, Weaknesses } from './etcd.js';
 

@@ -1,11 +1,12 @@
 /** One seed of a generated program (test/generated/) on the simulated etcd. */
+
+import { Prng } from '../../../src/base/prng.js';
 import type { EtcdOptions } from '../../../src/etcd/options.js';
 import { simulate } from '../../../src/lab/test/index.js';
-import { Prng } from '../../../src/prng.js';
 import type { History } from '../../generated/history.js';
 import { programs } from '../../generated/programs.js';
 import { runProgram, storeSetupOf } from '../../generated/rounds.js';
-import { openSmallQueue } from '../../small-limits.js';
+import { openSmallQueue } from '../../support/small-limits.js';
 import { etcdStage } from './stage.js';
 
 function drawOptions(prng: Prng): EtcdOptions {

@@ -1,7 +1,8 @@
 /** The keys of an etcd with their history, and the requests that read and change them. */
+
+import type { Prng } from '../../../src/base/prng.js';
 import { nameOf } from '../../../src/etcd/key-space.js';
 import type { Given, Received } from '../../../src/etcd/protobuf/messages.js';
-import type { Prng } from '../../../src/prng.js';
 
 export type KeyValue = Received<'KeyValue'>;
 export type Event = { readonly type: 0 | 1; readonly kv: KeyValue };

@@ -1,5 +1,5 @@
 /** The leases of an etcd. Only the leader knows when they end. */
-import type { Clock, Timer } from '../../../src/time/clock.js';
+import type { Clock, Timer } from '../../../src/base/time/clock.js';
 import { type Keys, leaseNotFound, refusal } from './keys.js';
 
 /** The leader looks for expired leases so often, and ends at most so many each time. */

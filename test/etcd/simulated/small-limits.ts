@@ -1,6 +1,6 @@
 /** The tiny values that a seed may give to the bounds of a store on etcd. */
 import type { EtcdLimits } from '../../../src/etcd/limits.js';
-import type { SmallValues } from '../../small-limits.js';
+import type { SmallValues } from '../../support/small-limits.js';
 
 export const smallEtcdLimits: SmallValues<EtcdLimits> = {
   pageBytesMax: [1, 100],

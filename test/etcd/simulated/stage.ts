@@ -1,15 +1,15 @@
 /** The simulated etcd within a seed of `simulate({ faults: 'none', size: 1 })`. */
 
+import { Prng } from '../../../src/base/prng.js';
+import { type Clock, sleep } from '../../../src/base/time/clock.js';
 import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.js';
 import type { EtcdOptions } from '../../../src/etcd/options.js';
 import type { EtcdStore } from '../../../src/etcd/store.js';
 import { simulatedKey } from '../../../src/lab/sim/client.js';
 import { current } from '../../../src/lab/test/ambient/context.js';
 import type { Sim } from '../../../src/lab/test/sim.js';
-import { Prng } from '../../../src/prng.js';
-import { type Clock, sleep } from '../../../src/time/clock.js';
 import type { Stage } from '../../generated/stage.js';
-import { drawLimits } from '../../small-limits.js';
+import { drawLimits } from '../../support/small-limits.js';
 import { SimulatedClient } from './client.js';
 import { SimulatedEtcd, type Weaknesses } from './etcd.js';
 import { drawWeaknesses, type FaultName, faults } from './faults.js';

@@ -1,7 +1,8 @@
 /** One watch in a member of etcd. */
+
+import type { Clock, Timer } from '../../../src/base/time/clock.js';
 import { nameOf } from '../../../src/etcd/key-space.js';
 import type { Given, Received } from '../../../src/etcd/protobuf/messages.js';
-import type { Clock, Timer } from '../../../src/time/clock.js';
 import { type Applied, isIn, type Keys } from './keys.js';
 
 /** A watch that is behind is served so often, and gets so many revisions each time. */

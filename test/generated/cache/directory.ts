@@ -1,8 +1,8 @@
 /** The keys of a cache, as the observer's watch gives them, and what must hold at each revision. */
-import { ledgerBytes } from '../../../src/cache/format/ledger.js';
-import { kindOf } from '../../../src/cache/format/record.js';
-import { CacheSpace } from '../../../src/cache/format/space.js';
-import { cacheLimits } from '../../../src/cache/limits.js';
+import { ledgerBytes } from '../../../src/features/cache/format/ledger.js';
+import { kindOf } from '../../../src/features/cache/format/record.js';
+import { CacheSpace } from '../../../src/features/cache/format/space.js';
+import { cacheLimits } from '../../../src/features/cache/limits.js';
 import { codecs } from '../../../src/protocol/codecs.js';
 import { cacheName } from './methods.js';
 

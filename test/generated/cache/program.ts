@@ -1,7 +1,8 @@
 /** Random calls of one cache, through several handles with bounds of their own. */
-import { cacheLimits } from '../../../src/cache/limits.js';
-import type { Prng } from '../../../src/prng.js';
-import { drawLimits, smallCacheLimits } from '../../small-limits.js';
+
+import type { Prng } from '../../../src/base/prng.js';
+import { cacheLimits } from '../../../src/features/cache/limits.js';
+import { drawLimits, smallCacheLimits } from '../../support/small-limits.js';
 import { type Event, nowMs } from '../agent.js';
 import { observer } from '../clients.js';
 import type { Call } from '../dice.js';

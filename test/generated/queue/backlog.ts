@@ -5,10 +5,10 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Prng } from '../../../src/base/prng.js';
 import { etcdLimits } from '../../../src/etcd/limits.js';
+import { openQueue } from '../../../src/features/queue/index.js';
 import { current } from '../../../src/lab/test/ambient/context.js';
-import { Prng } from '../../../src/prng.js';
-import { openQueue } from '../../../src/queue/index.js';
 import { etcdStage } from '../../etcd/simulated/stage.js';
 import { simulateEach } from '../../lab/test/many-seeds.js';
 import { nowMs } from '../agent.js';

@@ -3,7 +3,6 @@
  * the jobs of that revision, whatever calls and faults the round has.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { traitsOf } from '../../../src/feature/traits.js';
 import {
   groupIn,
   placeOf,
@@ -11,8 +10,9 @@ import {
   priorityIn,
   rulesKeyOf,
   startsCopyOf,
-} from '../../../src/queue/keys.js';
-import { Records } from '../../../src/queue/records.js';
+} from '../../../src/features/queue/keys.js';
+import { Records } from '../../../src/features/queue/records.js';
+import { traitsOf } from '../../../src/features/shared/traits.js';
 import { nowMs } from '../agent.js';
 import type { Run } from '../rounds.js';
 import { identityOf, queueName } from './handlers.js';

@@ -5,7 +5,7 @@ import type {
   JobState,
   ScheduleInfo,
   WorkLimits,
-} from '../../../src/queue/index.js';
+} from '../../../src/features/queue/index.js';
 import { type History, type Made, type Round, shown, timesOf } from '../history.js';
 import { periodsMs } from './calls.js';
 import { identityOf } from './handlers.js';

@@ -2,7 +2,7 @@
  * Finds what is wrong in the observer's reads of the queue. Those reads see different moments, and
  * events come after their commits. So a finding counts only if later reads repeat it.
  */
-import type { JobInfo, QueueOptions } from '../../../src/queue/index.js';
+import type { JobInfo, QueueOptions } from '../../../src/features/queue/index.js';
 import { type History, lineOf, shown, timesOf } from '../history.js';
 import { states } from './calls.js';
 import { graceEndOf } from './groups.js';

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { hangMs } from '../../hang.js';
-import { Fleet, type Member } from '../../queue/fixtures/fleet.js';
-import { until } from '../../until.js';
+import { Fleet, type Member } from '../../features/queue/fixtures/fleet.js';
+import { hangMs } from '../../support/hang.js';
+import { until } from '../../support/until.js';
 
 interface Stage {
   readonly fleet: Fleet;

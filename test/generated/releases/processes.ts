@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deserialize } from 'node:v8';
-import { Prng } from '../../../src/prng.js';
+import { Prng } from '../../../src/base/prng.js';
 import type { Event, Outcome } from '../agent.js';
 import { type Clients, type Listeners, observer } from '../clients.js';
 import type { Call } from '../dice.js';

@@ -4,9 +4,9 @@ import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import { build } from 'esbuild';
 import { etcdOfFile, isEtcdInstalled, quickEtcd, urlOf } from '../../etcd/members.js';
-import { hangMs } from '../../hang.js';
 import { addPackages, installed, link, run } from '../../package/project.js';
-import { seedsOf } from '../../seeds.js';
+import { hangMs } from '../../support/hang.js';
+import { seedsOf } from '../../support/seeds.js';
 
 const etcd = etcdOfFile(quickEtcd);
 const seeds = seedsOf('generated in other hosts', { quick: 1, full: 10 });

@@ -1,13 +1,13 @@
 import test from 'ava';
 import fc from 'fast-check';
+import { Prng } from '../../../src/base/prng.js';
 import { checkCalls } from '../../../src/lab/check/call-check.js';
 import type { Nanoseconds } from '../../../src/lab/check/event.js';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
 import { type RegisterInput, registerModel } from '../../../src/lab/check/model.js';
 import { hasKnownOutcome, type Operation, operationsOf } from '../../../src/lab/check/operation.js';
-import { Prng } from '../../../src/prng.js';
-import { trials } from '../../seeds.js';
-import { sized } from '../../soak.js';
+import { trials } from '../../support/seeds.js';
+import { sized } from '../../support/soak.js';
 import { isLinearizable, outputOf } from './brute-force.js';
 import { drawHistory, drawShape } from './random-history.js';
 

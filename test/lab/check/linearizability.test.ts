@@ -1,6 +1,6 @@
 import test from 'ava';
+import { Prng } from '../../../src/base/prng.js';
 import type { Verdict } from '../../../src/lab/check/search.js';
-import { Prng } from '../../../src/prng.js';
 import { Recorder } from './recorder.js';
 
 interface Case {

@@ -1,10 +1,10 @@
+import { Prng } from '../../../src/base/prng.js';
+import { systemClock } from '../../../src/base/time/clock.js';
 import type { HistoryEvent, OperationName } from '../../../src/lab/check/event.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
 import { checkStore, type StoreResult } from '../../../src/lab/check/store/store-check.js';
-import { Prng } from '../../../src/prng.js';
-import { systemClock } from '../../../src/time/clock.js';
-import { seedsOf } from '../../seeds.js';
-import { sized, soak, test } from '../../soak.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized, soak, test } from '../../support/soak.js';
 import { type DrawnOperation, drawStoreHistory, spoil } from './store-history.js';
 import { isExplained } from './try-orders.js';
 

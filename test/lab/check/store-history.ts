@@ -1,8 +1,9 @@
 /** Histories of a store with many clients, drawn at random: right ones, to be checked or spoilt. */
+
+import type { Prng } from '../../../src/base/prng.js';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
 import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.js';
 import type { Json } from '../../../src/lab/check/json.js';
-import type { Prng } from '../../../src/prng.js';
 import { isIn, type Outcome, ReferenceStore } from './reference-store.js';
 
 export interface StoreShape {

@@ -1,6 +1,6 @@
-import { RaftError } from '../../../src/errors.js';
+import { RaftError } from '../../../src/base/errors.js';
 import { outstandingMax } from '../../../src/lab/chistributed/commands/requests.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { started, transcribeLines } from './transcript.js';
 
 const all = started('node-1', 'node-2', 'node-3');

@@ -1,5 +1,5 @@
 import { Expectation } from '../../../src/lab/chistributed/expectation.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 const text = (...lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 

@@ -2,7 +2,7 @@
  * A cluster of paper: one map, and a rule of who reaches a majority. It answers at once, or after
  * 2 s of virtual time that there is none; it records what it was asked.
  */
-import { RaftError } from '../../../src/errors.js';
+import { RaftError } from '../../../src/base/errors.js';
 import type {
   QueuedMessage,
   ScriptCluster,

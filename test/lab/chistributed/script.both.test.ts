@@ -2,8 +2,8 @@ import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readScript } from '../../../src/lab/chistributed/script.js';
 import { nodesStarted } from '../../../src/lab/chistributed/started-nodes.js';
-import { needing } from '../../slow.js';
-import { soak, test, times } from '../../soak.js';
+import { needing } from '../../support/slow.js';
+import { soak, test, times } from '../../support/soak.js';
 import { started, temporaryFolder, transcribe, transcribeLines } from './transcript.js';
 
 test('a script has LF or CRLF, and a last line with or without an end', async (t) => {

@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { runBatchTask } from '../../../src/lab/chistributed/batch-task.js';
 import { Expectation } from '../../../src/lab/chistributed/expectation.js';
 import { runScript } from '../../../src/lab/chistributed/run-script.js';
 import { Simulated } from '../../../src/lab/chistributed/simulated.js';
-import { systemClock } from '../../../src/time/clock.js';
-import { soak, times } from '../../soak.js';
+import { soak, times } from '../../support/soak.js';
 
 const examples = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));
 const scripts = readdirSync(examples).filter((file) => file.endsWith('.chi'));

@@ -1,11 +1,11 @@
 /** Held messages and messages by hand on real nodes: what is held is what the links hold. */
 import test from 'ava';
+import { systemClock } from '../../../src/base/time/clock.js';
 import type { Cluster } from '../../../src/cluster/cluster.js';
 import { Printer } from '../../../src/lab/chistributed/printer.js';
 import type { QueuedMessage } from '../../../src/lab/chistributed/runtime.js';
 import { Threads } from '../../../src/lab/chistributed/threads.js';
 import type { InForce } from '../../../src/lab/faults/nemesis.js';
-import { systemClock } from '../../../src/time/clock.js';
 
 const nodes = ['a', 'b', 'c'];
 

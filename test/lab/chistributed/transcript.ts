@@ -2,12 +2,12 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Clock } from '../../../src/base/time/clock.js';
 import {
   type RunScriptOptions,
   type RunScriptResult,
   runScript,
 } from '../../../src/lab/chistributed/run-script.js';
-import type { Clock } from '../../../src/time/clock.js';
 import { FakeCluster } from './fake-cluster.js';
 import { VirtualClock } from './virtual-clock.js';
 

@@ -1,5 +1,5 @@
 /** A clock for tests: when nothing is left to do at once, it jumps to the next timer. */
-import type { Clock, Timer } from '../../../src/time/clock.js';
+import type { Clock, Timer } from '../../../src/base/time/clock.js';
 
 interface Entry {
   readonly dueMs: number;

@@ -17,10 +17,10 @@ import type {
   WriteOptions,
   WriteResult,
 } from '../../../src/api/store.js';
-import { isRaftError, RaftError, type Settled } from '../../../src/errors.js';
+import { isRaftError, RaftError, type Settled } from '../../../src/base/errors.js';
+import type { Prng } from '../../../src/base/prng.js';
 import type { SeenEntry, SeenRange, SeenStep } from '../../../src/lab/check/fields.js';
 import type { Json } from '../../../src/lab/check/json.js';
-import type { Prng } from '../../../src/prng.js';
 import { isIn, ReferenceStore } from '../check/reference-store.js';
 import type { HurriedClock } from './hurried-clock.js';
 

@@ -1,5 +1,5 @@
 /** A clock that jumps to its next timer as soon as nothing else is to be done. */
-import type { Clock, Timer } from '../../../src/time/clock.js';
+import type { Clock, Timer } from '../../../src/base/time/clock.js';
 
 interface Due {
   readonly atMs: number;

@@ -1,5 +1,6 @@
 import test from 'ava';
-import { RaftError } from '../../../src/errors.js';
+import { RaftError } from '../../../src/base/errors.js';
+import { Prng } from '../../../src/base/prng.js';
 import type { FaultSpec, PlannedFault } from '../../../src/lab/faults/fault.js';
 import {
   diskNames,
@@ -11,7 +12,6 @@ import {
 import { type FaultTarget, type InForce, Nemesis } from '../../../src/lab/faults/nemesis.js';
 import { cutLinks } from '../../../src/network/partition.js';
 import { resolve } from '../../../src/network/selector.js';
-import { Prng } from '../../../src/prng.js';
 import { HurriedClock } from './hurried-clock.js';
 
 /** Three nodes without a leader. Notes what is done to them, with the time since the start. */

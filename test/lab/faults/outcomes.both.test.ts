@@ -1,6 +1,7 @@
 /** The workload `outcomes` on both engines. Real clients need threads, or an etcd. */
 import type { ExecutionContext } from 'ava';
 import type { Store } from '../../../src/api/store.js';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { openClient } from '../../../src/client/port.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { openEtcdStore } from '../../../src/etcd/store.js';
@@ -10,10 +11,9 @@ import { fullLabelOf } from '../../../src/lab/check/label.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
 import { HistoryRecorder } from '../../../src/lab/faults/recorder.js';
 import { needsOf } from '../../../src/lab/faults/workload.js';
-import { systemClock } from '../../../src/time/clock.js';
 import { etcdOfFile, soakWithEtcd, urlOf } from '../../etcd/members.js';
-import { trials } from '../../seeds.js';
-import { sized } from '../../soak.js';
+import { trials } from '../../support/seeds.js';
+import { sized } from '../../support/soak.js';
 
 /** A run goes on until it has so many claims of `settle()`. */
 const claimsMin = trials(12, 1_000);

@@ -1,9 +1,9 @@
 import test from 'ava';
+import { Prng } from '../../../src/base/prng.js';
 import type { FaultSpec } from '../../../src/lab/faults/fault.js';
 import { faultSentence, linksOf } from '../../../src/lab/faults/sentence.js';
 import { cutLinks, type PartitionShape } from '../../../src/network/partition.js';
 import type { LinkOptions } from '../../../src/network/rule.js';
-import { Prng } from '../../../src/prng.js';
 
 const five = ['n1', 'n2', 'n3', 'n4', 'n5'];
 

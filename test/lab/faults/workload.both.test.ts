@@ -1,10 +1,10 @@
+import { Prng } from '../../../src/base/prng.js';
 import type { HistoryEvent } from '../../../src/lab/check/event.js';
 import { checkHistory } from '../../../src/lab/check/history-check.js';
 import { operationsOf } from '../../../src/lab/check/operation.js';
 import { HistoryRecorder } from '../../../src/lab/faults/recorder.js';
 import { type WorkloadName, workloadNames } from '../../../src/lab/faults/workload.js';
-import { Prng } from '../../../src/prng.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { type Defect, defects, faultyStore } from './faulty-store.js';
 import { HurriedClock } from './hurried-clock.js';
 

@@ -1,4 +1,6 @@
 /** What the page says before a fault, held against what a real cluster then does. */
+
+import { Prng } from '../../../src/base/prng.js';
 import { createCluster } from '../../../src/index.js';
 import { Broadcaster } from '../../../src/lab/live/broadcaster.js';
 import { Controls } from '../../../src/lab/live/controls.js';
@@ -6,11 +8,10 @@ import { faultsOf } from '../../../src/lab/live/faults-in-force.js';
 import { questionAbout } from '../../../src/lab/recording/consequence.js';
 import { leadersOf } from '../../../src/lab/recording/headline.js';
 import { Projector } from '../../../src/lab/recording/scene.js';
-import { Prng } from '../../../src/prng.js';
-import { directoryOf } from '../../directory.js';
-import { trials } from '../../seeds.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { trials } from '../../support/seeds.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 
 function sceneOf(nodes: string[], ...events: object[]) {
   const states = nodes.map((id, at) => {

@@ -5,8 +5,8 @@ import { createCluster } from '../../../src/index.js';
 import { recordCluster } from '../../../src/lab/live/recorder.js';
 import type { FaultEvent } from '../../../src/lab/recording/recording.js';
 import { Projector } from '../../../src/lab/recording/scene.js';
-import { directoryOf } from '../../directory.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { until } from '../../support/until.js';
 import { steadyCluster } from './steady-cluster.js';
 import { Viewer } from './viewer.js';
 

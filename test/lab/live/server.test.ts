@@ -1,7 +1,7 @@
 import test, { type ExecutionContext } from 'ava';
 import type { Viewer } from '../../../src/lab/live/broadcaster.js';
 import { PageServer, type ServerParts } from '../../../src/lab/live/server.js';
-import { until } from '../../until.js';
+import { until } from '../../support/until.js';
 import { type Asked, ask, begin, pathOf } from './request.js';
 
 const html =

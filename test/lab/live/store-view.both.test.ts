@@ -1,12 +1,12 @@
 /** What the server of the page answers about the data of a store, and its orders that change it. */
 import { once } from 'node:events';
-import { openCache } from '../../../src/cache/index.js';
+import { openCache } from '../../../src/features/cache/index.js';
+import { openQueue } from '../../../src/features/queue/index.js';
 import { type Cluster, createCluster } from '../../../src/index.js';
 import { dashboard } from '../../../src/lab/live/index.js';
 import { Growth } from '../../../src/lab/live/store/growth.js';
-import { openQueue } from '../../../src/queue/index.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { type StoreClient, storeClient } from './store-client.js';
 
 async function open(t, options = {}): Promise<{ cluster: Cluster; page: StoreClient }> {

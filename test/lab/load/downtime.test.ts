@@ -1,12 +1,12 @@
 import test from 'ava';
 import fc from 'fast-check';
+import { Prng } from '../../../src/base/prng.js';
+import { nextTurn } from '../../../src/base/time/clock.js';
 import { type Downtime, downtimeOf, WriteGaps } from '../../../src/lab/load/downtime.js';
 import { summarizeLatencies } from '../../../src/lab/load/latency.js';
 import { type CustomCall, runLoad } from '../../../src/lab/load/load.js';
-import { Prng } from '../../../src/prng.js';
-import { nextTurn } from '../../../src/time/clock.js';
 import { ManualClock } from '../../client/manual-clock.js';
-import { propertySeed } from '../../seeds.js';
+import { propertySeed } from '../../support/seeds.js';
 
 interface Write {
   readonly startMs: number;

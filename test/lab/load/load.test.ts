@@ -1,4 +1,5 @@
 import test from 'ava';
+import { Prng } from '../../../src/base/prng.js';
 import { clientsOn, type LoadPool } from '../../../src/lab/load/clients.js';
 import { customCallOf } from '../../../src/lab/load/custom-workload.js';
 import {
@@ -15,7 +16,6 @@ import {
   emptyTimeline,
   summarizeTimeline,
 } from '../../../src/lab/load/timeline.js';
-import { Prng } from '../../../src/prng.js';
 import { FakeCluster } from '../../client/fake-cluster.js';
 import { type Watched, watch } from '../../client/watch.js';
 

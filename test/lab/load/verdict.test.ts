@@ -1,6 +1,6 @@
 import test from 'ava';
+import { RaftError } from '../../../src/base/errors.js';
 import type { Cluster } from '../../../src/cluster/cluster.js';
-import { RaftError } from '../../../src/errors.js';
 import { judge } from '../../../src/lab/load/verdict.js';
 
 test('nodes that need a minute for the digest of a big store do not differ', async (t) => {

@@ -1,7 +1,7 @@
 /** The speed and the traffic of a cluster on lossy, slow and narrow links, in virtual time. */
 import test from 'ava';
 import { experimentCount, runSeed } from '../../museum/network-seeds.js';
-import { seedsOf } from '../../seeds.js';
+import { seedsOf } from '../../support/seeds.js';
 
 for (const seed of seedsOf('bad networks', { quick: experimentCount, full: 500 })) {
   // The two experiments with packet loss need many writes for a stable mean.

@@ -1,15 +1,16 @@
 /** Seeds in which the members change while other faults come and go. */
+
+import { Prng } from '../../../src/base/prng.js';
 import type { PlannedFault } from '../../../src/lab/faults/fault.js';
 import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.js';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { shrinkScenario } from '../../../src/lab/sim/shrink.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { Prng } from '../../../src/prng.js';
-import { hangMs } from '../../hang.js';
 import { base, writes } from '../../museum/plan.js';
-import { seedsOf } from '../../seeds.js';
-import { sized, soak, test } from '../../soak.js';
+import { hangMs } from '../../support/hang.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized, soak, test } from '../../support/soak.js';
 
 const changing = (seed: number): Scenario => drawScenario(seed, { changes: true });
 const changesOf = ({ faults }: Scenario) =>

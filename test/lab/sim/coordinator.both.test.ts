@@ -2,8 +2,8 @@
 import test from 'ava';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { hangMs } from '../../hang.js';
-import { seedsOf } from '../../seeds.js';
+import { hangMs } from '../../support/hang.js';
+import { seedsOf } from '../../support/seeds.js';
 
 const run = (seed: number) => runScenario(drawScenario(seed, { coordinator: true }));
 

@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 const fixture = fileURLToPath(new URL('fixtures/digests.js', import.meta.url));
 /** Seeds of short runs: some in memory, some with a write-ahead log and disks that fail. */

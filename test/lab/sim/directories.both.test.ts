@@ -1,7 +1,8 @@
 /** The real survey, decision and recovery, under lost, unmounted and restored disks. */
-import { runSeeds } from '../../../src/lab/sim/directories/simulation.js';
-import { seedsOf } from '../../seeds.js';
-import { sized, test } from '../../soak.js';
+
+import { seedsOf } from '../../support/seeds.js';
+import { sized, test } from '../../support/soak.js';
+import { runSeeds } from './directories/simulation.js';
 
 sized('harmed disks never give an empty store, an old one, or advice that fails @slow', (t) => {
   t.timeout(3_600_000);

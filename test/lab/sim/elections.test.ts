@@ -1,9 +1,9 @@
 /** The trials of the paper's Figure 16, against what can be worked out on paper. */
 import test from 'ava';
+import { Prng } from '../../../src/base/prng.js';
 import { Disk } from '../../../src/lab/sim/elections/disk.js';
 import { model, planSeries } from '../../../src/lab/sim/elections/figure-16.js';
 import { type ElectionSetup, electionTrials } from '../../../src/lab/sim/elections/trial.js';
-import { Prng } from '../../../src/prng.js';
 import type { Ready } from '../../../src/raft/index.js';
 
 function run(count: number, changes: Partial<ElectionSetup>, seed = 1) {

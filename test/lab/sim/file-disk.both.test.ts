@@ -1,7 +1,7 @@
 import test from 'ava';
+import { Prng } from '../../../src/base/prng.js';
 import { FileDisk } from '../../../src/lab/sim/disk/file-disk.js';
 import { StorageSummary, SummaryHistory } from '../../../src/lab/sim/disk/storage-summary.js';
-import { Prng } from '../../../src/prng.js';
 import type { Storage } from '../../../src/storage/index.js';
 import { testConformance } from '../../storage/conformance.js';
 import { makeEntry } from '../../storage/model.js';

@@ -1,10 +1,10 @@
 /** What a lone write costs, and what happens to a cluster that sleeps between its writes. */
 import test, { type ExecutionContext } from 'ava';
 import type { SimNode } from '../../../src/lab/sim/node.js';
-import { hostActors } from '../../../src/lab/sim/sharing/host.js';
-import { SharingMachine } from '../../../src/lab/sim/sharing/machine.js';
 import { World } from '../../../src/lab/sim/world.js';
 import { base } from '../../museum/plan.js';
+import { hostActors } from './sharing/host.js';
+import { SharingMachine } from './sharing/machine.js';
 
 /** The default timers. Without pre-vote, each needless timeout raises the term. */
 const options = {

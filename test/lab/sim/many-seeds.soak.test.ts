@@ -4,8 +4,8 @@ import test from 'ava';
 import { Piscina } from 'piscina';
 import type { RunResult } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { hangMs } from '../../hang.js';
-import { seedsOf } from '../../seeds.js';
+import { hangMs } from '../../support/hang.js';
+import { seedsOf } from '../../support/seeds.js';
 
 const filename = new URL('../../../src/lab/sim/simulation.js', import.meta.url).href;
 

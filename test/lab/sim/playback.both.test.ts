@@ -11,7 +11,7 @@ import type { InputRecord } from '../../../src/replica/input-log/input-log.js';
 import { readInputLog } from '../../../src/replica/input-log/input-log-file.js';
 import type { Ended } from '../../cli/balsa.js';
 import { inProcess } from '../../cli/in-process.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 /** A cluster that loses its leader twice, once to a crash, and whose log is trimmed. */
 async function record(directory: string): Promise<void> {

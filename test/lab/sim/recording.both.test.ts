@@ -3,8 +3,8 @@ import { Projector } from '../../../src/lab/recording/scene.js';
 import { recordScenario } from '../../../src/lab/sim/recording/recorded-run.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { lazy } from '../../lazy.js';
-import { soak, test } from '../../soak.js';
+import { lazy } from '../../support/lazy.js';
+import { soak, test } from '../../support/soak.js';
 
 const scenario = drawScenario(7);
 const run = lazy(() => recordScenario(7, scenario));

@@ -1,7 +1,7 @@
 /** Seeds run the real peers, gateway and takeover of a shared store. */
 import test from 'ava';
-import { runSeeds, runSharingSeed } from '../../../src/lab/sim/sharing/simulation.js';
-import { seedsOf } from '../../seeds.js';
+import { seedsOf } from '../../support/seeds.js';
+import { runSeeds, runSharingSeed } from './sharing/simulation.js';
 
 test('a shared store keeps its promises under seeds @slow', async (t) => {
   t.timeout(3_600_000);

@@ -4,7 +4,7 @@ import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { shrinkScenario } from '../../../src/lab/sim/shrink.js';
 import { type RunResult, runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 const nothing: Omit<RunResult, 'violation'> = {
   seed: 1,

@@ -1,8 +1,8 @@
 import type { Scenario } from '../../../src/lab/sim/scenario.js';
 import { runScenario } from '../../../src/lab/sim/simulation.js';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.js';
-import { hangMs } from '../../hang.js';
-import { soak, test } from '../../soak.js';
+import { hangMs } from '../../support/hang.js';
+import { soak, test } from '../../support/soak.js';
 
 const scenarios = Array.from({ length: 400 }, (_, seed) => drawScenario(seed));
 

@@ -12,8 +12,14 @@ import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { gzip, gzipSync } from 'node:zlib';
 import test from 'ava';
+import {
+  calendarMs,
+  nextTick,
+  nextTurn,
+  sleep,
+  systemClock,
+} from '../../../src/base/time/clock.js';
 import { inside, installAmbient } from '../../../src/lab/test/ambient/ambient.js';
-import { calendarMs, nextTick, nextTurn, sleep, systemClock } from '../../../src/time/clock.js';
 import { fakeAsNodeTest, fakeAsSinon } from '../../host/fixtures/fakes.js';
 import { cases, globals } from './ambient/cases.js';
 import { hourMs, SmallWorld, simulated, startMs } from './ambient/small-world.js';

@@ -4,8 +4,8 @@ import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, connect, createCluster, openStore, type Store } from '../../../src/index.js';
 import { simulate } from '../../../src/lab/test/index.js';
-import { seedsOf } from '../../seeds.js';
-import { sized, test } from '../../soak.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized, test } from '../../support/soak.js';
 import { simulateEach } from './many-seeds.js';
 import { byHand, failureOf, twoCount } from './programs.js';
 

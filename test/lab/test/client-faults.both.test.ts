@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client, Fault, RaftError } from '../../../src/index.js';
 import { type SimCluster, simulate } from '../../../src/lab/test/index.js';
-import { seedsOf } from '../../seeds.js';
-import { soak, test } from '../../soak.js';
+import { seedsOf } from '../../support/seeds.js';
+import { soak, test } from '../../support/soak.js';
 import { simulateEach } from './many-seeds.js';
 import { byHand, countOnce, persist } from './programs.js';
 

@@ -1,11 +1,11 @@
 /** The objects that `simulate` and a benchmark pass to a program can be destructured. */
 import test from 'ava';
 import { methodTable } from '../../../src/api/method-table.js';
+import { Prng } from '../../../src/base/prng.js';
 import { createCluster } from '../../../src/index.js';
 import { customCallOf } from '../../../src/lab/load/custom-workload.js';
-import { Prng } from '../../../src/prng.js';
-import { callDestructured, membersOf, storeCalls } from '../../destructuring.js';
-import { virtually } from '../../queue/helpers.js';
+import { virtually } from '../../features/queue/helpers.js';
+import { callDestructured, membersOf, storeCalls } from '../../support/destructuring.js';
 
 const stateMachine = new URL('../../cluster/fixtures/echo-machine.js', import.meta.url);
 const ofClient = [...Object.keys(methodTable), ...membersOf('balsa Client')];

@@ -1,6 +1,6 @@
 /** A test of a correct embedded program that passed in an earlier release still passes. */
-import { seedsOf } from '../../seeds.js';
-import { sized } from '../../soak.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized } from '../../support/soak.js';
 import { programs } from './embedded-programs.js';
 import { simulateEach } from './many-seeds.js';
 

@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, connect, openStore, type RaftError } from '../../../src/index.js';
 import { faultNames } from '../../../src/lab/test/faults/names.js';
 import { type SimulateOptions, simulate } from '../../../src/lab/test/index.js';
-import { seedsOf } from '../../seeds.js';
-import { sized, test } from '../../soak.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized, test } from '../../support/soak.js';
 import { simulateEach } from './many-seeds.js';
 import { countOnce, failureOf, twoCount } from './programs.js';
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { setImmediate as immediate, setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../../src/index.js';
 import type { Sim } from '../../../src/lab/test/index.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 import { byHand, countBlindly, countOnce, failureOf, twoCount } from './programs.js';
 
 const doubled = twoCount(countBlindly);

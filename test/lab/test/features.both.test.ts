@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { listQueues, openQueue } from '../../../src/features/queue/index.js';
 import { lanesOf } from '../../../src/lab/recording/lanes.js';
 import { simulate } from '../../../src/lab/test/index.js';
-import { listQueues, openQueue } from '../../../src/queue/index.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
 import { failureOf } from './programs.js';
 
 const ignore = () => {};

@@ -1,11 +1,11 @@
-/** `simulate` counts its seeds from 1. The tests choose theirs (test/seeds.ts). */
+/** `simulate` counts its seeds from 1. The tests choose theirs (test/support/seeds.ts). */
 import type {
   SimulatedTest,
   SimulateOptions,
   SimulationReport,
 } from '../../../src/lab/test/index.js';
 import { simulateWith } from '../../../src/lab/test/simulate.js';
-import { smallBoundsOf } from '../../small-limits.js';
+import { smallBoundsOf } from '../../support/small-limits.js';
 
 interface EachOptions extends Omit<SimulateOptions, 'seeds'> {
   readonly seeds: readonly number[];

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 import { byHand, failureOf } from './programs.js';
 
 class Options {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../../src/index.js';
 import { type Sim, simulate } from '../../../src/lab/test/index.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { byHand, countBlindly, failureOf, persist } from './programs.js';
 
 const hourMs = 3_600_000;

@@ -4,9 +4,9 @@ import crypto, { randomBytes, randomFill, randomFillSync, randomInt } from 'node
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { unfaked } from '../../../src/base/time/real-timers.js';
 import { simulate } from '../../../src/lab/test/index.js';
-import { unfaked } from '../../../src/time/real-timers.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { byHand, failureOf } from './programs.js';
 
 test('after a pause, ticks and promises run between two timers', async (t) => {

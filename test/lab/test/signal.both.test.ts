@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { getEventListeners, once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { systemClock } from '../../../src/base/time/clock.js';
+import { simulations } from '../../../src/base/time/real-timers.js';
 import { simulate } from '../../../src/lab/test/index.js';
-import { systemClock } from '../../../src/time/clock.js';
-import { simulations } from '../../../src/time/real-timers.js';
-import { test } from '../../soak.js';
+import { test } from '../../support/soak.js';
 import { globals } from './ambient/cases.js';
 import { countBlindly, failureOf, twoCount } from './programs.js';
 

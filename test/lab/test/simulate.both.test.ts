@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Sim, simulate } from '../../../src/lab/test/index.js';
-import { seedsOf, trials } from '../../seeds.js';
-import { sized, soak, test, times } from '../../soak.js';
+import { seedsOf, trials } from '../../support/seeds.js';
+import { sized, soak, test, times } from '../../support/soak.js';
 import { simulateEach } from './many-seeds.js';
 import { byHand, countOnce, failureOf, persist, twoCount } from './programs.js';
 

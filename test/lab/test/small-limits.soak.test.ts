@@ -1,10 +1,10 @@
 /** With tiny internal bounds and no faults, bursts get the results that they get without. */
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { Prng } from '../../../src/prng.js';
-import { gate } from '../../queue/helpers.js';
-import { seedsOf } from '../../seeds.js';
-import { openSmallQueue } from '../../small-limits.js';
+import { Prng } from '../../../src/base/prng.js';
+import { gate } from '../../features/queue/helpers.js';
+import { seedsOf } from '../../support/seeds.js';
+import { openSmallQueue } from '../../support/small-limits.js';
 import { simulateEach } from './many-seeds.js';
 
 const count = 12;

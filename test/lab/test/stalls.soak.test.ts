@@ -1,6 +1,6 @@
 /** Default seeds find a worker that stalls after its claim. */
 import test from 'ava';
-import { seedsOf } from '../../seeds.js';
+import { seedsOf } from '../../support/seeds.js';
 import { simulateEach } from './many-seeds.js';
 import { failureOf } from './programs.js';
 import { stalledWorkers, workersTest } from './stalled-workers.js';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { connect } from '../../../src/index.js';
 import { createTestCluster } from '../../../src/lab/test/test-cluster.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 const library = new URL('../../../src/index.js', import.meta.url).href;
 const options = { threads: 0, requestTimeoutMs: 60_000 };

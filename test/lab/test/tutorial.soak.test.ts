@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { exampleFiles, examplesOf, pages } from '../../markdown.js';
+import { exampleFiles, examplesOf, pages } from '../../docs/markdown.js';
 import { emptyProject, link, type ProjectFiles, root, run } from '../../package/project.js';
 
 const page = pages.find(({ path }) => path === 'docs/lab/tutorial.md');

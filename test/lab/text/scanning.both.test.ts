@@ -3,7 +3,7 @@ import { parseEdn } from '../../../src/lab/check/formats/edn.js';
 import { readHistory } from '../../../src/lab/check/history.js';
 import { parseJson } from '../../../src/lab/check/json.js';
 import { parseDocument } from '../../../src/lab/text/json-document.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 
 soak('millions of characters in a string or a gap overflow no stack', async (t) => {
   const long = `${'x'.repeat(12e6)}"\\`;

@@ -8,7 +8,7 @@ export const bounds: readonly Exhibit[] = [
     seen: 'balsa, release 93bf763',
     edits: [
       {
-        file: 'store/sessions/session-table.js',
+        file: 'state-machine/sessions/session-table.js',
         find: 'rules >= deferringRules',
         replace: 'false',
       },

@@ -3,7 +3,7 @@ import type { Edit, Exhibit } from '../exhibit.js';
 
 const editOf =
   (file: string) =>
-  (find: string, replace: string): Edit => ({ file: `cache/${file}.js`, find, replace });
+  (find: string, replace: string): Edit => ({ file: `features/cache/${file}.js`, find, replace });
 const danger = 'a danger of this design';
 
 const bugs: readonly Exhibit[] = [

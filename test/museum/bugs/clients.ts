@@ -146,7 +146,7 @@ export const clients: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #18424; raftos #2; dissertation 6.3',
     edits: [
       {
-        file: 'store/entry-applier.js',
+        file: 'state-machine/entry-applier.js',
         find: 'return session.recall(batch.firstSerial);',
         replace: 'return undefined;',
       },
@@ -180,13 +180,13 @@ export const clients: readonly Exhibit[] = [
     seen: 'logcabin 445f383; zmq-raft',
     edits: [
       {
-        file: 'store/entry-applier.js',
+        file: 'state-machine/entry-applier.js',
         find: 'time.advance(batch.timeMs);',
         replace:
           'state.sessions.isAsked = entry.answered !== undefined; ' + 'time.advance(batch.timeMs);',
       },
       {
-        file: 'store/sessions/session-table.js',
+        file: 'state-machine/sessions/session-table.js',
         find: 'return group.use(session, nowMs);',
         replace: 'return this.isAsked ? group.use(session, nowMs) : session;',
       },
@@ -199,7 +199,7 @@ export const clients: readonly Exhibit[] = [
     seen: 'sofa-jraft #1246',
     edits: [
       {
-        file: 'store/entry-applier.js',
+        file: 'state-machine/entry-applier.js',
         find: 'if (session && count > 0)',
         replace: 'if (session && entry.answered)',
       },

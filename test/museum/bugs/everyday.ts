@@ -73,7 +73,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: filled,
     edits: [
       {
-        file: 'store/commands/dispatch.js',
+        file: 'state-machine/commands/dispatch.js',
         find: 'if (command.op === op.deleteSpan)\n',
         replace:
           'if (command.op === op.deleteSpan && state.contents.records.byteLength > 15_000) ' +
@@ -89,7 +89,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('deadlines', restart),
     edits: [
       {
-        file: 'store/store-time.js',
+        file: 'state-machine/store-time.js',
         find: 'const nowMs = this.atCalendar(clockMs + offsetMs);',
         replace: 'const nowMs = this.nowMs || this.atCalendar(clockMs + offsetMs);',
       },
@@ -129,7 +129,7 @@ export const everyday: readonly Exhibit[] = [
     title: 'a reader of shared memory shows a key after its deadline',
     seen: 'balsa, release 30e91bd; jaredwray/keyv #949',
     scenario: running('deadlines'),
-    edits: [{ file: 'store/reader.js', find: '+ this.graceMs', replace: '+ 500' }],
+    edits: [{ file: 'state-machine/reader.js', find: '+ this.graceMs', replace: '+ 500' }],
   },
   {
     id: 'deadline-follows-calendar',
@@ -139,7 +139,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('deadlines', weekLater),
     edits: [
       {
-        file: 'store/store-time.js',
+        file: 'state-machine/store-time.js',
         find: 'this.#calendarShiftMs = offsetMs - this.#shiftMs;',
         replace: 'this.#shiftMs = Math.max(this.#shiftMs, offsetMs - this.#calendarShiftMs);',
       },
@@ -153,7 +153,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('payments', restart, weekLater),
     edits: [
       {
-        file: 'store/store-time.js',
+        file: 'state-machine/store-time.js',
         find: 'return this.nowMs - this.#unprovenMs;',
         replace: 'return this.nowMs;',
       },
@@ -167,7 +167,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: { ...running('locks'), seed: 1 },
     edits: [
       {
-        file: 'store/commands/key-commands.js',
+        file: 'state-machine/commands/key-commands.js',
         find: 'let count = 0;',
         replace:
           'contents.leases.end(contents.leases.locks.holderOf(command.key())); let count = 0;',
@@ -182,7 +182,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('queue'),
     edits: [
       {
-        file: 'store/leases/lock-table.js',
+        file: 'state-machine/leases/lock-table.js',
         find: 'line.last.after = link;\n        line.last = link;',
         replace:
           'link.before = line.first; link.after = line.first.after; line.first.after = link; ' +
@@ -228,7 +228,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('sweeps'),
     edits: [
       {
-        file: 'store/expiry.js',
+        file: 'state-machine/expiry.js',
         find: 'records.delete(records.leased.firstFrom(firstDeadlineId));',
         replace: 'records.delete(records.leased.firstFrom(firstDeadlineId)); records.publish();',
       },
@@ -242,7 +242,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: running('sweeps'),
     edits: [
       {
-        file: 'store/commands/key-commands.js',
+        file: 'state-machine/commands/key-commands.js',
         find: 'count += 1;\n',
         replace: 'count += 1; continue;\n',
       },
@@ -268,7 +268,7 @@ export const everyday: readonly Exhibit[] = [
     scenario: filled,
     edits: [
       {
-        file: 'store/commands/commit.js',
+        file: 'state-machine/commands/commit.js',
         find: '!needsReserve && hasRoomFor(atomic, contents)',
         replace: 'true',
       },
@@ -280,7 +280,7 @@ export const everyday: readonly Exhibit[] = [
     seen: 'every cache that is not checked',
     edits: [
       {
-        file: 'store/keys/records.js',
+        file: 'state-machine/keys/records.js',
         find: 'key !== 0 && isKey(this.memory.words, key, command, keyStart, keyEnd)',
         replace: 'key !== 0',
       },
@@ -305,6 +305,8 @@ export const everyday: readonly Exhibit[] = [
     title: 'a move copies its keys, so two workers take the same one',
     seen: 'balsa’s own design',
     scenario: running('moves'),
-    edits: [{ file: 'store/commands/move-command.js', find: 'records.delete(key);', replace: '' }],
+    edits: [
+      { file: 'state-machine/commands/move-command.js', find: 'records.delete(key);', replace: '' },
+    ],
   },
 ];

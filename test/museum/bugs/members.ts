@@ -71,7 +71,7 @@ const bugs: readonly Exhibit[] = [
     seen: 'openraft dba24036, #1808; nats-server 1fae6111c',
     edits: [
       {
-        file: 'store/snapshot/state-snapshot.js',
+        file: 'state-machine/snapshot/state-snapshot.js',
         find: 'membership && { membership };',
         replace: 'undefined;',
       },
@@ -98,7 +98,7 @@ const bugs: readonly Exhibit[] = [
     seen: 'etcd-io/etcd #20793; rabbitmq/ra e373a647',
     edits: [
       {
-        file: 'store/snapshot/state-snapshot.js',
+        file: 'state-machine/snapshot/state-snapshot.js',
         find: 'membership && { membership };',
         replace: `membership && { membership: !membership.configuration.outgoing ? membership : {
           index: membership.index,
@@ -213,10 +213,18 @@ const bugs: readonly Exhibit[] = [
     seen: 'a danger of reads from shared memory',
     scenario: grownToFive,
     edits: [
-      { file: 'store/reader.js', find: 'source.version !== this.#version', replace: 'false' },
-      { file: 'store/reader.js', find: 'memberBitsOf(node) >>> known !== 0', replace: 'false' },
       {
-        file: 'store/reader.js',
+        file: 'state-machine/reader.js',
+        find: 'source.version !== this.#version',
+        replace: 'false',
+      },
+      {
+        file: 'state-machine/reader.js',
+        find: 'memberBitsOf(node) >>> known !== 0',
+        replace: 'false',
+      },
+      {
+        file: 'state-machine/reader.js',
         find: 'isQuorumOf(node, promised)',
         replace: "2 * promised.toString(2).replaceAll('0', '').length > known",
       },

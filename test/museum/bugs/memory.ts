@@ -55,7 +55,7 @@ export const memory: readonly Exhibit[] = [
     scenario: allEndAtOnce,
     edits: [
       {
-        file: 'store/snapshot/partial-snapshot.js',
+        file: 'state-machine/snapshot/partial-snapshot.js',
         find: 'history.pin(owner, from);',
         replace: '',
       },

@@ -127,7 +127,7 @@ export const outcomes: readonly Exhibit[] = [
     seen: 'every check that only reads whether a write has arrived',
     edits: [
       {
-        file: 'store/entry-applier.js',
+        file: 'state-machine/entry-applier.js',
         find: 'if (session && count > 0)',
         replace: 'if (session && count > 0 && batch.op !== op.claim)',
       },
@@ -169,7 +169,7 @@ export const outcomes: readonly Exhibit[] = [
     scenario: repeatedLate,
     edits: [
       {
-        file: 'store/sessions/session-table.js',
+        file: 'state-machine/sessions/session-table.js',
         find: 'this.evicted.add(name, { serial, usedAtMs });',
         replace: ';',
       },

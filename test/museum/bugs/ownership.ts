@@ -33,7 +33,9 @@ const bugs: readonly Exhibit[] = [
     id: 'lost-socket-stays-away',
     title: 'a socket that was removed is not made again',
     seen: 'balsa, release 059256b',
-    edits: [{ file: 'system/lasting-listener.js', find: 'if (!isWanted())', replace: 'if (true)' }],
+    edits: [
+      { file: 'base/system/lasting-listener.js', find: 'if (!isWanted())', replace: 'if (true)' },
+    ],
   },
   {
     id: 'claim-without-second-look',

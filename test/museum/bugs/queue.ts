@@ -3,7 +3,7 @@ import type { Edit, Exhibit } from '../exhibit.js';
 
 const editOf =
   (file: string) =>
-  (find: string, replace: string): Edit => ({ file: `queue/${file}.js`, find, replace });
+  (find: string, replace: string): Edit => ({ file: `features/queue/${file}.js`, find, replace });
 const attempt = editOf('worker/attempt');
 const claims = editOf('worker/claims');
 const finish = editOf('worker/finish');

@@ -9,8 +9,8 @@ const design = 'balsa’s own design';
 const editOf =
   (file: string) =>
   (find: string, replace: string): Edit => ({ file, find, replace });
-const commit = editOf('store/commands/commit.js');
-const keys = editOf('store/commands/key-commands.js');
+const commit = editOf('state-machine/commands/commit.js');
+const keys = editOf('state-machine/commands/key-commands.js');
 const sender = editOf('client/writes/commit-sender.js');
 const once = editOf('api/writes/once.js');
 const writes = editOf('api/transaction-writes.js');
@@ -114,7 +114,10 @@ export const safeCalls: readonly Exhibit[] = [
     seen: release,
     edits: [
       editOf('api/writes/write.js')("return method !== 'atomic';", 'return true;'),
-      editOf('store/commands/once-command.js')('return !orNothing(', 'return true || !orNothing('),
+      editOf('state-machine/commands/once-command.js')(
+        'return !orNothing(',
+        'return true || !orNothing(',
+      ),
     ],
   },
   {

@@ -14,7 +14,7 @@ export const settings: readonly Exhibit[] = [
         replace: 'machine.budget.own = record.store; machine.promisedTerm =',
       },
       {
-        file: 'store/commands/clock-commands.js',
+        file: 'state-machine/commands/clock-commands.js',
         find: 'limitTo(settings,',
         replace: 'limitTo({ ...settings, ...budget.own },',
       },
@@ -27,7 +27,7 @@ export const settings: readonly Exhibit[] = [
     seen: 'balsa, release 059256b',
     edits: [
       {
-        file: 'store/snapshot/state-snapshot.js',
+        file: 'state-machine/snapshot/state-snapshot.js',
         find: 'new SessionTable(settings, empty.bounds)',
         replace: 'new SessionTable()',
       },

@@ -63,7 +63,7 @@ export const storage: readonly Exhibit[] = [
     seen: 'logcabin 445f383; nats-server 1fae6111c',
     edits: [
       {
-        file: 'store/snapshot/state-snapshot.js',
+        file: 'state-machine/snapshot/state-snapshot.js',
         find: 'const { lastClientId, snapshot: rows } = state.sessions;',
         replace:
           'const { lastClientId } = state.sessions; ' +

@@ -36,7 +36,7 @@ export const store: readonly Exhibit[] = [
     seen: 'readers without a sequence number or a second look',
     edits: [
       {
-        file: 'store/reader.js',
+        file: 'state-machine/reader.js',
         find: 'versionAt(leader, publishedVersion(leader, key), revision, this.#versionsMax);',
         replace:
           '(this.kept ??= new Map()).get(hash) ?? publishedVersion(leader, key); ' +
@@ -51,14 +51,14 @@ export const store: readonly Exhibit[] = [
     seen: 'the usual batch of writes without a transaction',
     edits: [
       {
-        file: 'store/commands/commit.js',
+        file: 'state-machine/commands/commit.js',
         find: 'const code = changeKey(contents, batch, time);',
         replace:
           'if (progress.isChanged) contents.records.revision += 1; ' +
           'const code = changeKey(contents, batch, time);',
       },
       {
-        file: 'store/commands/commit.js',
+        file: 'state-machine/commands/commit.js',
         find: 'keyEnd, valueEnd, 0);',
         replace: 'keyEnd, valueEnd, 0); if (valueEnd + 8 < batch.batchEnd) records.revision += 1;',
       },
@@ -71,12 +71,12 @@ export const store: readonly Exhibit[] = [
     seen: 'every cache of a leader that asks nobody',
     edits: [
       {
-        file: 'store/reader.js',
+        file: 'state-machine/reader.js',
         find: 'let promised = 0;',
         replace: 'return true; let promised = 0;',
       },
       {
-        file: 'store/reader.js',
+        file: 'state-machine/reader.js',
         find: '!this.#isPassed(present)',
         replace: 'true',
       },
@@ -102,7 +102,7 @@ export const store: readonly Exhibit[] = [
     seen: 'facebook/rocksdb #5147',
     edits: [
       {
-        file: 'store/reader.js',
+        file: 'state-machine/reader.js',
         find: 'version === 0 || revisionOf(leader, version) <= revision',
         replace: 'true',
       },
@@ -147,7 +147,7 @@ export const store: readonly Exhibit[] = [
     seen: 'every fast path that skips a rule of the slow one',
     edits: [
       {
-        file: 'store/keys/records.js',
+        file: 'state-machine/keys/records.js',
         find: 'createRevision <= 0 || memory.words[2 * before + 7] !== 0',
         replace: 'createRevision === 0',
       },
@@ -159,7 +159,7 @@ export const store: readonly Exhibit[] = [
     seen: 'trees that leave out common prefixes',
     edits: [
       {
-        file: 'store/keys/key-block.js',
+        file: 'state-machine/keys/key-block.js',
         find: 'if (first === 0)\n            this.#shared = sharedBytesMax;',
         replace: 'this.#shared = sharedBytesMax; if (first === 0) return;',
       },

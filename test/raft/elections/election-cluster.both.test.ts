@@ -1,6 +1,6 @@
 /** Elections among several nodes: pitfalls 7 to 9 and 32 of docs/museum.md. */
 import type { Message } from '../../../src/raft/index.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { only, preVote, preVoteAnswer, vote } from '../harness/messages.js';
 import { TestNetwork } from '../harness/network.js';
 import { follower } from '../harness/roles.js';

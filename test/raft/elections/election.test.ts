@@ -1,6 +1,6 @@
 /** Elections on single cores: pitfalls 1 to 6 of docs/museum.md. */
 import test from 'ava';
-import { Prng } from '../../../src/prng.js';
+import { Prng } from '../../../src/base/prng.js';
 import { append, appended, heartbeat, only, requestVote, vote } from '../harness/messages.js';
 import { candidate, follower, leader, storedVote } from '../harness/roles.js';
 

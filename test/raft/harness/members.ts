@@ -1,5 +1,5 @@
 /** Changes of members as tests write them, and as a seed draws them. */
-import type { Prng } from '../../../src/prng.js';
+import type { Prng } from '../../../src/base/prng.js';
 import type { Configuration, MemberChange, Message, NodeId } from '../../../src/raft/index.js';
 import { type NetworkOptions, TestNetwork } from './network.js';
 import type { TestNode } from './node.js';

@@ -2,7 +2,7 @@
  * A deterministic network of cores: one queue of messages, faults drawn from one seed, and the
  * invariants checked after every step.
  */
-import { Prng } from '../../../src/prng.js';
+import { Prng } from '../../../src/base/prng.js';
 import type { Message, NodeId, Ready } from '../../../src/raft/index.js';
 import { Invariants } from './invariants.js';
 import { type NodeOptions, TestNode } from './node.js';

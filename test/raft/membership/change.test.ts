@@ -1,6 +1,6 @@
 /** A change of members as a pure function. */
 import test from 'ava';
-import { Prng } from '../../../src/prng.js';
+import { Prng } from '../../../src/base/prng.js';
 import { type Configuration, changeConfiguration, leaveJoint } from '../../../src/raft/index.js';
 import { addLearner, addVoter, demote, promote, remove } from '../harness/members.js';
 

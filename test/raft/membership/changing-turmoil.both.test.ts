@@ -2,9 +2,9 @@
  * Random histories in which members come and go. The invariants of `harness/` are checked
  * after every delivery.
  */
-import { Prng } from '../../../src/prng.js';
-import { seedsOf } from '../../seeds.js';
-import { sized } from '../../soak.js';
+import { Prng } from '../../../src/base/prng.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized } from '../../support/soak.js';
 import { addVoter, promote } from '../harness/members.js';
 import type { TestNetwork } from '../harness/network.js';
 import {

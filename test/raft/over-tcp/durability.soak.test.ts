@@ -6,7 +6,7 @@ import test, { type ExecutionContext } from 'ava';
 import { LogFile } from '../../../examples/raft-over-tcp/log-file.js';
 import { Replica } from '../../../examples/raft-over-tcp/replica.js';
 import type { Entry, Message } from '../../../src/raft/index.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 
 function entry(index: number, term: number): Entry {
   const payload = Buffer.from('["key","theirs"]');

@@ -7,8 +7,8 @@ import test, { type ExecutionContext } from 'ava';
 import { call, type Request } from '../../../examples/raft-over-tcp/client.js';
 import { type NodeProcess, threeNodes } from '../../../examples/raft-over-tcp/processes.js';
 import { checkHistory, type HistoryEvent, operationsOf } from '../../../src/lab/index.js';
-import { directoryOf } from '../../directory.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { until } from '../../support/until.js';
 
 const eventTypes = { ok: 'ok', rejected: 'fail', unknown: 'info' } as const;
 

@@ -4,8 +4,8 @@ import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { threeNodes } from '../../../examples/raft-over-tcp/processes.js';
-import { directoryOf } from '../../directory.js';
-import { needing } from '../../slow.js';
+import { directoryOf } from '../../support/directory.js';
+import { needing } from '../../support/slow.js';
 
 const readme = new URL('../../../../examples/raft-over-tcp/README.md', import.meta.url);
 const timeoutMs = 60_000;

@@ -1,7 +1,7 @@
 /** InstallSnapshot (§7): parts, resume, loss, conflicts; rows 22 to 24 and 26 of the pitfalls. */
 import fc from 'fast-check';
 import { InvariantError } from '../../../src/raft/index.js';
-import { sized, test, times } from '../../soak.js';
+import { sized, test, times } from '../../support/soak.js';
 import {
   append,
   appended,

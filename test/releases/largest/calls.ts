@@ -1,6 +1,6 @@
 /** Each kind of call whose size has a limit. They use public names only, so any release runs them. */
 import { promisify } from 'node:util';
-import { until } from '../../until.js';
+import { until } from '../../support/until.js';
 
 const ttlMs = 3_600_000;
 const text = (length: number): string => 'x'.repeat(length);

@@ -1,5 +1,5 @@
 /** A snapshot under way to members while the leader takes the next ones (§7). */
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { Fleet } from '../fleet.js';
 
 const entryBytesMax = 4096;

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { Prng } from '../../../src/prng.js';
+import { Prng } from '../../../src/base/prng.js';
 import { BatchWriter } from '../../../src/protocol/batch-writer.js';
 import { op } from '../../../src/protocol/command.js';
 import { clientFrame, readHeaderBytes } from '../../../src/protocol/frames.js';
@@ -17,8 +17,8 @@ import {
   readNotice,
 } from '../../../src/sharing/socket/notices.js';
 import { newOwner, SocketFolder } from '../../../src/sharing/socket/socket-folder.js';
-import { sized, soak, times } from '../../soak.js';
-import { until } from '../../until.js';
+import { sized, soak, times } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { type Machine, machineOf } from '../peer/puppet.js';
 
 interface Raw {

@@ -4,7 +4,7 @@
  */
 import type { ExecutionContext } from 'ava';
 import type { Operation } from '../../../src/lab/check/operation.js';
-import { soak } from '../../soak.js';
+import { soak } from '../../support/soak.js';
 import { type FaultName, faults } from './chaos/faults.js';
 import type { Freeze } from './chaos/processes.js';
 import { type Plan, type Run, runChaos } from './chaos/run.js';

@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { copyAtRest } from '../../../src/storage/directory/directory-copy.js';
 import { lineWith, start } from '../../cli/balsa.js';
-import { soak, test } from '../../soak.js';
+import { soak, test } from '../../support/soak.js';
 import { machineOf } from './puppet.js';
 
 let modules = 0;

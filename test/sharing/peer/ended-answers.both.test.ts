@@ -2,8 +2,8 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { machineOf } from './puppet.js';
 
 /** The answer is too short to be confirmed before the next write. */

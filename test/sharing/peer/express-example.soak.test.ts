@@ -6,11 +6,11 @@ import { Agent, get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
+import { openQueue } from '../../../src/features/queue/index.js';
 import { openStore } from '../../../src/index.js';
-import { openQueue } from '../../../src/queue/index.js';
-import { directoryOf } from '../../directory.js';
 import { addPackages, emptyProject, link, run, unpacked } from '../../package/project.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { until } from '../../support/until.js';
 
 const example = 'node_modules/balsa/examples/express';
 const workerCount = 3;

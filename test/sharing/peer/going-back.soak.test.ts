@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster } from '../../../src/index.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 import { machineOf } from './puppet.js';
 
 /** A guest is frozen with a watch that has seen 20 writes more than the copy and the backup have. */

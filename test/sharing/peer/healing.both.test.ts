@@ -7,10 +7,10 @@ import { promisify } from 'node:util';
 import { openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { openStore } from '../../../src/open-store.js';
 import { patient, statusOf } from '../../cli/running/running.js';
-import { directoryOf } from '../../directory.js';
-import { trials } from '../../seeds.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { trials } from '../../support/seeds.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { machineOf } from './puppet.js';
 
 test.serial('a process that is not the host has status, metrics and events', async (t) => {

@@ -4,12 +4,12 @@ import { cpSync, existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { platformOf } from '../../../src/base/runtime/platform.js';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { openStore } from '../../../src/open-store.js';
-import { platformOf } from '../../../src/runtime/platform.js';
-import { pretend } from '../../pretence.js';
-import { soak, test } from '../../soak.js';
-import { codeOf } from '../../store/suite/stage.js';
+import { codeOf } from '../../api/suite/stage.js';
+import { pretend } from '../../support/pretence.js';
+import { soak, test } from '../../support/soak.js';
 import { machineOf } from './puppet.js';
 
 test.serial('a second call joins, and is refused if an option differs', async (t) => {

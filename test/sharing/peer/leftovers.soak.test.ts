@@ -9,7 +9,7 @@ import { markedName } from '../../../src/storage/directory/process-mark.js';
 import { lockDirectory } from '../../../src/storage/owner/lock.js';
 import { balsa } from '../../cli/balsa.js';
 import { ann, bob, commonFolder, hasUsers, programOf } from '../../cli/users.js';
-import { until } from '../../until.js';
+import { until } from '../../support/until.js';
 
 const withUsers = hasUsers ? test.serial : test.serial.skip;
 

@@ -6,10 +6,10 @@ import type { MemberList } from '../../../src/cli/commands/member/list.js';
 import { startParts } from '../../../src/cluster/opening.js';
 import { resolveOptions } from '../../../src/cluster/options.js';
 import type { SharedStore } from '../../../src/open-store.js';
+import { inShort, until as upTo } from '../../api/suite/stage.js';
 import { balsaHere } from '../../cli/in-process.js';
-import { soak, times } from '../../soak.js';
-import { inShort, until as upTo } from '../../store/suite/stage.js';
-import { until } from '../../until.js';
+import { soak, times } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { machineOf } from './puppet.js';
 
 const hourMs = 3_600_000;

@@ -5,7 +5,7 @@ import test from 'ava';
 import { createCluster } from '../../../src/cluster/create-cluster.js';
 import { openAsOperator } from '../../../src/cluster/shared/operator.js';
 import { openStore } from '../../../src/open-store.js';
-import { directoryOf } from '../../directory.js';
+import { directoryOf } from '../../support/directory.js';
 
 test('an operator opens a closed directory, gives it up to a program, and keeps its lock', async (t) => {
   const dataDir = directoryOf(t);

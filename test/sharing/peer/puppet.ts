@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { unpackError } from '../../../src/errors.js';
+import { unpackError } from '../../../src/base/errors.js';
 import { type OpenOptions, openStore, type SharedStore } from '../../../src/open-store.js';
 
 export interface Puppet {

@@ -1,12 +1,12 @@
 /** The host ends, freezes or is busy, and the other processes go on. */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { Assembly } from '../../../src/cluster/assembly.js';
 import { resolveOptions } from '../../../src/cluster/options.js';
-import { systemClock } from '../../../src/time/clock.js';
-import { soak, test } from '../../soak.js';
-import { all, inShort, until as upTo } from '../../store/suite/stage.js';
-import { until } from '../../until.js';
+import { all, inShort, until as upTo } from '../../api/suite/stage.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 import { machineOf, type Puppet } from './puppet.js';
 
 const hourMs = 3_600_000;

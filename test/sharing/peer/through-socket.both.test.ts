@@ -2,11 +2,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { systemClock } from '../../../src/base/time/clock.js';
 import { openStore } from '../../../src/open-store.js';
-import { systemClock } from '../../../src/time/clock.js';
-import { slow } from '../../slow.js';
-import { soak, test } from '../../soak.js';
-import { testStore } from '../../store/suite.js';
+import { testStore } from '../../api/suite.js';
+import { slow } from '../../support/slow.js';
+import { soak, test } from '../../support/soak.js';
 
 const supports = { visibleRevisions: true, namedWrites: true, operationsMax: 1_024, ttlMsMin: 50 };
 

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import fc from 'fast-check';
-import { isRaftError } from '../../../src/errors.js';
+import { isRaftError } from '../../../src/base/errors.js';
 import { FrameReader, FrameWriter, headerBytes } from '../../../src/sharing/socket/frames.js';
 import {
   checkAgreement,

@@ -5,8 +5,8 @@ import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { directoryOf } from '../../directory.js';
-import { hangMs } from '../../hang.js';
+import { directoryOf } from '../../support/directory.js';
+import { hangMs } from '../../support/hang.js';
 
 /** A copy of the package in which all threads take the system for Windows. */
 function copyForWindows(to: string): void {

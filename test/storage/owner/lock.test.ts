@@ -6,10 +6,10 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
+import { nodeSystem } from '../../../src/base/system/node-system.js';
 import { lockDirectory } from '../../../src/storage/owner/lock.js';
-import { nodeSystem } from '../../../src/system/node-system.js';
-import { directoryOf } from '../../directory.js';
-import { needing } from '../../slow.js';
+import { directoryOf } from '../../support/directory.js';
+import { needing } from '../../support/slow.js';
 
 const fixture = fileURLToPath(new URL('../fixtures/hold-directory.js', import.meta.url));
 const locked = { code: 'RAFT_STORAGE_LOCKED' };

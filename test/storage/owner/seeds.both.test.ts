@@ -1,7 +1,7 @@
 /** The real code of ownership, under kills, freezes, cleaners and mistaken operators. */
 import test from 'ava';
-import { runSeeds } from '../../../src/lab/sim/ownership/simulation.js';
-import { seedsOf } from '../../seeds.js';
+import { runSeeds } from '../../lab/sim/ownership/simulation.js';
+import { seedsOf } from '../../support/seeds.js';
 
 test('a directory never has two owners, and a dead one never blocks it for good @slow', async (t) => {
   t.timeout(600_000);

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { createServer } from 'node:net';
 import { basename, join } from 'node:path';
+import { nodeSystem } from '../../../src/base/system/node-system.js';
 import { foundingRoster } from '../../../src/cluster/directories/logged-members.js';
 import { NodeDirectories } from '../../../src/cluster/directories/node-directories.js';
 import { createCluster, openStore } from '../../../src/index.js';
@@ -11,12 +12,11 @@ import { nodeFileSystem } from '../../../src/storage/file-system/file-system.js'
 import { Fence } from '../../../src/storage/owner/fence.js';
 import { whyLocked } from '../../../src/storage/owner/lock.js';
 import { revokeClaims } from '../../../src/storage/owner/revocation.js';
-import { nodeSystem } from '../../../src/system/node-system.js';
 import { balsaHere } from '../../cli/in-process.js';
 import { quiescence } from '../../cluster/quiescence.js';
-import { directoryOf } from '../../directory.js';
-import { soak, test } from '../../soak.js';
-import { until } from '../../until.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
 
 const nodes = ['n1', 'n2', 'n3'];
 const elsewhere = 'holder~0123456789abcdef~7~1~1~0badcafe~elsewhere';

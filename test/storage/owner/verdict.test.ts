@@ -1,10 +1,10 @@
 /** What counts as proof that the owner of a directory has ended. */
 import test from 'ava';
-import { SimulatedKernel } from '../../../src/lab/sim/system/kernel.js';
-import type { ProcessOptions } from '../../../src/lab/sim/system/process.js';
+import { Prng } from '../../../src/base/prng.js';
 import { VirtualTime } from '../../../src/lab/sim/virtual-time.js';
-import { Prng } from '../../../src/prng.js';
 import { lockDirectory } from '../../../src/storage/owner/lock.js';
+import { SimulatedKernel } from '../../lab/sim/system/kernel.js';
+import type { ProcessOptions } from '../../lab/sim/system/process.js';
 
 type Who = Partial<ProcessOptions>;
 type Outcome = 'taken' | 'in use' | 'unproven';

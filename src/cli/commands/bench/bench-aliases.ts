@@ -1,7 +1,7 @@
 /** Deprecated fields of `balsa bench --json`, which programs for earlier releases may read. */
 import type { Result } from '../../../../benchmarks/harness/benchmark.js';
 import { warmupOf } from '../../../../benchmarks/harness/settings.js';
-import { fixed, micros, ms } from '../../../format/figures.js';
+import { fixed, micros, ms } from '../../../base/format/figures.js';
 
 type Config = Readonly<Record<string, unknown>>;
 

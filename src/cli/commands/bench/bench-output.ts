@@ -3,13 +3,12 @@ import { Help } from 'commander';
 import type { Result } from '../../../../benchmarks/harness/benchmark.js';
 import type { DiskFigures } from '../../../../benchmarks/harness/disk.js';
 import type { Durability } from '../../../../benchmarks/harness/settings.js';
-import { count, counted, micros, rounded } from '../../../format/figures.js';
-import type { Table } from '../../../format/table.js';
-import { alignedLines, withoutEmpty } from '../../../format/table.js';
+import { count, counted, micros, rounded } from '../../../base/format/figures.js';
+import type { Table } from '../../../base/format/table.js';
+import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
+import { printable } from '../../../base/runtime/printable.js';
 import type { LoadVerdict } from '../../../lab/load/verdict.js';
 import { describeMachine } from '../../../lab/measure/machine.js';
-
-import { printable } from '../../../runtime/printable.js';
 import type { Output } from '../../terminal/terminal.js';
 
 /** The policy in force, for a benchmark that has this option and runs on disk. */

@@ -7,8 +7,15 @@ import { plotFolder, sectionOf, withSection } from '../../../../benchmarks/repor
 import { withSpeeds } from '../../../../benchmarks/report/readme.js';
 import { type Measured, measureExamples, planOf } from '../../../../benchmarks/report/runs.js';
 import { sections } from '../../../../benchmarks/report/sections.js';
-import { decimal, flag, invalidValue, optional, text, whole } from '../../../options/options.js';
-import { setting, type ValuesOf } from '../../../options/setting.js';
+import {
+  decimal,
+  flag,
+  invalidValue,
+  optional,
+  text,
+  whole,
+} from '../../../base/options/options.js';
+import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { tryFile, tryFolder, writeOutput } from '../../output-file.js';

@@ -3,11 +3,11 @@
 import { benchmarks, commandOf } from '../../../../benchmarks/catalogue.js';
 import type { Benchmark, Result } from '../../../../benchmarks/harness/benchmark.js';
 import { PeerFailure } from '../../../../benchmarks/harness/peer-failure.js';
+import { alignedLines } from '../../../base/format/table.js';
+import { flag, oneOf, optional, whole } from '../../../base/options/options.js';
+import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { resolveOptions } from '../../../cluster/options.js';
-import { alignedLines } from '../../../format/table.js';
 import { describeCommit } from '../../../lab/measure/machine.js';
-import { flag, oneOf, optional, whole } from '../../../options/options.js';
-import { setting, type ValuesOf } from '../../../options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { createProgress } from '../../terminal/progress.js';

@@ -1,18 +1,19 @@
 /** `balsa cache`: shows the caches of a store, and clears one. */
-import { rootPrefix } from '../../../cache/format/keys.js';
+
+import { count, percent } from '../../../base/format/figures.js';
+import { alignedLines } from '../../../base/format/table.js';
+import { checkOption, flag } from '../../../base/options/options.js';
+import { setting, type ValuesOf } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
+import { untilAborted } from '../../../base/time/call-deadline.js';
+import { rootPrefix } from '../../../features/cache/format/keys.js';
 import {
   type CacheOverview,
   cacheNamesFrom,
   cacheOverviewOf,
   clearCache,
-} from '../../../cache/overview.js';
-import { nameOption } from '../../../feature/arguments.js';
-import { count, percent } from '../../../format/figures.js';
-import { alignedLines } from '../../../format/table.js';
-import { checkOption, flag } from '../../../options/options.js';
-import { setting, type ValuesOf } from '../../../options/setting.js';
-import { printable } from '../../../runtime/printable.js';
-import { untilAborted } from '../../../time/call-deadline.js';
+} from '../../../features/cache/overview.js';
+import { nameOption } from '../../../features/shared/arguments.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';

@@ -1,6 +1,7 @@
 /** The changes of members that a nemesis asks of a live cluster. */
+
+import { isRaftError, RaftError } from '../../../base/errors.js';
 import type { Cluster } from '../../../cluster/cluster.js';
-import { isRaftError, RaftError } from '../../../errors.js';
 import type { ChangeFault } from '../../../lab/faults/change.js';
 import type { Undo } from '../../../lab/faults/nemesis.js';
 

@@ -1,8 +1,8 @@
 /** What a nemesis does to a live cluster. */
 
 import { setTimeout as pass } from 'node:timers/promises';
+import { isRaftError, RaftError } from '../../../base/errors.js';
 import type { Cluster } from '../../../cluster/cluster.js';
-import { isRaftError, RaftError } from '../../../errors.js';
 import type { FaultTarget } from '../../../lab/faults/nemesis.js';
 import { isStorageFailure } from '../../../replica/node/node-storage.js';
 import type { DiskFaults } from '../../../storage/file-system/faulty.js';

@@ -1,12 +1,23 @@
 /** `balsa chaos`: clients and faults at work on a live cluster, and what the clients saw. */
 
 import { basename } from 'node:path';
+import { counted } from '../../../base/format/figures.js';
+import {
+  decimal,
+  invalidOption,
+  oneOf,
+  optional,
+  text,
+  whole,
+} from '../../../base/options/options.js';
+import { setting, type ValuesOf } from '../../../base/options/setting.js';
+import { Prng } from '../../../base/prng.js';
+import { systemClock } from '../../../base/time/clock.js';
 import type { Client } from '../../../client/client.js';
 import { openClient } from '../../../client/port.js';
 import type { Cluster } from '../../../cluster/cluster.js';
 import { createCluster } from '../../../cluster/create-cluster.js';
 import { clusterSeed, clusterSize } from '../../../cluster/options.js';
-import { counted } from '../../../format/figures.js';
 import type { HistoryEvent } from '../../../lab/check/event.js';
 import { operationsOf } from '../../../lab/check/operation.js';
 import type { Band } from '../../../lab/check/page/history-page.js';
@@ -24,11 +35,7 @@ import { needsOf, workloadNames } from '../../../lab/faults/workload.js';
 import { ScratchDirectory } from '../../../lab/measure/scratch-directory.js';
 import { faultEvent } from '../../../lab/recording/events.js';
 import type { RecordedEvent } from '../../../lab/recording/recording.js';
-import { decimal, invalidOption, oneOf, optional, text, whole } from '../../../options/options.js';
-import { setting, type ValuesOf } from '../../../options/setting.js';
-import { Prng } from '../../../prng.js';
 import { prepareInputLogs } from '../../../replica/input-log/input-log-file.js';
-import { systemClock } from '../../../time/clock.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { LeaderWatch } from '../../leader-watch.js';

@@ -2,12 +2,12 @@
 
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { isRaftError, orNothing, RaftError } from '../../../errors.js';
-import { flag } from '../../../options/options.js';
-import { setting } from '../../../options/setting.js';
+import { isRaftError, orNothing, RaftError } from '../../../base/errors.js';
+import { flag } from '../../../base/options/options.js';
+import { setting } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
 import { configurationText } from '../../../protocol/configuration-entry.js';
 import type { Configuration } from '../../../raft/index.js';
-import { printable } from '../../../runtime/printable.js';
 import { actAsOwner } from '../../../storage/directory/directory-owner.js';
 import { dataFormat } from '../../../storage/format.js';
 import {

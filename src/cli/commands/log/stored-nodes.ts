@@ -1,5 +1,6 @@
 /** The nodes that a start would find in a directory, for the commands that report on them. */
 import { basename, dirname, join, resolve } from 'node:path';
+import type { RaftError } from '../../../base/errors.js';
 import { decide, type NodeVerdict, type Verdicts } from '../../../cluster/directories/decision.js';
 import { foldersOf } from '../../../cluster/directories/found-clusters.js';
 import type { Places } from '../../../cluster/directories/layout.js';
@@ -8,7 +9,6 @@ import { lookUp } from '../../../cluster/directories/lookup.js';
 import { lookUpForCommand } from '../../../cluster/directories/stored-cluster.js';
 import { findingIn, type Survey } from '../../../cluster/directories/survey.js';
 import { hasMissedUpgrade, isInterrupted } from '../../../cluster/directories/upgrade.js';
-import type { RaftError } from '../../../errors.js';
 import { leadingNodes } from '../../../storage/directory/identity.js';
 import { refuseNewerFiles } from '../../../storage/directory/newer-files.js';
 import { readOnlyFileSystem as fs } from '../../../storage/file-system/file-system.js';

@@ -1,9 +1,9 @@
 /** `balsa member add`, `promote`, `remove` and `replace`: each orders one change of members. */
 import { resolve } from 'node:path';
-import { isRaftError } from '../../../errors.js';
-import { flag, optional, text, whole } from '../../../options/options.js';
-import { setting, type ValuesOf } from '../../../options/setting.js';
-import { printable } from '../../../runtime/printable.js';
+import { isRaftError } from '../../../base/errors.js';
+import { flag, optional, text, whole } from '../../../base/options/options.js';
+import { setting, type ValuesOf } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
 import {
   type ChangeOrder,
   type ChangeOutcome,

@@ -1,11 +1,12 @@
 /** `balsa member list`: the nodes of a cluster, and which of them vote. */
+
+import { count } from '../../../base/format/figures.js';
+import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
+import { printable } from '../../../base/runtime/printable.js';
 import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
 import { resolveStored } from '../../../cluster/directories/stored-nodes.js';
 import { storedRoster } from '../../../cluster/directories/stored-roster.js';
-import { count } from '../../../format/figures.js';
-import { alignedLines, withoutEmpty } from '../../../format/table.js';
 import type { Configuration, NodeId } from '../../../raft/index.js';
-import { printable } from '../../../runtime/printable.js';
 import { callGateway, type MembersView } from '../../../sharing/socket/operator-messages.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';

@@ -1,6 +1,6 @@
 /** The flags that all commands of `balsa member` have, and the directory that they name. */
-import { flag, invalidOption } from '../../../options/options.js';
-import { type Setting, setting } from '../../../options/setting.js';
+import { flag, invalidOption } from '../../../base/options/options.js';
+import { type Setting, setting } from '../../../base/options/setting.js';
 import { targetFlags } from '../store/target.js';
 
 export const memberFlags: Pick<typeof targetFlags, 'dataDir' | 'store'> & {

@@ -1,5 +1,9 @@
 /** `balsa member recover`: a new cluster of the survivors, when the majority is lost for good. */
 
+import { flag, invalidOption, invalidValue } from '../../../base/options/options.js';
+import { setting } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
+import { calendarMs } from '../../../base/time/clock.js';
 import { inSteps } from '../../../cluster/directories/in-steps.js';
 import type { Directories } from '../../../cluster/directories/layout.js';
 import { assertClosed, lockRemains, recover } from '../../../cluster/directories/recovery.js';
@@ -10,13 +14,9 @@ import {
 } from '../../../cluster/directories/recovery-plan.js';
 import { finishReplacement } from '../../../cluster/directories/upgrade.js';
 import { resolveOptions } from '../../../cluster/options.js';
-import { flag, invalidOption, invalidValue } from '../../../options/options.js';
-import { setting } from '../../../options/setting.js';
 import { configurationText } from '../../../protocol/configuration-entry.js';
-import { printable } from '../../../runtime/printable.js';
 import { actAsOwner } from '../../../storage/directory/directory-owner.js';
 import { readOnlyFileSystem as files } from '../../../storage/file-system/file-system.js';
-import { calendarMs } from '../../../time/clock.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { directoryOf, memberFlags } from './member-target.js';

@@ -3,13 +3,13 @@
 import { existsSync, statSync } from 'node:fs';
 import type { CodecName } from '../../../api/codec.js';
 import type { LeaseId, Store } from '../../../api/store.js';
+import { count, counted } from '../../../base/format/figures.js';
+import { isAddress } from '../../../base/options/address.js';
+import { flag, invalidOption, optional, text } from '../../../base/options/options.js';
+import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { clusterIn } from '../../../cluster/directories/stored-cluster.js';
 import type { ClusterOptions } from '../../../cluster/options.js';
 import { openEtcdStore } from '../../../etcd/store.js';
-import { count, counted } from '../../../format/figures.js';
-import { isAddress } from '../../../options/address.js';
-import { flag, invalidOption, optional, text } from '../../../options/options.js';
-import { setting, type ValuesOf } from '../../../options/setting.js';
 import { dataFormat } from '../../../storage/format.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';

@@ -10,10 +10,10 @@
 import { anyKey, keyBytes } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
 import type { LeaseId, Store, StoreEntry } from '../../../api/store.js';
-import { invalidOption } from '../../../options/options.js';
+import { invalidOption } from '../../../base/options/options.js';
+import { systemClock } from '../../../base/time/clock.js';
 import { isCommandKey, onceStart } from '../../../protocol/once-keys.js';
-import { Digest } from '../../../store/digest/digest.js';
-import { systemClock } from '../../../time/clock.js';
+import { Digest } from '../../../state-machine/digest/digest.js';
 
 /** A store whose codec is `bytes`, so that values are copied as they are. */
 export interface CopySource {

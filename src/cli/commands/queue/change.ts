@@ -1,15 +1,15 @@
 /** `balsa queue retry`, `remove` and `cancel`. */
-import { counted } from '../../../format/figures.js';
-import { flag, invalidOption } from '../../../options/options.js';
-import { setting } from '../../../options/setting.js';
+import { counted } from '../../../base/format/figures.js';
+import { flag, invalidOption } from '../../../base/options/options.js';
+import { setting } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
 import {
   type BulkResult,
   changeFailedJobs,
   changeJobs,
   removeCompletedJobs,
-} from '../../../queue/bulk.js';
-import type { Queue } from '../../../queue/index.js';
-import { printable } from '../../../runtime/printable.js';
+} from '../../../features/queue/bulk.js';
+import type { Queue } from '../../../features/queue/index.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';

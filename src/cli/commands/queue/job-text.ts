@@ -1,7 +1,7 @@
 /** Jobs as text. Programs have written their ids, data and errors, so all of it is escaped. */
-import { alignedLines, withoutEmpty } from '../../../format/table.js';
-import type { JobError, JobInfo, JobState } from '../../../queue/index.js';
-import { printable } from '../../../runtime/printable.js';
+import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
+import { printable } from '../../../base/runtime/printable.js';
+import type { JobError, JobInfo, JobState } from '../../../features/queue/index.js';
 import { wordOfKey } from '../store/key-word.js';
 import { jsonOfValue } from '../store/value-json.js';
 

@@ -1,9 +1,9 @@
 /** `balsa queue jobs` and `job`. */
-import { flag, invalidValue, type Option, optional, text } from '../../../options/options.js';
-import { setting } from '../../../options/setting.js';
-import { anyStateOption, pageOptions } from '../../../queue/options.js';
-import { printable } from '../../../runtime/printable.js';
-import { untilAborted } from '../../../time/call-deadline.js';
+import { flag, invalidValue, type Option, optional, text } from '../../../base/options/options.js';
+import { setting } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
+import { untilAborted } from '../../../base/time/call-deadline.js';
+import { anyStateOption, pageOptions } from '../../../features/queue/options.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { wordOfKey } from '../store/key-word.js';

@@ -1,20 +1,20 @@
 /** `balsa queue list`, `metrics`, `workers` and `schedules`. */
 import type { BalsaStore } from '../../../api/balsa-store.js';
-import { count } from '../../../format/figures.js';
-import { alignedLines } from '../../../format/table.js';
-import { optional, whole } from '../../../options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
-import { queuePrometheus, type WorkLimits } from '../../../queue/index.js';
-import { readEach } from '../../../queue/metrics.js';
+import { count } from '../../../base/format/figures.js';
+import { alignedLines } from '../../../base/format/table.js';
+import { optional, whole } from '../../../base/options/options.js';
+import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
+import { untilAborted } from '../../../base/time/call-deadline.js';
+import { sleep, systemClock } from '../../../base/time/clock.js';
+import { queuePrometheus, type WorkLimits } from '../../../features/queue/index.js';
+import { readEach } from '../../../features/queue/metrics.js';
 import {
   type QueueOverview,
   queueOverviewOf,
   schedulesOf,
   workersOf,
-} from '../../../queue/overview.js';
-import { printable } from '../../../runtime/printable.js';
-import { untilAborted } from '../../../time/call-deadline.js';
-import { sleep, systemClock } from '../../../time/clock.js';
+} from '../../../features/queue/overview.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';

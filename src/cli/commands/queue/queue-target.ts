@@ -1,12 +1,12 @@
 /** The flags and words that the commands of `balsa queue` share, and how they get at a queue. */
 import type { BalsaStore } from '../../../api/balsa-store.js';
-import { nameOption } from '../../../feature/arguments.js';
-import { checkOption, flag } from '../../../options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
-import { type BalsaQueue, openQueue } from '../../../queue/index.js';
-import { prefixOf, rootPrefix, rulesKeyOf } from '../../../queue/keys.js';
-import { idOption } from '../../../queue/options.js';
-import { untilAborted } from '../../../time/call-deadline.js';
+import { checkOption, flag } from '../../../base/options/options.js';
+import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
+import { untilAborted } from '../../../base/time/call-deadline.js';
+import { type BalsaQueue, openQueue } from '../../../features/queue/index.js';
+import { prefixOf, rootPrefix, rulesKeyOf } from '../../../features/queue/keys.js';
+import { idOption } from '../../../features/queue/options.js';
+import { nameOption } from '../../../features/shared/arguments.js';
 import { exitCode } from '../../command.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { keyOfWord, quotedFlag, wordOfKey } from '../store/key-word.js';

@@ -3,10 +3,11 @@
  * heals, and has lost nothing. Everything told was measured; nothing is played back.
  */
 import { setTimeout as pause } from 'node:timers/promises';
+import { type FailedOutcome, isRaftError, RaftError } from '../../../base/errors.js';
+import { count, counted, micros, ms, seconds } from '../../../base/format/figures.js';
+import { systemClock } from '../../../base/time/clock.js';
 import type { Cluster } from '../../../cluster/cluster.js';
 import { createCluster } from '../../../cluster/create-cluster.js';
-import { type FailedOutcome, isRaftError, RaftError } from '../../../errors.js';
-import { count, counted, micros, ms, seconds } from '../../../format/figures.js';
 import { clientHere } from '../../../lab/load/clients.js';
 import { type EndedLeader, endLeader, leaderOf, statusOf } from '../../../lab/load/end-leader.js';
 import { type LoadLedger, verifyLoad } from '../../../lab/load/ledger.js';
@@ -15,7 +16,6 @@ import { judge } from '../../../lab/load/verdict.js';
 import { Windows } from '../../../lab/load/windows.js';
 import { stopwatch } from '../../../lab/measure/stopwatch.js';
 import type { NodeId } from '../../../raft/index.js';
-import { systemClock } from '../../../time/clock.js';
 import { showLivePage, untilEnded } from '../../pages/live-page.js';
 import type { Terminal } from '../../terminal/terminal.js';
 import { Narrator } from './narrator.js';

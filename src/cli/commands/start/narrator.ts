@@ -1,6 +1,6 @@
 /** Prints the steps of the demonstration: as text for people, or as JSON lines for programs. */
 import { stripVTControlCharacters } from 'node:util';
-import { rounded } from '../../../format/figures.js';
+import { rounded } from '../../../base/format/figures.js';
 import { type Elapsed, stopwatch } from '../../../lab/measure/stopwatch.js';
 import type { Output } from '../../terminal/terminal.js';
 

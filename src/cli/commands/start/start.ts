@@ -1,8 +1,8 @@
 /** `balsa start`: the demonstration. */
 
+import { decimal, flag, optional, whole } from '../../../base/options/options.js';
+import { setting } from '../../../base/options/setting.js';
 import { clusterSeed } from '../../../cluster/options.js';
-import { decimal, flag, optional, whole } from '../../../options/options.js';
-import { setting } from '../../../options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { demonstrate } from './demonstration.js';

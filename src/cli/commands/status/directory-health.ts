@@ -1,8 +1,8 @@
 /** The health of the cluster in a directory, whether it runs or not. */
 
+import { isRaftError } from '../../../base/errors.js';
+import { count, percent } from '../../../base/format/figures.js';
 import type { Operator } from '../../../cluster/shared/operator.js';
-import { isRaftError } from '../../../errors.js';
-import { count, percent } from '../../../format/figures.js';
 import { isOnceShare } from '../../../protocol/once-keys.js';
 import { callGateway } from '../../../sharing/socket/operator-messages.js';
 import type { NodeStatus } from '../../../status/status.js';

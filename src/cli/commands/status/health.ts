@@ -1,7 +1,7 @@
 /** What `balsa status` finds out, and its text. `--json` prints it as it is. */
-import { isRaftError } from '../../../errors.js';
-import { count, percent } from '../../../format/figures.js';
-import { alignedLines, withoutEmpty } from '../../../format/table.js';
+import { isRaftError } from '../../../base/errors.js';
+import { count, percent } from '../../../base/format/figures.js';
+import { alignedLines, withoutEmpty } from '../../../base/format/table.js';
 import { type TakeoverRow, takeoverLines } from './takeovers.js';
 
 export interface Problem {

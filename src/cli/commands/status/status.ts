@@ -1,7 +1,7 @@
 /** `balsa status`: whether every node of a cluster is as it should be. */
-import { flag } from '../../../options/options.js';
-import { setting } from '../../../options/setting.js';
-import { printable } from '../../../runtime/printable.js';
+import { flag } from '../../../base/options/options.js';
+import { setting } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { readOptionsFile } from '../../options-file.js';

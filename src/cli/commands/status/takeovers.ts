@@ -1,6 +1,6 @@
 /** The takeovers of a running store, as `balsa status` shows them. */
-import { ms } from '../../../format/figures.js';
-import { alignedLines } from '../../../format/table.js';
+import { ms } from '../../../base/format/figures.js';
+import { alignedLines } from '../../../base/format/table.js';
 import { type HostRun, type Takeover, takeoversOf } from '../../../sharing/socket/presence.js';
 import { timeText } from '../queue/job-text.js';
 

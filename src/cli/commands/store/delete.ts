@@ -1,7 +1,7 @@
 /** `balsa delete`: deletes a key, or a range of keys. */
 import { onceRange } from '../../../api/once-records.js';
-import { flag, invalidOption, optional, text, whole } from '../../../options/options.js';
-import { setting } from '../../../options/setting.js';
+import { flag, invalidOption, optional, text, whole } from '../../../base/options/options.js';
+import { setting } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import { boundFlags, keysOfWords, quotedFlag } from './key-word.js';

@@ -2,10 +2,10 @@
 import { codecs } from '../../../api/codec.js';
 import type { StoreEntry } from '../../../api/store.js';
 import { unreadableAt } from '../../../api/stored-value.js';
-import { flag, invalidOption, optional, whole } from '../../../options/options.js';
-import { setting } from '../../../options/setting.js';
+import { flag, invalidOption, optional, whole } from '../../../base/options/options.js';
+import { setting } from '../../../base/options/setting.js';
+import { printable, printableLines } from '../../../base/runtime/printable.js';
 import { isWellFormed } from '../../../protocol/text.js';
-import { printable, printableLines } from '../../../runtime/printable.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Output } from '../../terminal/terminal.js';

@@ -6,7 +6,7 @@
  * program, its mark in their environment, or a parent that belongs to the job.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import { orNothing } from '../../../errors.js';
+import { orNothing } from '../../../base/errors.js';
 
 interface ProcessStatus {
   readonly pid: number;

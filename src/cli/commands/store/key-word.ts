@@ -7,9 +7,9 @@ import {
   type Option,
   optional,
   text,
-} from '../../../options/options.js';
-import { type Setting, setting } from '../../../options/setting.js';
-import { printable } from '../../../runtime/printable.js';
+} from '../../../base/options/options.js';
+import { type Setting, setting } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
 
 export const quotedFlag: Setting<boolean> = setting(
   'read a key that begins with " as a JSON string, as balsa keys prints it',

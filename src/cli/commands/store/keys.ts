@@ -1,6 +1,6 @@
 /** `balsa keys`: lists keys in their order. */
-import { flag, invalidOption, optional, whole } from '../../../options/options.js';
-import { setting } from '../../../options/setting.js';
+import { flag, invalidOption, optional, whole } from '../../../base/options/options.js';
+import { setting } from '../../../base/options/setting.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import {

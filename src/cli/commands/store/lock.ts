@@ -1,10 +1,10 @@
 /** `balsa lock`: runs a command while it holds a lock. */
 import type { Lock } from '../../../api/store.js';
-import { isRaftError } from '../../../errors.js';
-import { flag, invalidValue, optional, whole } from '../../../options/options.js';
-import { setting, type ValuesOf } from '../../../options/setting.js';
-import { platform } from '../../../runtime/platform.js';
-import { printable } from '../../../runtime/printable.js';
+import { isRaftError } from '../../../base/errors.js';
+import { flag, invalidValue, optional, whole } from '../../../base/options/options.js';
+import { setting, type ValuesOf } from '../../../base/options/setting.js';
+import { platform } from '../../../base/runtime/platform.js';
+import { printable } from '../../../base/runtime/printable.js';
 import { type CommandMaker, exitCode, failureOf } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';

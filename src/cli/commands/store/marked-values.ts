@@ -1,6 +1,6 @@
 /** Reads the marks of `value-json.ts` back, so that `set` stores what `get` has printed. */
-import { orNothing } from '../../../errors.js';
-import { invalidOption } from '../../../options/options.js';
+import { orNothing } from '../../../base/errors.js';
+import { invalidOption } from '../../../base/options/options.js';
 import { jsonOfValue, mark } from './value-json.js';
 
 type Pairs = [string, unknown][];

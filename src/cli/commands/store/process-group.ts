@@ -7,7 +7,7 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import type { Readable } from 'node:stream';
-import { calendarMs, sleep, systemClock } from '../../../time/clock.js';
+import { calendarMs, sleep, systemClock } from '../../../base/time/clock.js';
 import { exitCode } from '../../command.js';
 import { divertSignals } from '../../terminal/interruption.js';
 import { JobProcesses } from './job-processes.js';

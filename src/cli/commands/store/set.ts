@@ -4,8 +4,14 @@ import { addAbortSignal } from 'node:stream';
 import type { CodecName } from '../../../api/codec.js';
 import type { SetOptions } from '../../../api/store.js';
 import { sizeLimitsOf } from '../../../api/write-limits.js';
-import { flag, invalidOption, invalidValue, optional, whole } from '../../../options/options.js';
-import { setting, type ValuesOf } from '../../../options/setting.js';
+import {
+  flag,
+  invalidOption,
+  invalidValue,
+  optional,
+  whole,
+} from '../../../base/options/options.js';
+import { setting, type ValuesOf } from '../../../base/options/setting.js';
 import { type CommandMaker, exitCode } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';

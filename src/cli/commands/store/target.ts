@@ -3,8 +3,6 @@
 import type { BalsaStore } from '../../../api/balsa-store.js';
 import { type CodecName, codecOption } from '../../../api/codec.js';
 import type { Store } from '../../../api/store.js';
-import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
-import { openEtcdStore } from '../../../etcd/store.js';
 import {
   checkOption,
   flag,
@@ -12,8 +10,10 @@ import {
   optional,
   text,
   whole,
-} from '../../../options/options.js';
-import { type Setting, setting, type ValuesOf } from '../../../options/setting.js';
+} from '../../../base/options/options.js';
+import { type Setting, setting, type ValuesOf } from '../../../base/options/setting.js';
+import { storedClusterIn } from '../../../cluster/directories/stored-cluster.js';
+import { openEtcdStore } from '../../../etcd/store.js';
 import { checkCodec } from '../../../storage/directory/identity.js';
 import { type OpenedDirectory, openDirectory } from '../../open-directory.js';
 import { readOptionsFile } from '../../options-file.js';

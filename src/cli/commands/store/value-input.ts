@@ -2,9 +2,9 @@
 
 import { isUtf8 } from 'node:buffer';
 import { type CodecName, checkValue, codecs } from '../../../api/codec.js';
-import { orNothing } from '../../../errors.js';
+import { orNothing } from '../../../base/errors.js';
+import { invalidOption, invalidValue } from '../../../base/options/options.js';
 import { splitAtStrings } from '../../../lab/text/scanning.js';
-import { invalidOption, invalidValue } from '../../../options/options.js';
 import { checkValueSize } from '../../../protocol/encoding/refusal.js';
 import { leastBytesOfInput } from './input-size.js';
 import { unmarked } from './marked-values.js';

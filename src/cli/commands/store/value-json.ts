@@ -8,13 +8,13 @@
  */
 import { types } from 'node:util';
 import { type CodecName, codecs } from '../../../api/codec.js';
-import { orNothing } from '../../../errors.js';
+import { orNothing } from '../../../base/errors.js';
+import { boundedText, digitsOf, type Write } from '../../../base/print/text-buffer.js';
+import { printable } from '../../../base/runtime/printable.js';
 import { mapOutsideStrings } from '../../../lab/text/scanning.js';
-import { boundedText, digitsOf, type Write } from '../../../print/text-buffer.js';
 import { bufferOf } from '../../../protocol/bytes.js';
 import { isDense } from '../../../protocol/encoding/kind.js';
 import { isValueTag } from '../../../protocol/value.js';
-import { printable } from '../../../runtime/printable.js';
 
 export const mark = '$balsa';
 

@@ -2,10 +2,10 @@
 
 import type { CodecName } from '../../../api/codec.js';
 import type { Change, Store } from '../../../api/store.js';
-import { isRaftError, orNothing } from '../../../errors.js';
-import { optional, whole } from '../../../options/options.js';
-import { setting } from '../../../options/setting.js';
-import { printable } from '../../../runtime/printable.js';
+import { isRaftError, orNothing } from '../../../base/errors.js';
+import { optional, whole } from '../../../base/options/options.js';
+import { setting } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import type { Terminal } from '../../terminal/terminal.js';

@@ -6,8 +6,8 @@
  */
 import { statSync } from 'node:fs';
 import { basename, delimiter, extname, join, resolve } from 'node:path';
-import { orNothing } from '../../../errors.js';
-import { invalidValue } from '../../../options/options.js';
+import { orNothing } from '../../../base/errors.js';
+import { invalidValue } from '../../../base/options/options.js';
 
 /** The arguments of `spawn`. */
 export interface WindowsCommand {

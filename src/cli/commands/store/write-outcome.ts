@@ -1,5 +1,5 @@
 /** Tells the person at the terminal when a write that failed may still have happened. */
-import { isRaftError } from '../../../errors.js';
+import { isRaftError } from '../../../base/errors.js';
 import type { Terminal } from '../../terminal/terminal.js';
 
 /** Resolves and rejects as the write does. */

@@ -1,5 +1,6 @@
 /** What `balsa top` shows, as lines of text. The events of a recording go in. */
-import { ms } from '../../../format/figures.js';
+import { ms } from '../../../base/format/figures.js';
+import { printable } from '../../../base/runtime/printable.js';
 import {
   electionText,
   headline,
@@ -17,7 +18,6 @@ import {
 } from '../../../lab/recording/members.js';
 import type { NodeEvent, RecordedEvent } from '../../../lab/recording/recording.js';
 import { Projector, type Scene } from '../../../lab/recording/scene.js';
-import { printable } from '../../../runtime/printable.js';
 import type { Output } from '../../terminal/terminal.js';
 
 export interface TopSize {

@@ -1,5 +1,9 @@
 /** `balsa top`: a cluster at work in the terminal, with a key for each fault. */
 
+import { optional, text } from '../../../base/options/options.js';
+import { setting, type ValuesOf } from '../../../base/options/setting.js';
+import { printable } from '../../../base/runtime/printable.js';
+import { sleep, systemClock } from '../../../base/time/clock.js';
 import type { Cluster } from '../../../cluster/cluster.js';
 import { createCluster } from '../../../cluster/create-cluster.js';
 import { clusterSeed, clusterSize } from '../../../cluster/options.js';
@@ -9,10 +13,6 @@ import { Controls } from '../../../lab/live/controls.js';
 import { leadersOf } from '../../../lab/recording/headline.js';
 import type { Order, OrderResult } from '../../../lab/recording/live.js';
 import type { Scene } from '../../../lab/recording/scene.js';
-import { optional, text } from '../../../options/options.js';
-import { setting, type ValuesOf } from '../../../options/setting.js';
-import { printable } from '../../../runtime/printable.js';
-import { sleep, systemClock } from '../../../time/clock.js';
 import type { CommandMaker } from '../../command.js';
 import { define } from '../../define-command.js';
 import { attach, controlFlag } from '../../running-cluster.js';

@@ -1,7 +1,7 @@
 /** The graphs of Figure 16: cumulative distributions of the downtime, with Ongaro's quantiles. */
-import { count, ms } from '../../../format/figures.js';
-import type { LinePlot, LinePoint } from '../../../format/plot/line-plot.js';
-import { scaleOf } from '../../../format/plot/scale.js';
+import { count, ms } from '../../../base/format/figures.js';
+import type { LinePlot, LinePoint } from '../../../base/format/plot/line-plot.js';
+import { scaleOf } from '../../../base/format/plot/scale.js';
 import { graphs, type Variant } from '../../../lab/sim/elections/figure-16.js';
 import { originalQuantiles } from '../../../lab/sim/elections/original.js';
 import { downtimeMsMax } from '../../../lab/sim/elections/trial.js';

@@ -1,5 +1,5 @@
 /** Interprets the results. Each conclusion is drawn only if the run supports it. */
-import { count, counted, fixed, ms, percent } from '../../../format/figures.js';
+import { count, counted, fixed, ms, percent } from '../../../base/format/figures.js';
 import { paperFigures, type Range, type Variant } from '../../../lab/sim/elections/figure-16.js';
 import { downtimeText, type Series, seriesOf } from './series.js';
 

@@ -1,6 +1,6 @@
 /** The chapter that repeats §9.3 and Figure 16 of the Raft paper on our core. */
-import { count, counted, ms } from '../../../format/figures.js';
-import { type Markup, markup } from '../../../format/markup.js';
+import { count, counted, ms } from '../../../base/format/figures.js';
+import { type Markup, markup } from '../../../base/format/markup.js';
 import {
   mainVariants,
   model,

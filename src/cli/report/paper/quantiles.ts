@@ -1,6 +1,6 @@
 /** Compares the simulated downtimes without PreVote with Ongaro's measurements. */
-import { count, fixed } from '../../../format/figures.js';
-import type { Table } from '../../../format/table.js';
+import { count, fixed } from '../../../base/format/figures.js';
+import type { Table } from '../../../base/format/table.js';
 import { largestGap, originalQuantiles } from '../../../lab/sim/elections/original.js';
 import { downtimeText, type Series, seriesOf } from './series.js';
 

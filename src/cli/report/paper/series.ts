@@ -1,9 +1,9 @@
 /** Runs the series of Figure 16, and sums up each of them. */
-import { ms } from '../../../format/figures.js';
-import { spreadOf } from '../../../format/spread.js';
+import { ms } from '../../../base/format/figures.js';
+import { spreadOf } from '../../../base/format/spread.js';
+import { nextTurn } from '../../../base/time/clock.js';
 import { planSeries, type Range, type Variant } from '../../../lab/sim/elections/figure-16.js';
 import { downtimeMsMax, type ElectionTrial } from '../../../lab/sim/elections/trial.js';
-import { nextTurn } from '../../../time/clock.js';
 import type { Laboratory } from '../chapter.js';
 
 /** Times are in ms, and Infinity if they depend on a trial that was given up. */

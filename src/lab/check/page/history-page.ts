@@ -6,7 +6,7 @@
  * of the cluster and its faults.
  */
 
-import { checkOption, listOf, type Option } from '../../../options/options.js';
+import { checkOption, listOf, type Option } from '../../../base/options/options.js';
 import { type Nanoseconds, shown } from '../event.js';
 import type { HistoryResult, KeyResult } from '../history-check.js';
 import type { Json } from '../json.js';

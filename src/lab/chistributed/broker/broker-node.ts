@@ -12,15 +12,19 @@
  */
 
 import type { ActorId } from '../../../actor/space.js';
-import { isRaftError } from '../../../errors.js';
-import { createMemberTable, type Member, type MemberTable } from '../../../memory/member-table.js';
+import { isRaftError } from '../../../base/errors.js';
+import {
+  createMemberTable,
+  type Member,
+  type MemberTable,
+} from '../../../base/memory/member-table.js';
+import { type Clock, calendarMs, type Timer } from '../../../base/time/clock.js';
 import type { Leadership } from '../../../raft/index.js';
 import { bootReplica } from '../../../replica/boot.js';
 import { TickCounter } from '../../../replica/node/timekeeper.js';
 import type { RecordFields } from '../../../replica/records/message-record.js';
 import type { Replica } from '../../../replica/replica.js';
 import type { Storage } from '../../../storage/index.js';
-import { type Clock, calendarMs, type Timer } from '../../../time/clock.js';
 import { FrameChannel, type SentFrame } from './frame-channel.js';
 import { NodeClient } from './node-client.js';
 import { PeerLink } from './peer-link.js';

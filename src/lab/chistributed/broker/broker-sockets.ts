@@ -5,9 +5,9 @@
  * an empty frame before the JSON, as a REQ would, but does not wait for an answer to each message.
  */
 import type { Dealer, Subscriber } from 'zeromq';
-import { RaftError } from '../../../errors.js';
+import { RaftError } from '../../../base/errors.js';
+import type { Clock } from '../../../base/time/clock.js';
 import type { RecordFields } from '../../../replica/records/message-record.js';
-import type { Clock } from '../../../time/clock.js';
 
 export interface BrokerSocketsOptions {
   readonly name: string;

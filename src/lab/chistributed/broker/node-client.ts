@@ -5,13 +5,13 @@
 
 import type { Frame } from '../../../actor/mailbox/mailbox.js';
 import type { ActorId } from '../../../actor/space.js';
+import { isRaftError } from '../../../base/errors.js';
+import { createMemberTable, type Member } from '../../../base/memory/member-table.js';
+import type { Clock } from '../../../base/time/clock.js';
 import type { ClientLink } from '../../../client/client-actor.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
-import { isRaftError } from '../../../errors.js';
-import { createMemberTable, type Member } from '../../../memory/member-table.js';
 import type { RecordFields, RecordValue } from '../../../replica/records/message-record.js';
 import type { Replica } from '../../../replica/replica.js';
-import type { Clock } from '../../../time/clock.js';
 
 export interface NodeClientOptions {
   readonly actor: ActorId;

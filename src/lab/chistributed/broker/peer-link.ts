@@ -9,7 +9,7 @@
  */
 
 import { envelopeBytes, readEnvelope, writeEnvelope } from '../../../actor/mailbox/envelope.js';
-import type { Member, MemberTable } from '../../../memory/member-table.js';
+import type { Member, MemberTable } from '../../../base/memory/member-table.js';
 import { type RecordFields, recordOf } from '../../../replica/records/message-record.js';
 import { frameOfRecord } from '../../../replica/records/record-frame.js';
 import type { SentFrame } from './frame-channel.js';

@@ -1,5 +1,5 @@
 /** The command `logs`. */
-import { printable } from '../../../runtime/printable.js';
+import { printable } from '../../../base/runtime/printable.js';
 import type { Run } from '../run.js';
 import type { ParsedOptions } from './options.js';
 

@@ -1,5 +1,5 @@
 /** `send_msg`: a message that a person wrote, straight to the node that it names. */
-import { isRaftError } from '../../../errors.js';
+import { isRaftError } from '../../../base/errors.js';
 import { mapOutsideStrings } from '../../text/scanning.js';
 import {
   chistributedException,

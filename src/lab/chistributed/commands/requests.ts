@@ -3,7 +3,7 @@
  * numbers get and set; answers are matched by number alone, and printed the moment they come.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isRaftError } from '../../../errors.js';
+import { isRaftError } from '../../../base/errors.js';
 import type { Printer } from '../printer.js';
 import { type JsonValue, pythonText } from '../python.js';
 import type { ScriptCluster } from '../runtime.js';

@@ -1,7 +1,7 @@
 /** The caches of a store for the page. */
 import type { BalsaStore } from '../../../api/balsa-store.js';
-import { cacheNamesFrom, cacheOverviewOf } from '../../../cache/overview.js';
-import { systemClock } from '../../../time/clock.js';
+import { systemClock } from '../../../base/time/clock.js';
+import { cacheNamesFrom, cacheOverviewOf } from '../../../features/cache/overview.js';
 import type { Answers, CacheRow, Questions } from '../../recording/store-view.js';
 import { Growth } from './growth.js';
 import { KeptAnswers } from './kept-answers.js';

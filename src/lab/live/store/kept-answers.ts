@@ -1,5 +1,5 @@
 /** Answers that cost more in a larger store. So their share of its time is the same for any size. */
-import { systemClock } from '../../../time/clock.js';
+import { systemClock } from '../../../base/time/clock.js';
 
 /** An answer is kept so many times as long as it took. */
 const keptFactor = 20;

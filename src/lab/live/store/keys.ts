@@ -1,14 +1,18 @@
 /** The keys of a store for the page: what fills it, pages of keys, and their values as text. */
 import { anyKey, keyBytes, keyText } from '../../../api/key-range.js';
 import { onceRange } from '../../../api/once-records.js';
+import { isRaftError } from '../../../base/errors.js';
+import { inspectText } from '../../../base/print/inspect-text.js';
 import {
   featurePrefix as cachePrefix,
   rootPrefix as cacheRoot,
-} from '../../../cache/format/keys.js';
-import { isRaftError } from '../../../errors.js';
-import { nameBelow } from '../../../feature/names.js';
-import { inspectText } from '../../../print/inspect-text.js';
-import { featurePrefix as queuePrefix, rootPrefix, rulesKeyOf } from '../../../queue/keys.js';
+} from '../../../features/cache/format/keys.js';
+import {
+  featurePrefix as queuePrefix,
+  rootPrefix,
+  rulesKeyOf,
+} from '../../../features/queue/keys.js';
+import { nameBelow } from '../../../features/shared/names.js';
 import type { Reports } from '../../../status/status.js';
 import type { Answers, KeyRow, PrefixRow, Questions } from '../../recording/store-view.js';
 import type { LiveStore } from '../live-cluster.js';

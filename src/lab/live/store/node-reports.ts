@@ -1,9 +1,9 @@
 /** Chooses the node that answers a question about the store, and asks it. */
-import { RaftError } from '../../../errors.js';
-import { allSettled } from '../../../runtime/promises.js';
+import { RaftError } from '../../../base/errors.js';
+import { allSettled } from '../../../base/runtime/promises.js';
+import { calendarMs } from '../../../base/time/clock.js';
 import type { Presence } from '../../../sharing/socket/presence.js';
 import type { NodeStatus, ReportQuery, Reports } from '../../../status/status.js';
-import { calendarMs } from '../../../time/clock.js';
 import { isSettledLeader, type LiveCluster } from '../live-cluster.js';
 
 /** For what a node knows at once, and for a walk through all its keys. */

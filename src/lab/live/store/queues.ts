@@ -1,10 +1,10 @@
 /** The queues of a store for the page: their figures, workers, schedules and jobs. */
 import type { BalsaStore } from '../../../api/balsa-store.js';
-import { shortened } from '../../../print/text-buffer.js';
-import { type JobInfo, openQueue } from '../../../queue/index.js';
-import { namesFrom } from '../../../queue/metrics.js';
-import { queueOverviewOf, schedulesOf } from '../../../queue/overview.js';
-import { systemClock } from '../../../time/clock.js';
+import { shortened } from '../../../base/print/text-buffer.js';
+import { systemClock } from '../../../base/time/clock.js';
+import { type JobInfo, openQueue } from '../../../features/queue/index.js';
+import { namesFrom } from '../../../features/queue/metrics.js';
+import { queueOverviewOf, schedulesOf } from '../../../features/queue/overview.js';
 import type {
   Answers,
   JobRow,

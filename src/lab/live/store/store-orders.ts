@@ -1,9 +1,9 @@
 /** The orders of the page that change the data of a store. Each rejects if it has changed nothing. */
 import type { BalsaStore } from '../../../api/balsa-store.js';
-import { clearCache } from '../../../cache/overview.js';
-import { assertNever, isRaftError, RaftError } from '../../../errors.js';
-import { changeFailedJobs } from '../../../queue/bulk.js';
-import { openQueue } from '../../../queue/index.js';
+import { assertNever, isRaftError, RaftError } from '../../../base/errors.js';
+import { clearCache } from '../../../features/cache/overview.js';
+import { changeFailedJobs } from '../../../features/queue/bulk.js';
+import { openQueue } from '../../../features/queue/index.js';
 import type { StoreOrder } from '../../recording/live.js';
 import { kindOf } from './keys.js';
 

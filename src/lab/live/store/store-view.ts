@@ -1,6 +1,5 @@
 /** Answers what the page asks about the data of a store (`recording/store-view.ts`). It only reads. */
 
-import { nameOption } from '../../../feature/arguments.js';
 import {
   checkOption,
   checkOptions,
@@ -9,9 +8,10 @@ import {
   type OptionTable,
   oneOf,
   optional,
-} from '../../../options/options.js';
-import { anyStateOption } from '../../../queue/options.js';
-import { workersOf } from '../../../queue/overview.js';
+} from '../../../base/options/options.js';
+import { anyStateOption } from '../../../features/queue/options.js';
+import { workersOf } from '../../../features/queue/overview.js';
+import { nameOption } from '../../../features/shared/arguments.js';
 import type { Answers, Overview, Part, Questions, Reply } from '../../recording/store-view.js';
 import { ownReads } from '../calls.js';
 import type { LiveCluster } from '../live-cluster.js';

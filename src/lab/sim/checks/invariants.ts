@@ -7,8 +7,8 @@
 import { isMember } from '../../../raft/configuration.js';
 import type { Entry, Message } from '../../../raft/index.js';
 import { decodeMessage, messageCode } from '../../../replica/wire.js';
+import type { Records } from '../../../state-machine/keys/records.js';
 import type { StoredLog } from '../../../storage/storage.js';
-import type { Records } from '../../../store/keys/records.js';
 import type { SimFrame } from '../inbox.js';
 import type { SimNode } from '../node.js';
 import { Configurations, type ConfigurationsOptions } from './configurations.js';

@@ -2,10 +2,11 @@
  * The process of a simulated cluster with a `dataDir`. Each of its runs opens the stored roster,
  * and has a coordinator of its own.
  */
+
+import type { Prng } from '../../../base/prng.js';
 import { MemberChanges } from '../../../cluster/membership/member-changes.js';
 import { MemberList } from '../../../cluster/membership/member-list.js';
 import { resolve, type Selector } from '../../../network/selector.js';
-import type { Prng } from '../../../prng.js';
 import type { MemberChange } from '../../../raft/index.js';
 import { hasQuorum } from '../../../raft/quorum.js';
 import { OrderChecks } from '../checks/orders.js';

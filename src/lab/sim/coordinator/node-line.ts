@@ -3,14 +3,14 @@
  * wait while it stands still, and are carried out even if the caller has given up.
  */
 import { nodeDown } from '../../../actor/failure.js';
+import { CallDeadline } from '../../../base/time/call-deadline.js';
+import { timedOut } from '../../../base/time/waiting.js';
 import type { CallLimit, ChangeCallName } from '../../../cluster/membership/host.js';
 import { votersAfter } from '../../../cluster/membership/plan.js';
 import type { MemberChange } from '../../../raft/index.js';
 import type { BootedReplica } from '../../../replica/boot.js';
 import type { ChangeAnswer, ChangeCondition } from '../../../replica/membership/leader-changes.js';
 import type { NodeCall } from '../../../replica/node/node-calls.js';
-import { CallDeadline } from '../../../time/call-deadline.js';
-import { timedOut } from '../../../time/waiting.js';
 import type { SimNode } from '../node.js';
 import type { World } from '../world.js';
 import type { ProgramThread } from './program-thread.js';

@@ -1,7 +1,8 @@
 /** The changes of members that a scenario orders from the coordinator, as plain data. */
+
+import { assertNever } from '../../../base/errors.js';
 import type { MemberChanges } from '../../../cluster/membership/member-changes.js';
 import type { ChangeLimit } from '../../../cluster/membership/options.js';
-import { assertNever } from '../../../errors.js';
 import type { Selector } from '../../../network/selector.js';
 import { membersOf } from '../../../raft/configuration.js';
 import type { Configuration } from '../../../raft/index.js';

@@ -1,5 +1,5 @@
 /** Gives the orders of a scenario to the coordinator, and aims faults at its steps. */
-import { isRaftError, RaftError } from '../../../errors.js';
+import { isRaftError, RaftError } from '../../../base/errors.js';
 import type { Selector } from '../../../network/selector.js';
 import type { FaultSpec } from '../../faults/fault.js';
 import { Nemesis } from '../../faults/nemesis.js';

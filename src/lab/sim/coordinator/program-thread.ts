@@ -2,8 +2,8 @@
  * The thread on which a simulated coordinator runs. It can be frozen, and it can be killed. Then
  * none of its timers fires any more, so nothing that waits is ever cleaned up.
  */
-import type { Prng } from '../../../prng.js';
-import { type Clock, sleep, type Timer } from '../../../time/clock.js';
+import type { Prng } from '../../../base/prng.js';
+import { type Clock, sleep, type Timer } from '../../../base/time/clock.js';
 import type { World } from '../world.js';
 
 export class ProgramThread implements Clock {

@@ -3,12 +3,12 @@
  * writes. The logs are on the disks of the nodes.
  */
 import { join, resolve } from 'node:path';
+import { invalidOption } from '../../../base/options/options.js';
 import { clustersIn } from '../../../cluster/directories/found-clusters.js';
 import type { Directories } from '../../../cluster/directories/layout.js';
 import { RosterKeeper } from '../../../cluster/directories/roster-keeper.js';
 import { surveyOf } from '../../../cluster/directories/survey.js';
 import type { MemberDirectories } from '../../../cluster/membership/host.js';
-import { invalidOption } from '../../../options/options.js';
 import { identityPath, readIdentity, writeIdentity } from '../../../storage/directory/identity.js';
 import type { RosterRecord } from '../../../storage/directory/roster-file.js';
 import { FaultyFileSystem } from '../../../storage/file-system/faulty.js';

@@ -7,7 +7,7 @@
  * mode on threads. `file-disk.ts` has the other kind of disk: a directory.
  */
 
-import { growMemory } from '../../../memory/lazy-memory.js';
+import { growMemory } from '../../../base/memory/lazy-memory.js';
 import {
   createMemory,
   type MemoryStorageBuffers,

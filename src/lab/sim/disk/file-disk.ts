@@ -7,8 +7,8 @@
  *
  * A node must refuse a directory that has lost something durable, and accept a sound one.
  */
-import { isRaftError, RaftError } from '../../../errors.js';
-import type { Prng } from '../../../prng.js';
+import { isRaftError, RaftError } from '../../../base/errors.js';
+import type { Prng } from '../../../base/prng.js';
 import type { StorageBounds } from '../../../storage/bounds.js';
 import { type DiskFaults, FaultyFileSystem } from '../../../storage/file-system/faulty.js';
 import { openFileStorage, type Storage } from '../../../storage/index.js';

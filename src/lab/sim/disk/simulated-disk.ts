@@ -9,7 +9,7 @@
  */
 
 import { basename, dirname } from 'node:path';
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 import type { FileSystem, OpenFile } from '../../../storage/file-system/file-system.js';
 
 /** The unit that a disk writes whole or not at all, in bytes. */

@@ -5,7 +5,7 @@
  *     replica ──change──> the storage of this incarnation          (what the node believes)
  *                  └────> writes not synced ──sync──> mirror (what is durable)
  */
-import { isRaftError } from '../../../errors.js';
+import { isRaftError } from '../../../base/errors.js';
 import type { Entry } from '../../../raft/index.js';
 import type {
   Snapshot,

@@ -1,5 +1,5 @@
 /** The series of trials of Figure 16 in the Raft paper, and some with one assumption changed. */
-import { Prng } from '../../../prng.js';
+import { Prng } from '../../../base/prng.js';
 import { type ElectionSetup, type ElectionTrial, electionTrials } from './trial.js';
 
 /** An election timeout in ms. */

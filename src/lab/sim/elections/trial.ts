@@ -9,8 +9,9 @@
  * A round of votes includes two disk writes in sequence. The candidate persists its term and vote
  * before it sends RequestVote, and each voter persists its own before it responds (Figure 2).
  */
+
+import type { Prng } from '../../../base/prng.js';
 import { Network } from '../../../network/network.js';
-import type { Prng } from '../../../prng.js';
 import { type Message, type NodeId, type OutboundMessage, Raft } from '../../../raft/index.js';
 import { Disk } from './disk.js';
 

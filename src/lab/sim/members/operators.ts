@@ -5,12 +5,13 @@
  * They are ruder than the coordinator of a live cluster. Several work at once, and none waits for a
  * leader to be ready: each asks after every turn of its leader, and stays with a deposed one.
  */
+
+import { RaftError } from '../../../base/errors.js';
+import type { Prng } from '../../../base/prng.js';
 import { votersAfter, votersMax } from '../../../cluster/membership/plan.js';
-import { RaftError } from '../../../errors.js';
-import type { Prng } from '../../../prng.js';
 import type { MemberChange } from '../../../raft/index.js';
 import { hasQuorum } from '../../../raft/quorum.js';
-import { slotsMax } from '../../../store/memory/published.js';
+import { slotsMax } from '../../../state-machine/memory/published.js';
 import type { ChangeFault } from '../../faults/change.js';
 import { leaderOf } from '../checks/agreement.js';
 import type { Invariants } from '../checks/invariants.js';

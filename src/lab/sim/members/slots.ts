@@ -7,11 +7,15 @@ import {
   type MemberRow,
   type MemberTable,
   publishMembership,
-} from '../../../memory/member-table.js';
+} from '../../../base/memory/member-table.js';
 import type { RaftMembership } from '../../../raft/index.js';
-import { MemoryView } from '../../../store/memory/memory.js';
-import { inheritPromises, publishedBytes, slotsMax } from '../../../store/memory/published.js';
-import type { MemorySource } from '../../../store/reader.js';
+import { MemoryView } from '../../../state-machine/memory/memory.js';
+import {
+  inheritPromises,
+  publishedBytes,
+  slotsMax,
+} from '../../../state-machine/memory/published.js';
+import type { MemorySource } from '../../../state-machine/reader.js';
 import type { SimNode } from '../node.js';
 
 export class NodeSlots {

@@ -8,8 +8,8 @@
  */
 
 import type { RevisionChanges, StoreEntry } from '../../../api/store.js';
+import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { isRaftError } from '../../../errors.js';
 import type { SimClient } from '../client.js';
 import { listOf, markOf, type Program, patient } from './program.js';
 import { Watcher } from './watcher.js';

@@ -1,6 +1,7 @@
 /** Bursts of writes with large values, and watches that must be told of every one. */
+
+import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { isRaftError } from '../../../errors.js';
 import { markOf, type Program, patient } from './program.js';
 import { type Acknowledged, Watcher } from './watcher.js';
 

@@ -2,8 +2,9 @@
  * A program that fills its store or its disk, goes on with small writes as a server does before
  * anybody notices, and then deletes. The limit must be the stated one, and deletes must work.
  */
+
+import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { isRaftError } from '../../../errors.js';
 import { isRejected, listOf, type Program, patient } from './program.js';
 
 const range = { prefix: 'file/' } as const;

@@ -1,7 +1,7 @@
 /** Workers that take keys from the head of one range, while another thread adds them. */
 import type { BalsaAtomic } from '../../../api/balsa-store.js';
+import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { isRaftError } from '../../../errors.js';
 import { listOf, type Program, patient } from './program.js';
 
 const once = 'a key is moved once';

@@ -1,6 +1,7 @@
 /** Idempotent writes that are repeated much later: by other threads, in other runs, after jumps. */
+
+import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { isRaftError } from '../../../errors.js';
 import { listOf, type Program, patient } from './program.js';
 
 const once = 'a named write happens once';

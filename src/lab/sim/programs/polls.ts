@@ -2,8 +2,9 @@
  * Calls that end before anything has happened, as in a server whose clients hang up: watches,
  * scans, waits for a lock, and leases. `leftovers.ts` judges what they leave behind.
  */
+
+import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { isRaftError } from '../../../errors.js';
 import type { SimClient } from '../client.js';
 import { type Program, patient } from './program.js';
 

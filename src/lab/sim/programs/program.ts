@@ -7,10 +7,11 @@
  *     until `isOver`     it works, and any call may fail
  *     after `healed`     the cluster has healed, and every call has to succeed
  */
+
+import { isRaftError, type RaftError } from '../../../base/errors.js';
+import type { Prng } from '../../../base/prng.js';
+import { sleep } from '../../../base/time/clock.js';
 import type { Client } from '../../../client/client.js';
-import { isRaftError, type RaftError } from '../../../errors.js';
-import type { Prng } from '../../../prng.js';
-import { sleep } from '../../../time/clock.js';
 import type { SimClient } from '../client.js';
 import type { PlannedProgram } from '../scenario.js';
 import type { World } from '../world.js';

@@ -1,8 +1,8 @@
 /** Waiters that join the line of a lock one by one, and have to get it in that order. */
 
 import type { Lock } from '../../../api/store.js';
+import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { isRaftError } from '../../../errors.js';
 import type { SimClient } from '../client.js';
 import { type Program, patient } from './program.js';
 

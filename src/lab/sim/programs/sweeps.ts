@@ -4,8 +4,8 @@
  */
 
 import type { ReadOptions, RevisionChanges, SetOptions } from '../../../api/store.js';
+import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { isRaftError } from '../../../errors.js';
 import type { SimClient } from '../client.js';
 import { type Program, patient } from './program.js';
 import { Watcher } from './watcher.js';

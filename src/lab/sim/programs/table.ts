@@ -1,8 +1,8 @@
 /** A table of several pages that is rewritten in bursts, and slow scans that must see one state. */
 
 import type { StoreEntry } from '../../../api/store.js';
+import { isRaftError } from '../../../base/errors.js';
 import type { Client } from '../../../client/client.js';
-import { isRaftError } from '../../../errors.js';
 import type { SimClient } from '../client.js';
 import { markOf, type Program, patient } from './program.js';
 import { type Acknowledged, judgeCompaction } from './watcher.js';

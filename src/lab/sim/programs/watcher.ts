@@ -1,6 +1,6 @@
 /** A watch that keeps reading, and judges what it is told. */
 import type { Change, RevisionChanges } from '../../../api/store.js';
-import { isRaftError, type RaftError } from '../../../errors.js';
+import { isRaftError, type RaftError } from '../../../base/errors.js';
 import type { SimClient } from '../client.js';
 import { markOf, type Program } from './program.js';
 

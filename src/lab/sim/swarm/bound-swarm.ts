@@ -1,5 +1,5 @@
 /** The seeds in which internal bounds are tiny, so that a few calls reach them. */
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 import { type SimBounds, simBounds } from '../bounds.js';
 import { isJump } from '../checks/lost-calls.js';
 import type { Scenario } from '../scenario.js';

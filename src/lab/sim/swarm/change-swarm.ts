@@ -1,5 +1,5 @@
 /** What a seed draws about changes of members, and the faults that it aims at them. */
-import { Prng } from '../../../prng.js';
+import { Prng } from '../../../base/prng.js';
 import type { ChangeFault } from '../../faults/change.js';
 import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
 import type { PlannedOperation, Scenario, ScenarioOptions } from '../scenario.js';

@@ -1,7 +1,7 @@
 /** What a seed draws about storage: how small logs are, what they lie on, and how disks fail. */
 
+import type { Prng } from '../../../base/prng.js';
 import type { SelectorRole } from '../../../network/selector.js';
-import type { Prng } from '../../../prng.js';
 import { minorityOf } from '../../../raft/quorum.js';
 import type { DiskFaults } from '../../../storage/file-system/faulty.js';
 import type { PlannedFault } from '../../faults/fault.js';

@@ -1,5 +1,5 @@
 /** Makes internal bounds tiny, so that a short run meets them. FoundationDB does so with its knobs. */
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 
 /** For each bound, the tiny values that a seed may give it. */
 export type SmallValues<Limits> = { readonly [Name in keyof Limits]: readonly number[] };

@@ -1,5 +1,5 @@
 /** Nodes that restart with other options, and the corruption check that would notice the harm. */
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 import type { Scenario } from '../scenario.js';
 
 const variants = 4;

@@ -1,5 +1,5 @@
 /** What a seed of `balsa sim --coordinator` draws: calls of the coordinator, and faults at its steps. */
-import { Prng } from '../../../prng.js';
+import { Prng } from '../../../base/prng.js';
 import type { Order, PlannedOrder, StepFault } from '../coordinator/order.js';
 import type { PlannedOperation, Scenario } from '../scenario.js';
 import { drawStorage } from './disk-swarm.js';

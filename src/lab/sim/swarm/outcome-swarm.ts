@@ -1,5 +1,5 @@
 /** What the clients of a swarm do to try the outcomes of calls. It is added to a scenario. */
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 import { drawEarlyEnd } from '../../faults/early-end.js';
 import type { PlannedOperation, Scenario } from '../scenario.js';
 

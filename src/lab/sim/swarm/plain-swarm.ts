@@ -1,5 +1,5 @@
 /** What every kind of seed draws: the options of the cluster, and faults of these families. */
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
 import { drawLink, drawPartition, faultKinds, oneWayShapes, shapes } from '../../faults/kinds.js';
 import type { ScenarioOptions } from '../scenario.js';

@@ -4,7 +4,7 @@
  *
  * Most of them scale the limits of the store down, so that a few kilobytes reach them.
  */
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 import type { FaultSpec, PlannedFault } from '../../faults/fault.js';
 import type { PlannedProgram, Scenario, ScenarioOptions } from '../scenario.js';
 

@@ -1,5 +1,5 @@
 /** The seeds in which clients make the safe calls, with `retry` or without, and break locks. */
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 import type { Request } from '../../faults/request.js';
 import { SafeCalls } from '../../faults/safe-calls.js';
 import type { PlannedOperation, PlannedProgram, Scenario } from '../scenario.js';

@@ -1,5 +1,5 @@
 /** What the clients of a swarm do if they use all methods of the store. */
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 import type { PlannedOperation } from '../scenario.js';
 
 export interface StoreLoad {

@@ -6,7 +6,7 @@
  * has its own random stream, so a new part leaves all others as they are.
  */
 
-import { Prng } from '../../../prng.js';
+import { Prng } from '../../../base/prng.js';
 import { minorityOf } from '../../../raft/quorum.js';
 import type { PlannedFault } from '../../faults/fault.js';
 import type { PlannedOperation, Scenario } from '../scenario.js';

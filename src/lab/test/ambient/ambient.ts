@@ -4,10 +4,10 @@
  */
 import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
-import { isNodeJs } from '../../../runtime/engine.js';
-import { mainProcess } from '../../../time/clock.js';
-import { areTimersFake } from '../../../time/fake-time.js';
-import { type Simulations, simulations, simulationsKey } from '../../../time/real-timers.js';
+import { isNodeJs } from '../../../base/runtime/engine.js';
+import { mainProcess } from '../../../base/time/clock.js';
+import { areTimersFake } from '../../../base/time/fake-time.js';
+import { type Simulations, simulations, simulationsKey } from '../../../base/time/real-timers.js';
 import { current, type Owned, type Surroundings, surroundingsKey, within } from './context.js';
 import { CoverSet, coverForGood, unlessCovered } from './covers.js';
 import { fakes } from './fakes.js';

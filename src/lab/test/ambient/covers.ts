@@ -5,7 +5,7 @@
  * from simulated code goes elsewhere. So a cover that somebody keeps, or puts back, does no harm.
  */
 import { promisify } from 'node:util';
-import { coveredKey, simulations } from '../../../time/real-timers.js';
+import { coveredKey, simulations } from '../../../base/time/real-timers.js';
 import { current, type Surroundings } from './context.js';
 import type { Callback } from './timers.js';
 

@@ -6,9 +6,9 @@
 import { createHook } from 'node:async_hooks';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
-import { inMicrotask } from '../../../runtime/promises.js';
-import { mainProcess } from '../../../time/clock.js';
-import { afterDelay, afterInput, realScheduler, unfaked } from '../../../time/real-timers.js';
+import { inMicrotask } from '../../../base/runtime/promises.js';
+import { mainProcess } from '../../../base/time/clock.js';
+import { afterDelay, afterInput, realScheduler, unfaked } from '../../../base/time/real-timers.js';
 import type { Surroundings } from './context.js';
 import type { Place } from './covers.js';
 import { processes } from './readings.js';

@@ -5,8 +5,8 @@
  * The methods of the classes are replaced while a simulation runs. So no store pays for it otherwise.
  */
 import { methodsWhere } from '../../../api/method-table.js';
-import { RaftError } from '../../../errors.js';
-import { storeClasses } from '../../../runtime/simulated.js';
+import { RaftError } from '../../../base/errors.js';
+import { storeClasses } from '../../../base/runtime/simulated.js';
 import { simulatedKey } from '../../sim/client.js';
 import { callText } from '../calls/call.js';
 import { callSiteOf } from '../calls/call-site.js';

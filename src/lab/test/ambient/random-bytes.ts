@@ -1,6 +1,6 @@
 /** The random functions of `crypto`, and their answers in a simulation. */
 import crypto from 'node:crypto';
-import { unfaked } from '../../../time/real-timers.js';
+import { unfaked } from '../../../base/time/real-timers.js';
 import type { Surroundings } from './context.js';
 import type { Place } from './covers.js';
 import type { Callback } from './timers.js';

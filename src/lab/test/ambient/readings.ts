@@ -1,7 +1,7 @@
 /** The functions that tell the time or draw by chance, and their answers in a simulation. */
 import crypto from 'node:crypto';
 import { performance as mainPerformance } from 'node:perf_hooks';
-import { mainProcess } from '../../../time/clock.js';
+import { mainProcess } from '../../../base/time/clock.js';
 import type { Surroundings } from './context.js';
 import type { Place } from './covers.js';
 import { draws } from './random-bytes.js';

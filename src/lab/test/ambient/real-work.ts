@@ -1,6 +1,6 @@
 /** Notices the real work that simulated code begins, such as reading a file, and its end. */
 import { createHook } from 'node:async_hooks';
-import { afterDelay, type Cancel, nextTick } from '../../../time/real-timers.js';
+import { afterDelay, type Cancel, nextTick } from '../../../base/time/real-timers.js';
 import type { Surroundings } from './context.js';
 
 /** The fields of a request or handle of Node.js that say whether it is at work. */

@@ -2,7 +2,7 @@
  * Tries whether the timers of this Node.js can be moved to virtual time. `timers.ts` relies on their
  * private fields. With other ones, seeds would pass whose timers never fire.
  */
-import { RaftError } from '../../../errors.js';
+import { RaftError } from '../../../base/errors.js';
 import { inside } from './ambient.js';
 import { type Owned, type Surroundings, surroundingsKey } from './context.js';
 

@@ -1,10 +1,10 @@
 /** A call of the program to its store, and the words for it. */
 import { keyText } from '../../../api/key-range.js';
+import { isRaftError } from '../../../base/errors.js';
+import { isRecord } from '../../../base/options/fields.js';
+import { inspectText } from '../../../base/print/inspect-text.js';
+import { stringText } from '../../../base/print/string-text.js';
 import { ThreadLease, ThreadLock } from '../../../client/leases/lease.js';
-import { isRaftError } from '../../../errors.js';
-import { isRecord } from '../../../options/fields.js';
-import { inspectText } from '../../../print/inspect-text.js';
-import { stringText } from '../../../print/string-text.js';
 import type { CallEvent } from '../../recording/recording.js';
 import type { CallSite } from './call-site.js';
 import { keysOf, rowOf } from './call-table.js';

@@ -4,9 +4,9 @@
  * same.
  */
 import { outcomeSaidBy } from '../../../api/write-outcome.js';
-import { isRaftError } from '../../../errors.js';
-import { isRecord } from '../../../options/fields.js';
-import type { Feature, FeatureObserver } from '../../../runtime/simulated.js';
+import { isRaftError } from '../../../base/errors.js';
+import { isRecord } from '../../../base/options/fields.js';
+import type { Feature, FeatureObserver } from '../../../base/runtime/simulated.js';
 import type { SimThread } from '../thread.js';
 import {
   type BegunCall,

@@ -4,9 +4,9 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import { type Codec, codecs } from '../../../api/codec.js';
-import { isPlain } from '../../../options/fields.js';
+import { isPlain } from '../../../base/options/fields.js';
+import type { Clock } from '../../../base/time/clock.js';
 import type { Value } from '../../../protocol/value.js';
-import type { Clock } from '../../../time/clock.js';
 import type { Step } from './call.js';
 import { itemsOf, rowOf } from './call-table.js';
 

@@ -2,8 +2,8 @@
  * What a write gets from etcd when its connection breaks, unless the store has `retry` or
  * `exactlyOnce`: an unknown outcome, and a `settle()` that cannot find out (src/etcd/failure.ts).
  */
-import { type ErrorCode, RaftError } from '../../../errors.js';
-import { sleep } from '../../../time/clock.js';
+import { type ErrorCode, RaftError } from '../../../base/errors.js';
+import { sleep } from '../../../base/time/clock.js';
 import type { SimThread } from '../thread.js';
 
 /** What becomes of the write. `late`: it is done after its call has rejected. */

@@ -1,10 +1,10 @@
 /** A store whose calls are noted: for faults, for the page, and to say what a program waits for. */
 import { methodsWhere } from '../../../api/method-table.js';
 import { tryGet } from '../../../api/refusal.js';
+import { isPlain } from '../../../base/options/fields.js';
 import { bindMethods } from '../../../client/bound-methods.js';
 import type { Client } from '../../../client/client.js';
 import { EmbeddedClient } from '../../../client/embedded-client.js';
-import { isPlain } from '../../../options/fields.js';
 import type { TestBed } from '../test-bed.js';
 import type { SimThread, StoreSettings } from '../thread.js';
 import type { Call, Step } from './call.js';

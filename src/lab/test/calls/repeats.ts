@@ -1,7 +1,7 @@
 /** Finds out whether a write was a repeat under its idempotency key, through `onRepeat`. */
 import { idempotencyKey, writeOptionNames } from '../../../api/call-options.js';
-import { copyFields, isRecord } from '../../../options/fields.js';
-import { checkOption } from '../../../options/options.js';
+import { copyFields, isRecord } from '../../../base/options/fields.js';
+import { checkOption } from '../../../base/options/options.js';
 import type { Step } from './call.js';
 import { positionOf } from './call-table.js';
 

@@ -1,5 +1,5 @@
 /** What can be done to a named client, by a seed or by hand. */
-import { RaftError } from '../../../errors.js';
+import { RaftError } from '../../../base/errors.js';
 import { isolate } from '../../../network/partition.js';
 import { clientFrame } from '../../../protocol/frames.js';
 import { frameName } from '../../../replica/wire.js';

@@ -6,7 +6,7 @@
  * sends or hears something. The chance of a moment falls with the number of those like it before
  * (`moments.ts`). So a line that runs once, after a thousand writes, is hit as often as the first.
  */
-import { Prng } from '../../../prng.js';
+import { Prng } from '../../../base/prng.js';
 import type { FaultSpec } from '../../faults/fault.js';
 import { drawNamed } from '../../faults/fault-plan.js';
 import { type FaultName, isOfClient, isOfProgram, type ProgramFaultName } from './names.js';

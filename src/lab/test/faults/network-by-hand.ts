@@ -1,4 +1,6 @@
 /** The faults of the network that a test causes. `SimCluster` describes the methods. */
+
+import { checkOptions } from '../../../base/options/options.js';
 import type { WithClients } from '../../../cluster/faults/client-objects.js';
 import type { FaultResolver } from '../../../cluster/faults/fault-resolver.js';
 import type { Fault } from '../../../cluster/faults/network-faults.js';
@@ -12,7 +14,6 @@ import type { Link } from '../../../network/link.js';
 import type { PartitionShape } from '../../../network/partition.js';
 import { cutOffClients } from '../../../network/reach.js';
 import type { LinkOptions, Rule } from '../../../network/rule.js';
-import { checkOptions } from '../../../options/options.js';
 import type { FaultEffect } from '../../../status/network-status.js';
 import { faultSentence } from '../../faults/sentence.js';
 import type { TestBed } from '../test-bed.js';

@@ -1,11 +1,11 @@
 /** The crashes and pauses of nodes that a test causes. `SimCluster` describes the methods. */
 
+import { RaftError } from '../../../base/errors.js';
+import { checkOptions } from '../../../base/options/options.js';
+import { sleep } from '../../../base/time/clock.js';
 import type { FaultResolver } from '../../../cluster/faults/fault-resolver.js';
 import { crashOptions } from '../../../cluster/faults/node-faults.js';
-import { RaftError } from '../../../errors.js';
 import { needsLeader, type Selector } from '../../../network/selector.js';
-import { checkOptions } from '../../../options/options.js';
-import { sleep } from '../../../time/clock.js';
 import { faultSentence } from '../../faults/sentence.js';
 import type { TestBed } from '../test-bed.js';
 import type { FaultLog, Heal } from './fault-log.js';

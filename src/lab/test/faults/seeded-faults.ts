@@ -1,5 +1,5 @@
 /** Carries out the faults of a seed, each at its moment. */
-import { assertNever } from '../../../errors.js';
+import { assertNever } from '../../../base/errors.js';
 import type { FaultSpec } from '../../faults/fault.js';
 import { type FaultTarget, Nemesis } from '../../faults/nemesis.js';
 import { faultSentence } from '../../faults/sentence.js';

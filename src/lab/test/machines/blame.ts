@@ -6,7 +6,7 @@
  * the lines apart, the trial is repeated with one line at a time pinned, so that the line has the
  * same effect on all instances. If the trial then passes, that line is the cause.
  */
-import { isRaftError } from '../../../errors.js';
+import { isRaftError } from '../../../base/errors.js';
 import type { MachineFunction } from '../../../protocol/synchronous.js';
 import { currentStack, framesText, type UserStack } from '../calls/call-site.js';
 import type { Input } from './environment.js';

@@ -2,9 +2,9 @@
 import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual, types } from 'node:util';
 import { deserialize } from 'node:v8';
-import { orNothing } from '../../../errors.js';
+import { orNothing } from '../../../base/errors.js';
 import { type Value, valueToBytes } from '../../../protocol/value.js';
-import { decodeArgument } from '../../../store/machine-host.js';
+import { decodeArgument } from '../../../state-machine/machine-host.js';
 import { valueText } from '../calls/call.js';
 
 /** The outcome of `apply` or `query`. A value is encoded, because it may be part of the state. */

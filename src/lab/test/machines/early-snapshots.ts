@@ -2,7 +2,7 @@
  * Lets the nodes of a seed save snapshots long before their logs are large. A node that restarts
  * then restores one, and a follower that lags is sent one. Saving takes no virtual time.
  */
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 import { SnapshotWriter } from '../../../replica/snapshots/snapshot-writer.js';
 import { leaderOf } from '../../sim/checks/agreement.js';
 import type { SimNode } from '../../sim/node.js';

@@ -2,8 +2,8 @@
  * The clock, timers and random numbers that a state machine sees while its commands are replayed.
  * A trial varies them for one instance, to find out whether the state machine depends on them.
  */
-import { orNothing } from '../../../errors.js';
-import { Prng } from '../../../prng.js';
+import { orNothing } from '../../../base/errors.js';
+import { Prng } from '../../../base/prng.js';
 import type { MachineFunction } from '../../../protocol/synchronous.js';
 import { firstCalendarMs } from '../../sim/process-host.js';
 import { type Surroundings, within } from '../ambient/context.js';

@@ -1,9 +1,9 @@
 /** Records the commands and questions of a custom machine in one seed, and compares its nodes. */
 import { crc32 } from 'node:zlib';
-import { orNothing } from '../../../errors.js';
+import { orNothing } from '../../../base/errors.js';
 import type { Machine, MachineContext } from '../../../protocol/custom-machine.js';
 import { type Value, valueToBytes } from '../../../protocol/value.js';
-import { piecesOf } from '../../../store/machine-snapshot.js';
+import { piecesOf } from '../../../state-machine/machine-snapshot.js';
 import {
   areTwoForms,
   compareReplies,

@@ -1,11 +1,11 @@
 /** An instance of a custom state machine for replays. It runs outside the simulated cluster. */
-import { RaftError } from '../../../errors.js';
-import { Prng } from '../../../prng.js';
+import { RaftError } from '../../../base/errors.js';
+import { Prng } from '../../../base/prng.js';
 import { bufferOf } from '../../../protocol/bytes.js';
 import type { Machine } from '../../../protocol/custom-machine.js';
 import { type MachineFunction, requireSynchronous } from '../../../protocol/synchronous.js';
-import { MachineHost } from '../../../store/machine-host.js';
-import { piecesOf } from '../../../store/machine-snapshot.js';
+import { MachineHost } from '../../../state-machine/machine-host.js';
+import { piecesOf } from '../../../state-machine/machine-snapshot.js';
 import { messageOf } from '../simulation-error.js';
 import { decode, type Reply, replyOf } from './compare.js';
 import { Environment, type Input, type Inputs } from './environment.js';

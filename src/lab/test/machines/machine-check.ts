@@ -1,9 +1,9 @@
 /** Checks one custom machine after the seeds of a `simulate`, and names its first mistake. */
-import { isRaftError, orNothing, RaftError } from '../../../errors.js';
-import { describe } from '../../../options/options.js';
-import type { Prng } from '../../../prng.js';
+import { isRaftError, orNothing, RaftError } from '../../../base/errors.js';
+import { describe } from '../../../base/options/options.js';
+import type { Prng } from '../../../base/prng.js';
+import { mainProcess } from '../../../base/time/clock.js';
 import type { Machine } from '../../../protocol/custom-machine.js';
-import { mainProcess } from '../../../time/clock.js';
 import { originText } from '../simulation-error.js';
 import { blame } from './blame.js';
 import type { Input } from './environment.js';

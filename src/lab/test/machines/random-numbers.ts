@@ -5,7 +5,7 @@
  * database this way, in a file system that lasts as long as the process. Two instances must
  * therefore never get the same numbers, even when a seed runs again.
  */
-import { Prng } from '../../../prng.js';
+import { Prng } from '../../../base/prng.js';
 import { current, within } from '../ambient/context.js';
 
 /** The number of sequences that have been used so far, by seed. */

@@ -2,7 +2,7 @@
  * Replays the commands of a seed on two instances of a machine. The control only applies them. The
  * subject also meets one thing that a node may meet (`trials.ts`). Both must behave the same.
  */
-import { RaftError } from '../../../errors.js';
+import { RaftError } from '../../../base/errors.js';
 import { valueText } from '../calls/call.js';
 import {
   compareReplies,

@@ -1,5 +1,5 @@
 /** Chooses where a replay compares states, and with which questions. A large state gets fewer. */
-import type { Prng } from '../../../prng.js';
+import type { Prng } from '../../../base/prng.js';
 import { valueToBytes } from '../../../protocol/value.js';
 import { compareReplies } from './compare.js';
 import type { Command, MachineHistory } from './history.js';

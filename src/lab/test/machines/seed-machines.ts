@@ -4,7 +4,7 @@
  *     nodes ──calls──> history.ts ──after the test──> machine-check.ts: script.ts, trials.ts, blame.ts
  *       └── early-snapshots.ts
  */
-import type { RaftError } from '../../../errors.js';
+import type { RaftError } from '../../../base/errors.js';
 import type { Machine } from '../../../protocol/custom-machine.js';
 import type { SimNode } from '../../sim/node.js';
 import type { World } from '../../sim/world.js';

@@ -1,5 +1,5 @@
 /** What operations and disks do to the files of a closed cluster. */
-import type { Prng } from '../../../../src/prng.js';
+import type { Prng } from '../../../../src/base/prng.js';
 import type { Files, History } from './history.js';
 
 interface Target {

@@ -1,5 +1,5 @@
 import type { RecordFields } from '../../../../src/replica/records/message-record.js';
-import { sized, soak, test, times } from '../../../soak.js';
+import { sized, soak, test, times } from '../../../support/soak.js';
 import { PaperBroker } from './paper-broker.js';
 
 const five = ['node-1', 'node-2', 'node-3', 'node-4', 'node-5'];

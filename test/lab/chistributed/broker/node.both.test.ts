@@ -1,7 +1,7 @@
 /** The executable as the broker of chistributed sees it: processes, sockets, time. */
 import { parseNodeArguments } from '../../../../src/cli/chi/node-arguments.js';
 import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.js';
-import { soak, test } from '../../../soak.js';
+import { soak, test } from '../../../support/soak.js';
 import { type Answer, Broker, runNode } from './broker.js';
 
 // Each name is the beginning of the next: subscriptions match by prefix.

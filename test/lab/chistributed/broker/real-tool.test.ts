@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify, stripVTControlCharacters } from 'node:util';
 import test from 'ava';
-import { hangMs } from '../../../hang.js';
+import { hangMs } from '../../../support/hang.js';
 
 const source = process.env['CHISTRIBUTED_SRC'];
 const python = process.env['CHISTRIBUTED_PYTHON'] ?? 'python3';

@@ -1,5 +1,5 @@
 /** What simulated code must see, with and without fake timers, under every test runner. */
-import '../../../../src/runtime/disposal.js';
+import '../../../../src/base/runtime/disposal.js';
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import crypto from 'node:crypto';
@@ -9,7 +9,7 @@ import { Readable } from 'node:stream';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { throwLater } from '../../../../src/time/clock.js';
+import { throwLater } from '../../../../src/base/time/clock.js';
 import { hourMs, SmallWorld, simulated, startMs } from './small-world.js';
 
 export { SmallWorld, simulated };

@@ -1,12 +1,12 @@
 /** The smallest driver of surroundings: a list of timers, and no cluster. */
 
+import { Prng } from '../../../../src/base/prng.js';
+import { nextTick, nextTurn } from '../../../../src/base/time/clock.js';
 import {
   inside,
   installAmbient,
   type Surroundings,
 } from '../../../../src/lab/test/ambient/ambient.js';
-import { Prng } from '../../../../src/prng.js';
-import { nextTick, nextTurn } from '../../../../src/time/clock.js';
 
 export const startMs = Date.UTC(2001, 0, 1);
 export const hourMs = 3_600_000;

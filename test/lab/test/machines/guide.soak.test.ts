@@ -4,9 +4,9 @@ import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { transformSync } from 'esbuild';
-import { hangMs } from '../../../hang.js';
-import { exampleFiles, pages } from '../../../markdown.js';
+import { exampleFiles, pages } from '../../../docs/markdown.js';
 import { emptyProject, link, root } from '../../../package/project.js';
+import { hangMs } from '../../../support/hang.js';
 
 const { text } = pages.find(({ path }) => path === 'docs/guide/state-machines.md');
 const ava = [join(root, 'node_modules/.bin/ava'), '--timeout=5m'];

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { simulate } from '../../../../src/lab/test/index.js';
-import { directoryOf } from '../../../directory.js';
-import { sized, test, times } from '../../../soak.js';
+import { directoryOf } from '../../../support/directory.js';
+import { sized, test, times } from '../../../support/soak.js';
 import { failureOf } from '../programs.js';
 
 /** Writes a seat reservation with extra code. It also logs, which must never be blamed. */

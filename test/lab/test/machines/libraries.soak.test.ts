@@ -4,9 +4,9 @@ import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import { createCluster } from '../../../../src/index.js';
 import { simulate } from '../../../../src/lab/test/index.js';
-import { directoryOf } from '../../../directory.js';
-import { exampleFiles } from '../../../markdown.js';
+import { exampleFiles } from '../../../docs/markdown.js';
 import { addPackages, emptyProject } from '../../../package/project.js';
+import { directoryOf } from '../../../support/directory.js';
 import { failureOf } from '../programs.js';
 
 const onSqlite = exampleFiles['seats.mjs'];

@@ -1,8 +1,8 @@
 /** `simulate` finds classic mistakes. The file beside this one shows that it accuses no twin. */
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { seedsOf } from '../../../seeds.js';
-import { soak } from '../../../soak.js';
+import { seedsOf } from '../../../support/seeds.js';
+import { soak } from '../../../support/soak.js';
 import { isCleared, isFound, mistakes, ofMachines, simulateProgram } from './catalogue.js';
 
 test.serial('a blind retry is found, and its twin passes @slow', async (t) => {

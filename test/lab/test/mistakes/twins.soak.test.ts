@@ -1,6 +1,6 @@
 /** `simulate` accuses no correct twin of a mistake. */
 import test from 'ava';
-import { seedsOf } from '../../../seeds.js';
+import { seedsOf } from '../../../support/seeds.js';
 import { isCleared, mistakes } from './catalogue.js';
 
 const seeds = seedsOf('simulated programs', { quick: 20, full: 2_000 });

@@ -1,7 +1,7 @@
 /** `simulate` finds each public bug with its usual seeds and faults, and passes each cure. */
 import { simulate } from '../../../../src/lab/test/index.js';
-import { seedsOf } from '../../../seeds.js';
-import { sized, soak } from '../../../soak.js';
+import { seedsOf } from '../../../support/seeds.js';
+import { sized, soak } from '../../../support/soak.js';
 import { simulateEach } from '../many-seeds.js';
 import { bugs } from './bugs.js';
 

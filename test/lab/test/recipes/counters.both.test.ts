@@ -1,7 +1,7 @@
 /** The recipes that count, under faults. Each call counts exactly once. */
 import assert from 'node:assert/strict';
-import { seedsOf } from '../../../seeds.js';
-import { sized } from '../../../soak.js';
+import { seedsOf } from '../../../support/seeds.js';
+import { sized } from '../../../support/soak.js';
 import { simulateEach } from '../many-seeds.js';
 import { functionOf, runFile } from './recipe-code.js';
 

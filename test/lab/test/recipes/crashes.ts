@@ -1,8 +1,8 @@
 /** Recipes under all faults and crashes of clients, and with mistakes that the seeds must find. */
 import type { Client } from '../../../../src/index.js';
 import type { Sim, SimulatedTest, SimulateOptions } from '../../../../src/lab/test/index.js';
-import { seedsOf } from '../../../seeds.js';
-import { sized, soak } from '../../../soak.js';
+import { seedsOf } from '../../../support/seeds.js';
+import { sized, soak } from '../../../support/soak.js';
 import { simulateEach } from '../many-seeds.js';
 import { failureOf } from '../programs.js';
 

@@ -8,9 +8,9 @@ import { createInterface } from 'node:readline';
 import test, { type ExecutionContext } from 'ava';
 import { createCluster, openStore } from '../../../../src/index.js';
 import { createTestCluster } from '../../../../src/lab/test/index.js';
-import { directoryOf } from '../../../directory.js';
-import { exampleFiles } from '../../../markdown.js';
-import { until } from '../../../until.js';
+import { exampleFiles } from '../../../docs/markdown.js';
+import { directoryOf } from '../../../support/directory.js';
+import { until } from '../../../support/until.js';
 import { eventOf, type SentEvent } from './event-stream.js';
 import { runFile } from './recipe-code.js';
 

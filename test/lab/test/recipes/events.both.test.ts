@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Sim } from '../../../../src/lab/test/index.js';
-import { soak } from '../../../soak.js';
+import { soak } from '../../../support/soak.js';
 import { byHand } from '../programs.js';
 import { holds, isFound, restarting } from './crashes.js';
 import { eventOf, type SentEvent } from './event-stream.js';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { seedsOf } from '../../../seeds.js';
-import { sized } from '../../../soak.js';
+import { seedsOf } from '../../../support/seeds.js';
+import { sized } from '../../../support/soak.js';
 import { simulateEach } from '../many-seeds.js';
 import { functionOf, runFile } from './recipe-code.js';
 

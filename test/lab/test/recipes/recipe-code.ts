@@ -1,5 +1,5 @@
 /** The code of docs/guide/recipes.md, as it stands there, for a simulation. */
-import { exampleFiles, pages } from '../../../markdown.js';
+import { exampleFiles, pages } from '../../../docs/markdown.js';
 
 const AsyncFunction = (async () => {}).constructor;
 

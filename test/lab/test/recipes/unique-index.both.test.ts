@@ -1,7 +1,7 @@
 /** The recipe of the unique index and its pages. */
 import assert from 'node:assert/strict';
 import type { Sim } from '../../../../src/lab/test/index.js';
-import { soak } from '../../../soak.js';
+import { soak } from '../../../support/soak.js';
 import { byHand } from '../programs.js';
 import { holds, isFound, restarting } from './crashes.js';
 import { functionOf, type Mistake } from './recipe-code.js';

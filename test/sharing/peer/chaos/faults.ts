@@ -1,7 +1,7 @@
 /** What happens to the processes of a run. Each fault begins while all of them work. */
 
-import type { Prng } from '../../../../src/prng.js';
-import { sleep, systemClock } from '../../../../src/time/clock.js';
+import type { Prng } from '../../../../src/base/prng.js';
+import { sleep, systemClock } from '../../../../src/base/time/clock.js';
 import type { End, Member, Processes } from './processes.js';
 
 export interface Scene {

@@ -1,6 +1,8 @@
 /** One run: processes work on a shared store, suffer faults, and are judged. */
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { Prng } from '../../../../src/base/prng.js';
+import { sleep, systemClock } from '../../../../src/base/time/clock.js';
 import type { Client } from '../../../../src/client/client.js';
 import type { ClusterOptions } from '../../../../src/cluster/options.js';
 import { checkHistory } from '../../../../src/lab/check/history-check.js';
@@ -8,10 +10,8 @@ import { fullLabelOf } from '../../../../src/lab/check/label.js';
 import type { Operation } from '../../../../src/lab/check/operation.js';
 import { keysEnd, type WorkloadName } from '../../../../src/lab/faults/workload.js';
 import { openStore } from '../../../../src/open-store.js';
-import { Prng } from '../../../../src/prng.js';
-import { sleep, systemClock } from '../../../../src/time/clock.js';
-import { directoryOf } from '../../../directory.js';
-import { until } from '../../../until.js';
+import { directoryOf } from '../../../support/directory.js';
+import { until } from '../../../support/until.js';
 import { type FaultName, faults } from './faults.js';
 import { historyOf, hostProblems, hostsOf, watchProblems } from './history.js';
 import { roundSize, withMachine } from './journal.js';

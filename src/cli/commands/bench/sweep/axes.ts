@@ -1,5 +1,5 @@
 /** Chooses the axes of the benchmark's plots: numbers are to scale, and categories evenly spaced. */
-import type { Axis } from '../../../../format/plot/line-plot.js';
+import type { Axis } from '../../../../base/format/plot/line-plot.js';
 
 export type Unit = Pick<Axis, 'label' | 'show'>;
 

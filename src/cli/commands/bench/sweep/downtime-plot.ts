@@ -1,7 +1,7 @@
 /** Plots the cumulative distribution of downtime over the runs, with a line for each point. */
-import { count } from '../../../../format/figures.js';
-import type { Axis, LinePoint, LineSeries } from '../../../../format/plot/line-plot.js';
-import { stylesCount } from '../../../../format/plot/plot-style.js';
+import { count } from '../../../../base/format/figures.js';
+import type { Axis, LinePoint, LineSeries } from '../../../../base/format/plot/line-plot.js';
+import { stylesCount } from '../../../../base/format/plot/plot-style.js';
 import type { Downtime } from '../../../../lab/load/downtime.js';
 import { numericAxis } from './axes.js';
 import { labelOf, type Outcome } from './outcome.js';

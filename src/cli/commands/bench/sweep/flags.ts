@@ -5,9 +5,15 @@ import {
   pointOf,
   pointSettings,
 } from '../../../../../benchmarks/cluster/point.js';
-import { count } from '../../../../format/figures.js';
-import { invalidOption, invalidValue, optional, text, whole } from '../../../../options/options.js';
-import { type Setting, setting } from '../../../../options/setting.js';
+import { count } from '../../../../base/format/figures.js';
+import {
+  invalidOption,
+  invalidValue,
+  optional,
+  text,
+  whole,
+} from '../../../../base/options/options.js';
+import { type Setting, setting } from '../../../../base/options/setting.js';
 import { readWord } from '../../../define-command.js';
 
 export type PointName = keyof PointOptions;

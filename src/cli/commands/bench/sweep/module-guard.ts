@@ -1,7 +1,8 @@
 /** A user's modules run in this process. Their mistakes must not cost the finished runs. */
+
+import { invalidOption } from '../../../../base/options/options.js';
+import { nextTurn } from '../../../../base/time/clock.js';
 import { thrownText } from '../../../../lab/load/thrown-text.js';
-import { invalidOption } from '../../../../options/options.js';
-import { nextTurn } from '../../../../time/clock.js';
 import type { Terminal } from '../../../terminal/terminal.js';
 
 /**

@@ -1,10 +1,10 @@
 /** The outcome of a sweep as one HTML file, without scripts and without links to other files. */
-import { count } from '../../../../format/figures.js';
-import { Markup, markup } from '../../../../format/markup.js';
-import { drawLinePlot } from '../../../../format/plot/line-plot.js';
-import { plotWidth } from '../../../../format/plot/plot.js';
-import { plotStyle } from '../../../../format/plot/plot-style.js';
-import type { Table } from '../../../../format/table.js';
+import { count } from '../../../../base/format/figures.js';
+import { Markup, markup } from '../../../../base/format/markup.js';
+import { drawLinePlot } from '../../../../base/format/plot/line-plot.js';
+import { plotWidth } from '../../../../base/format/plot/plot.js';
+import { plotStyle } from '../../../../base/format/plot/plot-style.js';
+import type { Table } from '../../../../base/format/table.js';
 import { webFile } from '../../../../lab/check/page/web-page.js';
 import { tableMarkup, verdictMarkup } from '../../../report/chapter.js';
 import { commandText, configText, machineText, verdictText } from '../bench-output.js';

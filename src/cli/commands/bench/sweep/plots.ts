@@ -1,8 +1,13 @@
 /** Chooses the plots of a sweep, of a curve of rates, of a single run and of a timeline. */
 import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.js';
 import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
-import type { Axis, LinePlot, LinePoint, LineSeries } from '../../../../format/plot/line-plot.js';
-import { stylesCount } from '../../../../format/plot/plot-style.js';
+import type {
+  Axis,
+  LinePlot,
+  LinePoint,
+  LineSeries,
+} from '../../../../base/format/plot/line-plot.js';
+import { stylesCount } from '../../../../base/format/plot/plot-style.js';
 import { categoryAxis, compact, flagAxis, numericAxis, type Unit } from './axes.js';
 import { hasReadsAndWrites, headOf, labelOf, type Outcome } from './outcome.js';
 import { significant } from './tables.js';

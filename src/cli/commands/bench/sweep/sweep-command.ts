@@ -2,11 +2,11 @@
 import { resolve } from 'node:path';
 import { Sweep, type SweepProgress } from '../../../../../benchmarks/cluster/sweep.js';
 import { throughput } from '../../../../../benchmarks/throughput.js';
-import { counted } from '../../../../format/figures.js';
-import { alignedLines } from '../../../../format/table.js';
+import { counted } from '../../../../base/format/figures.js';
+import { alignedLines } from '../../../../base/format/table.js';
+import { invalidValue } from '../../../../base/options/options.js';
+import { printable } from '../../../../base/runtime/printable.js';
 import { describeCommit } from '../../../../lab/measure/machine.js';
-import { invalidValue } from '../../../../options/options.js';
-import { printable } from '../../../../runtime/printable.js';
 import { exitCode } from '../../../command.js';
 import { replaceOutput, tryFile } from '../../../output-file.js';
 import { createProgress, type ProgressBar } from '../../../terminal/progress.js';

@@ -2,9 +2,9 @@
 import type { Timeline } from '../../../../../benchmarks/cluster/fault-run.js';
 import type { Figures, MeasuredPoint } from '../../../../../benchmarks/cluster/sweep.js';
 import { throughput } from '../../../../../benchmarks/throughput.js';
-import { type CsvRecord, csvOf } from '../../../../format/csv.js';
-import { count, fixed, micros, ms, rounded } from '../../../../format/figures.js';
-import { type Table, withoutEmpty } from '../../../../format/table.js';
+import { type CsvRecord, csvOf } from '../../../../base/format/csv.js';
+import { count, fixed, micros, ms, rounded } from '../../../../base/format/figures.js';
+import { type Table, withoutEmpty } from '../../../../base/format/table.js';
 import { sum } from '../../../../lab/load/windows.js';
 import { configOf, hasReadsAndWrites, headOf, type Outcome } from './outcome.js';
 

@@ -1,0 +1,140 @@
+/**
+ * The entries of a namespace with `bytesMax`. In its cache they are:
+ *
+ *     KEY     the value
+ *     #HASH   [key, value], for a key that the cache would hash, and so could not list
+ *
+ * It never reads the plain keys of the namespace. But it removes the plain key of each entry that
+ * it changes, which would be stale if `bytesMax` were taken away.
+ */
+import type { BalsaStore } from '../../../api/balsa-store.js';
+import type { Call } from '../../../api/bounds/bounded-call.js';
+import type { ReadOptions, Value } from '../../../api/store.js';
+import { failureOf } from '../../../api/write-outcome.js';
+import { invalidValue } from '../../../base/options/options.js';
+import { allSettled } from '../../../base/runtime/promises.js';
+import { isPlain } from '../../cache/format/keys.js';
+import type { CacheScan } from '../../cache/scan.js';
+import type { Cache } from '../../cache/types.js';
+import { expiryAfter, hashedKey, inGroups, isHashed, readKeysMax } from '../namespace.js';
+import type { Entries, PlainEntries, WatchedKeys } from './entries.js';
+
+export interface OpenedCache {
+  readonly cache: Cache;
+  readonly scan: CacheScan;
+}
+
+type Named<T> = readonly [key: string, value: T];
+
+export class CachedEntries<T> implements Entries<T>, WatchedKeys {
+  readonly #plain: PlainEntries<T>;
+  readonly #call: Call;
+  readonly #open: (name: string) => OpenedCache;
+  readonly #store: BalsaStore;
+
+  constructor(plain: PlainEntries<T>, call: Call, open: (name: string) => OpenedCache) {
+    this.#plain = plain;
+    this.#call = call;
+    this.#open = open;
+    this.#store = plain.opened.store as BalsaStore;
+  }
+
+  get prefix(): string {
+    return this.#cacheOf().scan.prefix;
+  }
+
+  async read(keys: readonly string[]): Promise<(T | undefined)[]> {
+    const values: (T | undefined)[] = [];
+    for (let at = 0; at < keys.length; at += readKeysMax) {
+      const reads = keys.slice(at, at + readKeysMax).map((key) => this.#read(key));
+      values.push(...(await Promise.all(reads)));
+    }
+    return values;
+  }
+
+  async write(key: string, value: T, ttlMs: number): Promise<boolean> {
+    const name = nameOf(key);
+    const options = { ...expiryAfter(ttlMs), signal: this.#call.signal };
+    const writing = this.#cacheOf(key).cache.set(
+      name,
+      name === key ? value : [key, value],
+      options,
+    );
+    return await this.#withoutPlain([key], this.#call.track(writing));
+  }
+
+  async remove(keys: readonly string[]): Promise<boolean[]> {
+    const existed = await this.#withoutPlain(keys, this.#delete(keys));
+    return keys.map((key) => existed.has(key));
+  }
+
+  async clear(base: string): Promise<void> {
+    await this.#plain.clear(base);
+    const { signal } = this.#call;
+    if (base === '') return await this.#call.track(this.#cacheOf().cache.clear({ signal }));
+    const keys: string[] = [];
+    for await (const [key] of this.list(base)) keys.push(key);
+    await this.#delete(keys);
+  }
+
+  async *list(base: string): AsyncGenerator<Named<T>> {
+    const { scan } = this.#cacheOf();
+    const { revision } = await this.#store.atomic().commit();
+    // The range of the empty base includes the hashed keys.
+    const starts = base === '' ? [''] : nameOf(base) === base ? [base, '#'] : ['#'];
+    for (const start of starts) {
+      for await (const entry of scan.entries(this.#store, start, revision)) {
+        const named = (isHashed(entry[0]) ? entry[1] : entry) as Named<T>;
+        if (named[0].startsWith(base)) yield named;
+      }
+    }
+  }
+
+  async keyIn(stored: Value, at: ReadOptions): Promise<string | undefined> {
+    const named = await this.#cacheOf().scan.valueIn(this.#store, stored, at);
+    return (named as Named<T> | undefined)?.[0];
+  }
+
+  #cacheOf(key?: string): OpenedCache {
+    return this.#open(this.#plain.cachesOf(key)[0]);
+  }
+
+  async #read(key: string): Promise<T | undefined> {
+    const name = nameOf(key);
+    const { signal } = this.#call;
+    const found = await this.#cacheOf(key).cache.get(name, signal && { signal });
+    return name === key ? (found as T | undefined) : (found as Named<T> | undefined)?.[1];
+  }
+
+  /** Resolves to the keys that had an entry. */
+  async #delete(keys: readonly string[]): Promise<Set<string>> {
+    const { signal } = this.#call;
+    const existed = new Set<string>();
+    await inGroups(keys, async (key) => {
+      const deleting = this.#cacheOf(key).cache.delete(nameOf(key), { signal });
+      if (await this.#call.track(deleting)) existed.add(key);
+    });
+    return existed;
+  }
+
+  /** The change has begun, so the writes of the cache keep the order of the calls. */
+  async #withoutPlain<R>(keys: readonly string[], change: Promise<R>): Promise<R> {
+    const [changed, removed] = await allSettled([change, this.#removePlain(keys)]);
+    if (changed.status === 'rejected') throw changed.reason;
+    if (removed.status === 'rejected') throw failureOf(removed.reason, 'unknown');
+    return changed.value;
+  }
+
+  /** Most keys have none, and a read is cheaper than a delete. */
+  async #removePlain(keys: readonly string[]): Promise<void> {
+    const values = await this.#plain.read(keys);
+    const left = keys.filter((_, at) => values[at] !== undefined);
+    if (left.length > 0) await this.#plain.remove(left);
+  }
+}
+
+/** The key in the cache. */
+function nameOf(key: string): string {
+  if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
+  return isPlain(key) && !isHashed(key) ? key : hashedKey(key);
+}

@@ -1,0 +1,95 @@
+/**
+ * Chooses where an adapter keeps its entries in one store: in plain keys, or with `bytesMax` in a
+ * cache.
+ *
+ * An earlier deployment may have left a cache that this adapter does not use. Its first change
+ * makes that cache stale, and so deletes it. Plain keys are never deleted like that, because they
+ * may be the only copy of their data.
+ */
+import type { BalsaStore } from '../../../api/balsa-store.js';
+import type { Call } from '../../../api/bounds/bounded-call.js';
+import type { Store } from '../../../api/store.js';
+import { type OptionTable, optional } from '../../../base/options/options.js';
+import { StoreCache } from '../../cache/cache.js';
+import { CacheKeys } from '../../cache/format/keys.js';
+import { bytesMaxOption } from '../../cache/options.js';
+import { CacheScan } from '../../cache/scan.js';
+import type { OpenedStore } from '../namespace.js';
+import { timeoutOptions } from '../options.js';
+import { CachedEntries, type OpenedCache } from './cached-entries.js';
+import type { Entries, PlainEntries } from './entries.js';
+
+export interface PlacementOptions {
+  readonly timeoutMs: number | undefined;
+  readonly bytesMax: number | undefined;
+}
+
+export const placementOptions: OptionTable<PlacementOptions> = {
+  ...timeoutOptions,
+  bytesMax: optional(bytesMaxOption),
+};
+
+export class Placement {
+  readonly opened: OpenedStore;
+  readonly #options: PlacementOptions;
+  /** By name. It has one for each namespace that the adapter has had. */
+  readonly #caches = new Map<string, OpenedCache>();
+  /** The names of the unused caches that are deleted, or about to be. */
+  readonly #dropped = new Set<string>();
+
+  constructor(opened: OpenedStore, options: PlacementOptions) {
+    this.opened = opened;
+    this.#options = options;
+  }
+
+  /** The entries of the namespace that has these plain keys. */
+  entries<T>(plain: PlainEntries<T>, call: Call): Entries<T> {
+    const cached = this.cached(plain, call);
+    const entries = cached ?? plain;
+    const { store } = plain.opened;
+    const unused = (key?: string): readonly string[] => plain.cachesOf(key).slice(cached ? 1 : 0);
+    return {
+      read: (keys) => entries.read(keys),
+      list: (base) => entries.list(base),
+      write: (key, value, ttlMs) =>
+        this.#dropping(store, unused(key), entries.write(key, value, ttlMs)),
+      remove: (keys) => this.#dropping(store, keys.flatMap(unused), entries.remove(keys)),
+      async clear(base) {
+        await entries.clear(base);
+        for (const name of unused()) await dropCache(store, name);
+      },
+    };
+  }
+
+  /** `undefined` without `bytesMax`. */
+  cached<T>(plain: PlainEntries<T>, call: Call): CachedEntries<T> | undefined {
+    const { bytesMax, timeoutMs } = this.#options;
+    if (bytesMax === undefined) return undefined;
+    return new CachedEntries(plain, call, (name) => {
+      const store = this.opened.store as BalsaStore;
+      const opened = this.#caches.get(name) ?? {
+        cache: new StoreCache(store, name, { bytesMax, timeoutMs }),
+        scan: new CacheScan(store, name),
+      };
+      this.#caches.set(name, opened);
+      return opened;
+    });
+  }
+
+  /** Has the result of the change. If a cache cannot be deleted, the next change tries again. */
+  #dropping<R>(store: Store, names: readonly string[], change: Promise<R>): Promise<R> {
+    const drops: Promise<unknown>[] = [];
+    for (const name of names) {
+      if (this.#dropped.has(name)) continue;
+      this.#dropped.add(name);
+      drops.push(dropCache(store, name).catch(() => this.#dropped.delete(name)));
+    }
+    return drops.length === 0 ? change : Promise.allSettled([change, ...drops]).then(() => change);
+  }
+}
+
+/** It writes nothing if there is no such cache. */
+async function dropCache(store: Store, name: string): Promise<void> {
+  const { state, prefix } = new CacheKeys(name);
+  if ((await store.get(state)) !== undefined) await store.delete({ prefix });
+}

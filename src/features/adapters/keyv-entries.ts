@@ -1,0 +1,121 @@
+/** The entries of Keyv without `bytesMax`: plain keys, in the places of `keyv-places.ts`. */
+import type { CodecName } from '../../api/codec.js';
+import type { Value } from '../../api/store.js';
+import type { CacheNames, PlainEntries } from './entries/entries.js';
+import { keyIn, type Place, type Places, placesOfKey } from './keyv-places.js';
+import {
+  expiryAfter,
+  inGroups,
+  isHashed,
+  jsonToValue,
+  type OpenedStore,
+  readMany,
+  valueToJson,
+} from './namespace.js';
+
+/** What a hashed key holds. Other keys hold only the value. */
+interface NamedValue {
+  readonly key: string;
+  readonly value: unknown;
+}
+
+export class KeyvEntries implements PlainEntries<unknown> {
+  readonly opened: OpenedStore;
+  readonly #places: Places;
+
+  constructor(opened: OpenedStore, places: Places) {
+    this.opened = opened;
+    this.#places = places;
+  }
+
+  cachesOf(key?: string): CacheNames {
+    return (key === undefined ? this.#places : placesOfKey(this.#places, key)).caches;
+  }
+
+  async read(keys: readonly string[]): Promise<unknown[]> {
+    const { store, codec } = this.opened;
+    const lists = this.#storeKeysOf(keys);
+    const storeKeys = lists.flat().map(({ key }) => key);
+    const values = (await readMany(store, storeKeys)).values();
+    return lists.map((list) => {
+      const found = list.map(({ place, key }) => {
+        return unpack(place, { key, value: values.next().value }, codec);
+      });
+      return found.find(Boolean)?.value;
+    });
+  }
+
+  async write(key: string, value: unknown, ttlMs: number): Promise<boolean> {
+    const { store, codec, valueBytesMax } = this.opened;
+    const { own, earlier } = placesOfKey(this.#places, key);
+    const storeKey = keyIn(own, key);
+    const json = isHashed(storeKey.slice(own.prefix.length)) ? { key, value } : value;
+    const stored = jsonToValue(json, codec, valueBytesMax);
+    const expiry = ttlMs === Infinity ? undefined : expiryAfter(ttlMs);
+    if (earlier.length === 0) await store.set(storeKey, stored, expiry);
+    else {
+      const move = store.atomic().set(storeKey, stored, expiry);
+      for (const place of earlier) move.delete(keyIn(place, key));
+      await move.commit();
+    }
+    return true;
+  }
+
+  async remove(keys: readonly string[]): Promise<boolean[]> {
+    const lists = this.#storeKeysOf(keys).map((list) => list.map(({ key }) => key));
+    const existed = new Set<string>();
+    await inGroups([...new Set(lists.flat())], async (key) => {
+      if ((await this.opened.store.delete(key)).existed) existed.add(key);
+    });
+    return lists.map((storeKeys) => storeKeys.some((key) => existed.has(key)));
+  }
+
+  async clear(): Promise<void> {
+    const { store, codec } = this.opened;
+    const { own, earlier } = this.#places;
+    for (const place of [own, ...earlier]) {
+      await store.delete({ prefix: place.prefix + place.keyPrefix });
+      if (place.keyPrefix === '') continue;
+      for await (const entry of store.entries({ prefix: `${place.prefix}#` })) {
+        if (unpack(place, entry, codec)) await store.delete(entry.key);
+      }
+    }
+  }
+
+  async *list(): AsyncGenerator<readonly [string, unknown]> {
+    const { store, codec } = this.opened;
+    const { own, earlier } = this.#places;
+    const places = [...earlier, own];
+    const earlierKeys = new Set<string>();
+    for (const prefix of new Set(places.map((place) => place.prefix))) {
+      const here = places.filter((place) => place.prefix === prefix);
+      for await (const entry of store.entries({ prefix })) {
+        const found = here.map((place) => unpack(place, entry, codec)).find(Boolean);
+        if (found === undefined || earlierKeys.has(found.key)) continue;
+        if (prefix !== own.prefix) earlierKeys.add(found.key);
+        yield [found.key, found.value];
+      }
+    }
+  }
+
+  /** For each key of Keyv, its key of the store in each place. The first one that exists counts. */
+  #storeKeysOf(keys: readonly string[]): { place: Place; key: string }[][] {
+    return keys.map((key) => {
+      const { own, earlier } = placesOfKey(this.#places, key);
+      return [...earlier, own].map((place) => ({ place, key: keyIn(place, key) }));
+    });
+  }
+}
+
+/** `undefined` if the entry does not exist, or lacks the `keyPrefix` of the place. */
+function unpack(
+  { prefix, keyPrefix }: Place,
+  entry: { readonly key: string; readonly value: Value | undefined },
+  codec: CodecName,
+): NamedValue | undefined {
+  const json = valueToJson(entry.value, codec);
+  if (json === undefined) return undefined;
+  const name = entry.key.slice(prefix.length);
+  const { key, value } = isHashed(name) ? (json as NamedValue) : { key: name, value: json };
+  return key.startsWith(keyPrefix) ? { key: key.slice(keyPrefix.length), value } : undefined;
+}

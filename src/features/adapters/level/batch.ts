@@ -1,0 +1,71 @@
+/** A batch of Level as an atomic write. */
+
+import type { Store, Value } from '../../../api/store.js';
+import { tooLarge } from '../../../api/write-limits.js';
+import { isRaftError, RaftError } from '../../../base/errors.js';
+import type { LevelSpace } from './level-space.js';
+
+/** Without a value, it deletes the key. */
+type LevelWrite = readonly [key: Buffer, value: Value | undefined];
+
+/** Copies a batch for the store. Throws before that if it is too large, and may not be split. */
+export function storeWrites(
+  space: LevelSpace,
+  writes: readonly (readonly [key: Buffer, value: Buffer | undefined])[],
+  { splitBatches }: { readonly splitBatches: boolean },
+): LevelWrite[] {
+  // Level lets a batch write a key twice, and a store does not.
+  const last = [...new Map(writes.map((write) => [write[0].toString('latin1'), write])).values()];
+  const { writeBytesMax } = space.limits;
+  let bytes = 0;
+  return last.map(([key, value]) => {
+    const own = value && space.storeValue(value);
+    bytes += value?.length ?? 0;
+    if (bytes > writeBytesMax && !splitBatches) throw refused(last.length, tooLarge(writeBytesMax));
+    return [key, own];
+  });
+}
+
+/** All or nothing. */
+export async function writeWhole(store: Store, writes: readonly LevelWrite[]): Promise<void> {
+  try {
+    await commit(store, writes);
+  } catch (cause) {
+    if (!isTooLarge(cause) || writes.length === 1) throw cause;
+    throw refused(writes.length, cause);
+  }
+}
+
+function refused(keys: number, cause: RaftError): RaftError {
+  const advice = 'write smaller batches, or set the option splitBatches';
+  const message = `a batch of ${keys} keys was refused: ${cause.message}; ${advice}`;
+  return new RaftError(cause.code, message, { cause, details: cause.details });
+}
+
+/** The limits differ between stores. So it halves what is refused. */
+export async function writeInParts(store: Store, writes: readonly LevelWrite[]): Promise<void> {
+  try {
+    await commit(store, writes);
+  } catch (error) {
+    if (!isTooLarge(error) || writes.length === 1) throw error;
+    const middle = Math.ceil(writes.length / 2);
+    await writeInParts(store, writes.slice(0, middle));
+    await writeInParts(store, writes.slice(middle));
+  }
+}
+
+function commit(store: Store, writes: readonly LevelWrite[]): Promise<unknown> {
+  // In a cluster, `setMany` accepts more keys than an atomic write.
+  if (writes.every(([, value]) => value !== undefined)) return store.setMany(writes);
+  const atomic = store.atomic();
+  for (const [key, value] of writes) {
+    if (value === undefined) atomic.delete(key);
+    else atomic.set(key, value);
+  }
+  return atomic.commit();
+}
+
+function isTooLarge(error: unknown): error is RaftError {
+  if (!isRaftError(error) || error.details.outcome !== 'rejected') return false;
+  return error.code === 'RAFT_VALUE_TOO_LARGE' || error.details.option === 'writes';
+}

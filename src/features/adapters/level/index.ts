@@ -1,0 +1,230 @@
+/** `balsa/level`: a database of abstract-level in a store. */
+import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
+import type { Call } from '../../../api/bounds/bounded-call.js';
+import { CallLimit } from '../../../api/bounds/call-limit.js';
+import type { KeyRange, Store, Value } from '../../../api/store.js';
+import { checkOptions, copyOptions } from '../../../base/options/options.js';
+import { checkFramework, otherVersion } from '../framework-version.js';
+import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.js';
+import { type LevelOptions, levelOptions } from '../options.js';
+import { storeWrites, writeInParts, writeWhole } from './batch.js';
+import { guardClear } from './clear-guard.js';
+import { LevelIterator, type LevelScan } from './iterator.js';
+import { LevelSpace, rangeBetween } from './level-space.js';
+import { HeldRevision, hasSnapshots, LevelSnapshot } from './snapshot.js';
+
+export type { LevelOptions };
+
+type Operation =
+  | { readonly type: 'put'; readonly key: Buffer; readonly value: Buffer }
+  | { readonly type: 'del'; readonly key: Buffer };
+
+type Read = Pick<LevelScan, 'snapshot'>;
+
+const manifest = {
+  encodings: { buffer: true },
+  implicitSnapshots: true,
+  explicitSnapshots: true,
+  has: true,
+  // Only some stores can answer at once, and those not always.
+  getSync: false,
+  // A namespace has no existence apart from its keys.
+  createIfMissing: false,
+  errorIfExists: false,
+  signals: { iterators: false },
+};
+
+/** Keys that a `clear` with a limit or a snapshot deletes together. Any store accepts so many. */
+const deletesMax = 100;
+
+/**
+ * A database of abstract-level 3, with all its methods except `getSync`.
+ *
+ * @example
+ * const db = new BalsaLevel(store, { namespace: 'books', valueEncoding: 'json', timeoutMs: 5_000 });
+ */
+export class BalsaLevel<K = string, V = string> extends AbstractLevel<
+  string | Buffer | Uint8Array,
+  K,
+  V
+> {
+  readonly #opening: Promise<OpenedStore>;
+  readonly #options: Required<LevelOptions>;
+  readonly #limit: CallLimit;
+  /** abstract-level calls no other method before `_open` has set it. */
+  #space!: LevelSpace;
+  /** Settles when all reads so far have their revision. A read must not see a later write. */
+  #reads: Promise<unknown> = Promise.resolve();
+  /** Settles when all writes so far have ended. */
+  #writes: Promise<unknown> = Promise.resolve();
+
+  /**
+   * Uses a store, and never closes it. Other options than those of `LevelOptions` go to
+   * abstract-level. Throws `RAFT_INVALID_OPTION`.
+   */
+  constructor(
+    store: Store | PromiseLike<Store>,
+    options?: LevelOptions & AbstractDatabaseOptions<K, V>,
+  ) {
+    checkFramework('abstract-level');
+    if (!hasSnapshots) throw otherVersion('abstract-level', '2 or earlier');
+    const names = [...Object.keys(levelOptions), 'keyEncoding', 'valueEncoding'];
+    const { namespace, splitBatches, timeoutMs, ...others } = copyOptions(options ?? {}, names);
+    const checked = checkOptions(levelOptions, { namespace, splitBatches, timeoutMs });
+    const opening = whenOpen(store);
+    super(manifest, others);
+    this.#options = checked;
+    this.#limit = new CallLimit(checked.timeoutMs);
+    this.#opening = opening;
+    guardClear(this);
+  }
+
+  /** @internal */
+  protected async _open(): Promise<void> {
+    const opened = await this.#limit.run(() => this.#opening);
+    this.#space = new LevelSpace(opened, prefixOf('level', this.#options.namespace));
+  }
+
+  /** @internal The program may close the store next. */
+  protected async _close(): Promise<void> {
+    await Promise.all([this.#reads, this.#writes]);
+  }
+
+  /** @internal */
+  protected async _get(key: Buffer, options: Read): Promise<Buffer | undefined> {
+    const [value] = await this._getMany([key], options);
+    return value;
+  }
+
+  /** @internal */
+  protected async _getMany(keys: Buffer[], options: Read): Promise<(Buffer | undefined)[]> {
+    const values = await this.#readKeys(keys, options);
+    return values.map((value) => (value === undefined ? value : this.#space.levelValue(value)));
+  }
+
+  /** @internal */
+  protected async _has(key: Buffer, options: Read): Promise<boolean> {
+    const [isThere = false] = await this._hasMany([key], options);
+    return isThere;
+  }
+
+  /** @internal */
+  protected async _hasMany(keys: Buffer[], options: Read): Promise<boolean[]> {
+    const values = await this.#readKeys(keys, options);
+    return values.map((value) => value !== undefined);
+  }
+
+  /** @internal */
+  protected async _put(key: Buffer, value: Buffer): Promise<void> {
+    const space = this.#space;
+    const write = [space.storeKey(key), space.storeValue(value)] as const;
+    await this.#write((store) => store.set(...write));
+  }
+
+  /** @internal */
+  protected async _del(key: Buffer): Promise<void> {
+    const storeKey = this.#space.storeKey(key);
+    await this.#write((store) => store.delete(storeKey));
+  }
+
+  /** @internal */
+  protected async _batch(operations: readonly Operation[]): Promise<void> {
+    const space = this.#space;
+    const given = operations.map((one) => {
+      return [space.storeKey(one.key), one.type === 'put' ? one.value : undefined] as const;
+    });
+    const writes = storeWrites(space, given, this.#options);
+    const write = this.#options.splitBatches ? writeInParts : writeWhole;
+    await this.#write((store) => write(store, writes));
+  }
+
+  /** @internal */
+  protected async _clear(options: LevelScan): Promise<void> {
+    const { limit, reverse, snapshot } = options;
+    const range = rangeBetween(this.#space.boundsOf(options));
+    if (range === undefined || limit === 0) return;
+    const isAll = !Number.isSafeInteger(limit) || limit < 0;
+    if (isAll && !snapshot) return await this.#write((store) => store.delete(range));
+    const held = snapshot?.held ?? this.#hold(range);
+    await this.#write(async (store) => {
+      try {
+        const revision = await held.revision;
+        if (revision === undefined) return;
+        await deleteAll(store, store.keys(range, { revision, reverse, ...(!isAll && { limit }) }));
+      } finally {
+        if (!snapshot) await held.close();
+      }
+    });
+  }
+
+  /** @internal */
+  protected _iterator(options: LevelScan): LevelIterator {
+    const held = options.snapshot?.held ?? this.#hold(rangeBetween(this.#space.boundsOf(options)));
+    return new LevelIterator(this, options, { space: this.#space, held, calls: this.#limit });
+  }
+
+  /** @internal */
+  protected _snapshot(options: object): LevelSnapshot {
+    return new LevelSnapshot(options, this.#hold(rangeBetween(this.#space.boundsOf({}))));
+  }
+
+  #readKeys(keys: readonly Buffer[], options: Read): Promise<(Value | undefined)[]> {
+    return this.#read(this.#limit.run((call) => this.#valuesOf(call, keys, options)));
+  }
+
+  async #valuesOf(
+    call: Call,
+    keys: readonly Buffer[],
+    { snapshot }: Read,
+  ): Promise<(Value | undefined)[]> {
+    const store = call.bind(this.#space.store);
+    const storeKeys = keys.map((key) => this.#space.storeKey(key));
+    if (!snapshot && keys.length <= readKeysMax) return await store.getMany(storeKeys);
+    const held =
+      snapshot?.held ??
+      new HeldRevision(this.#space.store, rangeBetween(this.#space.boundsOf({})), this.#limit);
+    try {
+      const revision = await held.revision;
+      if (revision === undefined) return keys.map(() => undefined);
+      return await readMany(store, storeKeys, { revision });
+    } finally {
+      if (!snapshot) await held.close();
+    }
+  }
+
+  #hold(range: KeyRange | undefined): HeldRevision {
+    const held = new HeldRevision(this.#space.store, range, this.#limit);
+    void this.#read(held.revision);
+    return held;
+  }
+
+  #read<T>(reading: Promise<T>): Promise<T> {
+    this.#reads = bothSettled(this.#reads, reading);
+    return reading;
+  }
+
+  async #write(write: (store: Store) => Promise<unknown>): Promise<void> {
+    const { store } = this.#space;
+    const writing = this.#limit.run((call) => this.#reads.then(() => write(call.bind(store))));
+    this.#writes = bothSettled(this.#writes, writing);
+    await writing;
+  }
+}
+
+/** It resolves to nothing, so that a long chain keeps no results. */
+async function bothSettled(earlier: Promise<unknown>, later: Promise<unknown>): Promise<void> {
+  await Promise.allSettled([earlier, later]);
+}
+
+async function deleteAll(store: Store, keys: AsyncIterable<string>): Promise<void> {
+  let atomic = store.atomic();
+  let count = 0;
+  for await (const key of keys) {
+    atomic.delete(key);
+    count += 1;
+    if (count % deletesMax !== 0) continue;
+    await atomic.commit();
+    atomic = store.atomic();
+  }
+  if (count % deletesMax !== 0) await atomic.commit();
+}

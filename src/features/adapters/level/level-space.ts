@@ -1,0 +1,104 @@
+/**
+ * The keys, ranges and values of Level, as the store has them.
+ *
+ * A key is its bytes behind the prefix, so the order stays. A value is a string if it is UTF-8, so
+ * that people and other programs can read it.
+ */
+
+import { isUtf8 } from 'node:buffer';
+import type { CodecName } from '../../../api/codec.js';
+import { anyKey, keyBytes } from '../../../api/key-range.js';
+import type { KeyRange, Store, Value } from '../../../api/store.js';
+import type { SizeLimits } from '../../../api/write-limits.js';
+import { invalidValue } from '../../../base/options/options.js';
+import { checkValueSize } from '../../../protocol/encoding/refusal.js';
+import type { OpenedStore } from '../namespace.js';
+
+/** The range options of Level. */
+export interface LevelRange {
+  readonly gt?: Buffer | undefined;
+  readonly gte?: Buffer | undefined;
+  readonly lt?: Buffer | undefined;
+  readonly lte?: Buffer | undefined;
+}
+
+/** An end of a range, as a key of the store. */
+export interface LevelBound {
+  readonly key: Buffer;
+  readonly isIncluded: boolean;
+}
+
+export interface LevelBounds {
+  readonly lower: LevelBound;
+  readonly upper: LevelBound;
+}
+
+export class LevelSpace {
+  readonly store: Store;
+  readonly limits: SizeLimits;
+  readonly #codec: CodecName;
+  readonly #prefix: Buffer;
+  /** The first key behind all that have the prefix. */
+  readonly #end: Buffer;
+
+  constructor({ store, codec, ...limits }: OpenedStore, prefix: string) {
+    this.store = store;
+    this.limits = limits;
+    this.#codec = codec;
+    this.#prefix = Buffer.from(prefix);
+    // The prefix ends with a slash, and 0 is the next character.
+    this.#end = Buffer.from(`${prefix.slice(0, -1)}0`);
+  }
+
+  storeKey(key: Buffer): Buffer {
+    // No store takes such a key. This refuses it without a copy.
+    if (key.length > 0xffff) keyBytes(key);
+    return Buffer.concat([this.#prefix, key]);
+  }
+
+  levelKey(key: string): Buffer {
+    return Buffer.from(keyBytes(key, anyKey).subarray(this.#prefix.length));
+  }
+
+  /** A copy, because the program may use its buffer again while the write waits. */
+  storeValue(value: Buffer): Value {
+    checkValueSize({ byteLength: value.length, valueBytesMax: this.limits.valueBytesMax });
+    if (this.#codec !== 'bytes' && isUtf8(value)) return value.toString();
+    return this.#codec === 'json' ? { base64: value.toString('base64') } : Buffer.from(value);
+  }
+
+  levelValue(value: Value): Buffer {
+    if (typeof value === 'string') return Buffer.from(value);
+    if (ArrayBuffer.isView(value)) {
+      return Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+    }
+    const { base64 } = Object(value);
+    if (typeof base64 === 'string') return Buffer.from(base64, 'base64');
+    throw invalidValue('value', value, 'a string or bytes, as balsa/level writes them');
+  }
+
+  /** In Level, `gte` and `lte` win over `gt` and `lt`. */
+  boundsOf({ gt, gte, lt, lte }: LevelRange): LevelBounds {
+    const [from, to] = [gte ?? gt, lte ?? lt];
+    return {
+      lower: { key: from ? this.storeKey(from) : this.#prefix, isIncluded: !gt || !!gte },
+      upper: { key: to ? this.storeKey(to) : this.#end, isIncluded: !!lte },
+    };
+  }
+}
+
+/** `undefined` if the ends are the wrong way round. That is no error in Level. */
+export function rangeBetween({ lower, upper }: LevelBounds): KeyRange | undefined {
+  if (Buffer.compare(lower.key, upper.key) > 0) return undefined;
+  return {
+    [lower.isIncluded ? 'gte' : 'gt']: lower.key,
+    [upper.isIncluded ? 'lte' : 'lt']: upper.key,
+  };
+}
+
+export function isBetween({ lower, upper }: LevelBounds, key: Buffer): boolean {
+  const isBelow = (a: Buffer, b: Buffer, { isIncluded }: LevelBound): boolean => {
+    return Buffer.compare(a, b) < (isIncluded ? 1 : 0);
+  };
+  return isBelow(lower.key, key, lower) && isBelow(key, upper.key, upper);
+}

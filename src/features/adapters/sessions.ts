@@ -1,0 +1,292 @@
+/** The sessions of one namespace. The stores for Express and for Fastify share them. */
+
+import type { Call } from '../../api/bounds/bounded-call.js';
+import { CallLimit } from '../../api/bounds/call-limit.js';
+import type { CodecName } from '../../api/codec.js';
+import type { Store, Transaction } from '../../api/store.js';
+import { sizeLimitsOf } from '../../api/write-limits.js';
+import { checkOptions, invalidValue } from '../../base/options/options.js';
+import { calendarMs } from '../../base/time/clock.js';
+import { KeyQueues } from './key-queues.js';
+import {
+  boundTo,
+  expiryAfter,
+  jsonCopyOf,
+  jsonToValue,
+  type OpenedStore,
+  prefixOf,
+  storableKey,
+  valueToJson,
+  whenOpen,
+} from './namespace.js';
+import { type SessionStoreOptions, sessionStoreOptions } from './options.js';
+
+/** The properties of a session that the frameworks own. */
+export interface Session {
+  readonly cookie?: { readonly originalMaxAge?: number | null };
+  /** `regenerate` of @fastify/session keeps the id in the store, and changes the generation. */
+  readonly __fastifySessionMetadata?: { readonly generation?: string };
+}
+
+/** What a key holds. */
+interface SessionRecord {
+  readonly id: string;
+  /** In ms since 1970. Reads check it, because etcd deletes a key late. */
+  readonly expiresAt: number;
+  readonly session: Session;
+}
+
+/** A session as a request has last read or saved it. */
+interface Seen extends Omit<SessionRecord, 'session'> {
+  readonly json: string;
+}
+
+/** `SessionStore` describes the methods. `S` is the type that the framework has for a session. */
+export class Sessions<S extends Session> {
+  readonly #opening: Promise<OpenedStore>;
+  readonly #prefix: string;
+  readonly #ttlMs: number;
+  #valueBytesMax: number;
+  /** A `save` that nobody waits for must not overtake a `destroy`, nor be missed by a `get`. */
+  readonly #writes: KeyQueues;
+  readonly #limit: CallLimit;
+  /** By the session, and by its cookie, which a shallow copy of the session shares. */
+  readonly #seen = new WeakMap<object, Seen>();
+
+  constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions) {
+    const { namespace, ttlMs, timeoutMs } = checkOptions(sessionStoreOptions, options);
+    this.#prefix = prefixOf('express-session', namespace);
+    this.#ttlMs = ttlMs;
+    this.#limit = new CallLimit(timeoutMs);
+    this.#writes = new KeyQueues({ settles: timeoutMs !== undefined });
+    this.#opening = whenOpen(store);
+    // A session is copied within its call, which may come before the store is open.
+    this.#valueBytesMax = sizeLimitsOf(store).valueBytesMax;
+    this.#opening.then(
+      ({ valueBytesMax }) => {
+        this.#valueBytesMax = valueBytesMax;
+      },
+      () => undefined,
+    );
+  }
+
+  get(id: string): Promise<S | null> {
+    return this.#limit.run(async (call) => {
+      await this.#writes.drained(id);
+      const { store, codec } = boundTo(call, await this.#opening);
+      const record = valueToJson<SessionRecord>(await store.get(this.#keyOf(id)), codec);
+      if (!isAlive(record)) return null;
+      this.#remember(record.session, seenOf(record));
+      return record.session as S;
+    });
+  }
+
+  async set(id: string, session: S): Promise<void> {
+    await this.#save(id, session, undefined);
+  }
+
+  async compareAndSet(id: string, generation: string, session: S): Promise<void> {
+    if (typeof generation !== 'string') throw invalidValue('generation', generation, 'a string');
+    if (!(await this.#save(id, session, generation))) throw sessionGone();
+  }
+
+  async touch(id: string, session: S): Promise<void> {
+    const key = this.#keyOf(id);
+    const record = this.#recordOf(id, session);
+    const { expiresAt } = record;
+    const { cookie } = record.session as Required<Session>;
+    await this.#limit.run(async (call) => {
+      await this.#writes.drained(id);
+      const seen = this.#lastSeen(id, session);
+      const { store, codec } = boundTo(call, await this.#opening);
+      await store.transaction(async (tx) => {
+        const stored = valueToJson<SessionRecord>(await tx.get(key), codec);
+        if (!isAlive(stored) || stored.expiresAt === expiresAt) return;
+        if (seen !== undefined && isOvertaken(record, { seen, stored })) return;
+        write(tx, key, { id, expiresAt, session: { ...stored.session, cookie } }, codec);
+      });
+    });
+  }
+
+  async destroy(id: string): Promise<void> {
+    const key = this.#keyOf(id);
+    await this.#inOrder(id, ({ store }) => store.delete(key));
+  }
+
+  all(): Promise<(S & { id: string })[]> {
+    return this.#limit.run(async (call) => {
+      const sessions = [];
+      for await (const { id, session } of this.#records(call)) {
+        sessions.push({ ...(session as S), id });
+      }
+      return sessions;
+    });
+  }
+
+  length(): Promise<number> {
+    return this.#limit.run(async (call) => {
+      let count = 0;
+      for await (const _ of this.#records(call)) count += 1;
+      return count;
+    });
+  }
+
+  clear(): Promise<void> {
+    return this.#limit.run(async (call) => {
+      await this.#writes.allDrained();
+      await boundTo(call, await this.#opening).store.delete({ prefix: this.#prefix });
+    });
+  }
+
+  /** Notes that a framework has made `copy` of what `get` gave it, unless `copy` is known. */
+  noteCopy(copy: object, read: object): void {
+    const seen = this.#seen.get(read);
+    if (seen && !this.#seen.has(copy)) this.#remember(copy, seen);
+  }
+
+  /** Resolves to false if the session is gone, or has another generation than the one given. */
+  async #save(id: string, session: S, generation: string | undefined): Promise<boolean> {
+    const key = this.#keyOf(id);
+    const record = this.#recordOf(id, session);
+    return await this.#inOrder(id, async ({ store, codec }) => {
+      const seen = this.#lastSeen(id, session);
+      const isSaved = await store.transaction(async (tx) => {
+        let next = record;
+        if (seen !== undefined || generation !== undefined) {
+          const stored = valueToJson<SessionRecord>(await tx.get(key), codec);
+          // Nothing tells whether a session has only expired, or was destroyed before that.
+          if (!isAlive(stored)) return false;
+          if (generation !== undefined && generation !== generationOf(stored)) return false;
+          if (seen !== undefined) next = merged(record, { seen, stored });
+        }
+        write(tx, key, next, codec);
+        return true;
+      });
+      if (seen !== undefined || isOfRequest(session)) this.#remember(session, seenOf(record));
+      return isSaved;
+    });
+  }
+
+  /** A call that times out while it waits keeps its place. In its turn, its store refuses it. */
+  #inOrder<T>(id: string, write: (opened: OpenedStore) => Promise<T>): Promise<T> {
+    return this.#limit.run((call) =>
+      this.#writes.add(id, async () => await write(boundTo(call, await this.#opening))),
+    );
+  }
+
+  #remember(session: Session, seen: Seen): void {
+    this.#seen.set(session, seen).set(Object(session.cookie), seen);
+  }
+
+  /** `undefined` for a new session, also one that has got the cookie of the session before it. */
+  #lastSeen(id: string, session: Session): Seen | undefined {
+    const ofOriginal = isOfRequest(session) ? undefined : this.#seen.get(Object(session.cookie));
+    const seen = this.#seen.get(session) ?? ofOriginal;
+    return seen?.id === id ? seen : undefined;
+  }
+
+  #keyOf(id: string): string {
+    return this.#prefix + storableKey(id);
+  }
+
+  /** A copy, because the request may change its session while the write waits. */
+  #recordOf(id: string, given: Session): SessionRecord {
+    if (typeof given !== 'object' || given === null) {
+      throw invalidValue('session', given, 'an object');
+    }
+    const session = jsonCopyOf(given, this.#valueBytesMax);
+    const expires = session.cookie?.expires;
+    const end = typeof expires === 'number' ? expires : Date.parse(expires);
+    return { id, expiresAt: Number.isNaN(end) ? calendarMs() + this.#ttlMs : end, session };
+  }
+
+  async *#records(call: Call): AsyncGenerator<SessionRecord> {
+    const { store, codec } = boundTo(call, await this.#opening);
+    for await (const { value } of store.entries({ prefix: this.#prefix })) {
+      const record = valueToJson<SessionRecord>(value, codec);
+      if (isAlive(record)) yield record;
+    }
+  }
+}
+
+/** Not by `instanceof`: the application may have another copy of express-session. */
+function isOfRequest(session: Session): boolean {
+  return 'regenerate' in session && typeof session.regenerate === 'function';
+}
+
+function generationOf({ id, session }: SessionRecord): unknown {
+  return session.__fastifySessionMetadata?.generation ?? id;
+}
+
+/** `@fastify/session` knows it by its code, and then clears the cookie. */
+function sessionGone(): Error {
+  const message = 'the session has expired, or another request has destroyed or regenerated it';
+  return Object.assign(new Error(message), { code: 'ENOENT' });
+}
+
+function seenOf({ id, expiresAt, session }: SessionRecord): Seen {
+  return { id, expiresAt, json: JSON.stringify(session) };
+}
+
+interface Versions {
+  readonly seen: Seen;
+  readonly stored: SessionRecord;
+}
+
+/** A slow request must not take back the time that another one has given meanwhile. */
+function isOvertaken(own: SessionRecord, { seen, stored }: Versions): boolean {
+  const isEnded = (own.session.cookie?.originalMaxAge ?? 1) <= 0;
+  return !isEnded && seen.expiresAt !== stored.expiresAt && own.expiresAt < stored.expiresAt;
+}
+
+/** The stored session with the changes of one request. Many a logout only removes a property. */
+function merged(own: SessionRecord, { seen, stored }: Versions): SessionRecord {
+  const before = new Map(Object.entries(JSON.parse(seen.json)));
+  const properties = new Map<string, unknown>(Object.entries(stored.session));
+  for (const name of before.keys()) if (!Object.hasOwn(own.session, name)) properties.delete(name);
+  for (const [name, value] of Object.entries(own.session)) {
+    if (isSame(value, before.get(name))) continue;
+    properties.set(name, withoutRemoved(value, before.get(name), properties.get(name)));
+  }
+  const { expiresAt, session } = isOvertaken(own, { seen, stored }) ? stored : own;
+  if (session.cookie !== undefined) properties.set('cookie', session.cookie);
+  return { ...own, expiresAt, session: jsonCopyOf(Object.fromEntries(properties)) };
+}
+
+/** A change of `user.lastSeen` must not bring back a `user` that was removed, at any depth. */
+function withoutRemoved(own: unknown, before: unknown, stored: unknown): unknown {
+  if (before && !stored && isSame(own, before)) return stored;
+  if (!isObject(own) || !isObject(before)) return own;
+  if (!stored) return stored;
+  const kept = Object.entries(own).map(([name, value]) => {
+    return [name, withoutRemoved(value, before[name], Object(stored)[name])];
+  });
+  return Object.fromEntries(kept);
+}
+
+function isObject(json: unknown): json is Record<string, unknown> {
+  return typeof json === 'object' && json !== null && !Array.isArray(json);
+}
+
+function isSame(one: unknown, other: unknown): boolean {
+  return JSON.stringify(one) === JSON.stringify(other);
+}
+
+function write(tx: Transaction, key: string, record: SessionRecord, codec: CodecName): void {
+  const leftMs = record.expiresAt - calendarMs();
+  if (leftMs > 0) tx.set(key, jsonToValue(record, codec), expiryAfter(leftMs));
+  else tx.delete(key);
+}
+
+function isAlive(record: SessionRecord | undefined): record is SessionRecord {
+  return record !== undefined && record.expiresAt > calendarMs();
+}
+
+/** Calls back once, also if the callback throws. An error that it gets counts as handled. */
+export function answer<T>(
+  callback: ((error: unknown, result?: T) => void) | undefined,
+  result: Promise<T>,
+): Promise<T> {
+  if (callback) void result.then((value) => callback(null, value), callback);
+  return result;
+}

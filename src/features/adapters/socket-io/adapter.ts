@@ -1,0 +1,199 @@
+/**
+ * The adapter of one namespace of socket.io.
+ *
+ * The base class acts on the messages of other servers. Its methods that send are replaced: they
+ * would let local clients wait for the store, and count the servers before the store has the request.
+ */
+import type { BroadcastOptions, ClusterMessage, ClusterResponse, Room } from 'socket.io-adapter';
+import { nextTick, systemClock } from '../../../base/time/clock.js';
+import { Adapter, ClusterAdapter, MessageType } from './base.js';
+import type { Member } from './member.js';
+import type { Fields, Head, Packet, ParserOwner } from './messages.js';
+
+/** What the adapter uses of a namespace. */
+export interface Namespace {
+  readonly name: string;
+  readonly server: ParserOwner & { readonly _opts: { readonly connectionStateRecovery?: unknown } };
+  readonly adapter?: unknown;
+  readonly sockets: ReadonlyMap<string, { _onclose(reason: string): unknown }>;
+  use(middleware: (socket: unknown, next: () => void) => void): unknown;
+}
+
+/** The methods for the sockets of this server. With µWebSockets.js, socket.io replaces some. */
+const local = Adapter.prototype;
+
+export class StoreAdapter extends ClusterAdapter {
+  readonly #nsp: Namespace;
+  readonly #member: Member;
+
+  /** `memberOf` gets a random id, in case the server has none yet. */
+  constructor(nsp: Namespace, memberOf: (id: string) => Member) {
+    super(nsp);
+    const member = memberOf(this.uid);
+    this.#nsp = nsp;
+    this.#member = member;
+    member.attach(nsp.name, this);
+    // The middleware stays when `io.adapter()` replaces this adapter.
+    nsp.use((_, next) => (nsp.adapter === this ? member.admit(next) : next()));
+    if (nsp.server._opts.connectionStateRecovery) {
+      const reason = 'a client that reconnects gets a new session';
+      member.scope.report('RAFT_INVALID_OPTION', 'has no connectionStateRecovery', { reason });
+    }
+  }
+
+  override close(): Promise<void> {
+    return this.#member.detach(this.#nsp.name, this);
+  }
+
+  /**
+   * socket.io calls this for each new socket. A socket can still connect during the close, if it was
+   * waiting in a middleware. It is disconnected at once, so that its handlers can still send messages.
+   */
+  override addAll(id: string, rooms: Set<Room>): Promise<void> | void {
+    if (this.#member.isClosing && this.#nsp.adapter === this) {
+      nextTick(() => this.#nsp.sockets.get(id)?._onclose('server shutting down'));
+    }
+    return super.addAll(id, rooms);
+  }
+
+  override serverCount(): Promise<number> {
+    return Promise.resolve(this.#member.serverCount);
+  }
+
+  // None of these methods is `async`: socket.io ignores their promises, so they must throw.
+
+  override broadcast(packet: Packet, opts: BroadcastOptions): Promise<void> {
+    this.#send(MessageType.BROADCAST, opts, { packet });
+    return Promise.resolve(local.broadcast.call(this, packet, opts));
+  }
+
+  override addSockets(opts: BroadcastOptions, rooms: Room[]): Promise<void> {
+    this.#send(MessageType.SOCKETS_JOIN, opts, { rooms });
+    return Promise.resolve(local.addSockets.call(this, opts, rooms));
+  }
+
+  override delSockets(opts: BroadcastOptions, rooms: Room[]): Promise<void> {
+    this.#send(MessageType.SOCKETS_LEAVE, opts, { rooms });
+    return Promise.resolve(local.delSockets.call(this, opts, rooms));
+  }
+
+  override disconnectSockets(opts: BroadcastOptions, close: boolean): Promise<void> {
+    this.#send(MessageType.DISCONNECT_SOCKETS, opts, { close });
+    return Promise.resolve(local.disconnectSockets.call(this, opts, close));
+  }
+
+  /**
+   * socket.io asks for `serverCount` right after this call, and waits for so many counts of clients.
+   * The number of servers may change meanwhile. So one count has the sum, and the others are 0.
+   */
+  override broadcastWithAck(
+    packet: Packet,
+    opts: BroadcastOptions,
+    onClientCount: (clientCount: number) => void,
+    onAck: (answer: unknown) => void,
+  ): void {
+    let sum = 0;
+    const add = (clientCount = 0): void => {
+      sum += clientCount;
+    };
+    const onComplete = (): void => onClientCount(sum);
+    const { serverCount } = this.#member;
+    if (!opts.flags?.local) {
+      this.#member.ask(
+        this.#headOf(MessageType.BROADCAST),
+        { packet, opts: listed(opts) },
+        // socket.io has a timer of its own, which reports a failure.
+        { onResponse: ({ clientCount }) => add(clientCount), onAck, onComplete, onFailure() {} },
+      );
+    }
+    for (let counts = 1; counts < serverCount; counts += 1) onClientCount(0);
+    local.broadcastWithAck.call(this, packet, opts, add, onAck);
+    if (opts.flags?.local) onComplete();
+  }
+
+  override async fetchSockets(opts: BroadcastOptions): Promise<unknown[]> {
+    const lists: unknown[] = [local.fetchSockets.call(this, opts)];
+    if (!opts.flags?.local) {
+      await new Promise<void>((onComplete, onFailure) => {
+        const onResponse = ({ sockets }: Fields): void => void lists.push(sockets);
+        const head = this.#headOf(MessageType.FETCH_SOCKETS);
+        this.#member.ask(head, { opts: listed(opts) }, { onResponse, onComplete, onFailure });
+      });
+    }
+    return (await Promise.all(lists)).flat();
+  }
+
+  override serverSideEmit(packet: unknown[]): Promise<void> {
+    const head = this.#headOf(MessageType.SERVER_SIDE_EMIT);
+    const ack = packet.at(-1);
+    if (typeof ack !== 'function') {
+      this.#member.send(head, { packet });
+      return Promise.resolve();
+    }
+    const answers: unknown[] = [];
+    this.#member.ask(
+      head,
+      { packet: packet.slice(0, -1) },
+      {
+        onResponse: (fields) => answers.push(fields.packet),
+        onComplete: () => ack(null, answers),
+        onFailure: (error) => ack(Object(error), answers),
+      },
+    );
+    return Promise.resolve();
+  }
+
+  /** Acts on a message of another server. */
+  receive(from: string, { type, nsp, requestId }: Head, fields: Fields): void {
+    if (type === MessageType.BROADCAST) {
+      const { rooms, except, flags } = fields.opts ?? {};
+      const opts = { rooms: new Set(rooms), except: new Set(except), flags } as BroadcastOptions;
+      if (requestId === undefined) {
+        // The base class would add an offset for connection state recovery to the arguments.
+        local.broadcast.call(this, fields.packet, opts);
+        return;
+      }
+      void this.#forgetAcks(fields.packet as Packet, opts);
+    }
+    this.onMessage({ uid: from, nsp, type, data: fields } as ClusterMessage);
+  }
+
+  protected override async doPublish(message: ClusterMessage): Promise<string> {
+    this.#member.send(this.#headOf(message.type), 'data' in message ? message.data : {});
+    return '';
+  }
+
+  protected override async doPublishResponse(to: string, response: ClusterResponse): Promise<void> {
+    const { type, data } = response;
+    try {
+      this.#member.send({ ...this.#headOf(type), to, requestId: data.requestId }, data);
+    } catch (error) {
+      this.#member.scope.reportCause('cannot respond', error, 'RAFT_VALUE_NOT_CLONEABLE');
+    }
+  }
+
+  #send(type: MessageType, opts: BroadcastOptions, fields: Fields): void {
+    if (opts.flags?.local) return;
+    this.#member.send(this.#headOf(type), { ...fields, opts: listed(opts) });
+  }
+
+  #headOf(type: MessageType): Head {
+    return { type, nsp: this.#nsp.name };
+  }
+
+  /** socket.io forgets the callbacks of clients that never answer, but only in the sender. */
+  async #forgetAcks(packet: Packet, opts: BroadcastOptions): Promise<void> {
+    const sockets = await local.fetchSockets.call(this, opts);
+    // The base class has given the packet its id by now.
+    const { id } = packet;
+    const forget = (): void => {
+      for (const socket of sockets) socket.acks.delete(id);
+    };
+    const delayMs = this.#member.timeoutOf(opts.flags);
+    if (sockets.length > 0) systemClock.setTimer(delayMs, forget, { keepsAlive: false });
+  }
+}
+
+function listed({ rooms, except, flags }: BroadcastOptions): NonNullable<Fields['opts']> {
+  return { rooms: [...rooms], except: [...(except ?? [])], flags };
+}

@@ -1,0 +1,285 @@
+/**
+ * One socket.io server among those that share a store. All its namespaces use one watch, one lease
+ * and one row of frames, so its messages keep their order across them.
+ */
+
+import { RaftError } from '../../../base/errors.js';
+import { nextTurn, sleep, systemClock, type Timer, throwLater } from '../../../base/time/clock.js';
+import type { OpenedStore } from '../namespace.js';
+import { Allowance } from './allowance.js';
+import { MessageType } from './base.js';
+import { joinParts, partsOf } from './frames.js';
+import type { ParserOwner } from './messages.js';
+import { decodeFields, encodeMessage, type Fields, type Head } from './messages.js';
+import type { CheckedOptions } from './options.js';
+import { Orphans } from './orphans.js';
+import { Presence } from './presence.js';
+import { Reader } from './reader.js';
+import { Request, type RequestHandler } from './request.js';
+import { Scope } from './scope.js';
+import { Watchdog } from './watchdog.js';
+import { Writer } from './writer.js';
+
+/** The adapter of a namespace. */
+export interface Receiver {
+  receive(from: string, head: Head, fields: Fields): void;
+}
+
+/** New clients wait for their server to join, but only so long after its start. */
+const joinWaitMs = 2_000;
+
+/** How long a close waits for its frames to be read, and then for its lease to end. */
+const cleanUpMs = 1_000;
+
+/**
+ *     joining    it may still miss messages, so new clients wait
+ *     serving
+ *     closing    it sends its last messages, and waits for its requests; new clients wait
+ *     leaving    it also stops responding, or the requests of others would prolong the close
+ *     closed     socket.io has had its turn to end the connections of the waiting clients
+ */
+type Phase = 'joining' | 'serving' | 'closing' | 'leaving' | 'closed';
+
+const responseTypes: Partial<Record<MessageType, MessageType>> = {
+  [MessageType.BROADCAST]: MessageType.BROADCAST_CLIENT_COUNT,
+  [MessageType.FETCH_SOCKETS]: MessageType.FETCH_SOCKETS_RESPONSE,
+  [MessageType.SERVER_SIDE_EMIT]: MessageType.SERVER_SIDE_EMIT_RESPONSE,
+};
+
+export class Member {
+  readonly scope: Scope;
+  readonly #server: ParserOwner;
+  readonly #reader: Reader;
+  readonly #writer: Writer;
+  readonly #receivers = new Map<string, Receiver>();
+  readonly #requests = new Map<string, { request: Request; timer: Timer }>();
+  readonly #running: Promise<void>;
+  #requestCount = 0;
+  #phase: Phase = 'joining';
+  /** Resolves when new clients need not wait any longer in this phase. */
+  #gate: Promise<void>;
+  #closing: Promise<void> | undefined;
+
+  constructor(
+    id: string,
+    server: ParserOwner,
+    opening: Promise<OpenedStore>,
+    options: CheckedOptions,
+  ) {
+    this.scope = new Scope(id, options);
+    this.#server = server;
+    this.#reader = new Reader(this.scope, {
+      onMessage: (from, message, revision) => this.#read(from, message, revision),
+      onLeft: (left) => {
+        for (const key of this.#requests.keys()) this.#update(key, (one) => one.excuse(left));
+      },
+    });
+    this.#writer = new Writer(this.scope, this.#reader);
+    this.scope.signal.addEventListener('abort', () => this.#abandon());
+    this.#running = this.#run(opening);
+    this.#gate = this.scope
+      .until(() => this.#reader.servers.has(id), joinWaitMs)
+      .then(() => {
+        if (this.#phase === 'joining') this.#phase = 'serving';
+      });
+  }
+
+  /** Including this one. */
+  get serverCount(): number {
+    const { servers } = this.#reader;
+    if (this.scope.signal.aborted) return 1;
+    return servers.size + (servers.has(this.scope.id) ? 0 : 1);
+  }
+
+  get isClosing(): boolean {
+    return this.#phase === 'closing' || this.#phase === 'leaving';
+  }
+
+  /** Calls `next` when a new client may go on. A refusal would keep it from reconnecting. */
+  admit(next: () => void): void {
+    if (this.#phase === 'joining' || this.isClosing) void this.#gate.then(() => this.admit(next));
+    else next();
+  }
+
+  /** The time that socket.io's `timeout()` has given a call, or else `timeoutMs`. */
+  timeoutOf(flags: { timeout?: number } | undefined): number {
+    const given = Number(flags?.timeout);
+    return given > 0 ? given : this.scope.options.timeoutMs;
+  }
+
+  attach(nsp: string, receiver: Receiver): void {
+    this.#receivers.set(nsp, receiver);
+  }
+
+  /** The server leaves with its last namespace. Never rejects. */
+  async detach(nsp: string, receiver: Receiver): Promise<void> {
+    if (this.#receivers.get(nsp) === receiver) this.#receivers.delete(nsp);
+    if (this.#receivers.size === 0 && this.#closing === undefined) {
+      this.#phase = 'closing';
+      this.#closing = this.#close();
+      this.#gate = this.#closing.then(nextTurn).then(() => {
+        this.#phase = 'closed';
+      });
+    }
+    await this.#closing;
+  }
+
+  /** Throws if the message cannot be encoded. Returns the error for which it was dropped, if any. */
+  send(head: Head, fields: Fields): unknown {
+    const responds = this.#phase !== 'leaving' && this.#phase !== 'closed';
+    if (head.to !== undefined && !responds) return undefined;
+    const message = joinParts(encodeMessage(this.#server, head, fields));
+    const { signal, options } = this.scope;
+    if (!signal.aborted && this.#writer.add(message)) return undefined;
+    const limit = `more than ${options.waitingBytesMax} bytes (waitingBytesMax) would wait for the store`;
+    const error = signal.aborted
+      ? signal.reason
+      : new RaftError('RAFT_OVERLOADED', limit, { details: { outcome: 'rejected' } });
+    if (!this.#hasLeft) this.scope.reportCause('drops messages for the other servers', error);
+    else if (this.#mayHaveOthers && head.type !== MessageType.FETCH_SOCKETS) {
+      this.scope.reportCause('drops messages that are sent after io.close()', error);
+    }
+    return error;
+  }
+
+  /** Sends a request. Throws if it cannot be encoded. The handler is never called within this call. */
+  ask(head: Head, fields: Fields, handler: RequestHandler): void {
+    this.#requestCount += 1;
+    const requestId = String(this.#requestCount);
+    const error = this.send({ ...head, requestId }, fields);
+    const request = new Request(handler);
+    const end = (): void => {
+      this.#remove(requestId);
+      if (error === undefined) request.timeOut();
+      // A server that has left is alone.
+      else if (this.#hasLeft) request.start([]);
+      else request.fail(error);
+    };
+    const delayMs = error === undefined ? this.timeoutOf(fields.opts?.flags) : 0;
+    const timer = systemClock.setTimer(delayMs, end);
+    this.#requests.set(requestId, { request, timer });
+  }
+
+  get #hasLeft(): boolean {
+    return this.#closing !== undefined && this.scope.signal.aborted;
+  }
+
+  get #mayHaveOthers(): boolean {
+    return this.#reader.hasOthers || this.#reader.revision === undefined;
+  }
+
+  async #run(opening: Promise<OpenedStore>): Promise<void> {
+    try {
+      const opened = await opening;
+      const [scope, reader, writer] = [this.scope, this.#reader, this.#writer];
+      const tasks = [
+        reader,
+        writer,
+        new Presence(scope, reader),
+        new Watchdog(scope, reader, writer),
+        new Orphans(scope, reader),
+        new Allowance(scope, reader, writer),
+      ];
+      await Promise.all(tasks.map((task) => task.run(opened)));
+    } catch (error) {
+      if (!this.scope.signal.aborted) this.scope.reportCause('has no store', error);
+      this.scope.stop(error);
+    }
+  }
+
+  #read(from: string, message: Buffer, revision: number): void {
+    const { id, signal } = this.scope;
+    if (signal.aborted) return;
+    let head: Head;
+    let fields: Fields;
+    try {
+      const parts = partsOf(message);
+      head = JSON.parse(parts.next().value as string);
+      const isWanted = from !== id && (head.to ? head.to === id : this.#receivers.has(head.nsp));
+      fields = isWanted ? decodeFields(this.#server, head, parts) : {};
+    } catch (error) {
+      this.scope.reportCause('has skipped a message', error, 'RAFT_VALUE_UNREADABLE');
+      return;
+    }
+    const { type, nsp, to, requestId } = head;
+    const receiver = this.#receivers.get(nsp);
+    if (to !== undefined) {
+      if (to === id) this.#update(requestId, (request) => request.respond(from, head, fields));
+    } else if (from === id) {
+      this.#update(requestId, (request) => request.start(this.#othersAt(revision)));
+    } else if (receiver) {
+      guarded(() => receiver.receive(from, head, fields));
+    } else if (requestId !== undefined) {
+      this.send(
+        { type: responseTypes[type] ?? type, nsp, to: from, requestId, isAbsent: true },
+        {},
+      );
+    }
+  }
+
+  *#othersAt(revision: number): Generator<string> {
+    for (const [id, { joinedAt }] of this.#reader.servers) {
+      if (id !== this.scope.id && joinedAt < revision) yield id;
+    }
+  }
+
+  #update(requestId: string | undefined, change: (request: Request) => void): void {
+    if (requestId === undefined) return;
+    const request = this.#requests.get(requestId)?.request;
+    if (request === undefined) return;
+    guarded(() => change(request));
+    if (request.isDone) this.#remove(requestId);
+  }
+
+  #remove(requestId: string): void {
+    this.#requests.get(requestId)?.timer[Symbol.dispose]();
+    this.#requests.delete(requestId);
+    this.scope.changed();
+  }
+
+  /** Handlers of `disconnect` have just run. Their messages and requests get their time. */
+  async #close(): Promise<void> {
+    const [scope, writer] = [this.scope, this.#writer];
+    if (await this.#flush()) {
+      await scope.until(() => this.#requests.size === 0, scope.options.timeoutMs);
+      this.#phase = 'leaving';
+      const isWorking = await this.#flush();
+      await scope.until(() => writer.written === writer.added && writer.keptBytes === 0, cleanUpMs);
+      if (isWorking && writer.written < writer.added) await this.#flush();
+    }
+    const details = { outcome: 'unknown' } as const;
+    scope.stop(new RaftError('RAFT_STOPPED', 'the server is closed', { details }));
+    await sleep(systemClock, cleanUpMs, { until: this.#running });
+  }
+
+  /** Resolves to whether the store has the messages so far. It waits as long as frames are taken. */
+  async #flush(): Promise<boolean> {
+    const writer = this.#writer;
+    const { added } = writer;
+    for (let moves = true; moves && writer.written < added; ) {
+      const { serial } = writer;
+      moves = await this.scope.until(() => writer.serial > serial, this.scope.options.timeoutMs);
+    }
+    return writer.written >= added;
+  }
+
+  #abandon(): void {
+    const { reason } = this.scope.signal;
+    const { added, written } = this.#writer;
+    this.#writer.clear();
+    if (added > written) this.scope.reportCause('drops messages that were waiting', reason);
+    for (const [requestId, { request }] of this.#requests) {
+      this.#remove(requestId);
+      guarded(() => request.fail(reason));
+    }
+  }
+}
+
+/** An error of the program's listener is uncaught, as anywhere. It does not stop the reader. */
+function guarded(run: () => void): void {
+  try {
+    run();
+  } catch (error) {
+    throwLater(error);
+  }
+}

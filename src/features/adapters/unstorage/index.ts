@@ -1,0 +1,173 @@
+/** `balsa/unstorage`: a driver for unstorage, the storage of Nitro and Nuxt. */
+import { CallLimit } from '../../../api/bounds/call-limit.js';
+import type { Store } from '../../../api/store.js';
+import {
+  anyList,
+  callback,
+  checkOption,
+  checkOptions,
+  invalidValue,
+} from '../../../base/options/options.js';
+import { calendarMs } from '../../../base/time/clock.js';
+import type { Entries } from '../entries/entries.js';
+import { inGroups } from '../namespace.js';
+import { Connection } from './connection.js';
+import { checkContent, contentOf, type Item, itemOf, type Write } from './items.js';
+import { itemTtl, type UnstorageOptions, unstorageOptions } from './options.js';
+
+export type { UnstorageOptions };
+
+/** The options of a write. The driver ignores those of other drivers. */
+export interface ItemOptions {
+  /** The TTL in seconds. 0 means no expiry, and less removes the item. Default: the driver's. */
+  readonly ttl?: number | undefined;
+}
+
+/** One write of `setItems`. */
+export interface ItemWrite {
+  /** The key, relative to the mount point. */
+  readonly key: string;
+  /** The value, as unstorage has serialized it. */
+  readonly value: string;
+  /** They override the options of the call. */
+  readonly options?: ItemOptions | undefined;
+}
+
+/** What unstorage calls. Keys are relative to the mount point. Calls reject as the store's do. */
+export interface UnstorageDriver {
+  /** `balsa`. */
+  readonly name: string;
+  /** Tells unstorage that items can expire. */
+  readonly flags: { readonly ttl: boolean };
+  /** Resolves to the store, for transactions, locks and queues. */
+  getInstance(): Promise<Store>;
+  /** Whether an item exists. */
+  hasItem(key: string): Promise<boolean>;
+  /** Reads an item as a string; bytes count as UTF-8. Resolves to `null` if it does not exist. */
+  getItem(key: string): Promise<string | null>;
+  /** Reads an item as it was set: a string, or bytes as a `Buffer`. */
+  getItemRaw(key: string): Promise<string | Uint8Array | null>;
+  /** Reads any number of items, in the order of their keys in the call. */
+  getItems(items: readonly { key: string }[]): Promise<{ key: string; value: string | null }[]>;
+  /** Resolves to the time of the last write, and to the remaining TTL in seconds if there is one. */
+  getMeta(key: string): Promise<{ mtime: Date; ttl?: number } | null>;
+  /** Lists the keys below a base, such as `user:`, that have at most `maxDepth` colons. */
+  getKeys(base?: string, options?: { maxDepth?: number | undefined }): Promise<string[]>;
+  /** Sets an item, and replaces its TTL. */
+  setItem(key: string, value: string, options?: ItemOptions): Promise<void>;
+  /** As `setItem`, for a string, an `ArrayBuffer` or a view of one. */
+  setItemRaw(key: string, value: unknown, options?: ItemOptions): Promise<void>;
+  /** Sets any number of items. It is not atomic, and rejects with the first error. */
+  setItems(items: readonly ItemWrite[], options?: ItemOptions): Promise<void>;
+  /** Removes an item. */
+  removeItem(key: string): Promise<void>;
+  /** Removes the items below a base, or all items of the namespace. */
+  clear(base?: string): Promise<void>;
+  /**
+   * Reports the writes of all processes in order, and an expiry or an eviction as `remove`. Resolves
+   * to a function that ends the watch.
+   */
+  watch(listener: (event: 'update' | 'remove', key: string) => unknown): Promise<() => void>;
+  /** Ends the watches, and closes the store if the driver has opened it. It removes no item. */
+  dispose(): Promise<void>;
+}
+
+const listOfKeys = anyList<{ key: string }>('{ key }');
+const listOfWrites = anyList<ItemWrite>('{ key, value, options }');
+
+/**
+ * Makes a driver for unstorage. It is also the default export, which Nitro loads for
+ * `driver: 'balsa/unstorage'`. Throws `RAFT_INVALID_OPTION`.
+ *
+ * @example
+ * const driver = balsaDriver({ store, namespace: 'cache', ttl: 3600, timeoutMs: 5_000 });
+ */
+export function balsaDriver(options: UnstorageOptions): UnstorageDriver {
+  const checked = checkOptions(unstorageOptions, options);
+  const connection = new Connection(checked);
+  const limit = new CallLimit(checked.timeoutMs);
+  const use = <T>(work: (items: Entries<Item>) => Promise<T>): Promise<T> =>
+    limit.run(async (call) => await work(await connection.items(call)));
+  const read = async (key: string): Promise<Item | undefined> =>
+    (await use((items) => items.read([key])))[0];
+  const writeOf = (key: string, value: unknown, ttl: unknown): Write => {
+    if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
+    return { key, value: checkContent(value), ttlMs: ttlMsOf(ttl ?? checked.ttl) };
+  };
+  const set = async (key: string, value: unknown, options?: ItemOptions): Promise<void> => {
+    const write = writeOf(key, value, options?.ttl);
+    await use((items) => writeTo(items, write));
+  };
+  // No method uses `this`, because unstorage calls them without it.
+  return {
+    name: 'balsa',
+    flags: { ttl: true },
+    getInstance: () => limit.run(async () => (await connection.open()).opened.store),
+    hasItem: async (key) => (await read(key)) !== undefined,
+    getItem: async (key) => textOf(await read(key)),
+    getItemRaw: (key) => read(key).then((item) => (item ? contentOf(item) : null)),
+    getMeta: (key) => read(key).then((item) => (item ? metaOf(item) : null)),
+    async getItems(list) {
+      const keys = checkOption(listOfKeys, 'items', list).map((item) => item?.key);
+      const found = await use((items) => items.read(keys));
+      return keys.map((key, at) => ({ key, value: textOf(found[at]) }));
+    },
+    async getKeys(base, options) {
+      const depthMax = options?.maxDepth ?? Number.POSITIVE_INFINITY;
+      const keys: string[] = [];
+      await use(async (items) => {
+        for await (const [key] of items.list(baseOf(base))) {
+          if (key.split(':').length - 1 <= depthMax) keys.push(key);
+        }
+      });
+      return keys;
+    },
+    setItem: set,
+    setItemRaw: set,
+    async setItems(list, options) {
+      const writes = checkOption(listOfWrites, 'items', list).map((item) =>
+        writeOf(item?.key, item?.value, item?.options?.ttl ?? options?.ttl),
+      );
+      await use((items) => inGroups(writes, (write) => writeTo(items, write)));
+    },
+    removeItem: (key) => use(async (items) => void (await items.remove([key]))),
+    clear: (base) => use((items) => items.clear(baseOf(base))),
+    async watch(listener) {
+      checkOption(callback, 'listener', listener);
+      return await limit.run(({ signal }) => connection.watch(listener, signal));
+    },
+    // The store goes on closing after a timeout.
+    dispose: () => limit.run((call) => call.track(connection.close())),
+  };
+}
+
+/** @alias */
+// biome-ignore lint/style/noDefaultExport: Nitro imports a driver this way.
+export default balsaDriver;
+
+/** unstorage cannot be told that a value is too large for the cache. It is as if it were evicted. */
+async function writeTo(items: Entries<Item>, write: Write): Promise<void> {
+  if (write.ttlMs < 0) await items.remove([write.key]);
+  else await items.write(write.key, itemOf(write), write.ttlMs);
+}
+
+function ttlMsOf(given: unknown): number {
+  const ttl = checkOption(itemTtl, 'ttl', given);
+  return ttl === 0 ? Number.POSITIVE_INFINITY : ttl * 1_000;
+}
+
+/** With its last colon, so that `user` leaves `users:1` alone. */
+function baseOf(base: unknown = ''): string {
+  if (typeof base !== 'string') throw invalidValue('base', base, 'a string');
+  return base === '' || base.endsWith(':') ? base : `${base}:`;
+}
+
+function textOf(item: Item | undefined): string | null {
+  return item === undefined ? null : contentOf(item).toString();
+}
+
+function metaOf({ updatedAt, expiresAt }: Item): { mtime: Date; ttl?: number } {
+  const mtime = new Date(updatedAt);
+  if (expiresAt === undefined) return { mtime };
+  return { mtime, ttl: Math.max(1, Math.ceil((expiresAt - calendarMs()) / 1_000)) };
+}

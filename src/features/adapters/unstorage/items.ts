@@ -1,0 +1,171 @@
+/**
+ * How the items of unstorage are stored.
+ *
+ *     unstorage/NAMESPACE/KEY     { text or bytes, updatedAt, expiresAt }
+ *     unstorage/NAMESPACE/#HASH   the same with `key`, for a key that the store would refuse
+ *
+ * With `bytesMax`, the same items are the values of a cache.
+ */
+import { isAnyArrayBuffer } from 'node:util/types';
+import type { Value } from '../../../api/store.js';
+import { infoOf } from '../../../api/write-limits.js';
+import { invalidValue } from '../../../base/options/options.js';
+import { calendarMs } from '../../../base/time/clock.js';
+import { valueTooLarge } from '../../../protocol/encoding/refusal.js';
+import {
+  type CacheNames,
+  cacheNameOf,
+  type PlainEntries,
+  type WatchedKeys,
+} from '../entries/entries.js';
+import {
+  expiryAfter,
+  isHashed,
+  jsonToValue,
+  type OpenedStore,
+  prefixOf,
+  readMany,
+  storableKey,
+  valueToJson,
+} from '../namespace.js';
+
+/** What a key holds. Times are in ms since 1970. */
+export interface Item {
+  readonly key?: string;
+  readonly text?: string;
+  /** In a plain key it is Base64, unless the codec is `balsa`. */
+  readonly bytes?: Uint8Array | string;
+  readonly updatedAt: number;
+  /** Reads check it, because etcd deletes a key late. */
+  readonly expiresAt?: number;
+}
+
+export interface Write {
+  readonly key: string;
+  readonly value: string | Buffer;
+  /** `Infinity` for no expiry. Below 0, the write deletes the key. */
+  readonly ttlMs: number;
+}
+
+/** The plain keys of one namespace in a store that is open. */
+export class Items implements PlainEntries<Item>, WatchedKeys {
+  readonly opened: OpenedStore;
+  readonly prefix: string;
+  readonly #namespace: string;
+
+  constructor(opened: OpenedStore, namespace: string) {
+    this.opened = opened;
+    this.prefix = prefixOf('unstorage', namespace);
+    this.#namespace = namespace;
+  }
+
+  cachesOf(): CacheNames {
+    return [cacheNameOf('unstorage', this.#namespace)];
+  }
+
+  /** `undefined` for a key that does not exist, or has expired. */
+  async read(keys: readonly string[]): Promise<(Item | undefined)[]> {
+    const storeKeys = keys.map((key) => this.prefix + storableKey(key));
+    const values = await readMany(this.opened.store, storeKeys);
+    return values
+      .map((value) => this.#decode(value))
+      .map((one) => (isAlive(one) ? one : undefined));
+  }
+
+  async write(key: string, item: Item, ttlMs: number): Promise<boolean> {
+    const { store, codec, valueBytesMax } = this.opened;
+    const content = (item.text ?? item.bytes) as string | Buffer;
+    if (content.length > valueBytesMax) {
+      throw valueTooLarge({ byteLength: Buffer.byteLength(content), valueBytesMax });
+    }
+    const name = storableKey(key);
+    const isBase64 = typeof content !== 'string' && codec !== 'balsa';
+    const stored: Item = {
+      ...(isHashed(name) && { key }),
+      ...item,
+      ...(isBase64 && { bytes: content.toString('base64') }),
+    };
+    const value = jsonToValue(stored, codec, valueBytesMax);
+    await store.set(this.prefix + name, value, expiryAfter(ttlMs));
+    return true;
+  }
+
+  async remove(keys: readonly string[]): Promise<boolean[]> {
+    const deletes = keys.map((key) => this.opened.store.delete(this.prefix + storableKey(key)));
+    return (await Promise.all(deletes)).map(({ existed }) => existed);
+  }
+
+  /** It reads in pages. */
+  async *list(base: string): AsyncGenerator<readonly [string]> {
+    const { store } = this.opened;
+    const { revision } = await store.atomic().commit();
+    const range = { prefix: this.prefix + base, revision };
+    const hasPlainKeys = storableKey(base) === base;
+    // A cluster hides a key when it expires, so there the values need not be read.
+    if (hasPlainKeys && infoOf(store)?.engine === 'balsa') {
+      for await (const key of store.keys(range)) {
+        if (!this.#isHashed(key)) yield [key.slice(this.prefix.length)];
+      }
+    } else if (hasPlainKeys) {
+      for await (const entry of store.entries(range)) {
+        if (!this.#isHashed(entry.key) && isAlive(this.#decode(entry.value)))
+          yield [entry.key.slice(this.prefix.length)];
+      }
+    }
+    for await (const { value } of store.entries({ prefix: `${this.prefix}#`, revision })) {
+      const item = this.#decode(value);
+      if (isAlive(item) && item.key?.startsWith(base)) yield [item.key];
+    }
+  }
+
+  async clear(base: string): Promise<void> {
+    const { store } = this.opened;
+    if (storableKey(base) === base) await store.delete({ prefix: this.prefix + base });
+    if (base === '') return;
+    for await (const entry of store.entries({ prefix: `${this.prefix}#` })) {
+      if (this.#decode(entry.value)?.key?.startsWith(base)) await store.delete(entry.key);
+    }
+  }
+
+  async keyIn(stored: Value): Promise<string | undefined> {
+    return this.#decode(stored)?.key;
+  }
+
+  #isHashed(storeKey: string): boolean {
+    return isHashed(storeKey.slice(this.prefix.length));
+  }
+
+  #decode(value: Value | undefined): Item | undefined {
+    return valueToJson<Item>(value, this.opened.codec);
+  }
+}
+
+/** The item that a write stores. */
+export function itemOf({ value, ttlMs }: Write): Item {
+  const expiry = expiryAfter(ttlMs);
+  const updatedAt = Math.floor(calendarMs());
+  return {
+    ...(typeof value === 'string' ? { text: value } : { bytes: value }),
+    updatedAt,
+    ...(expiry.ttlMs !== undefined && { expiresAt: updatedAt + expiry.ttlMs }),
+  };
+}
+
+/** The string or the bytes that were set. */
+export function contentOf({ text, bytes = '' }: Item): string | Buffer {
+  return text ?? (typeof bytes === 'string' ? Buffer.from(bytes, 'base64') : Buffer.from(bytes));
+}
+
+/** Copies bytes, because the caller may change them while the write waits. */
+export function checkContent(value: unknown): string | Buffer {
+  if (typeof value === 'string') return value;
+  if (isAnyArrayBuffer(value)) return Buffer.from(new Uint8Array(value));
+  if (!ArrayBuffer.isView(value)) {
+    throw invalidValue('value', value, 'a string or bytes; call setItem for other values');
+  }
+  return Buffer.from(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
+}
+
+function isAlive(item: Item | undefined): item is Item {
+  return item !== undefined && (item.expiresAt ?? Number.POSITIVE_INFINITY) > calendarMs();
+}

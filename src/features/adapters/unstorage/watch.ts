@@ -1,0 +1,121 @@
+/**
+ * Turns the changes of a store into the events of unstorage.
+ *
+ * unstorage cannot be told that a watch has failed. So this one warns, and continues.
+ */
+import type { Store, Value } from '../../../api/store.js';
+import { isRaftError } from '../../../base/errors.js';
+import { sleep, systemClock, throwLater } from '../../../base/time/clock.js';
+import type { WatchedKeys } from '../entries/entries.js';
+import { isHashed } from '../namespace.js';
+
+export type Listener = (event: 'update' | 'remove', key: string) => unknown;
+
+interface Source {
+  readonly store: Store;
+  readonly keys: WatchedKeys;
+}
+
+const retryDelayMs = 1_000;
+
+export class ItemWatch {
+  readonly #store: Store;
+  readonly #keys: WatchedKeys;
+  readonly #listener: Listener;
+  readonly #signal: AbortSignal;
+  /** The keys of unstorage by their hashes. The change that deletes one has no value. */
+  #names = new Map<string, string>();
+  /** The listener has heard of everything up to this revision. */
+  #revision = 0;
+
+  constructor({ store, keys }: Source, listener: Listener, signal: AbortSignal) {
+    this.#store = store;
+    this.#keys = keys;
+    this.#listener = listener;
+    this.#signal = signal;
+  }
+
+  /** The listener hears of each change after this has resolved, until the signal is aborted. */
+  async start(): Promise<void> {
+    await this.#scan(`${this.#keys.prefix}#`, Number.POSITIVE_INFINITY);
+    void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    let hasGap = false;
+    /** The error codes that have been reported since the watch last made progress. */
+    let warned = { revision: this.#revision, codes: new Set<string | undefined>() };
+    while (!this.#signal.aborted) {
+      try {
+        if (hasGap) await this.#scan(this.#keys.prefix, this.#revision);
+        hasGap = false;
+        return await this.#follow();
+      } catch (error) {
+        if (this.#signal.aborted || isRaftError(error, 'RAFT_STOPPED')) return;
+        const code = isRaftError(error) ? error.code : undefined;
+        hasGap ||= code === 'RAFT_COMPACTED' || code === 'RAFT_INVALID_OPTION';
+        if (warned.revision !== this.#revision)
+          warned = { revision: this.#revision, codes: new Set() };
+        if (warned.codes.has(code)) {
+          await sleep(systemClock, retryDelayMs, { signal: this.#signal });
+          continue;
+        }
+        warned.codes.add(code);
+        const effect = hasGap ? 'may have missed removals, and continues' : 'retries';
+        process.emitWarning(`the watch of unstorage ${effect}: ${Object(error).message}`, { code });
+      }
+    }
+  }
+
+  async #follow(): Promise<void> {
+    const { prefix } = this.#keys;
+    const options = { since: this.#revision, signal: this.#signal };
+    for await (const { revision, changes } of this.#store.watch({ prefix }, options)) {
+      for (const change of changes) {
+        const name = change.key.slice(prefix.length);
+        if (change.type === 'set' && isHashed(name) && !this.#names.has(name)) {
+          await this.#learn(this.#names, change, revision);
+        }
+        this.#emit(change.type === 'set' ? 'update' : 'remove', name);
+        if (change.type === 'delete') this.#names.delete(name);
+      }
+      this.#revision = revision;
+    }
+  }
+
+  /** Moves on to the present revision, and reports the keys that were set after `since`. */
+  async #scan(prefix: string, since: number): Promise<void> {
+    const store = this.#store;
+    const signal = this.#signal;
+    const { revision } = await store.atomic().commit({ signal });
+    const names = new Map<string, string>();
+    for await (const entry of store.entries({ prefix }, { revision, signal })) {
+      const name = entry.key.slice(this.#keys.prefix.length);
+      if (isHashed(name)) await this.#learn(names, entry, revision);
+      if (entry.revision > since) this.#emit('update', name, names);
+    }
+    this.#names = names;
+    this.#revision = revision;
+  }
+
+  async #learn(
+    names: Map<string, string>,
+    entry: { readonly key: string; readonly value: Value },
+    revision: number,
+  ): Promise<void> {
+    const key = await this.#keys.keyIn(entry.value, { revision, signal: this.#signal });
+    if (key !== undefined) names.set(entry.key.slice(this.#keys.prefix.length), key);
+  }
+
+  /** An error of the listener is uncaught, as that of any event listener is. */
+  #emit(event: 'update' | 'remove', name: string, names = this.#names): void {
+    const key = isHashed(name) ? names.get(name) : name;
+    // Without a key, the item has never been readable since the watch began.
+    if (key === undefined || this.#signal.aborted) return;
+    try {
+      this.#listener(event, key);
+    } catch (error) {
+      throwLater(error);
+    }
+  }
+}

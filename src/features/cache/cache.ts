@@ -1,0 +1,237 @@
+/** The handle of a cache: it checks arguments, and reads. docs/internals/cache.md has the design. */
+
+import type { BalsaStore, BalsaTransaction } from '../../api/balsa-store.js';
+import type { Call } from '../../api/bounds/bounded-call.js';
+import { type Bounds, CallLimit } from '../../api/bounds/call-limit.js';
+import type { Value } from '../../api/store.js';
+import { orNothing } from '../../base/errors.js';
+import { callback, checkOption, checkOptions, invalidValue } from '../../base/options/options.js';
+import { boundsOf, changeOf, checkOwn, checkStore, nameOption } from '../shared/arguments.js';
+import { tagPath } from './format/keys.js';
+import type { Ledger } from './format/ledger.js';
+import { type Packed, pack } from './format/payload.js';
+import { isExpired, kindOf } from './format/record.js';
+import { CacheSpace } from './format/space.js';
+import { type CacheLimits, cacheLimits } from './limits.js';
+import { Loader, type LoaderParts } from './loads/loader.js';
+import { Notes } from './notes.js';
+import {
+  type CheckedLoad,
+  cacheOptions,
+  checkKey,
+  checkLoad,
+  checkSet,
+  checkTags,
+} from './options.js';
+import { statsOf } from './overview.js';
+import { type Found, Reader } from './reader.js';
+import { Reporter } from './reporter.js';
+import { Bound } from './room/bound.js';
+import { Room } from './room/room.js';
+import { guardStore } from './room/store-share.js';
+import type * as api from './types.js';
+import { entryBytesMaxOf, fits, removal, type Step, tagSteps, valueSteps } from './writes/steps.js';
+import { Writer, type Written } from './writes/writer.js';
+
+const callNames = ['get', 'set', 'getOrLoad', 'delete', 'invalidate', 'clear', 'stats'];
+
+/** A loaded value that is too large to cache is still packed, so that each caller gets a copy. */
+const copyBytesMax = 2 ** 28;
+
+/** A handle warns about at most this many different classes. */
+const warnedClassesMax = 100;
+
+const unlimited = new CallLimit(undefined);
+
+export class StoreCache<T = Value> implements api.Cache<T> {
+  readonly name: string;
+  readonly #parts: LoaderParts;
+  readonly #space: CacheSpace;
+  readonly #limit: CallLimit;
+  readonly #loader: Loader;
+  readonly #reporter: Reporter;
+  /** Loads have a writer of their own, so an invalidation never waits for their room. */
+  readonly #writer: Writer;
+  readonly #warnedClasses = new Set<string>();
+
+  constructor(
+    store: BalsaStore,
+    name: string,
+    given: api.CacheOptions,
+    limits: CacheLimits = cacheLimits,
+  ) {
+    const traits = checkStore(store);
+    this.name = checkOption(nameOption, 'name', name);
+    const options = checkOptions(cacheOptions, given ?? {});
+    const space = new CacheSpace(store, name, traits, limits);
+    const notes = new Notes(limits.notesMax);
+    const bound = new Bound(options.bytesMax);
+    // A failing callback must not fail the call, which goes on without the store.
+    const report = async (error: unknown): Promise<void> => await options.onError?.(error);
+    const onError = (error: unknown): void => void report(error).catch(() => undefined);
+    const onLedger = (ledger: Ledger): void => this.#reporter.onLedger(ledger);
+    const room = new Room({ space, bound, hits: notes.hits, onLedger, onError });
+    const waiting = { bytes: 0 };
+    const [reader, writer] = [new Reader(space, notes), new Writer(space, room, waiting)];
+    const pack = (value: Value): Packed | undefined =>
+      this.#pack(value) ?? orNothing(() => this.#pack(value, copyBytesMax));
+    this.#parts = { space, notes, bound, room, reader, writer, options, onError, pack };
+    this.#writer = new Writer(space, room, waiting);
+    this.#space = space;
+    this.#limit = new CallLimit(options.timeoutMs);
+    this.#loader = new Loader(this.#parts);
+    this.#reporter = new Reporter(this.#parts);
+    guardStore(space);
+    space.observer?.methods(this, name, callNames);
+  }
+
+  get<V extends T = T>(key: string, options?: api.CacheCallOptions): Promise<V | undefined> {
+    try {
+      checkKey(key);
+      const value = options === undefined ? this.#parts.reader.peek(key) : undefined;
+      if (value !== undefined) return Promise.resolve(this.#count(value) as V);
+      const get = (call: Call): Promise<Value> => this.#get(key, call.bind(this.#space.store));
+      return this.#limit.run(get, boundsOf(options)) as Promise<V | undefined>;
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async set(key: string, value: T, options?: api.CacheSetOptions): Promise<boolean> {
+    const space = this.#space;
+    const { bytesMax } = this.#parts.bound;
+    const storeKey = space.keys.entry(checkKey(key));
+    const checked = checkSet(options);
+    if (value === undefined) throw invalidValue('value', value, 'a value; `delete` removes a key');
+    const packed = this.#pack(value);
+    const tags = tagSteps(space, checked.tags.map(tagPath));
+    const target = { key: storeKey, ttlMs: this.#ttlOf(checked), tags: tags.links };
+    const steps = packed && [...tags.steps, ...valueSteps(space, target, packed)];
+    const isCached = steps !== undefined && fits(space, steps, bytesMax);
+    const written = await this.#write(isCached ? steps : removalOf([storeKey]), checked);
+    this.#reporter.wake();
+    return isCached && !written.isTooLarge;
+  }
+
+  getOrLoad<V extends T | undefined = T>(
+    key: string,
+    load: (key: string) => PromiseLike<V> | V,
+    options?: api.CacheLoadOptions,
+  ): Promise<V> {
+    try {
+      checkKey(key);
+      if (typeof load !== 'function') throw invalidValue('load', load, callback.expected);
+      const checked = checkLoad(options);
+      const { signal } = checked;
+      const value = signal?.aborted ? undefined : this.#parts.reader.peek(key, checked.tags);
+      if (value !== undefined) return Promise.resolve(this.#count(value) as V);
+      return unlimited.run(() => this.#getOrLoad(key, load, checked), { signal }) as Promise<V>;
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async delete(key: string, options?: api.CacheChangeOptions): Promise<boolean> {
+    const keys = [this.#space.keys.entry(checkKey(key))];
+    const change = changeOf(options);
+    if (change.tx) this.#removeWithin(change.tx, keys, change);
+    // A read through `tx` would make the transaction conflict with the cache.
+    const read = (call: Call) => this.#space.records(keys, call.bind(this.#space.store));
+    const record = change.tx
+      ? (await this.#limit.run(read, change))[0]
+      : (await this.#write(removalOf(keys), change)).replaced;
+    return record !== undefined && kindOf(record) !== 'l' && !isExpired(record);
+  }
+
+  async invalidate(
+    tags: string | readonly string[],
+    options?: api.CacheChangeOptions,
+  ): Promise<void> {
+    const keys = checkTags(tags).map((tag) => this.#space.keys.tag(tag));
+    const change = changeOf(options);
+    if (change.tx) this.#removeWithin(change.tx, keys, change);
+    else if (keys.length > 0) await this.#write(removalOf(keys), change);
+  }
+
+  async clear(options?: api.CacheCallOptions): Promise<void> {
+    const clear = (call: Call): Promise<unknown> =>
+      call.track(this.#writer.clear(checkOf(call)).then(() => this.#parts.notes.clear()));
+    await this.#limit.run(clear, boundsOf(options));
+  }
+
+  async stats(options?: api.CacheCallOptions): Promise<api.CacheStats> {
+    const { space, notes, room } = this.#parts;
+    return await this.#limit.run(async (call) => {
+      if (notes.counts.hits + notes.counts.misses + notes.hits.size > 0)
+        await this.#reporter.report();
+      await room.swept();
+      return await statsOf(this.#parts, call.bind(space.store));
+    }, boundsOf(options));
+  }
+
+  #get(key: string, store: BalsaStore): Promise<Value | undefined> {
+    return this.#parts.reader.find(key, store).then((found) => this.#count(valueIn(found)));
+  }
+
+  #getOrLoad(key: string, load: (key: string) => Value, options: CheckedLoad): Promise<Value> {
+    return this.#loader.find(key, options.tags).then((found) => {
+      const value = this.#count(found && valueIn(found));
+      if (value !== undefined) return value;
+      const request = { key, load, ttlMs: this.#ttlOf(options), tags: options.tags };
+      return this.#loader.load(request, found).finally(() => this.#reporter.wake());
+    });
+  }
+
+  #count(value: Value | undefined): Value | undefined {
+    const { counts } = this.#parts.notes;
+    if (value === undefined) counts.misses += 1;
+    else counts.hits += 1;
+    this.#reporter.wake();
+    return value;
+  }
+
+  #ttlOf({ ttlMs = this.#parts.options.ttlMs }: Pick<CheckedLoad, 'ttlMs'>): number | undefined {
+    return ttlMs === Infinity ? undefined : ttlMs;
+  }
+
+  #write(steps: readonly Step[], bounds: Bounds): Promise<Written> {
+    return this.#limit.run((call) => call.track(this.#writer.write(steps, checkOf(call))), bounds);
+  }
+
+  #removeWithin(tx: BalsaTransaction, keys: readonly string[], { signal }: Bounds): void {
+    checkOwn(this.#space.traits, tx, 'openCache');
+    signal?.throwIfAborted();
+    for (const key of keys) tx.delete(key);
+  }
+
+  #pack(value: Value, bytesMax = entryBytesMaxOf(this.#parts.bound.bytesMax)): Packed | undefined {
+    return pack(value, { bytesMax, onClassLost: this.#warnOfLostClass });
+  }
+
+  readonly #warnOfLostClass = (className: string): void => {
+    const warned = this.#warnedClasses;
+    // The adapters, whose cache names begin like this, restore their own values.
+    if (this.name.startsWith('balsa:') || warned.has(className)) return;
+    if (warned.size === warnedClassesMax) return;
+    warned.add(className);
+    const problem =
+      className === 'Buffer'
+        ? 'returns a Buffer inside a value as a Uint8Array, which has a different JSON form. Cache the bytes as a Uint8Array or as a Base64 string'
+        : `cannot store all of an instance of ${JSON.stringify(className)}. Methods, private fields and the properties added to an error are lost. Cache plain data, or give the class a toJSON method that returns plain data`;
+    process.emitWarning(`The cache ${JSON.stringify(this.name)} ${problem}.`, {
+      code: 'BALSA_CACHE_CLASS_LOST',
+    });
+  };
+}
+
+function removalOf(keys: readonly string[]): Step[] {
+  return keys.map((key) => removal(key));
+}
+
+function checkOf({ signal }: Call): (() => void) | undefined {
+  return signal && (() => signal.throwIfAborted());
+}
+
+function valueIn(found: Found): Value | undefined {
+  return found.kind === 'hit' ? found.value : undefined;
+}

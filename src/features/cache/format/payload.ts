@@ -1,0 +1,101 @@
+/** A user's value as text or bytes, and back. This does not depend on the codec of the store. */
+import { isUint8Array } from 'node:util/types';
+import type { Value } from '../../../api/store.js';
+import { isRaftError, orNothing } from '../../../base/errors.js';
+import { bufferOf } from '../../../protocol/bytes.js';
+import { checkValueSize } from '../../../protocol/encoding/refusal.js';
+import { isWellFormed } from '../../../protocol/text.js';
+import { attached, decodeValue, valueToBytes } from '../../../protocol/value.js';
+import { applyToJson, customToJsonOf, type ToJsonOptions } from './to-json.js';
+
+/** `s`: a string. `j`: JSON. `b`: a Buffer. `u`: a Uint8Array. `v`: any value, in the codec `balsa`. */
+export type ValueKind = 's' | 'j' | 'b' | 'u' | 'v';
+
+export type Payload = string | Uint8Array;
+
+export interface Packed {
+  readonly kind: ValueKind;
+  readonly payload: Payload;
+  /** Whether unpacking is known to give a value that is equal to the original. */
+  readonly isLossless: boolean;
+}
+
+const jsonLevelsMax = 32;
+
+/**
+ * Encodes a value, after applying its `toJSON` methods. Returns `undefined` if the value is far too
+ * large, or if its `toJSON` returns `undefined`. Throws `RAFT_VALUE_NOT_CLONEABLE`.
+ */
+export function pack(value: Value, options: ToJsonOptions): Packed | undefined {
+  try {
+    const packed = packSimple(value, options.bytesMax);
+    if (packed) return packed;
+    const copy = applyToJson(value, options);
+    if (copy === undefined) return undefined;
+    const { kind, payload } = packSimple(copy, options.bytesMax) ?? {
+      kind: 'v',
+      payload: valueToBytes(copy, options.bytesMax),
+    };
+    return { kind, payload, isLossless: false };
+  } catch (error) {
+    if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) return undefined;
+    throw error;
+  }
+}
+
+/** Encodes a string, a byte array or JSON data. Returns `undefined` for any other value. */
+function packSimple(value: Value, valueBytesMax: number): Packed | undefined {
+  if (typeof value === 'string') {
+    checkValueSize({ byteLength: value.length, valueBytesMax });
+    if (isWellFormed(value)) return { kind: 's', payload: value, isLossless: true };
+  } else if (isUint8Array(value) && !customToJsonOf(value)) {
+    checkValueSize({ byteLength: value.length, valueBytesMax });
+    // Beside empty bytes, the codec would store the header in twice the room.
+    const payload = attached(value).length === 0 ? '' : Buffer.from(value);
+    return { kind: Buffer.isBuffer(value) ? 'b' : 'u', payload, isLossless: true };
+  }
+  // JSON is parsed natively, which pays for all else that a hit does.
+  const json = orNothing(() => (isJson(value, new Set(), 0) ? JSON.stringify(value) : undefined));
+  if (json === undefined) return undefined;
+  checkValueSize({ byteLength: json.length, valueBytesMax });
+  return { kind: 'j', payload: json, isLossless: true };
+}
+
+/** The payload of a text may have become bytes, as it does in chunks, and that of bytes Base64. */
+export function unpack(kind: string, payload: Payload): Value {
+  if (kind === 's' || kind === 'j') {
+    const text = typeof payload === 'string' ? payload : bufferOf(payload).toString();
+    return kind === 's' ? text : JSON.parse(text);
+  }
+  if (kind === 'u') return isPlainBytes(payload) ? payload : new Uint8Array(bytesIn(payload));
+  const bytes = bytesIn(payload);
+  return kind === 'b' ? bytes : decodeValue(bytes, 0, bytes.length);
+}
+
+/** A value that shares no memory with the packed one. */
+export function copyOf({ kind, payload }: Packed): Value {
+  return unpack(kind, typeof payload === 'string' ? payload : Buffer.from(payload));
+}
+
+/** Of a payload that was stored as bytes. */
+export function bytesIn(payload: Payload): Buffer {
+  return typeof payload === 'string' ? Buffer.from(payload, 'base64') : bufferOf(payload);
+}
+
+function isPlainBytes(payload: Payload): boolean {
+  return typeof payload !== 'string' && !Buffer.isBuffer(payload);
+}
+
+/** Whether JSON gives the same copy as `structuredClone`. */
+function isJson(value: unknown, seen: Set<object>, level: number): boolean {
+  if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
+  if (typeof value !== 'object' || level > jsonLevelsMax || seen.has(value)) return false;
+  seen.add(value);
+  const isArray = Array.isArray(value);
+  if (Object.getPrototypeOf(value) !== (isArray ? Array : Object).prototype) return false;
+  if ('toJSON' in value) return false;
+  const parts = Object.values(value);
+  if (isArray && (parts.length !== value.length || value.includes(undefined))) return false;
+  return parts.every((part) => isJson(part, seen, level + 1));
+}

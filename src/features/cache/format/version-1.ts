@@ -1,0 +1,89 @@
+/**
+ * Version 1 has the same records, but pays for them in a directory: the keys `p/`, `o/` and `x/`. A
+ * sweep counts those records as its own, and deletes the directory when it has evicted.
+ *
+ * In a rolling upgrade, each version gets half of the bound. An old process sees the other half as
+ * a page of unused room, which it evicts last.
+ */
+import type { Atomic } from '../../../api/store.js';
+import { isRaftError } from '../../../base/errors.js';
+import { nowMs } from '../../shared/ambient.js';
+import { digitsOf } from './keys.js';
+import { Ledger, ledgerBytes } from './ledger.js';
+import type { CacheSpace } from './space.js';
+
+const lastPriority = '10000000000';
+const sharedMs = 60_000;
+
+/** Whether a process of version 1 has stored a record since the last sweep. */
+export async function hasOldPages(space: CacheSpace): Promise<boolean> {
+  return (await firstOldPage(space)) !== undefined;
+}
+
+async function firstOldPage({ store, keys }: CacheSpace): Promise<string | undefined> {
+  for await (const key of store.keys({ prefix: `${keys.prefix}o/0`, limit: 1 })) return key;
+  return undefined;
+}
+
+/** Whether a recent sweep has found such pages, which were younger than the sweep before it. */
+export function isShared({ sweep }: Ledger): boolean {
+  return sweep.sharedAt > 0 && Math.abs(nowMs() - sweep.sharedAt) < sharedMs;
+}
+
+/** What the page of unused room takes itself. No sweep evicts it. */
+export function unusedPageBytes(space: CacheSpace): number {
+  return unusedPage(space, { room: 0, page: 0 }).reduce(
+    (sum, [key, text]) => sum + space.costOf(key, text),
+    0,
+  );
+}
+
+function unusedPage(
+  { keys: { prefix } }: CacheSpace,
+  { room, page }: { room: number; page: number },
+): [key: string, text: string][] {
+  const id = digitsOf(page, 9);
+  return [
+    [`${prefix}p/${id}`, digitsOf(room, 8) + lastPriority],
+    [`${prefix}o/${lastPriority}-${id}`, ''],
+  ];
+}
+
+/**
+ * Version 1 must not count bytes that are on no page: it would try to evict them for ever. This
+ * process may end at any step, so the count goes before the pages. One key of the index goes last,
+ * so that the next sweep finishes what this one has left.
+ */
+export async function replaceDirectory(space: CacheSpace): Promise<void> {
+  const { prefix } = space.keys;
+  const first = await firstOldPage(space);
+  if (first === undefined) return;
+  await space.store.delete({ prefix: `${prefix}x/` });
+  await changeLedger(space, (ledger) => ledger.withState({ bytes: 0 }));
+  await space.store.delete({ gt: first, lt: `${prefix}q` });
+  try {
+    await changeLedger(space, (ledger) => withUnusedPage(space, ledger).delete(first));
+  } catch (error) {
+    if (!isRaftError(error, 'RAFT_OVERLOADED')) throw error;
+    await changeLedger(space, (ledger) => ledger.withState({ bytes: 0 }).delete(first));
+  }
+}
+
+function withUnusedPage(space: CacheSpace, ledger: Ledger): Atomic {
+  const { bytesMax, nextPage } = ledger.state;
+  const room = Math.floor(bytesMax / 2);
+  const write = ledger.withState({ bytes: ledgerBytes(space) + room, nextPage: nextPage + 1 });
+  for (const [key, text] of unusedPage(space, { room, page: nextPage })) {
+    write.set(key, space.toValue(text));
+  }
+  return write;
+}
+
+/** Tries again after a conflict, unless the cache has been cleared. */
+async function changeLedger(space: CacheSpace, writeOf: (ledger: Ledger) => Atomic): Promise<void> {
+  for (;;) {
+    const ledger = await Ledger.read(space);
+    if (ledger.kind !== 'whole') return;
+    if ((await writeOf(ledger).commit({ reserveBytes: 0 })).succeeded) return;
+  }
+}

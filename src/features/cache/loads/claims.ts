@@ -1,0 +1,165 @@
+/** The writes of a load: its claim, and then its value or the release of the claim. */
+import { outcomeSaidBy } from '../../../api/write-outcome.js';
+import { isRaftError } from '../../../base/errors.js';
+import { newToken } from '../../shared/ambient.js';
+import { tagPath } from '../format/keys.js';
+import type { Packed } from '../format/payload.js';
+import { headerOf, linksOf, type TagLink } from '../format/record.js';
+import type { CacheSpace } from '../format/space.js';
+import { type CheckedEntry, tagsMax } from '../options.js';
+import type { Claim, Miss } from '../reader.js';
+import type { Bound } from '../room/bound.js';
+import type { Room } from '../room/room.js';
+import {
+  type Condition,
+  claimStep,
+  entryBytesMaxOf,
+  fits,
+  removal,
+  type Step,
+  tagSteps,
+  valueSteps,
+} from '../writes/steps.js';
+import type { Writer, Written } from '../writes/writer.js';
+import { ClaimLease, type LeaseUse } from './claim-lease.js';
+
+/** What a load is for. */
+export interface Wanted extends CheckedEntry {
+  readonly key: string;
+}
+
+/** A claim of this handle has a use of its lease. */
+export interface HeldClaim extends Claim {
+  readonly use?: LeaseUse;
+}
+
+/** `taken`: the key has changed since the miss. `none`: the cache has no room for a claim. */
+export type ClaimResult = HeldClaim | 'taken' | 'none';
+
+export interface ClaimParts {
+  readonly space: CacheSpace;
+  readonly bound: Bound;
+  readonly room: Room;
+  readonly writer: Writer;
+}
+
+export class Claims {
+  readonly #parts: ClaimParts;
+  readonly #lease: ClaimLease;
+  /** Of the claims that wait for their commit. */
+  #waitingBytes = 0;
+
+  constructor(parts: ClaimParts) {
+    this.#parts = parts;
+    this.#lease = new ClaimLease(parts.space);
+  }
+
+  /**
+   * Replaces the record that `miss` found with a claim. `check` throws if no caller waits for the
+   * claim any more.
+   *
+   * The claim also gets the tags of a valid record that it replaces, as far as they fit. Otherwise,
+   * callers that read one key with different tags would keep replacing each other's entries.
+   */
+  async take(
+    wanted: Wanted,
+    { stale, validTags = [] }: Miss,
+    check: () => void,
+  ): Promise<ClaimResult> {
+    const { space, bound } = this.#parts;
+    const [use, token, key] = [this.#lease.use(), newToken(), space.keys.entry(wanted.key)];
+    const ownPaths = wanted.tags.map(tagPath);
+    const allPaths = [...new Set([...ownPaths, ...validTags.map(([path]) => path)])];
+    const condition: Condition = (record) =>
+      record === undefined || (stale !== undefined && headerOf(record) === headerOf(stale));
+    try {
+      const leaseId = (await use.lease).id;
+      const claimWith = (paths: readonly string[]) => {
+        const { steps, links } = tagSteps(space, paths);
+        const target = { key, ttlMs: undefined, tags: links, condition };
+        const step = claimStep(space, target, { token, leaseId });
+        const all = [...steps, step];
+        return fits(space, all, bound.bytesMax) ? { all, step, links } : undefined;
+      };
+      const claim = claimWith(allPaths.slice(0, tagsMax)) ?? claimWith(ownPaths);
+      const written = claim && (await this.#write(claim.all, claim.step.bytes, check));
+      if (claim && written && !written.isRefused && !written.isTooLarge) {
+        return { token, tags: claim.links(), use };
+      }
+      use.end('gone');
+      return written?.isRefused ? 'taken' : 'none';
+    } catch (error) {
+      use.end(outcomeSaidBy(error) === 'rejected' ? 'gone' : 'left');
+      throw error;
+    }
+  }
+
+  /** Replaces the claim with a value, if it is still there. Without a value that fits, it releases it. */
+  async fill(wanted: Wanted, claim: HeldClaim, packed: Packed | undefined): Promise<void> {
+    const steps = packed && this.#valueSteps(wanted, claim, packed);
+    if (!steps) return await this.release(wanted, claim);
+    try {
+      await this.#parts.writer.write(steps);
+      claim.use?.end('gone');
+    } catch (error) {
+      void this.release(wanted, claim);
+      throw error;
+    }
+  }
+
+  /** It never rejects: if it fails, the claim ends with its lease. */
+  async release({ key }: Wanted, { token, use }: HeldClaim): Promise<void> {
+    const storeKey = this.#parts.space.keys.entry(key);
+    try {
+      await this.#parts.writer.write([removal(storeKey, isClaim(token))]);
+      use?.end('gone');
+    } catch {
+      use?.end('left');
+    }
+  }
+
+  async leaseAt(key: string): Promise<string | undefined> {
+    const { store, keys } = this.#parts.space;
+    return (await store.entry(keys.entry(key)))?.leaseId;
+  }
+
+  /** Only a write can tell that of the lease of another process. */
+  hasEnded(leaseId: string): Promise<boolean> {
+    const probe = this.#parts.room.offer('lease', '', { leaseId });
+    return probe.then(
+      () => false,
+      (error) => isRaftError(error, 'RAFT_LEASE_ENDED'),
+    );
+  }
+
+  /** Omits the tags that the call did not ask for, if the value would not fit with them. */
+  #valueSteps(wanted: Wanted, claim: Claim, packed: Packed): Step[] | undefined {
+    const { space, bound } = this.#parts;
+    if (packed.payload.length > entryBytesMaxOf(bound.bytesMax)) return undefined;
+    const [key, ttlMs] = [space.keys.entry(wanted.key), wanted.ttlMs];
+    const stepsWith = (tags: readonly TagLink[]): Step[] | undefined => {
+      const target = { key, ttlMs, tags: () => tags, condition: isClaim(claim.token) };
+      const steps = valueSteps(space, target, packed);
+      return fits(space, steps, bound.bytesMax) ? steps : undefined;
+    };
+    const isOwn = ([path]: TagLink): boolean => wanted.tags.some((tag) => tagPath(tag) === path);
+    return stepsWith(claim.tags) ?? stepsWith(claim.tags.filter(isOwn));
+  }
+
+  /** More claims would evict the earlier ones before their values come. */
+  async #write(steps: Step[], bytes: number, check: () => void): Promise<Written | undefined> {
+    const { room, writer } = this.#parts;
+    const bytesMax = 0.75 * room.capacity;
+    if (this.#waitingBytes > 0 && this.#waitingBytes + bytes > bytesMax) return undefined;
+    this.#waitingBytes += bytes;
+    try {
+      return await writer.write(steps, check);
+    } finally {
+      this.#waitingBytes -= bytes;
+    }
+  }
+}
+
+function isClaim(token: string): Condition {
+  return (record) => record !== undefined && linksOf(record).claim === token;
+}

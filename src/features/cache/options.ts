@@ -1,0 +1,106 @@
+/** The options and arguments of a cache. */
+import { type Bounds, callTimeout } from '../../api/bounds/call-limit.js';
+import {
+  abortSignal,
+  callback,
+  checkOption,
+  group,
+  invalidOption,
+  invalidValue,
+  listOf,
+  type Option,
+  type OptionTable,
+  optional,
+  whole,
+} from '../../base/options/options.js';
+import { callOptions } from '../shared/arguments.js';
+
+export interface CheckedCache {
+  readonly bytesMax: number;
+  readonly ttlMs: number | undefined;
+  readonly timeoutMs: number | undefined;
+  readonly storeWaitMs: number;
+  readonly loadWaitMs: number;
+  readonly onError: ((error: unknown) => void) | undefined;
+}
+
+export interface CheckedEntry {
+  readonly ttlMs: number | undefined;
+  readonly tags: readonly string[];
+}
+
+export interface CheckedSet extends CheckedEntry, Required<Bounds> {}
+
+export interface CheckedLoad extends CheckedEntry {
+  readonly signal: AbortSignal | undefined;
+}
+
+const dayMs = 86_400_000;
+export const tagsMax = 128;
+
+const finiteTtl = whole({ min: 1, max: 36_500 * dayMs });
+
+const ttlOption = optional<number>({
+  expected: `${finiteTtl.expected}, or Infinity`,
+  accept: (ms, name) => (ms === Infinity ? ms : finiteTtl.accept(ms, name)),
+});
+
+const anyTags = listOf<string>(
+  { expected: 'a string', accept: (tag) => (typeof tag === 'string' ? tag : undefined) },
+  'strings',
+);
+
+const tagsOption: Option<readonly string[]> = {
+  expected: `a list of at most ${tagsMax} strings`,
+  default: [],
+  accept: (given, name) => {
+    const tags = anyTags.accept(given, name);
+    if (tags === undefined || tags.length <= 1) return tags;
+    const distinct = [...new Set(tags)];
+    if (distinct.length <= tagsMax) return distinct;
+    throw invalidOption(name, `has ${distinct.length} strings`, `at most ${tagsMax}`);
+  },
+};
+
+export const bytesMaxOption: Option<number> = whole({ min: 1_024, max: 2 ** 40 });
+
+export const cacheOptions: OptionTable<CheckedCache> = {
+  bytesMax: bytesMaxOption,
+  ttlMs: ttlOption,
+  timeoutMs: callTimeout,
+  storeWaitMs: ({ timeoutMs = 1_000 }) => whole({ min: 1, max: dayMs, default: timeoutMs }),
+  loadWaitMs: whole({ min: 1, max: dayMs, default: 30_000 }),
+  onError: optional(callback as Option<(error: unknown) => void>),
+};
+
+export const entryOptions: OptionTable<CheckedEntry> = { ttlMs: ttlOption, tags: tagsOption };
+
+export const setOptions: OptionTable<CheckedSet> = { ...entryOptions, ...callOptions };
+
+export const loadOptions: OptionTable<CheckedLoad> = {
+  ...entryOptions,
+  signal: optional(abortSignal),
+};
+
+const anySet = group(setOptions);
+const anyLoad = group(loadOptions);
+const noOptions = checkOption(anySet, '', {});
+
+export function checkSet(options: unknown): CheckedSet {
+  return options === undefined ? noOptions : checkOption(anySet, '', options);
+}
+
+export function checkLoad(options: unknown): CheckedLoad {
+  return options === undefined ? noOptions : checkOption(anyLoad, '', options);
+}
+
+export function checkKey(key: unknown): string {
+  if (typeof key !== 'string') throw invalidValue('key', key, 'a string');
+  return key;
+}
+
+/** The argument of `invalidate`. */
+export function checkTags(tags: unknown): readonly string[] {
+  if (typeof tags === 'string') return [tags];
+  return checkOption({ ...anyTags, expected: 'a string, or a list of strings' }, 'tags', tags);
+}

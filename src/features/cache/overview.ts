@@ -1,0 +1,69 @@
+/** The caches of a store and their figures, for `stats`, the dashboard and `balsa cache`. */
+import type { BalsaStore } from '../../api/balsa-store.js';
+import { namesBelow } from '../shared/names.js';
+import { traitsOf } from '../shared/traits.js';
+import { CacheKeys, rootPrefix } from './format/keys.js';
+import { Ledger, ledgerBytes, type State } from './format/ledger.js';
+import { isExpired } from './format/record.js';
+import { CacheSpace } from './format/space.js';
+import { cacheLimits } from './limits.js';
+import type { Notes } from './notes.js';
+import { pagesOf } from './room/records.js';
+import type { CacheStats } from './types.js';
+
+/** Its `bytesMax` is that of the handle that was opened last, or 0 before the first write. */
+export interface CacheOverview extends CacheStats {
+  readonly name: string;
+}
+
+/** To read a larger cache would take too long, so its size is the upper bound of the ledger. */
+const countedBytes = 2 ** 26;
+
+export function cacheNamesFrom(store: BalsaStore, first?: string): AsyncGenerator<string> {
+  return namesBelow(store, { root: rootPrefix, pageKeys: 1, first });
+}
+
+export function spaceOf(store: BalsaStore, name: string): CacheSpace {
+  return new CacheSpace(store, name, traitsOf(store), cacheLimits);
+}
+
+export async function cacheOverviewOf(store: BalsaStore, name: string): Promise<CacheOverview> {
+  return { name, ...(await statsOf({ space: spaceOf(store, name) }, store)) };
+}
+
+/** With the parts of a handle, if there is one. `store`: the view of the call. */
+export async function statsOf(
+  {
+    space,
+    bound,
+    notes,
+  }: { space: CacheSpace; bound?: { in(state: State): number }; notes?: Notes },
+  store: BalsaStore,
+): Promise<CacheStats> {
+  const { kind, state, sweep, paidBytes } = await Ledger.read(space, store);
+  const sumOf = (name: keyof Notes['counts']): number => state[name] + (notes?.counts[name] ?? 0);
+  const [hits, misses, loads] = [sumOf('hits'), sumOf('misses'), sumOf('loads')];
+  let bytes = kind === 'none' ? 0 : ledgerBytes(space);
+  if (paidBytes > countedBytes) bytes = Math.min(bytes + paidBytes, state.bytesMax);
+  else bytes += await countBytes(space, store);
+  const entries = await store.count({ prefix: `${space.keys.prefix}e` });
+  const [bytesMax, hitRatio] = [bound?.in(state) ?? state.bytesMax, hits && hits / (hits + misses)];
+  const evictions = state.evictions + sweep.evictions;
+  return { entries, bytes, bytesMax, hits, misses, hitRatio, loads, evictions };
+}
+
+/** Reads all records of a cache and returns their size, without the ledger and expired entries. */
+export async function countBytes(space: CacheSpace, store: BalsaStore): Promise<number> {
+  let bytes = 0;
+  for await (const page of pagesOf(space, ['', '~'], store)) {
+    for (const one of page) {
+      if (one.key[space.keys.prefix.length] !== 'e' || !isExpired(one.record)) bytes += one.bytes;
+    }
+  }
+  return bytes;
+}
+
+/** Does what `clear()` of a handle does. Resolves to false if the cache has no keys. */
+export async function clearCache(store: BalsaStore, name: string): Promise<boolean> {
+  return (await store.delete({ prefix: new CacheKeys(name).prefix })).existed;
+}

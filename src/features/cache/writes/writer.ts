@@ -1,0 +1,257 @@
+/**
+ * A queue of writes. One commit is under way at a time, and the calls that come meanwhile share the
+ * next commit. Calls keep their order, except that a removal passes writes of other keys that wait
+ * for room.
+ *
+ *     idle <──> gathering ──> preparing (room, reads) <──> committing
+ *                   ^──────────────┴───────────────────────────┘
+ */
+
+import assert from 'node:assert';
+import { failureOf } from '../../../api/write-outcome.js';
+import { isRaftError } from '../../../base/errors.js';
+import { allSettled } from '../../../base/runtime/promises.js';
+import { linksOf } from '../format/record.js';
+import type { CacheSpace } from '../format/space.js';
+import { backOff, overloaded } from '../pauses.js';
+import type { Room } from '../room/room.js';
+import { Batch, type Task } from './batch.js';
+import { removal, type Step } from './steps.js';
+
+export type Written = Pick<Task, 'isRefused' | 'replaced'> & {
+  /** The cache has no room for the value. If the call had no condition, its key has been removed. */
+  readonly isTooLarge: boolean;
+};
+
+interface Call extends Task {
+  /** Empty for `clear`, which is a commit of its own. */
+  steps: readonly Step[];
+  isTooLarge: boolean;
+  /** The size of its records. */
+  readonly bytes: number;
+  /** Throws if its caller waits no longer. Then its remaining steps are left out. */
+  readonly check: (() => void) | undefined;
+  readonly resolve: (written: Written | Promise<Written>) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+const successors = {
+  idle: ['gathering'],
+  gathering: ['idle', 'preparing'],
+  preparing: ['committing', 'gathering'],
+  committing: ['gathering', 'preparing'],
+};
+
+/** What a waiting call takes beside its records. */
+const callBytes = 400;
+
+export class Writer {
+  /** How many calls it has completed. */
+  completed = 0;
+  readonly #space: CacheSpace;
+  readonly #room: Room;
+  readonly #waiting: { bytes: number };
+  readonly #calls = new Set<Call>();
+  /** The calls that need no room. */
+  readonly #removals = new Set<Call>();
+  #onRemoval: (() => void) | undefined;
+  #state: keyof typeof successors = 'idle';
+
+  /** The writers of a handle share `waiting`. */
+  constructor(space: CacheSpace, room: Room, waiting: { bytes: number }) {
+    this.#space = space;
+    this.#room = room;
+    this.#waiting = waiting;
+  }
+
+  write(steps: readonly Step[], check?: () => void): Promise<Written> {
+    return new Promise((resolve, reject) => {
+      const bytes = steps.reduce((sum, step) => sum + step.bytes, 0);
+      // Removals have a higher limit, so a burst of writes cannot block an invalidation.
+      const bytesMax = (bytes > 0 ? 1 : 2) * this.#space.limits.waitingBytesMax;
+      if (this.#waiting.bytes + callBytes + bytes > bytesMax) {
+        const advice = 'await some of them before you make more';
+        throw overloaded(`too many writes wait in this handle of a cache; ${advice}`);
+      }
+      this.#waiting.bytes += callBytes + bytes;
+      const results = { done: 0, isRefused: false, replaced: undefined, isTooLarge: false };
+      const call = { steps, bytes, check, resolve, reject, ...results };
+      this.#calls.add(call);
+      if (bytes === 0) {
+        this.#removals.add(call);
+        this.#onRemoval?.();
+      }
+      if (this.#state === 'idle') void this.#run();
+    });
+  }
+
+  clear(check?: () => void): Promise<unknown> {
+    return this.write([], check);
+  }
+
+  #enter(state: keyof typeof successors): void {
+    assert(
+      successors[this.#state].includes(state),
+      `a writer goes from ${this.#state} to ${state}`,
+    );
+    this.#state = state;
+  }
+
+  async #run(): Promise<void> {
+    for (let conflicts = 0; ; ) {
+      this.#enter('gathering');
+      // The callers that the last commit has answered may call again, and join this batch.
+      for (let turn = 0; turn < 4; turn += 1) await undefined;
+      const batch = this.#gather(this.#calls);
+      const [first] = this.#calls;
+      if (first === undefined) return this.#enter('idle');
+      this.#enter('preparing');
+      try {
+        const outcome = await (first.steps.length > 0 ? this.#commit(batch) : this.#clear(first));
+        conflicts = outcome === 'conflict' ? conflicts + 1 : 0;
+        await backOff(this.#space, conflicts);
+      } catch (error) {
+        conflicts = 0;
+        this.#fail(error, batch, this.#calls);
+      }
+    }
+  }
+
+  #gather(calls: Iterable<Call>): Batch<Call> {
+    const batch = new Batch<Call>(this.#space, this.#room.capacity);
+    for (const call of calls) {
+      try {
+        call.check?.();
+        if (call.steps.length === 0 || !batch.add(call)) break;
+      } catch (reason) {
+        this.#end(call).reject(failureOf(reason, 'rejected'));
+      }
+    }
+    return batch;
+  }
+
+  async #commit(batch: Batch<Call>): Promise<'done' | 'conflict' | 'no room'> {
+    const [room, { neededBytes, tasks }] = [this.#room, batch];
+    const [first] = tasks.keys();
+    assert(first, 'a batch takes at least one step');
+    const [entryBytes, hasRoom] = [first.isTooLarge ? 0 : first.bytes, room.has(neededBytes)];
+    const taking = room.take(neededBytes, entryBytes);
+    if (!hasRoom) await this.#removeDuring(taking, batch);
+    const epoch = await taking;
+    if (epoch === undefined) {
+      // Otherwise the capacity has fallen, so the next batch is smaller.
+      if (room.isTooLarge(entryBytes)) refuse(first);
+      return 'no room';
+    }
+    const sending = this.#send(batch, epoch);
+    if (neededBytes > 0) room.spendOn(sending);
+    return await sending;
+  }
+
+  async #send(batch: Batch<Call>, epoch: number): Promise<'done' | 'conflict'> {
+    const [room, { neededBytes, tasks }] = [this.#room, batch];
+    if ((await batch.read()) !== epoch && neededBytes > 0) {
+      room.onEpochEnded(epoch);
+      return 'conflict';
+    }
+    const write = batch.write(epoch);
+    this.#enter('committing');
+    const succeeded = write === undefined || (await write.commit()).succeeded;
+    room.refund(epoch, neededBytes - (succeeded ? batch.spentBytes : 0));
+    if (!succeeded) return 'conflict';
+    for (const [call, done] of tasks) {
+      call.done = done;
+      if (!call.isRefused && done < call.steps.length) continue;
+      this.completed += 1;
+      this.#end(call).resolve(this.#withoutLeftovers(call));
+    }
+    return 'done';
+  }
+
+  /** Commits removals while a batch waits for its room. */
+  async #removeDuring(taking: Promise<unknown>, waiting: Batch<Call>): Promise<void> {
+    let isTaken = false;
+    const onTaken = (): void => {
+      isTaken = true;
+      this.#onRemoval?.();
+    };
+    taking.then(onTaken, onTaken);
+    while (!isTaken) {
+      const batch = this.#gather(this.#passingRemovals());
+      if (batch.tasks.size === 0) {
+        await new Promise<void>((resolve) => {
+          this.#onRemoval = resolve;
+        });
+        continue;
+      }
+      await this.#commit(batch).catch((error) => this.#fail(error, batch, batch.tasks.keys()));
+      if (this.#state === 'committing') this.#enter('preparing');
+    }
+    for (const call of waiting.tasks.keys()) if (!this.#calls.has(call)) waiting.tasks.delete(call);
+  }
+
+  /** The removals that share no key with an earlier call that has to wait. */
+  *#passingRemovals(): Generator<Call> {
+    const free = new Set([...this.#removals].flatMap(({ steps }) => steps.map(({ key }) => key)));
+    for (const call of this.#calls) {
+      if (free.size === 0) return;
+      if (call.bytes === 0 && call.steps.every(({ key }) => free.has(key))) yield call;
+      else for (const { key } of call.steps) free.delete(key);
+    }
+  }
+
+  async #clear(call: Call): Promise<'done'> {
+    const { store, keys } = this.#space;
+    this.#enter('committing');
+    try {
+      await store.delete({ prefix: keys.prefix });
+      this.#end(call).resolve(call);
+    } catch (error) {
+      this.#end(call).reject(error);
+    }
+    return 'done';
+  }
+
+  /** Deletes the pin of a large value, and chunks that nothing needs. If that fails, a sweep does it. */
+  #withoutLeftovers(call: Call): Written | Promise<Written> {
+    const { store, keys } = this.#space;
+    const pin = call.steps.find(({ kind }) => kind === 'pin')?.key;
+    const old = call.replaced && linksOf(call.replaced).chunks;
+    if (!pin && !old) return call;
+    const deletes = [
+      pin && store.delete(call.isRefused ? { prefix: pin } : pin),
+      old && !call.isRefused && store.delete({ prefix: keys.chunk(old.token, '') }),
+    ];
+    return allSettled(deletes).then(() => call);
+  }
+
+  /** A full store still takes removals, and an ended lease concerns only its claims. */
+  #fail(error: unknown, { tasks }: Batch<Call>, calls: Iterable<Call>): void {
+    const waiting = [...calls];
+    const concerned = waiting.filter((call) => call.steps.some((step) => isAbout(error, step)));
+    const unsent = failureOf(error, 'rejected');
+    for (const call of concerned.length > 0 ? concerned : waiting) {
+      const isSent = this.#state === 'committing' && tasks.get(call) === call.steps.length;
+      this.#end(call).reject(isSent ? error : unsent);
+    }
+  }
+
+  #end(call: Call): Call {
+    assert(this.#calls.delete(call), 'a call ends once');
+    this.#removals.delete(call);
+    this.#waiting.bytes -= callBytes + call.bytes;
+    return call;
+  }
+}
+
+/** A value that finds no room must not leave the old one in its place. */
+function refuse(call: Call): void {
+  const { key, condition } = call.steps.at(-1) as Step;
+  Object.assign(call, { steps: [removal(key, condition)], done: 0, isTooLarge: true });
+}
+
+function isAbout(error: unknown, step: Step): boolean {
+  if (step.kind === 'remove') return false;
+  if (isRaftError(error, 'RAFT_LEASE_ENDED')) return step.expiry?.leaseId !== undefined;
+  return isRaftError(error, 'RAFT_OVERLOADED');
+}

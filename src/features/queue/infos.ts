@@ -1,0 +1,105 @@
+/** Jobs as `job` and `jobs` show them. */
+
+import { orNothing } from '../../base/errors.js';
+import { invalidValue } from '../../base/options/options.js';
+import { priorityIn, timeIn } from './keys.js';
+import type { Ledger, StoredJob } from './ledger.js';
+import type { Packed } from './records.js';
+import type { JobInfo, JobPage, JobState, PageOptions } from './types.js';
+
+/** A cursor within the blocked jobs, which are listed after the waiting ones, begins with this. */
+const blockedCursor = 'waiting/~';
+
+export async function jobInfo<T, R>(
+  ledger: Ledger,
+  id: string,
+): Promise<JobInfo<T, R> | undefined> {
+  for (;;) {
+    const job = await ledger.current(id);
+    if (job?.state !== 'active') return job && infoOf(ledger, job, job.record.progress);
+    const { value } = await ledger.read<Packed>(progressPathOf(ledger, job));
+    // The progress goes with the end of the attempt, and must not seem to be set back.
+    if (value !== undefined || (await ledger.at(ledger.pathOf(job.key)))) {
+      return infoOf(ledger, job, value);
+    }
+  }
+}
+
+export function checkCursor(state: string, after: string | undefined): void {
+  if (after === undefined || after.startsWith(`${state}/`)) return;
+  throw invalidValue('after', after, `the next of a page of ${state} jobs`);
+}
+
+export async function jobPage<T, R>(
+  ledger: Ledger,
+  state: JobState | 'completed',
+  { limit, after, reverse }: Required<Pick<PageOptions, 'limit' | 'after' | 'reverse'>>,
+): Promise<JobPage<T, R>> {
+  const cursor = after?.startsWith(blockedCursor) ? after.slice(blockedCursor.length) : after;
+  const read = (prefix: string): Promise<StoredJob[]> => {
+    const from = cursor?.startsWith(prefix) && (reverse ? { lt: cursor } : { gt: cursor });
+    return ledger.jobs({ prefix, ...from, reverse, limit: limit + 1 });
+  };
+  const isInBlocked = cursor !== after;
+  const hasBlocked = state === 'waiting' && (!reverse || isInBlocked || after === undefined);
+  // A job can move from `blocked/` to `waiting/` between the two reads. So `blocked/` is read first:
+  // such a job is then found twice, and listed once. The other order would miss it.
+  const blocked = hasBlocked ? await read('blocked/') : [];
+  const others = isInBlocked && !reverse ? [] : await read(`${state}/`);
+  const all = reverse ? [...blocked, ...others] : [...others, ...blocked];
+  const ranks = new Set<string>();
+  const found = all.filter(({ rank }) => !ranks.has(rank) && ranks.add(rank));
+  const page = found.slice(0, limit);
+  const progress =
+    state === 'active' ? await progressOf(ledger, reverse ? page.toReversed() : page) : undefined;
+  const jobs = page.map((job) => {
+    const packed = progress ? progress.get(ledger.besideOf(job, 'progress')) : job.record.progress;
+    return infoOf<T, R>(ledger, job, packed);
+  });
+  const last = found.length > limit ? page.at(-1) : undefined;
+  const next = last && (last.state === 'blocked' ? blockedCursor : '') + ledger.pathOf(last.key);
+  return { jobs, next };
+}
+
+/** By key. The progress of active jobs has their order. */
+async function progressOf(ledger: Ledger, jobs: StoredJob[]): Promise<Map<string, Packed>> {
+  const values = new Map<string, Packed>();
+  const [gte, lte] = [jobs[0], jobs.at(-1)].map((job) => job && progressPathOf(ledger, job));
+  if (lte === undefined) return values;
+  for await (const { key, value } of ledger.entries({ prefix: 'progress/', gte, lte })) {
+    values.set(key, ledger.records.fromValue<Packed>(value));
+  }
+  return values;
+}
+
+function progressPathOf(ledger: Ledger, job: StoredJob): string {
+  return ledger.pathOf(ledger.besideOf(job, 'progress'));
+}
+
+/** The state of a job as users know it. */
+export function stateOf({ state }: Pick<StoredJob, 'state'>): JobState | 'completed' {
+  return state === 'blocked' ? 'waiting' : state;
+}
+
+function infoOf<T, R>({ records }: Ledger, job: StoredJob, progress?: Packed): JobInfo<T, R> {
+  const { id, state, rank, record } = job;
+  const { attempts = 0, attemptsMax, addedAt, dueAt = addedAt, error, schedule, group } = record;
+  // A value that this Node.js cannot create must not hide the other jobs.
+  const shown = <V>(packed: Packed | undefined): V => orNothing(() => records.unpack(packed)) as V;
+  return {
+    id,
+    state: stateOf(job) as JobInfo<T, R>['state'],
+    data: shown(record.data),
+    priority: priorityIn(rank),
+    attempts,
+    attemptsMax,
+    addedAt,
+    dueAt,
+    failedAt: state === 'failed' ? timeIn(job) : undefined,
+    error,
+    schedule,
+    ...(group !== undefined && { group }),
+    ...(progress !== undefined && { progress: shown(progress) }),
+    ...(state === 'completed' && { completedAt: timeIn(job), result: shown<R>(record.result) }),
+  };
+}

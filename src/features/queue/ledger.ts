@@ -1,0 +1,226 @@
+/** Reads the keys of one queue. `writer.ts` writes them. */
+
+import type { BalsaStore } from '../../api/balsa-store.js';
+import type { Call } from '../../api/bounds/bounded-call.js';
+import type { StoreEntry } from '../../api/store.js';
+import type { StoreTraits } from '../shared/traits.js';
+import { Counters } from './counters.js';
+import {
+  generatedId,
+  nextPath,
+  type Place,
+  pathsOf,
+  placeOf,
+  prefixOf,
+  workerPath,
+} from './keys.js';
+import { type QueueLimits, queueLimits } from './limits.js';
+import { type JobRecord, Records } from './records.js';
+import { keepsId } from './succession.js';
+import type { JobCounts } from './types.js';
+
+/** A key as it was read, for the check of a commit. The revision of an absent key is 0. */
+export interface Check {
+  readonly key: string;
+  readonly revision: number;
+}
+
+/** A job as it was read. A change of it commits only if its key still has this revision. */
+export interface StoredJob extends Place, Check {
+  readonly id: string;
+  readonly record: JobRecord;
+}
+
+/** Keys below the prefix of the queue. */
+export interface PathRange {
+  readonly prefix: string;
+  readonly gt?: string | undefined;
+  readonly gte?: string | undefined;
+  readonly lt?: string;
+  readonly lte?: string;
+  readonly limit?: number;
+  readonly reverse?: boolean;
+}
+
+export interface WorkerRecord {
+  readonly pid: number;
+  readonly startedAt: number;
+  /** Of the keys that it understands. A worker of 0.4.0 has none. */
+  readonly version?: number;
+  /** Since version 3. */
+  readonly concurrency?: number;
+}
+
+type Origin = Partial<Pick<Ledger, 'limits' | 'records' | 'counters' | 'unbound'>> & {
+  /** All reads see the store as it was then. */
+  readonly revision?: number;
+};
+
+export class Ledger {
+  readonly name: string;
+  readonly store: BalsaStore;
+  readonly traits: StoreTraits;
+  readonly limits: QueueLimits;
+  readonly records: Records;
+  readonly prefix: string;
+  readonly counters: Counters;
+  /** The view that belongs to no call. */
+  readonly unbound: Ledger;
+  /** The last arguments of each read. */
+  readonly #past: [] | [{ readonly revision: number }];
+
+  /** With a ledger as its `origin`, it is another view of that one. */
+  constructor(store: BalsaStore, name: string, traits: StoreTraits, origin?: Origin) {
+    this.name = name;
+    this.store = store;
+    this.traits = traits;
+    this.limits = origin?.limits ?? queueLimits;
+    this.records = origin?.records ?? new Records(traits);
+    this.prefix = prefixOf(name);
+    this.counters = origin?.counters ?? new Counters(this);
+    this.unbound = origin?.unbound ?? this;
+    this.#past = origin?.revision === undefined ? [] : [{ revision: origin.revision }];
+  }
+
+  /** The same queue, as one call must use it. */
+  boundTo(call: Call): Ledger {
+    return call.signal ? new Ledger(call.bind(this.store), this.name, this.traits, this) : this;
+  }
+
+  /** The same queue, as it was at a revision. */
+  asOf(revision: number): Ledger {
+    const { store, name, traits, limits, records, counters } = this;
+    return new Ledger(store, name, traits, { limits, records, counters, revision });
+  }
+
+  pathOf(key: string): string {
+    return key.slice(this.prefix.length);
+  }
+
+  /** The key of that name beside an active job. */
+  besideOf({ key }: StoredJob, name: 'progress' | 'alone' | 'cancelled'): string {
+    return this.prefix + name + key.slice(this.prefix.length + 'active'.length);
+  }
+
+  jobOf({ key, revision, value }: Pick<StoreEntry, 'key' | 'revision' | 'value'>): StoredJob {
+    const { state, rank, section } = placeOf(this.pathOf(key));
+    const record = this.records.fromValue<JobRecord>(value);
+    const id = record.id ?? generatedId(rank, record.dueAt);
+    return { state, rank, section, key, revision, id, record };
+  }
+
+  entries(range: PathRange): AsyncIterable<StoreEntry> {
+    return this.store.entries(this.#inQueue(range), ...this.#past);
+  }
+
+  async jobs(range: PathRange): Promise<StoredJob[]> {
+    const jobs: StoredJob[] = [];
+    for await (const entry of this.entries(range)) jobs.push(this.jobOf(entry));
+    return jobs;
+  }
+
+  async paths(range: PathRange): Promise<string[]> {
+    const paths: string[] = [];
+    for await (const key of this.store.keys(this.#inQueue(range), ...this.#past)) {
+      paths.push(this.pathOf(key));
+    }
+    return paths;
+  }
+
+  /** One key, with its revision. */
+  async read<T>(path: string): Promise<Check & { readonly value: T | undefined }> {
+    const key = this.prefix + path;
+    const entry = await this.store.entry(key, ...this.#past);
+    const value = entry && this.records.fromValue<T>(entry.value);
+    return { key, revision: entry?.revision ?? 0, value };
+  }
+
+  async at(path: string): Promise<StoredJob | undefined> {
+    const entry = await this.store.entry(this.prefix + path, ...this.#past);
+    return entry && this.jobOf(entry);
+  }
+
+  /**
+   * Looks in the order in which a job moves, so it misses none. A job gets to `waiting/` again only
+   * with a write of its `id/` key. It does not look for a successor.
+   */
+  async find(id: string): Promise<StoredJob | undefined> {
+    const job = await this.#findGenerated(id);
+    if (job) return job;
+    for (let seen = 0; ; ) {
+      const { revision, value } = await this.read<string>(`id/${id}`);
+      if (value === undefined || revision === seen) return undefined;
+      seen = revision;
+      const job = await this.#follow(value);
+      if (job) return job;
+    }
+  }
+
+  /** The job that an id stands for. Once a job has ended, that is its successor. */
+  async current(id: string): Promise<StoredJob | undefined> {
+    const keys = [`${this.prefix}id/${id}`, this.prefix + nextPath + id];
+    for (let seen: string | undefined; ; ) {
+      const values = await this.store.getMany(keys, ...this.#past);
+      const [path, next] = values.map((one) => one && this.records.fromValue<string>(one));
+      if (`${path} ${next}` === seen) return path ? await this.find(id) : undefined;
+      seen = `${path} ${next}`;
+      const job = await (path ? this.#follow(path as string) : this.#findGenerated(id));
+      if (job && (!next || job.state === 'active')) return job;
+      const successor = next ? await this.at(next as string) : undefined;
+      if (successor) return keepsId(job, successor) ? job : successor;
+    }
+  }
+
+  /** The living workers, sorted by name. */
+  async workers(): Promise<(WorkerRecord & { readonly name: string })[]> {
+    const workers = [];
+    for await (const { key, value } of this.entries({ prefix: workerPath })) {
+      const name = this.pathOf(key).slice(workerPath.length);
+      workers.push({ ...this.records.fromValue<WorkerRecord>(value), name });
+    }
+    return workers;
+  }
+
+  async counts(): Promise<JobCounts & { completedTotal: number; failedTotal: number }> {
+    const [{ waiting, blocked, delayed, failed, ...totals }, claimed] = await Promise.all([
+      this.counters.totals(this),
+      this.activeCount(),
+    ]);
+    // The two reads may see different revisions. The sum of the counts is that of the first.
+    const active = Math.min(claimed, waiting);
+    return { waiting: waiting - active + blocked, delayed, active, failed, ...totals };
+  }
+
+  activeCount(): Promise<number> {
+    return this.store.count({ prefix: `${this.prefix}active/` });
+  }
+
+  async #findGenerated(id: string): Promise<StoredJob | undefined> {
+    for (const path of pathsOf(id)) {
+      const job = await this.#follow(path);
+      if (job?.id === id) return job;
+    }
+    return undefined;
+  }
+
+  /** The job at a path, or where a claim has moved it from there. */
+  async #follow(path: string): Promise<StoredJob | undefined> {
+    const job = await this.at(path);
+    const { state, rank } = placeOf(path);
+    if (job || state !== 'waiting') return job;
+    const active = await this.paths({ prefix: 'active/' });
+    const claimed = active.find((one) => one.endsWith(`/${rank}`));
+    return claimed === undefined ? undefined : await this.at(claimed);
+  }
+
+  #inQueue({ prefix, gt, gte, lt, lte, limit, reverse }: PathRange) {
+    const key = (path: string | undefined): string | undefined => path && this.prefix + path;
+    return {
+      prefix: this.prefix + prefix,
+      ...(gte ? { gte: key(gte) } : { gt: key(gt) }),
+      ...(lte ? { lte: key(lte) } : { lt: key(lt) }),
+      ...(limit && { limit }),
+      ...(reverse && { reverse }),
+    };
+  }
+}

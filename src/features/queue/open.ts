@@ -1,0 +1,29 @@
+/** Checks the arguments of `openQueue`, and makes the handle. */
+import type { BalsaStore } from '../../api/balsa-store.js';
+import { checkOption, checkOptions } from '../../base/options/options.js';
+import { checkStore, nameOption } from '../shared/arguments.js';
+import type { BalsaQueue } from './balsa-queue.js';
+import { Ledger } from './ledger.js';
+import type { QueueLimits } from './limits.js';
+import { observer } from './observed.js';
+import { queueOptions } from './options.js';
+import { StoreQueue } from './queue.js';
+import type { QueueOptions } from './types.js';
+
+/** All methods but `work`, which returns at once. */
+const callNames = Object.getOwnPropertyNames(StoreQueue.prototype).filter(
+  (name) => name !== 'constructor' && name !== 'work',
+);
+
+export function queueOf<T, R = unknown>(
+  store: BalsaStore,
+  name: string,
+  options: QueueOptions,
+  limits: QueueLimits,
+): BalsaQueue<T, R> {
+  const traits = checkStore(store);
+  const ledger = new Ledger(store, checkOption(nameOption, 'name', name), traits, { limits });
+  const queue = new StoreQueue<T, R>(ledger, checkOptions(queueOptions, options));
+  observer()?.methods(queue, ledger.name, callNames);
+  return queue;
+}

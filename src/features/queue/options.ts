@@ -1,0 +1,163 @@
+/** The options and arguments of a queue. */
+import type { BalsaTransaction } from '../../api/balsa-store.js';
+import { type Bounds, callTimeout } from '../../api/bounds/call-limit.js';
+import type { Value } from '../../api/store.js';
+import {
+  abortSignal,
+  checkOption,
+  decimal,
+  flag,
+  group,
+  invalidOption,
+  type Option,
+  type OptionTable,
+  oneOf,
+  optional,
+  text,
+  whole,
+} from '../../base/options/options.js';
+import {
+  type CheckedChange,
+  callOptions,
+  changeOptions,
+  shortText,
+  transaction,
+} from '../shared/arguments.js';
+import type { WorkLimits } from './balsa-queue.js';
+import { priorityMax } from './keys.js';
+import type { JobState, QueueOptions } from './types.js';
+
+export interface CheckedJob {
+  readonly priority: number;
+  readonly attemptsMax: number;
+  readonly backoffMs: number;
+  readonly timeoutMs: number | undefined;
+  readonly keepMs: number | undefined;
+  readonly group: string | undefined;
+}
+
+export interface CheckedAddCall {
+  readonly callTimeoutMs: number | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface CheckedAddMany extends CheckedJob, CheckedAddCall {
+  readonly tx: BalsaTransaction | undefined;
+  readonly delayMs: number;
+}
+
+export interface CheckedAdd extends CheckedAddMany {
+  readonly id: string | undefined;
+  readonly replace: boolean;
+}
+
+export interface CheckedSchedule extends CheckedJob, CheckedAddCall {
+  readonly timeZone: string;
+  readonly data: Value;
+  readonly overlap: 'allow' | 'skip';
+}
+
+export interface CheckedWork {
+  readonly concurrency: number;
+  readonly leaseTtlMs: number | undefined;
+}
+
+const dayMs = 86_400_000;
+const centuryMs = 36_500 * dayMs;
+
+export const idOption: Option<string> = shortText(256);
+const states = ['waiting', 'delayed', 'active', 'failed'] as const;
+export const anyStateOption: Option<JobState | 'completed'> = oneOf([...states, 'completed']);
+const delayOption: Option<number> = whole({ min: 0, max: centuryMs });
+/** A handler computes this time, and a refusal would cost its job an attempt. */
+export const snoozeOption: Option<number> = decimal({ min: 0, max: centuryMs });
+
+export const timeZoneOption: Option<string> = {
+  ...text('an IANA time zone, such as Europe/Berlin'),
+  default: 'UTC',
+};
+
+export const queueOptions: OptionTable<Required<QueueOptions>> = {
+  failedMax: whole({ min: 0, default: 10_000 }),
+  failedBytesMax: optional(whole({ min: 0 })),
+  failedKeepMs: optional(delayOption),
+  callTimeoutMs: callTimeout,
+};
+
+export const limitOptions: OptionTable<Required<WorkLimits>> = {
+  activeMax: optional(whole({ min: 1 })),
+  startsMax: optional(whole({ min: 1 })),
+  windowMs: optional(whole({ min: 1, max: 365 * dayMs })),
+};
+
+const anyLimits = group(limitOptions);
+
+/** Only those that are set. */
+export function limitsOf(limits: unknown): WorkLimits {
+  const { activeMax, startsMax, windowMs } = checkOption(anyLimits, 'limits', limits);
+  if ((startsMax === undefined) !== (windowMs === undefined)) {
+    const name = startsMax === undefined ? 'limits.startsMax' : 'limits.windowMs';
+    throw invalidOption(name, 'is missing', 'startsMax and windowMs together');
+  }
+  return { ...(activeMax && { activeMax }), ...(startsMax && { startsMax, windowMs }) };
+}
+
+export const addCallOptions: OptionTable<CheckedAddCall> = {
+  callTimeoutMs: callTimeout,
+  signal: optional(abortSignal),
+};
+
+export const jobOptions: OptionTable<CheckedJob> = {
+  priority: whole({ min: -priorityMax, max: priorityMax, default: 0 }),
+  attemptsMax: whole({ min: 1, default: 3 }),
+  backoffMs: whole({ min: 0, max: 365 * dayMs, default: 1_000 }),
+  // One timer of Node.js lasts for 24.8 days at most.
+  timeoutMs: optional(whole({ min: 1, max: 24 * dayMs })),
+  keepMs: optional(delayOption),
+  group: optional(idOption),
+};
+
+export const addManyOptions: OptionTable<CheckedAddMany> = {
+  tx: optional(transaction),
+  delayMs: { ...delayOption, default: 0 },
+  ...jobOptions,
+  ...addCallOptions,
+};
+
+export const addOptions: OptionTable<CheckedAdd> = {
+  id: optional(idOption),
+  replace: flag(false),
+  ...addManyOptions,
+};
+
+export const scheduleOptions: OptionTable<CheckedSchedule> = {
+  timeZone: timeZoneOption,
+  data: optional({ expected: 'a value', accept: (data) => data }),
+  overlap: { ...oneOf(['allow', 'skip']), default: 'allow' },
+  ...jobOptions,
+  ...addCallOptions,
+};
+
+export const workOptions: OptionTable<CheckedWork> = {
+  concurrency: whole({ min: 1, max: 10_000, default: 1 }),
+  leaseTtlMs: {
+    ...optional(whole({ min: 100, max: dayMs })),
+    defaultInWords: '1,000, or 10,000 on etcd',
+  },
+};
+
+export const pageOptions: OptionTable<
+  { limit: number; after: string | undefined; reverse: boolean } & Required<Bounds>
+> = {
+  limit: whole({ min: 1, max: 1_000, default: 100 }),
+  after: optional(text('the `next` of a page')),
+  reverse: flag(false),
+  ...callOptions,
+};
+
+export const removeOptions: OptionTable<
+  { state: JobState | 'completed' | undefined } & CheckedChange
+> = {
+  state: optional(anyStateOption),
+  ...changeOptions,
+};

@@ -1,0 +1,69 @@
+/** What the dashboard and `balsa queue` show of a queue, beside its jobs. */
+import type { BalsaStore } from '../../api/balsa-store.js';
+import { traitsOf } from '../shared/traits.js';
+import type { BalsaQueueMetrics, WorkLimits } from './balsa-queue.js';
+import { schedulePath } from './keys.js';
+import { Ledger } from './ledger.js';
+import { metricsOf } from './metrics.js';
+import { readRules } from './rules.js';
+import { scheduleInfoOf, scheduleOf } from './schedules.js';
+import type { ScheduleInfo } from './types.js';
+
+export interface QueueOverview extends BalsaQueueMetrics {
+  readonly name: string;
+  /** How many completed jobs are kept. */
+  readonly kept: number;
+  /** How many workers are alive. */
+  readonly workers: number;
+  readonly isPaused: boolean;
+  readonly limits: WorkLimits;
+}
+
+export interface WorkerOverview {
+  readonly pid: number;
+  readonly startedAt: number;
+  /** How many jobs it runs. */
+  readonly active: number;
+}
+
+export interface ScheduleOverview extends ScheduleInfo {
+  /** The last due time that has added a job. Absent if none has. */
+  readonly lastAt: number | undefined;
+}
+
+export async function queueOverviewOf(store: BalsaStore, name: string): Promise<QueueOverview> {
+  const ledger = new Ledger(store, name, traitsOf(store));
+  const [metrics, kept, workers, { isPaused = false, ...limits }] = await Promise.all([
+    metricsOf(ledger),
+    store.count({ prefix: `${ledger.prefix}completed/` }),
+    ledger.workers(),
+    readRules(ledger),
+  ]);
+  return { name, ...metrics, kept, workers: workers.length, isPaused, limits };
+}
+
+/** The living workers, the oldest first. */
+export async function workersOf(store: BalsaStore, name: string): Promise<WorkerOverview[]> {
+  const ledger = new Ledger(store, name, traitsOf(store));
+  const workers = (await ledger.workers()).map(async ({ name: worker, pid, startedAt }) => {
+    const active = await store.count({ prefix: `${ledger.prefix}active/${worker}/` });
+    return { pid, startedAt, active };
+  });
+  return (await Promise.all(workers)).sort((a, b) => a.startedAt - b.startedAt);
+}
+
+/** The schedules by name, from `first` on. */
+export async function schedulesOf(
+  store: BalsaStore,
+  name: string,
+  { first = '', limit }: { readonly first?: string; readonly limit?: number } = {},
+): Promise<ScheduleOverview[]> {
+  const ledger = new Ledger(store, name, traitsOf(store));
+  const range = { prefix: schedulePath, gte: schedulePath + first, ...(limit && { limit }) };
+  const schedules: ScheduleOverview[] = [];
+  for await (const entry of ledger.entries(range)) {
+    const schedule = scheduleOf(ledger, entry);
+    schedules.push({ ...scheduleInfoOf(schedule), lastAt: schedule.record.lastAt || undefined });
+  }
+  return schedules;
+}

@@ -1,0 +1,277 @@
+/** The methods of a queue. They check their arguments, and leave the rest to the other files. */
+
+import { type Bounds, CallLimit } from '../../api/bounds/call-limit.js';
+import type { Value } from '../../api/store.js';
+import { isRaftError, RaftError } from '../../base/errors.js';
+import {
+  anyList,
+  callback,
+  checkOption,
+  group,
+  invalidOption,
+  invalidValue,
+} from '../../base/options/options.js';
+import { nowMs } from '../shared/ambient.js';
+import { boundsOf, type CheckedChange, changeOf, nameOption } from '../shared/arguments.js';
+import { Adder, type NewJob } from './adder.js';
+import type {
+  BalsaJobHandler,
+  BalsaQueue,
+  BalsaQueueMetrics,
+  BalsaRemoveOptions,
+  BalsaWorker,
+  WorkLimits,
+} from './balsa-queue.js';
+import { retried } from './changes.js';
+import { type Decide, edit, editWithin, removalsOf } from './edits.js';
+import { checkCursor, jobInfo, jobPage, stateOf } from './infos.js';
+import { isPending, workerPath } from './keys.js';
+import type { Ledger, StoredJob, WorkerRecord } from './ledger.js';
+import { metricsOf } from './metrics.js';
+import * as tables from './options.js';
+import { Replacer } from './replacer.js';
+import { endOf, resultOf } from './results.js';
+import { changeRules, ignoredBy, isCurrent, isOld, readRules, refuseOldWorkers } from './rules.js';
+import { declare, readSchedules, scheduleInfoOf, undeclare } from './schedules.js';
+import { keepsId } from './succession.js';
+import type * as api from './types.js';
+import type { FailedBounds } from './upkeep/trimming.js';
+import { QueueWorker } from './worker/worker.js';
+
+const known = {
+  add: group(tables.addOptions, {}),
+  addMany: group(tables.addManyOptions, {}),
+  work: group(tables.workOptions, {}),
+  schedule: group(tables.scheduleOptions, {}),
+  remove: group(tables.removeOptions, {}),
+  page: group(tables.pageOptions, {}),
+};
+
+/** A wait for a result takes as long as the job, so the queue's timeout is not for it. */
+const noLimit = new CallLimit(undefined);
+
+export class StoreQueue<T, R> implements BalsaQueue<T, R> {
+  readonly name: string;
+  readonly #ledger: Ledger;
+  readonly #adder: Adder;
+  readonly #replacer: Replacer;
+  readonly #failed: FailedBounds;
+  readonly #limit: CallLimit;
+
+  constructor(ledger: Ledger, { callTimeoutMs, ...failed }: Required<api.QueueOptions>) {
+    this.name = ledger.name;
+    this.#ledger = ledger;
+    this.#adder = new Adder(ledger);
+    this.#replacer = new Replacer(ledger, this.#adder);
+    this.#failed = failed;
+    this.#limit = new CallLimit(callTimeoutMs);
+  }
+
+  async add(data: T, options?: api.AddOptions, extra?: unknown): Promise<api.AddResult> {
+    // In other queues a name comes first. Its options must not be ignored.
+    if (extra !== undefined) throw invalidValue('the third argument', extra, 'add(data, options)');
+    const call = checkOption(known.add, '', options);
+    const { id, replace, tx } = call;
+    if (!replace) return this.#add(this.#newJobs([data], call, id), call).then(first);
+    if (id === undefined)
+      throw invalidOption('id', 'is missing beside replace', 'the id to replace');
+    const job = this.#newJobs([data], call, id)[0] as NewJob;
+    await this.#limit.run((one) => this.#replacer.replace(id, job, tx, one), boundsOfAdd(call));
+    return { id, added: true };
+  }
+
+  async addMany(list: Iterable<T>, options?: api.AddManyOptions): Promise<string[]> {
+    const all = checkOption(anyList<T>('the data of each job'), 'list', list);
+    const call = checkOption(known.addMany, '', options);
+    return (await this.#add(this.#newJobs(all, call), call)).map(({ id }) => id);
+  }
+
+  work(
+    handler: BalsaJobHandler<T, R> | api.JobHandler<T>,
+    options?: api.WorkOptions,
+  ): BalsaWorker<T> {
+    checkOption(callback, 'handler', handler);
+    const { concurrency, leaseTtlMs } = checkOption(known.work, '', options);
+    return new QueueWorker<T>({
+      ledger: this.#ledger,
+      adder: this.#adder,
+      handler: handler as BalsaJobHandler<Value>,
+      concurrency,
+      // Only etcd needs renewals. Elsewhere the time passes only for a worker that is dead or cut off.
+      leaseTtlMs: leaseTtlMs ?? (this.#ledger.traits.isEtcd ? 10_000 : 1_000),
+      failed: this.#failed,
+      callTimeoutMs: this.#limit.timeoutMs,
+    });
+  }
+
+  async schedule(name: string, cron: string, options?: api.ScheduleOptions<T>): Promise<void> {
+    checkOption(nameOption, 'name', name);
+    const call = checkOption(known.schedule, '', options);
+    await this.#run(boundsOfAdd(call), (ledger) => declare(ledger, { name, cron }, call));
+  }
+
+  async unschedule(name: string, options?: api.QueueCallOptions): Promise<boolean> {
+    checkOption(nameOption, 'name', name);
+    return await this.#run(boundsOf(options), (ledger) => undeclare(ledger, name));
+  }
+
+  async schedules(options?: api.QueueCallOptions): Promise<api.ScheduleInfo[]> {
+    return (await this.#run(boundsOf(options), readSchedules)).map(scheduleInfoOf);
+  }
+
+  async counts(options?: api.QueueCallOptions): Promise<api.JobCounts> {
+    const counts = await this.#run(boundsOf(options), (ledger) => ledger.counts());
+    const { waiting, delayed, active, failed } = counts;
+    return { waiting, delayed, active, failed };
+  }
+
+  async metrics(options?: api.QueueCallOptions): Promise<BalsaQueueMetrics> {
+    return await this.#run(boundsOf(options), metricsOf);
+  }
+
+  async job(id: string, options?: api.QueueCallOptions): Promise<api.JobInfo<T, R> | undefined> {
+    checkOption(tables.idOption, 'id', id);
+    return await this.#run(boundsOf(options), (ledger) => jobInfo<T, R>(ledger, id));
+  }
+
+  async jobs(
+    state: api.JobState | 'completed',
+    options?: api.PageOptions,
+  ): Promise<api.JobPage<T, R>> {
+    checkOption(tables.anyStateOption, 'state', state);
+    const { limit, after, reverse, ...bounds } = checkOption(known.page, '', options);
+    checkCursor(state, after);
+    const page = { limit, after, reverse };
+    return await this.#run(bounds, (ledger) => jobPage<T, R>(ledger, state, page));
+  }
+
+  async result(id: string, options?: api.QueueCallOptions): Promise<R> {
+    checkOption(tables.idOption, 'id', id);
+    const watches = this.#ledger;
+    const job = await noLimit.run(
+      (call) => endOf({ ledger: watches.boundTo(call), watches }, id, call.signal),
+      boundsOf(options),
+    );
+    // Within the call, the job's own timeout would be taken for that of the call.
+    return resultOf<R>(watches, job);
+  }
+
+  async retry(id: string, options?: api.JobChangeOptions): Promise<boolean> {
+    return await this.#edit(id, changeOf(options), () => ({ job, successor }) => {
+      const change = job && keepsId(job, successor) ? retried(job) : undefined;
+      return change && { changes: [change] };
+    });
+  }
+
+  async remove(id: string, options?: BalsaRemoveOptions): Promise<boolean> {
+    const { state, ...call } = checkOption(known.remove, '', options);
+    return await this.#edit(id, call, (ledger) => async ({ job, successor }) => {
+      const shown = keepsId(job, successor) ? job : successor;
+      if (shown === undefined || (state ?? stateOf(shown)) !== stateOf(shown)) return undefined;
+      return (await workerOf(ledger, job)) ? undefined : { changes: removalsOf(successor, job) };
+    });
+  }
+
+  async cancel(id: string, options?: api.JobChangeOptions): Promise<boolean> {
+    return await this.#edit(id, changeOf(options), (ledger) => async ({ job, successor }) => {
+      if (!successor && !isPending(job)) return undefined;
+      const worker = await workerOf(ledger, job);
+      if (worker && isOld(worker)) throw ignoredBy(ledger, worker, 'cancel');
+      const isCancelled = worker !== undefined;
+      const isOfGroup = isCancelled && job?.record.group !== undefined;
+      const hasGrace = isOfGroup && (await ledger.workers()).every(isCurrent);
+      return {
+        changes: removalsOf(successor, job).map((one) => ({ ...one, isCancelled, hasGrace })),
+      };
+    });
+  }
+
+  async pause(options?: api.QueueCallOptions): Promise<void> {
+    await this.#run(boundsOf(options), async (ledger) => {
+      await refuseOldWorkers(ledger, 'pause');
+      await changeRules(ledger, (rules) => ({ ...rules, isPaused: true }));
+    });
+  }
+
+  async resume(options?: api.QueueCallOptions): Promise<void> {
+    await this.#run(boundsOf(options), (ledger) =>
+      changeRules(ledger, ({ isPaused: _, ...limits }) => limits),
+    );
+  }
+
+  async isPaused(options?: api.QueueCallOptions): Promise<boolean> {
+    return (await this.#run(boundsOf(options), readRules)).isPaused === true;
+  }
+
+  async setLimits(limits: WorkLimits, options?: api.QueueCallOptions): Promise<void> {
+    const checked = tables.limitsOf(limits);
+    await this.#run(boundsOf(options), async (ledger) => {
+      if (Object.keys(checked).length > 0) await refuseOldWorkers(ledger, 'setLimits');
+      await changeRules(ledger, ({ isPaused }) => ({ ...checked, ...(isPaused && { isPaused }) }));
+    });
+  }
+
+  async limits(options?: api.QueueCallOptions): Promise<WorkLimits> {
+    const { isPaused: _, ...limits } = await this.#run(boundsOf(options), readRules);
+    return limits;
+  }
+
+  async clear(options?: api.QueueCallOptions): Promise<void> {
+    await this.#run(boundsOf(options), ({ store, prefix }) => store.delete({ prefix }));
+  }
+
+  #run<V>(bounds: Bounds, work: (ledger: Ledger) => Promise<V>): Promise<V> {
+    return this.#limit.run((call) => work(this.#ledger.boundTo(call)), bounds);
+  }
+
+  #add(jobs: readonly NewJob[], options: tables.CheckedAddMany): Promise<api.AddResult[]> {
+    return this.#limit.run((call) => this.#adder.add(jobs, options.tx, call), boundsOfAdd(options));
+  }
+
+  #newJobs(list: readonly T[], call: tables.CheckedAddMany, id?: string): NewJob[] {
+    const { priority, delayMs } = call;
+    const [addedAt, isDelayed] = [nowMs(), delayMs > 0];
+    const fields = {
+      addedAt,
+      ...(id !== undefined && { id }),
+      ...(isDelayed && { dueAt: addedAt + delayMs }),
+    };
+    return list.map((data, at) => {
+      try {
+        const { body, bytes } = this.#ledger.records.bodyOf(data, call);
+        return { body, bytes, priority, fields, isDelayed };
+      } catch (error) {
+        if (list.length === 1 || !isRaftError(error)) throw error;
+        const details = { ...error.details, index: at };
+        throw new RaftError(error.code, `list[${at}]: ${error.message}`, { details });
+      }
+    });
+  }
+
+  #edit(
+    id: string,
+    { tx, ...bounds }: CheckedChange,
+    decideIn: (ledger: Ledger) => Decide,
+  ): Promise<boolean> {
+    checkOption(tables.idOption, 'id', id);
+    return this.#limit.run(async (call) => {
+      const ledger = this.#ledger.boundTo(call);
+      if (tx === undefined) return await edit(ledger, id, decideIn(ledger));
+      return await editWithin({ tx, signal: call.signal }, ledger, id, decideIn(ledger));
+    }, bounds);
+  }
+}
+
+/** The living worker that runs the job, if one does. */
+async function workerOf(ledger: Ledger, job?: StoredJob): Promise<WorkerRecord | undefined> {
+  if (job?.state !== 'active') return undefined;
+  return (await ledger.read<WorkerRecord>(workerPath + job.section)).value;
+}
+
+function boundsOfAdd({ callTimeoutMs, signal }: tables.CheckedAddCall): Bounds {
+  return { timeoutMs: callTimeoutMs, signal };
+}
+
+function first(results: readonly api.AddResult[]): api.AddResult {
+  return results[0] as api.AddResult;
+}

@@ -1,0 +1,226 @@
+/** Schedules. Each is one key with its next due time, which moves on in the commit of its job. */
+
+import { Cron } from 'croner';
+import type { StoreEntry } from '../../api/store.js';
+import { orNothing } from '../../base/errors.js';
+import {
+  checkOption,
+  describe,
+  invalidOption,
+  invalidValue,
+  text,
+} from '../../base/options/options.js';
+import { nowMs } from '../shared/ambient.js';
+import { type Adder, ruleOf } from './adder.js';
+import { Room } from './changes.js';
+import { hasEnded, schedulePath } from './keys.js';
+import type { Ledger } from './ledger.js';
+import { type CheckedSchedule, timeZoneOption } from './options.js';
+import { headBytes, type JobBody } from './records.js';
+import { refuseOldWorkers } from './rules.js';
+import type { ScheduleInfo } from './types.js';
+import { JobWriter } from './writer.js';
+
+interface Pattern {
+  readonly cron: string;
+  readonly timeZone: string;
+}
+
+interface ScheduleRecord extends Pattern {
+  readonly priority: number;
+  readonly body: JobBody;
+  readonly nextAt: number;
+  /** The last due time that has got its job. */
+  readonly lastAt: number;
+  readonly overlap?: 'skip';
+  /** The id of its last job. Only a schedule that skips keeps it. */
+  readonly lastId?: string;
+}
+
+export interface StoredSchedule extends Pick<StoreEntry, 'key' | 'revision'> {
+  readonly name: string;
+  readonly record: ScheduleRecord;
+}
+
+const patternLengthMax = 512;
+const cronOption = text(
+  "a cron pattern of five fields, or of six with seconds first, such as '0 3 * * *'",
+);
+
+/** A due time that is later than this is merged with the one before. */
+const lateMsMax = 60_000;
+
+/** Clocks that differ by more than this are wrong. */
+const skewMsMax = 3_600_000;
+
+export async function declare(
+  ledger: Ledger,
+  { name, cron }: { readonly name: string; readonly cron: string },
+  options: CheckedSchedule,
+): Promise<void> {
+  const { store, prefix, records } = ledger;
+  const { timeZone, priority, data, overlap } = options;
+  const pattern = { cron: checkOption(cronOption, 'cron', cron).trim(), timeZone };
+  checkPattern(pattern);
+  // The commit of a due time has the data twice.
+  const { body } = records.bodyOf(data, options, records.bytesMax / 2);
+  const rule = overlap === 'skip' ? "overlap: 'skip'" : ruleOf({ body });
+  if (rule) await refuseOldWorkers(ledger, rule);
+  const key = prefix + schedulePath + name;
+  await store.transaction(async (tx) => {
+    const value = await tx.get(key);
+    const old = value === undefined ? undefined : records.fromValue<ScheduleRecord>(value);
+    const trusted = old && !isFromFuture(old) ? old : undefined;
+    const lastAt = trusted?.lastAt ?? 0;
+    // A restart declares it again, and must not skip a due time of the downtime.
+    const isSame = trusted?.cron === pattern.cron && trusted.timeZone === timeZone;
+    const nextAt = isSame ? trusted.nextAt : nextAfter(pattern, Math.max(nowMs(), lastAt));
+    const skips = overlap === 'skip' && { overlap, ...(old?.lastId && { lastId: old.lastId }) };
+    const record = { ...pattern, priority, body, nextAt, lastAt, ...skips };
+    // Every process declares it, also in a full store.
+    if (!old || !records.areEqual(record, old)) tx.set(key, records.toValue(record));
+  });
+}
+
+export async function undeclare({ store, prefix }: Ledger, name: string): Promise<boolean> {
+  return (await store.delete(prefix + schedulePath + name)).existed;
+}
+
+export async function readSchedules(ledger: Ledger): Promise<StoredSchedule[]> {
+  const schedules: StoredSchedule[] = [];
+  for await (const entry of ledger.entries({ prefix: schedulePath })) {
+    schedules.push(scheduleOf(ledger, entry));
+  }
+  return schedules;
+}
+
+export function scheduleOf(ledger: Ledger, { key, revision, value }: StoreEntry): StoredSchedule {
+  const name = ledger.pathOf(key).slice(schedulePath.length);
+  return { key, revision, name, record: ledger.records.fromValue(value) };
+}
+
+export function scheduleInfoOf({ name, record }: StoredSchedule): ScheduleInfo {
+  const { cron, timeZone, nextAt, overlap } = record;
+  return { name, cron, timeZone, nextAt, ...(overlap && { overlap }) };
+}
+
+/**
+ * Adds a job for each schedule, which is due. The same job stands for the further due times before
+ * `sinceMs`. Resolves to false if somebody else was faster.
+ */
+export async function fire(
+  parts: { readonly ledger: Ledger; readonly adder: Adder },
+  schedules: readonly StoredSchedule[],
+  sinceMs: number,
+): Promise<boolean> {
+  const { ledger } = parts;
+  const atMs = nowMs();
+  const mergedMs = Math.max(Math.min(sinceMs, atMs), atMs - lateMsMax);
+  // A schedule can fail, for example if this Node.js lacks its time zone. The others still run.
+  const errors: unknown[] = [];
+  const batches: Firing[][] = [];
+  const known = new Map<string, number>();
+  let room: Room | undefined;
+  for (const schedule of schedules) {
+    const { record } = schedule;
+    try {
+      const name = `${record.nextAt} ${record.timeZone} ${record.cron}`;
+      const nextAt = known.get(name) ?? nextAfter(record, Math.max(record.nextAt, mergedMs));
+      known.set(name, nextAt);
+      const bytes = 2 * ledger.records.sizeOf(record) + headBytes;
+      const operations = record.body.keepMs ? 3 : 2;
+      if (!room?.take(operations, bytes)) {
+        room = new Room(ledger);
+        room.take(operations, bytes);
+        batches.push([]);
+      }
+      batches.at(-1)?.push({ schedule, nextAt });
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  const position = await ledger.counters.position();
+  for (const batch of batches) {
+    try {
+      if (!(await commit(parts, batch, position))) return false;
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  if (errors.length > 0) throw errors[0];
+  return true;
+}
+
+interface Firing {
+  readonly schedule: StoredSchedule;
+  readonly nextAt: number;
+}
+
+async function commit(
+  { ledger, adder }: Parameters<typeof fire>[0],
+  batch: readonly Firing[],
+  position: number,
+): Promise<boolean> {
+  const skipped = await Promise.all(
+    batch.map(({ schedule }) => isSkipped(ledger, schedule.record)),
+  );
+  const write = ledger.store.atomic();
+  const writer = new JobWriter(ledger, write);
+  for (const [at, { schedule, nextAt }] of batch.entries()) {
+    const { key, name, record } = schedule;
+    const { body, priority, nextAt: dueAt } = record;
+    let next = { ...record, nextAt };
+    if (!skipped[at]) {
+      const fields = { addedAt: dueAt, schedule: name };
+      const job = { body, bytes: 0, priority, fields, isDelayed: false };
+      const lastId = adder.write(writer, job, position);
+      next = { ...next, lastAt: dueAt, ...(record.overlap && { lastId }) };
+    }
+    write.check(schedule).set(key, ledger.records.toValue(next));
+  }
+  writer.flush();
+  return (await write.commit()).succeeded;
+}
+
+async function isSkipped(ledger: Ledger, { lastId }: ScheduleRecord): Promise<boolean> {
+  const last = lastId === undefined ? undefined : await ledger.current(lastId);
+  return last !== undefined && !hasEnded(last);
+}
+
+/** A worker with a wrong clock has moved it on. It would be silent until that time. */
+function isFromFuture(record: ScheduleRecord): boolean {
+  const latestMs = nowMs() + skewMsMax;
+  return (
+    record.lastAt > latestMs || record.nextAt > (orNothing(() => nextAfter(record, latestMs)) ?? 0)
+  );
+}
+
+/** Croner only computes here. Without a function it starts no timer. */
+function nextAfter({ cron, timeZone }: Pattern, afterMs: number): number {
+  const options = {
+    timezone: timeZone,
+    mode: '5-or-6-parts',
+    fixedTimeRule: 'no-wildcard',
+  } as const;
+  const next = new Cron(cron, options).nextRun(new Date(afterMs));
+  if (next === null) throw new Error('no date fits it');
+  return next.getTime();
+}
+
+function checkPattern(pattern: Pattern): void {
+  const { cron, timeZone } = pattern;
+  if (orNothing(() => new Intl.DateTimeFormat('en', { timeZone })) === undefined) {
+    throw invalidValue('timeZone', timeZone, timeZoneOption.expected);
+  }
+  // Croner would take a text with a colon for a date.
+  if (cron.length > patternLengthMax || cron.includes(':')) {
+    throw invalidValue('cron', cron, cronOption.expected);
+  }
+  try {
+    nextAfter(pattern, nowMs());
+  } catch (cause) {
+    const said = `${Object(cause).message}`.replace(/^Cron\w*: /, '');
+    const why = said.includes('seven') ? 'another number of fields' : said;
+    throw invalidOption('cron', `is ${describe(cron)} (${why})`, cronOption.expected, cause);
+  }
+}

@@ -1,0 +1,97 @@
+/** Removes the oldest failed jobs beyond the bounds on their number, their bytes and their age. */
+
+import { nowMs } from '../../shared/ambient.js';
+import { trimFailed } from '../changes.js';
+import { placeOf, timeIn } from '../keys.js';
+import { Task } from '../worker/task.js';
+import type { UpkeepScope } from './scope.js';
+
+export interface FailedBounds {
+  readonly failedMax: number;
+  readonly failedBytesMax?: number | undefined;
+  readonly failedKeepMs?: number | undefined;
+}
+
+/** What the store counts for a key beside its bytes. */
+const keyBytes = 32;
+
+/** The bound on bytes lists all failed jobs, so failures within this time share one step. */
+const listMs = 100;
+
+export class Trimming {
+  readonly task: Task;
+  readonly #scope: UpkeepScope;
+  readonly #bounds: FailedBounds;
+  /** By path. A failed job never changes, so each is read once. */
+  #sizes = new Map<string, number>();
+
+  constructor(scope: UpkeepScope, bounds: FailedBounds) {
+    this.#scope = scope;
+    this.#bounds = bounds;
+    this.task = new Task(scope.presence, () => this.#step());
+  }
+
+  hearFailure(): void {
+    const delayMs = this.#bounds.failedBytesMax === undefined ? 0 : listMs;
+    this.task.wake(this.#scope.turns.waitMs + delayMs);
+  }
+
+  /** It reads the jobs before their number, so it removes none that a faster worker has kept. */
+  async #step(): Promise<void> {
+    const { ledger, presence, turns } = this.#scope;
+    const limit = Math.min(await this.#excess(), ledger.limits.pageJobs);
+    if (limit <= 0) return;
+    const [oldest, departures] = await Promise.all([
+      ledger.jobs({ prefix: 'failed/', limit }),
+      Promise.all(ledger.counters.keysOfFailed.map((key) => ledger.read(ledger.pathOf(key)))),
+    ]);
+    const jobs = oldest.slice(0, await this.#excess());
+    if (jobs.length === 0) return;
+    presence.signal.throwIfAborted();
+    this.task.wake(turns.againMs(await trimFailed(ledger, jobs, departures)));
+  }
+
+  /** How many of the oldest jobs have to go. */
+  async #excess(): Promise<number> {
+    const [{ failed }, ...others] = await Promise.all([
+      this.#scope.ledger.counters.totals(),
+      this.#tooOld(),
+      this.#tooLarge(),
+    ]);
+    return Math.max(0, failed - this.#bounds.failedMax, ...others);
+  }
+
+  /** It also sets the alarm for the next one. */
+  async #tooOld(): Promise<number> {
+    const { ledger, turns } = this.#scope;
+    const { failedKeepMs } = this.#bounds;
+    if (failedKeepMs === undefined) return 0;
+    const paths = await ledger.paths({ prefix: 'failed/', limit: ledger.limits.pageJobs });
+    const ends = paths.map((path) => timeIn(placeOf(path)) + failedKeepMs);
+    const atMs = nowMs();
+    this.task.wakeAt((ends.find((end) => end > atMs) ?? Infinity) + turns.waitMs);
+    return ends.filter((end) => end <= atMs).length;
+  }
+
+  async #tooLarge(): Promise<number> {
+    const { ledger } = this.#scope;
+    const { failedBytesMax } = this.#bounds;
+    if (failedBytesMax === undefined) return 0;
+    const paths = await ledger.paths({ prefix: 'failed/' });
+    const sizes = this.#sizes;
+    const gte = paths.find((path) => !sizes.has(path));
+    for await (const entry of gte ? ledger.entries({ prefix: 'failed/', gte }) : []) {
+      const { key, id, record } = ledger.jobOf(entry);
+      // The key of its id has the job's path as its value.
+      const keys = 2 * (Buffer.byteLength(key) + keyBytes) + Buffer.byteLength(id);
+      sizes.set(ledger.pathOf(key), keys + ledger.records.sizeOf(record));
+    }
+    this.#sizes = new Map(paths.map((path) => [path, sizes.get(path) ?? 0]));
+    let bytes = 0;
+    for (let count = paths.length; count > 0; count -= 1) {
+      bytes += sizes.get(paths[count - 1] as string) ?? 0;
+      if (bytes > failedBytesMax) return count;
+    }
+    return 0;
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * What a queue needs beside its handlers: jobs that become due, the other steps of this directory,
+ * and one watch that says when to look.
+ *
+ * Every worker may do all of it, because each write checks what it has read. To spare commits they
+ * take turns (`worker/turns.ts`).
+ */
+
+import type { Change as KeyChange } from '../../../api/store.js';
+import { isRaftError } from '../../../base/errors.js';
+import { allSettled } from '../../../base/runtime/promises.js';
+import { nowMs } from '../../shared/ambient.js';
+import { commitAll, dueStateOf, passed } from '../changes.js';
+import { isDelta } from '../counters.js';
+import { Admission } from '../groups/admission.js';
+import { GracePeriods } from '../groups/grace.js';
+import type { Handover } from '../groups/handover.js';
+import { hintAt } from '../groups/hints.js';
+import { repairGroups, repairMs } from '../groups/repair.js';
+import * as keys from '../keys.js';
+import { presentRevision } from '../observed.js';
+import { slotsOf } from '../rules.js';
+import type { Tell } from '../worker/attempt.js';
+import type { Claims } from '../worker/claims.js';
+import { Task } from '../worker/task.js';
+import { turnMs } from '../worker/turns.js';
+import { Recovery } from './recovery.js';
+import type { UpkeepScope } from './scope.js';
+import type { Successors } from './successors.js';
+import { Timetable } from './timetable.js';
+import { type FailedBounds, Trimming } from './trimming.js';
+
+export interface UpkeepParts extends UpkeepScope {
+  readonly claims: Claims;
+  readonly handover: Handover;
+  readonly successors: Successors;
+  readonly failed: FailedBounds;
+  readonly tell: Tell;
+}
+
+/** Bulks that follow each other within this time go round whole: each share would cost a commit. */
+const streamMs = 20;
+
+export class Upkeep {
+  readonly #parts: UpkeepParts;
+  readonly #following: Task;
+  readonly #promotion: Task;
+  readonly #recovery: Recovery;
+  readonly #admission: Admission;
+  readonly #repair: Task;
+  readonly #gracePeriods: GracePeriods;
+  readonly #successors: Successors;
+  readonly #timetable: Timetable;
+  readonly #trimming: Trimming;
+  /** The last value of each counter of waiting jobs that the watch has told. */
+  readonly #entered = new Map<string, number>();
+  #heardAtMs = 0;
+  /** Where the first watch begins. */
+  #firstRevision: number | undefined;
+
+  constructor(parts: UpkeepParts) {
+    this.#parts = parts;
+    this.#following = new Task(parts.presence, () => this.#follow());
+    this.#promotion = new Task(parts.presence, () => this.#promote(1));
+    this.#recovery = new Recovery(parts, parts.tell, (involvesOrphans) => {
+      this.#successors.checkAll();
+      // Orphans do not count against `activeMax`, but they throttle the worker until they are gone.
+      if (involvesOrphans) parts.claims.wake();
+    });
+    this.#admission = new Admission(parts, parts.successors);
+    this.#repair = new Task(parts.presence, () => repairGroups(parts.ledger));
+    this.#gracePeriods = new GracePeriods(parts);
+    this.#successors = parts.successors;
+    this.#timetable = new Timetable(parts, () => this.#recovery.sinceMs);
+    this.#trimming = new Trimming(parts, parts.failed);
+  }
+
+  /** The tasks begin when the first steps have ended. A late one would cancel their timers. */
+  async start(): Promise<void> {
+    const { report, revision, signal } = this.#parts.presence;
+    const recovering = this.#recovery.step();
+    const steps = await allSettled([
+      recovering,
+      this.#promote(this.#parts.ledger.limits.firstPages),
+      this.#admission.step(recovering),
+    ]);
+    const failure = steps.find((step) => step.status === 'rejected');
+    if (failure && !signal.aborted) report(failure.reason);
+    if (failure) for (const task of this.#firstTasks) task.wake();
+    this.#firstRevision = revision;
+    this.#following.wake();
+  }
+
+  /** Those whose first step comes before the first claim. */
+  get #firstTasks(): Task[] {
+    return [this.#recovery.task, this.#promotion, this.#admission.task];
+  }
+
+  /** Looks at everything once, and then at what the watch names. */
+  async #follow(): Promise<void> {
+    const { ledger, claims, presence } = this.#parts;
+    const { store, prefix } = ledger;
+    const { signal } = presence;
+    const since = this.#firstRevision ?? (await presentRevision(ledger, signal));
+    const isFirst = this.#firstRevision !== undefined;
+    this.#firstRevision = undefined;
+    // A watch also ends if the store is restored. Jobs that have ended may then be active again.
+    if (isFirst) claims.wake();
+    else claims.invalidate();
+    await Promise.all([this.#timetable.read(), this.#successors.read(), this.#gracePeriods.read()]);
+    this.#successors.revision = since;
+    this.#successors.checkAll();
+    const others = [this.#repair, this.#timetable.task, this.#trimming.task];
+    for (const task of isFirst ? others : [...this.#firstTasks, ...others]) task.wake();
+    const range = { prefix: `${prefix}meta/`, gte: `${prefix}meta/departed/` };
+    try {
+      for await (const { changes, revision } of store.watch(range, { since, signal })) {
+        for (const change of changes) this.#hear(change, changes);
+        this.#successors.revision = revision;
+      }
+    } catch (error) {
+      if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
+      this.#following.wake();
+    }
+  }
+
+  #hear(change: KeyChange, commit: readonly KeyChange[]): void {
+    const { ledger, claims, presence, turns } = this.#parts;
+    const path = ledger.pathOf(change.key);
+    const isDeleted = change.type === 'delete';
+    if (path.startsWith('meta/entered/waiting')) this.#hearJobs(change);
+    else if (path.startsWith(keys.noticePath)) {
+      this.#admission.hearNotice(isDeleted);
+      this.#parts.handover.hearNotice(isDeleted);
+    } else if (path.startsWith(keys.stoppingPath)) this.#gracePeriods.handle(change);
+    else if (path === keys.refundPath) claims.handleRefund();
+    else if (path.startsWith(keys.parkedPath)) claims.handleParked();
+    else if (path.startsWith('meta/entered/delayed')) this.#promotion.wake(turns.waitMs);
+    else if (path.startsWith('meta/entered/failed')) this.#trimming.hearFailure();
+    else if (path.startsWith(keys.schedulePath)) this.#timetable.hear(change);
+    else if (path.startsWith(keys.nextPath)) {
+      this.#successors.hear(change, this.#noticedIn(commit));
+    } else if (path === keys.fencePath) claims.hearFence(change.revision);
+    else if (change.key === presence.key && isDeleted) presence.lose();
+    else if (path.startsWith(keys.workerPath)) this.#hearWorker(change);
+    else if (/^meta\/departed\/(?!failed)/.test(path) && !isDeleted) {
+      this.#repair.wake(turns.waitMs + repairMs);
+      this.#successors.checkAll();
+    }
+  }
+
+  /** `activeMax` needs the slots of a newcomer at once. Too many are safe until the list is read. */
+  #hearWorker(change: KeyChange): void {
+    const { ledger, turns } = this.#parts;
+    if (change.type === 'delete') this.#admission.hearDeparture();
+    else if (change.version === 1) turns.slots += slotsOf([ledger.records.fromValue(change.value)]);
+    this.#recovery.task.wake(turns.waitMs);
+  }
+
+  #noticedIn(commit: readonly KeyChange[]): string[] {
+    const { prefix, records } = this.#parts.ledger;
+    const notice = commit.find(({ key }) => key.startsWith(prefix + keys.noticePath));
+    return notice && notice.type !== 'delete' ? records.fromValue(notice.value) : [];
+  }
+
+  /** The counter gives each job a number, and the numbers go round among the workers. */
+  #hearJobs(change: KeyChange): void {
+    const { ledger, claims, turns } = this.#parts;
+    if (change.type === 'delete') return;
+    const { key, version } = change;
+    const value = ledger.records.fromValue<number>(change.value);
+    const before = version === 1 ? 0 : (this.#entered.get(key) ?? value - 1);
+    // Each delta counts from 0. The end of its name is the offset, so that the jobs still go round.
+    const offset = isDelta(key) ? Number.parseInt(key.slice(-6), 16) : 0;
+    if (!isDelta(key)) this.#entered.set(key, value);
+    const count = value - before;
+    const share = turns.shareOf(offset + before, offset + value);
+    const delayMs = turns.claimMs(offset + value);
+    const isInStream = nowMs() - this.#heardAtMs < streamMs;
+    this.#heardAtMs = nowMs();
+    if (isInStream && count > 1) claims.wake(turns.claimMs(offset + version));
+    else if (share >= count) claims.wake();
+    else claims.wake(Math.max(delayMs, turnMs.claim), share);
+  }
+
+  async #promote(pages: number): Promise<void> {
+    const { ledger, presence, turns } = this.#parts;
+    const task = this.#promotion;
+    for (let page = 0; page < pages; page += 1) {
+      const [first] = await ledger.paths({ prefix: 'delayed/', limit: 1 });
+      const dueAt = first === undefined ? Infinity : keys.timeIn(keys.placeOf(first));
+      if (dueAt > nowMs()) return task.wakeAt(dueAt + turns.waitMs);
+      const lt = `delayed/${keys.timePart(nowMs() + 1)}`;
+      const jobs = await ledger.jobs({ prefix: 'delayed/', lt, limit: ledger.limits.pageJobs });
+      presence.signal.throwIfAborted();
+      const changes = jobs.map((job) => passed(job, dueStateOf(job)));
+      await hintAt(ledger, changes);
+      const hasWon = await commitAll(ledger, changes);
+      if (!hasWon) return task.wake(turns.againMs(false));
+    }
+    task.wake();
+  }
+}

@@ -1,0 +1,395 @@
+/**
+ * One run of the handler, from its claim to what becomes of the job.
+ *
+ *     claimed    it has a slot, and may have to wait for a job that runs alone
+ *     running    the handler has begun
+ *     stopping   its signal has aborted, and its group waits for the handler
+ *     over       the handler no longer counts
+ */
+
+import type { Value } from '../../../api/store.js';
+import { RaftError } from '../../../base/errors.js';
+import { callback, checkOption, invalidOption } from '../../../base/options/options.js';
+import { assert } from '../../../raft/assert.js';
+import { after, afterReal, type Cancel } from '../../shared/ambient.js';
+import { boundsOf } from '../../shared/arguments.js';
+import type { BalsaJobHandler } from '../balsa-queue.js';
+import { afterFailure, afterSnooze, backoffOf, moved, passed, reserve } from '../changes.js';
+import { graceMs } from '../groups/grace.js';
+import { stateOf } from '../infos.js';
+import type { Ledger, StoredJob } from '../ledger.js';
+import { type Ending, noteEnd, noteStart } from '../observed.js';
+import { snoozeOption } from '../options.js';
+import { isPermanent } from '../permanent-error.js';
+import { type JobRecord, jobErrorOf, without } from '../records.js';
+import { withResult } from '../results.js';
+import type { WorkerEvents } from '../types.js';
+import type { Change } from '../writer.js';
+import { Finish, type FinishOwner } from './finish.js';
+import type { Entrant } from './isolation.js';
+import { type FinishCode, type JobControls, RunningJob } from './job.js';
+import type { Presence } from './presence.js';
+import { Progress } from './progress.js';
+import { persist } from './task.js';
+
+/** Emits an event of the worker. */
+export type Tell = (event: 'completed' | 'failed', ...args: unknown[]) => void;
+
+/** A change that a worker has yet to write. */
+export interface Outcome extends Change {
+  /** Its job is gone, and its own commit has not succeeded. `wasSent`: that is not certain. */
+  readonly onGone?: (wasSent: boolean) => Promise<void>;
+}
+
+export interface AttemptParts {
+  readonly ledger: Ledger;
+  readonly presence: Presence;
+  readonly handler: BalsaJobHandler;
+  /** Of a `finish` that states no timeout. */
+  readonly callTimeoutMs: number | undefined;
+  /** Aborted when the worker starts to close. From then on, no job starts. */
+  readonly closing: AbortSignal;
+  readonly tell: Tell;
+  readonly report: (error: unknown) => void;
+  /** The slot is free. Without an outcome, the store has nothing left to hear. */
+  readonly onEnd: (attempt: Attempt, outcome: Outcome | undefined) => void;
+}
+
+/** How a handler has ended. */
+type Exit = { readonly value: unknown } | { readonly error: unknown };
+
+const ignore = (): void => {};
+
+export class Attempt implements Entrant, JobControls, FinishOwner {
+  readonly stored: StoredJob;
+  #state: 'claimed' | 'running' | 'stopping' | 'over' = 'claimed';
+  /** Set exactly while it is stopping. */
+  #endGrace: (() => void) | undefined;
+  readonly #parts: AttemptParts;
+  readonly #job: RunningJob;
+  /** These are made when somebody asks for them. The first costs more than all the rest. */
+  #controller: AbortController | undefined;
+  #finish: Finish | undefined;
+  #progress: Progress | undefined;
+  #cancelTimeout: Cancel | undefined;
+  #snoozeMs: number | undefined;
+  /** The key was gone while `finish` was committing. */
+  #isMissed = false;
+  /** The job goes back to the queue when its handler ends, and the attempt does not count. */
+  #isWithdrawn = false;
+  #isCancelled = false;
+
+  constructor(stored: StoredJob, parts: AttemptParts) {
+    this.stored = stored;
+    this.#parts = parts;
+    this.#job = new RunningJob(stored, this);
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    return this.#controller.signal;
+  }
+
+  get record(): JobRecord {
+    const progress = this.#progress?.value;
+    return progress ? { ...this.stored.record, progress } : without(this.stored.record, 'progress');
+  }
+
+  get hasProgress(): boolean {
+    return this.#progress?.isWritten === true;
+  }
+
+  get hasBegun(): boolean {
+    return this.#state !== 'claimed';
+  }
+
+  /** Its `finish` has completed the job. The handler may go on. */
+  get hasFinished(): boolean {
+    return this.#finish?.isDone === true;
+  }
+
+  /** It is decided what becomes of the job. */
+  get #isOver(): boolean {
+    return this.#state === 'stopping' || this.#state === 'over';
+  }
+
+  begin(): void {
+    assert(this.#state === 'claimed', 'an attempt begins once');
+    this.#state = 'running';
+    void this.#run();
+  }
+
+  /** If the key stayed, the job could be blamed for the death that another one causes. */
+  mark(isAlone: boolean): Promise<void> {
+    const { ledger, presence } = this.#parts;
+    const key = ledger.besideOf(this.stored, 'alone');
+    return persist(presence, async () => {
+      const write = ledger.store.atomic();
+      if (isAlone) write.check(this.stored).set(key, ledger.records.toValue(''));
+      else write.delete(key);
+      if (!(await write.commit(reserve)).succeeded) await this.missing();
+    });
+  }
+
+  /** Somebody else decides about the job now. */
+  lose(reason: Error): void {
+    const isCancelled = Object(reason).code === 'RAFT_JOB_CANCELLED';
+    if (this.#parts.presence.signal.aborted) this.#endGrace?.();
+    if (this.#isOver || this.#finish?.isDone) return;
+    this.#end(isCancelled ? 'cancelled' : 'lost', undefined, isCancelled);
+    this.#abort(reason);
+  }
+
+  /** The key of the job is gone. Unless that is the work of `finish`, the job is lost. */
+  async missing(): Promise<void> {
+    this.#isMissed = true;
+    if (this.#isOver || this.#finish?.mayBeDone) return;
+    const reason = await this.#parts.presence.whyMissing(this.stored);
+    this.#isCancelled ||= reason.code === 'RAFT_JOB_CANCELLED';
+    this.lose(reason);
+  }
+
+  /** For an attempt that has not begun. */
+  giveBack(): void {
+    this.#state = 'over';
+    this.#parts.onEnd(this, moved(this.stored, 'waiting'));
+  }
+
+  withdraw(reason: Error): void {
+    this.#isWithdrawn = true;
+    this.#abort(reason);
+  }
+
+  /** The worker waits no longer. */
+  interrupt(reason: Error): void {
+    this.#endGrace?.();
+    if (this.#isOver) return;
+    if (this.#finish?.isDone) this.#finished(undefined);
+    else this.#fail(reason, { pauseMs: 0 });
+    this.#abort(reason);
+  }
+
+  async finish<R>(code: FinishCode<R>, options: unknown): Promise<R> {
+    checkOption(callback, 'finish', code);
+    const { timeoutMs, signal } = boundsOf(options);
+    const bounds = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
+    if (this.#finish?.running || this.#finish?.isDone) {
+      throw invalidOption('finish', 'is called twice', 'one call with all the writes of the job');
+    }
+    this.checkOwned();
+    if (this.#snoozeMs !== undefined) throw bothCalled('finish');
+    this.#finish ??= new Finish(this.#parts, this);
+    try {
+      return await this.#finish.run(code, bounds);
+    } catch (error) {
+      if (this.#isMissed) await this.missing().catch(ignore);
+      throw error;
+    }
+  }
+
+  /** A call that nobody awaits must not end the process if the job is lost. */
+  progress(value: Value): Promise<void> {
+    let done: Promise<void>;
+    try {
+      this.checkOwned('progress');
+      const written = this.#progressOf().report(value);
+      if (written === undefined) return Promise.resolve();
+      done = written.then(() => this.#controller?.signal.throwIfAborted());
+    } catch (error) {
+      done = Promise.reject(error);
+    }
+    done.catch(ignore);
+    return done;
+  }
+
+  snooze(ms: number): void {
+    checkOption(snoozeOption, 'snooze', ms);
+    this.checkOwned('snooze');
+    if (this.#finish?.running || this.#finish?.isDone) throw bothCalled('snooze');
+    this.#snoozeMs = Math.ceil(ms);
+  }
+
+  checkOwned(method = 'finish'): void {
+    if (!this.#isOver) return;
+    this.signal.throwIfAborted();
+    throw invalidOption(method, 'is called after its handler', 'a call that the handler awaits');
+  }
+
+  async withoutTimeout(wait: Promise<void>): Promise<void> {
+    this.#cancelTimeout?.();
+    try {
+      await wait;
+    } finally {
+      if (!this.#isOver) this.#startTimeout();
+    }
+  }
+
+  #startTimeout(): void {
+    const { timeoutMs } = this.stored.record;
+    if (timeoutMs !== undefined)
+      this.#cancelTimeout = after(timeoutMs, () => this.#timeOut(timeoutMs));
+  }
+
+  /** Never rejects. */
+  async #run(): Promise<void> {
+    const { ledger, handler } = this.#parts;
+    const { data } = this.stored.record;
+    this.#startTimeout();
+    noteStart(ledger, this.stored);
+    let value: unknown;
+    try {
+      value = await handler(Object.assign(this.#job, { data: ledger.records.unpack(data) }));
+      // Without this wait, a handler that forgets an `await` would complete its job with no effect.
+      if (this.#finish?.running) await this.#finish.running;
+    } catch (error) {
+      if (this.#finish?.running) await this.#finish.running.catch(ignore);
+      return this.#fail(error, isPermanent(error) ? { pauseMs: Infinity } : {});
+    } finally {
+      this.#endGrace?.();
+    }
+    this.#complete(value);
+  }
+
+  #progressOf(): Progress {
+    const { ledger, presence } = this.#parts;
+    this.#progress ??= new Progress({
+      ledger,
+      presence,
+      job: this.stored,
+      mayWrite: () => !this.#isOver && !this.#finish?.running && !this.#finish?.isDone,
+      onMissing: () => this.missing(),
+    });
+    return this.#progress;
+  }
+
+  #timeOut(timeoutMs: number): void {
+    const message = `the job ${this.stored.id} has not ended within ${timeoutMs} ms`;
+    const reason = new RaftError('RAFT_TIMEOUT', message, { details: { timeoutMs } });
+    this.#fail(reason, { hasGrace: true });
+    this.#abort(reason);
+  }
+
+  #complete(value: unknown): void {
+    if (this.#isOver) return;
+    const { stored: job, record } = this;
+    const { ledger, report, tell } = this.#parts;
+    if (this.#finish?.isDone) this.#finished({ value });
+    else if (this.#isWithdrawn) this.#endWithdrawn({ value });
+    else if (this.#snoozeMs !== undefined) {
+      const change = afterSnooze(job, record, this.#snoozeMs);
+      this.#end('snoozed', this.#outcomeOf(change, ignore, { value }));
+    } else {
+      const kept = record.keepMs ? withResult(ledger, record, value) : undefined;
+      const to = kept && moved(job, 'completed', kept.record).to;
+      const onCommit = (): void => {
+        if (kept?.refusal) report(kept.refusal);
+        tell('completed', this.#job, value);
+      };
+      this.#end('completed', this.#outcomeOf({ job, to, isCompleted: true }, onCommit, { value }));
+    }
+  }
+
+  /** `pauseMs`: before the next attempt, if that is not the backoff. */
+  #fail(error: unknown, { pauseMs, hasGrace }: { pauseMs?: number; hasGrace?: boolean }): void {
+    if (this.#isOver) return;
+    const { tell, report } = this.#parts;
+    if (this.#finish?.isDone) {
+      this.#finished(undefined);
+      // The job stays completed, so no stored error will tell of this one.
+      report(error);
+      return;
+    }
+    if (this.#isWithdrawn) {
+      this.#endWithdrawn({ error });
+      return;
+    }
+    const { stored, record } = this;
+    const change = afterFailure(stored, record, jobErrorOf(error), pauseMs ?? backoffOf(record));
+    const state = change.to && (stateOf(change.to) as WorkerEvents['failed'][2]);
+    const onCommit = (): void => tell('failed', this.#job, error, state);
+    this.#end('failed', this.#outcomeOf(change, onCommit, { error }), hasGrace);
+  }
+
+  #endWithdrawn(exit: Exit): void {
+    this.#end('withdrawn', this.#outcomeOf(passed(this.stored, 'waiting'), ignore, exit));
+  }
+
+  #outcomeOf({ job, to, isCompleted = false }: Change, onCommit: () => void, exit: Exit): Outcome {
+    const isOwned = this.#finish === undefined;
+    const onGone = (wasSent: boolean): Promise<void> =>
+      persist(this.#parts.presence, () => this.#gone(wasSent && onCommit, exit));
+    return { job, to, isCompleted, isOwned, hasProgress: this.hasProgress, onCommit, onGone };
+  }
+
+  /** Three things end a job of a living worker: `cancel`, its `finish`, and its own commit. */
+  async #gone(onCommit: (() => void) | false, exit: Exit): Promise<void> {
+    const { ledger, presence, report } = this.#parts;
+    const mayBeFinished = this.#finish?.mayBeDone;
+    const returned = 'value' in exit ? exit : undefined;
+    const job = mayBeFinished ? await ledger.find(this.stored.id) : undefined;
+    const { code } = await presence.whyMissing(this.stored);
+    if (this.#isCancelled || code === 'RAFT_JOB_CANCELLED') return;
+    const own = job?.rank === this.stored.rank ? job : undefined;
+    if (mayBeFinished && (!own || own.state === 'completed')) {
+      void this.#tellFinished(returned);
+      if ('error' in exit) report(exit.error);
+    } else if (onCommit) onCommit();
+  }
+
+  /** The slot stays taken until the result is stored, so `close` waits for that. */
+  #finished(returned: { readonly value: unknown } | undefined): void {
+    this.#stop('completed');
+    const { onEnd } = this.#parts;
+    if (this.stored.record.keepMs) {
+      void this.#tellFinished(returned).then(() => onEnd(this, undefined));
+    } else {
+      onEnd(this, undefined);
+      void this.#tellFinished(returned);
+    }
+  }
+
+  async #tellFinished(returned: { readonly value: unknown } | undefined): Promise<void> {
+    const finish = this.#finish as Finish;
+    const { value } = returned ?? finish;
+    if (this.stored.record.keepMs) await finish.storeResult(value);
+    this.#parts.tell('completed', this.#job, value);
+  }
+
+  #end(how: Ending, outcome?: Outcome, hasGrace = false): void {
+    const waits = hasGrace && this.#state === 'running' && this.stored.record.group !== undefined;
+    this.#stop(how, outcome);
+    if (waits) this.#becomeStopping(outcome);
+    else this.#parts.onEnd(this, outcome);
+  }
+
+  #becomeStopping(outcome: Outcome | undefined): void {
+    const end = (): void => {
+      for (const cancel of timers) cancel();
+      this.#state = 'over';
+      this.#endGrace = undefined;
+      // The job may have been cancelled meanwhile, so the commit has to check its key.
+      this.#parts.onEnd(this, outcome && { ...outcome, isOwned: false });
+    };
+    const timers = [after(graceMs, end), afterReal(graceMs, end)];
+    this.#state = 'stopping';
+    this.#endGrace = end;
+  }
+
+  #stop(how: Ending, outcome?: Outcome): void {
+    assert(!this.#isOver, 'an attempt ends once');
+    if (this.hasBegun) noteEnd(this.#parts.ledger, this.stored, how, outcome);
+    this.#state = 'over';
+    this.#cancelTimeout?.();
+    this.#progress?.stop();
+  }
+
+  #abort(reason: Error): void {
+    this.#controller ??= new AbortController();
+    this.#controller.abort(reason);
+  }
+}
+
+function bothCalled(method: string): RaftError {
+  const other = method === 'finish' ? 'snooze' : 'finish';
+  return invalidOption(method, `is called after ${other}`, 'only one of the two in an attempt');
+}

@@ -1,0 +1,237 @@
+/** `job.finish` of one attempt: a transaction that also completes the job. */
+
+import type { BalsaTransaction } from '../../../api/balsa-store.js';
+import type { Bounds } from '../../../api/bounds/call-limit.js';
+import { isRefusedForSize, outcomeSaidBy } from '../../../api/write-outcome.js';
+import { onAbort } from '../../../base/time/on-abort.js';
+import { afterReal, type Cancel, nowMs } from '../../shared/ambient.js';
+import { fitted, isStoreFull, moved, noReserve, reserve } from '../changes.js';
+import { timeIn } from '../keys.js';
+import type { Ledger, StoredJob } from '../ledger.js';
+import { observedCall } from '../observed.js';
+import { brief, headBytes, type JobRecord, jobErrorOf, lost } from '../records.js';
+import { withResult } from '../results.js';
+import { JobWriter, mayBeSpared, type Target } from '../writer.js';
+import { fullStoreError, hasReserve, untilReserve, withoutResult } from './full-store.js';
+import type { FinishCode } from './job.js';
+import { type Presence, takenOver } from './presence.js';
+import { persist } from './task.js';
+
+interface FinishParts {
+  readonly ledger: Ledger;
+  readonly presence: Presence;
+  readonly closing: AbortSignal;
+  readonly callTimeoutMs: number | undefined;
+}
+
+type CopiedResult = ReturnType<typeof withResult> & { readonly hasValue: boolean };
+
+/** As much of its attempt as it needs. */
+export interface FinishOwner {
+  readonly stored: StoredJob;
+  /** The record of the job, with the progress of the attempt. */
+  readonly record: JobRecord;
+  readonly hasProgress: boolean;
+  readonly signal: AbortSignal;
+  /** Throws if the attempt is over. */
+  checkOwned(): void;
+  /** The key of the job is gone. */
+  missing(): Promise<void>;
+  /** Stops the attempt's timeout during `wait`, and then starts it again from the beginning. */
+  withoutTimeout(wait: Promise<void>): Promise<void>;
+  /** Aborts the handler. When it ends, the job goes back to the queue without losing an attempt. */
+  withdraw(reason: Error): void;
+  /** As `Entrant.mark`. */
+  mark(isAlone: boolean): Promise<void>;
+}
+
+/**
+ * The transaction has only a small result, so that no result can make it fail. The job stays at
+ * least so long while its handler goes on.
+ */
+const provisional = { resultBytes: 1_024, ttlMs: 60_000 } as const;
+
+export class Finish {
+  /** The transaction that is under way. */
+  running: Promise<unknown> | undefined;
+  isDone = false;
+  /** What the code has returned. */
+  value: unknown;
+  readonly #ledger: Ledger;
+  readonly #presence: Presence;
+  readonly #closing: AbortSignal;
+  readonly #callTimeoutMs: number | undefined;
+  readonly #owner: FinishOwner;
+  #isCommitting = false;
+  #isInDoubt = false;
+  #detail: 'whole' | 'short' = 'whole';
+  /** Where the completed job may be. A commit whose outcome is unknown adds one. */
+  readonly #keys = new Set<string>();
+
+  constructor({ ledger, presence, closing, callTimeoutMs }: FinishParts, owner: FinishOwner) {
+    this.#ledger = ledger;
+    this.#presence = presence;
+    this.#closing = closing;
+    this.#callTimeoutMs = callTimeoutMs;
+    this.#owner = owner;
+  }
+
+  /** The key of the job may be gone because of this. */
+  get mayBeDone(): boolean {
+    return this.isDone || this.#isCommitting || this.#isInDoubt;
+  }
+
+  async run<R>(code: FinishCode<R>, bounds: Bounds): Promise<R> {
+    const running = observedCall('job.finish', () => this.#transact(code, bounds)).then(
+      (result) => {
+        this.isDone = true;
+        return result;
+      },
+      (error: unknown) => {
+        this.#isInDoubt ||= this.#isCommitting && outcomeSaidBy(error) !== 'rejected';
+        throw error;
+      },
+    );
+    this.running = running;
+    try {
+      return await running;
+    } finally {
+      this.running = undefined;
+      this.#isCommitting = false;
+    }
+  }
+
+  /** For a kept job. `result` waits for this as long as the worker lives, so it does not give up. */
+  async storeResult(value: unknown): Promise<void> {
+    // The value is copied before any wait, because the program may reuse it.
+    const result = {
+      ...withResult(this.#ledger, this.#owner.record, value),
+      hasValue: value !== undefined,
+    };
+    for (const key of this.#keys) await persist(this.#presence, () => this.#storeAt(key, result));
+  }
+
+  /**
+   * Runs the transaction, and retries it with fewer of the queue's own writes if it is rejected. If it
+   * is too large, the `alone` key of a last attempt is deleted separately afterwards. If the store is
+   * full, a kept job is stored without its result, or waits for space.
+   */
+  async #transact<R>(code: FinishCode<R>, bounds: Bounds): Promise<R> {
+    const { record } = this.#owner.stored;
+    const timeoutMs = bounds.timeoutMs ?? this.#callTimeoutMs ?? Infinity;
+    let endMs = nowMs() + timeoutMs;
+    let [keepsMark, rest] = [false, { ...bounds, ...(timeoutMs !== Infinity && { timeoutMs }) }];
+    const hasOwnWrites = Boolean(record.keepMs) || record.group !== undefined;
+    this.#detail = 'whole';
+    for (;;) {
+      // A full store accepts a commit that frees as much as it adds. Any growth is permanent, so
+      // it is allowed only after a probe has found space in the first part of the reserve.
+      const mayGrow = this.#detail === 'short';
+      const options = { reserveBytes: mayGrow ? 2 * headBytes : 0, ...rest } as object;
+      try {
+        const run = (tx: BalsaTransaction): Promise<R> => this.#complete(tx, code, keepsMark);
+        const result = await this.#ledger.store.transaction(run, options);
+        if (keepsMark) void this.#owner.mark(false);
+        return result;
+      } catch (error) {
+        if (isStoreFull(error) && hasOwnWrites) {
+          this.#isCommitting = false;
+          if (await hasReserve(this.#ledger, this.#presence)) {
+            if (mayGrow) throw error;
+            this.#detail = 'short';
+          } else if (record.keepMs) {
+            // Only the call's own timeout limits the wait. The queue's default starts again after it.
+            await this.#waitForSpace(error, bounds.timeoutMs ? endMs : Infinity, bounds.signal);
+            if (!bounds.timeoutMs) endMs = nowMs() + timeoutMs;
+            this.#detail = 'whole';
+          } else throw error;
+        } else if (isRefusedForSize(error) && mayBeSpared(record) && !keepsMark) keepsMark = true;
+        else throw error;
+      }
+      if (endMs !== Infinity) rest = { ...bounds, timeoutMs: Math.max(1, endMs - nowMs()) };
+    }
+  }
+
+  /** Rejects with `refusal` at `endMs`. A closing worker does not wait, and gives the job back. */
+  async #waitForSpace(refusal: unknown, endMs: number, signal?: AbortSignal): Promise<void> {
+    const listeners: Disposable[] = [];
+    let cancelTimeout: Cancel | undefined;
+    const wait = new Promise<void>((resolve, reject) => {
+      void untilReserve(this.#ledger, this.#presence, refusal).then(resolve);
+      for (const one of [this.#closing, this.#owner.signal, signal])
+        if (one) listeners.push(onAbort(one, resolve));
+      if (endMs !== Infinity)
+        cancelTimeout = afterReal(Math.max(0, endMs - nowMs()), () => reject(refusal));
+    }).finally(() => {
+      cancelTimeout?.();
+      for (const listener of listeners) listener[Symbol.dispose]();
+    });
+    await this.#owner.withoutTimeout(wait);
+    this.#owner.checkOwned();
+    if (this.#closing.aborted) this.#owner.withdraw(this.#closing.reason);
+    this.#closing.throwIfAborted();
+    signal?.throwIfAborted();
+  }
+
+  /** No later claim has the key of this one. So it commits only if nobody has taken the job away. */
+  async #complete<R>(tx: BalsaTransaction, code: FinishCode<R>, keepsMark = false): Promise<R> {
+    const [ledger, owner] = [this.#ledger, this.#owner];
+    const { stored: job, hasProgress } = owner;
+    this.#isCommitting = false;
+    const isGone = (await tx.get(job.key)) === undefined;
+    // A run may see the time before the claim. Then it throws below, and is repeated.
+    if (isGone && !(await ledger.store.has(job.key))) await owner.missing();
+    owner.checkOwned();
+    // An earlier call, whose outcome was unknown, may have completed it.
+    if (isGone) throw takenOver(job);
+    const writer = JobWriter.within(tx, ledger);
+    writer.change({ job, isCompleted: true, hasProgress, keepsMark });
+    writer.flush();
+    const value = await code(tx);
+    if (job.record.keepMs) {
+      // The code may have given the id to another job.
+      const hasId = (await tx.get(`${ledger.prefix}id/${job.id}`)) === undefined;
+      const { record, refusal } = withResult(ledger, owner.record, value, provisional.resultBytes);
+      const why = 'the worker has died after finish, before it had stored the result';
+      const first = refusal ? { ...record, error: brief(jobErrorOf(lost(why))) } : record;
+      const kept = this.#detail === 'whole' ? first : withoutResult(first);
+      const to = this.#fitted(job, { ...kept, worker: this.#presence.name });
+      const ttlMs = Math.max(job.record.keepMs, provisional.ttlMs);
+      this.#keys.add(writer.add(job.rank, { ...to, ttlMs }, hasId));
+      writer.flush();
+    }
+    owner.checkOwned();
+    this.value = value;
+    this.#isCommitting = true;
+    return value;
+  }
+
+  async #storeAt(key: string, { record, refusal, hasValue }: CopiedResult): Promise<void> {
+    const ledger = this.#ledger;
+    const { store, records } = ledger;
+    const path = ledger.pathOf(key);
+    const { id, record: stored } = this.#owner.stored;
+    const [job, pointer] = await Promise.all([ledger.at(path), ledger.read<string>(`id/${id}`)]);
+    if (job?.record.worker === undefined) return;
+    const ttlMs = Math.max(1, timeIn(job) + (stored.keepMs as number) - nowMs());
+    const write = (record: JobRecord, options: typeof reserve): Promise<unknown> => {
+      const atomic = store.atomic().check(job);
+      atomic.set(key, records.toValue(this.#fitted(job, record).record), { ttlMs });
+      // Whatever takes the id from the job also removes the job.
+      if (pointer.value === path) atomic.set(pointer.key, records.toValue(path), { ttlMs });
+      return atomic.commit(options);
+    };
+    try {
+      await write(record, noReserve);
+      if (refusal) this.#presence.report(refusal);
+    } catch (error) {
+      if (!isStoreFull(error)) throw error;
+      await write(withoutResult(record), reserve);
+      if (hasValue) this.#presence.report(fullStoreError(ledger, 'result', error));
+    }
+  }
+
+  #fitted(job: StoredJob, record: JobRecord): Target {
+    return fitted(this.#ledger, moved(job, 'completed', record)).change.to as Target;
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * What a worker stores of a finished attempt when the store is full. After each rejection, it
+ * retries the commit with less detail:
+ *
+ *     whole   everything, but only if the store has space or the commit does not grow it
+ *     short   no result, no progress, and a brief error
+ *     bare    like short, but if the job has run before and will run again, its new error message
+ *             is truncated to the length of the stored one
+ *
+ * The job itself and its data are always stored. If they do not fit, the job waits.
+ */
+
+import { RaftError } from '../../../base/errors.js';
+import { pause } from '../../shared/ambient.js';
+import { isStoreFull, reserve } from '../changes.js';
+import type { Ledger } from '../ledger.js';
+import { brief, hasRun, type JobRecord, without } from '../records.js';
+import type { JobError } from '../types.js';
+import type { Change } from '../writer.js';
+import type { Presence } from './presence.js';
+import { fullStoreRetryMs } from './task.js';
+
+export type Detail = 'whole' | 'short' | 'bare';
+
+/** Why a completed job has no result. It is short because every job of a backlog may store it. */
+const noRoom: JobError = {
+  name: 'RaftError',
+  code: 'RAFT_OVERLOADED',
+  message: 'the store was full',
+};
+
+/** What a full store means for the jobs of a queue. */
+const consequences = {
+  attempts: 'cannot record how an attempt ended, so the job stays active until there is space',
+  takeover:
+    'cannot take over the jobs of a stopped worker, so they stay active until there is space',
+  result: 'completed a job without storing its result',
+} as const;
+
+/** With its key, such a value is too large for the second and third parts of the reserve. */
+const probeBytes = 1_000;
+const messageLength = 80;
+
+/** The running poll of each worker whose handlers wait for space. */
+const polls = new WeakMap<Presence, Promise<void>>();
+
+/** The error that a worker reports. Its cause is the store's `rejection`, which says what fills the store. */
+export function fullStoreError(
+  { name }: Ledger,
+  consequence: keyof typeof consequences,
+  rejection: unknown,
+): RaftError {
+  const what = `the store is full: the queue ${JSON.stringify(name)} ${consequences[consequence]}`;
+  return new RaftError('RAFT_OVERLOADED', `${what}; delete keys or remove jobs`, {
+    cause: rejection,
+    details: { ...Object(rejection).details },
+  });
+}
+
+/** Whether the first part of the reserve has space. Only a write can find that out. */
+export async function hasReserve(
+  { store, prefix, records, counters }: Ledger,
+  { leaseId }: Presence,
+): Promise<boolean> {
+  const key = `${prefix}probe/${counters.newName()}`;
+  const value = records.toValue(' '.repeat(Math.min(probeBytes, records.bytesMax - 8)));
+  try {
+    await store.atomic().set(key, value, { leaseId }).commit(reserve);
+  } catch (error) {
+    if (isStoreFull(error)) return false;
+    throw error;
+  }
+  await store.atomic().delete(key).commit(reserve);
+  return true;
+}
+
+/**
+ * Reports the `rejection`, and resolves when the first part of the reserve may have space again or
+ * the worker has stopped. All callers in a worker share one poll and one report.
+ */
+export function untilReserve(
+  ledger: Ledger,
+  presence: Presence,
+  rejection: unknown,
+): Promise<void> {
+  const poll = async (): Promise<void> => {
+    presence.report(fullStoreError(ledger, 'attempts', rejection));
+    do await pause(fullStoreRetryMs, presence.signal);
+    while (
+      // If the store fails in another way, the callers see that error when they retry their writes.
+      !presence.signal.aborted &&
+      !(await hasReserve(ledger, presence).catch(() => true))
+    );
+  };
+  const running = polls.get(presence) ?? poll().finally(() => polls.delete(presence));
+  polls.set(presence, running);
+  return running;
+}
+
+/** Of a completed job. */
+export function withoutResult(record: JobRecord): JobRecord {
+  const hasLoss = record.result !== undefined || record.error !== undefined;
+  return { ...without(record, 'result', 'progress'), ...(hasLoss && { error: noRoom }) };
+}
+
+export function reduced<C extends Change>(change: C, detail: Detail): C {
+  const { to } = change;
+  if (to === undefined || detail === 'whole') return change;
+  if (to.state === 'completed')
+    return { ...change, to: { ...to, record: withoutResult(to.record) } };
+  const isCapped = detail === 'bare' && to.state !== 'failed' && hasRun(change.job.record);
+  const before = isCapped ? (change.job.record.error?.message.length ?? 0) : Infinity;
+  const error =
+    before > 0 && to.record.error && brief(to.record.error, Math.min(before, messageLength));
+  const record = { ...without(to.record, 'progress', 'error'), ...(error && { error }) };
+  return { ...change, to: { ...to, record } };
+}
+
+/** Whether storing the change with this detail drops a result, which the worker has to report. */
+export function losesResult({ to }: Change, detail: Detail): boolean {
+  return detail !== 'whole' && to?.record.result !== undefined;
+}

@@ -1,0 +1,87 @@
+/** The `job` that a handler or a listener gets. */
+
+import type { BalsaTransaction } from '../../../api/balsa-store.js';
+import type { Value } from '../../../api/store.js';
+import { orNothing } from '../../../base/errors.js';
+import type { BalsaJob } from '../balsa-queue.js';
+import type { Ledger, StoredJob } from '../ledger.js';
+
+export type FinishCode<R> = (tx: BalsaTransaction) => Promise<R> | R;
+
+/** What the methods of a job call. */
+export interface JobControls {
+  readonly signal: AbortSignal;
+  finish<R>(code: FinishCode<R>, options: unknown): Promise<R>;
+  progress(value: Value): Promise<void>;
+  snooze(ms: number): void;
+}
+
+/**
+ * The handler may take it apart, so its methods need no `this`. It may also have its own use for a
+ * name that `Job` lacks. So each such member has a setter, and the worker reads none of them.
+ */
+export class RunningJob implements BalsaJob {
+  readonly id: string;
+  readonly data: unknown;
+  readonly attempt: number;
+  readonly attemptsMax: number;
+  readonly addedAt: number;
+  readonly schedule: string | undefined;
+  readonly #group: string | undefined;
+  readonly #controls: JobControls;
+
+  constructor({ id, record }: StoredJob, controls: JobControls) {
+    this.id = id;
+    this.attempt = (record.attempts ?? 0) + 1;
+    this.attemptsMax = record.attemptsMax;
+    this.addedAt = record.addedAt;
+    this.schedule = record.schedule;
+    this.#group = record.group;
+    this.#controls = controls;
+  }
+
+  get group(): string | undefined {
+    return this.#group;
+  }
+
+  set group(value: unknown) {
+    shadow(this, 'group', value);
+  }
+
+  get signal(): AbortSignal {
+    return this.#controls.signal;
+  }
+
+  get finish(): BalsaJob['finish'] {
+    return (code, options) => this.#controls.finish(code as unknown as FinishCode<never>, options);
+  }
+
+  get progress(): BalsaJob['progress'] {
+    return (value) => this.#controls.progress(value);
+  }
+
+  set progress(value: unknown) {
+    shadow(this, 'progress', value);
+  }
+
+  get snooze(): BalsaJob['snooze'] {
+    return (ms) => void this.#controls.snooze(ms);
+  }
+
+  set snooze(value: unknown) {
+    shadow(this, 'snooze', value);
+  }
+}
+
+function shadow(job: RunningJob, name: string, value: unknown): void {
+  Object.defineProperty(job, name, { value, writable: true, enumerable: true, configurable: true });
+}
+
+/** For the event of an attempt that has died with another worker. */
+export function lostJob({ records }: Ledger, stored: StoredJob, reason: Error): BalsaJob {
+  const refuse = (): Promise<never> => Promise.reject(reason);
+  const signal = AbortSignal.abort(reason);
+  const snooze = (): void => signal.throwIfAborted();
+  const job = new RunningJob(stored, { signal, finish: refuse, progress: refuse, snooze });
+  return Object.assign(job, { data: orNothing(() => records.unpack(stored.record.data)) });
+}

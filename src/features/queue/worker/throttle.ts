@@ -1,0 +1,68 @@
+/**
+ * Limits the jobs that a worker starts while many others are waiting for space in a full store.
+ *
+ * Starting jobs at full speed would leave the whole backlog active during an outage. Starting none
+ * would stall the queue after the outage, because only a completed job frees space. So the worker
+ * starts one job at a growing interval, and two more for each job that frees its space.
+ */
+
+import { ExponentialBackoff } from '../../../base/time/backoff.js';
+import { afterReal, type Cancel } from '../../shared/ambient.js';
+
+/** The throttle applies when this many jobs are waiting for space. */
+const stuckJobs = 32;
+
+/** The maximum is long because each job that stays active takes a few bytes of the reserve. */
+const intervalsMs = { min: 1_000, max: 300_000 } as const;
+
+interface ThrottleOptions {
+  readonly concurrency: number;
+  readonly signal: AbortSignal;
+  /** Called when the interval has passed, and a job may start. */
+  readonly onDue: () => void;
+}
+
+export class Throttle {
+  readonly #options: ThrottleOptions;
+  readonly #intervals = new ExponentialBackoff(intervalsMs);
+  /** How many jobs may start. `Infinity` while the throttle does not apply. */
+  #starts = Infinity;
+  #cancelTimer: Cancel | undefined;
+
+  constructor(options: ThrottleOptions) {
+    this.#options = options;
+    options.signal.addEventListener('abort', () => this.#cancelTimer?.());
+  }
+
+  /** Returns how many jobs may start now. If that is 0, `onDue` is called later. */
+  allowance(jobsWaitingForSpace: number): number {
+    if (jobsWaitingForSpace < stuckJobs) this.#release();
+    else if (this.#starts === Infinity) this.#starts = 0;
+    if (this.#starts === 0 && !this.#options.signal.aborted) {
+      this.#cancelTimer ??= afterReal(this.#intervals.next(), () => {
+        this.#cancelTimer = undefined;
+        this.#starts ||= 1;
+        this.#options.onDue();
+      });
+    }
+    return this.#starts;
+  }
+
+  noteStarts(count: number): void {
+    this.#starts = Math.max(0, this.#starts - count);
+  }
+
+  /** Records a job that has freed its space. Returns whether that lets more jobs start. */
+  noteFreedSpace(): boolean {
+    if (this.#starts === Infinity) return false;
+    this.#starts = Math.min(this.#starts + 2, Math.max(stuckJobs, this.#options.concurrency));
+    return true;
+  }
+
+  #release(): void {
+    this.#starts = Infinity;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    this.#intervals.reset();
+  }
+}

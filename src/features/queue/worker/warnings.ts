@@ -1,0 +1,44 @@
+/** Turns the errors of a worker that has no `error` listener into process warnings. */
+
+import { nowMs } from '../../shared/ambient.js';
+import { isStoreFull } from '../changes.js';
+import { jobErrorOf } from '../records.js';
+
+/** A worker does not repeat a warning within this interval. */
+const intervalMs = 60_000;
+/** The number of different warnings per interval. Messages often contain addresses or names. */
+const warningsPerInterval = 10;
+
+/** A generated job id, a UUID, a long hexadecimal token, or a run of digits. */
+const variablePart =
+  /\b[\da-z]{7}-[\da-z]+-[\da-z]+-[\da-f]{12}(?:_[\da-f]{16})?(?:-[\da-z]{9})?|\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|\b[\da-f]{12,}|\d+/gi;
+
+const advice = "Listen to the worker's event 'error' to get each one.";
+
+export class Warnings {
+  readonly #queueName: string;
+  /** The warnings of this interval. A full store has its own limit, so other errors cannot hide it. */
+  readonly #emitted = { fullStore: new Set<string>(), other: new Set<string>() };
+  #intervalStartMs = -Infinity;
+
+  constructor(queueName: string) {
+    this.#queueName = queueName;
+  }
+
+  /** Emits a warning, unless this interval has had a similar one or has reached its limit. */
+  emit(error: unknown): void {
+    if (Math.abs(nowMs() - this.#intervalStartMs) >= intervalMs) {
+      this.#intervalStartMs = nowMs();
+      for (const keys of Object.values(this.#emitted)) keys.clear();
+    }
+    const { name, code = name, message } = jobErrorOf(error);
+    const key = `${code} ${message.replace(variablePart, '#')}`;
+    const emitted = this.#emitted[isStoreFull(error) ? 'fullStore' : 'other'];
+    if (emitted.has(key) || emitted.size >= warningsPerInterval) return;
+    emitted.add(key);
+    const { cause } = Object(error);
+    const detail = cause instanceof Error ? `Caused by: ${cause.message}\n${advice}` : advice;
+    const said = `A worker of the queue ${JSON.stringify(this.#queueName)} has met ${code}`;
+    process.emitWarning(`${said}: ${message}`, { code: 'BALSA_WORKER_ERROR', detail });
+  }
+}

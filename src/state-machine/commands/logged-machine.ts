@@ -1,0 +1,39 @@
+/** Finds the custom machine for an entry. The log says which machines there are, not the node. */
+import { RaftError } from '../../base/errors.js';
+import { describe } from '../../base/options/options.js';
+import type { MachineHost } from '../machine-host.js';
+import type { State } from '../state.js';
+
+/** The code of this node, with the name and version under which an entry was written. */
+export interface LoggedMachine {
+  readonly host: MachineHost;
+  readonly name: string;
+  readonly version: string;
+}
+
+/**
+ * `undefined` if the cluster had no machine in this slot at that index. Throws `RAFT_WRONG_MACHINE`
+ * if the code of this node might give the entry another result.
+ */
+export function loggedMachine(
+  { settings, machines }: Pick<State, 'settings' | 'machines'>,
+  slot: string,
+  index: number,
+): LoggedMachine | undefined {
+  const host = machines.get(slot);
+  if (settings.machines === undefined) return host && { host, name: host.name, version: '' };
+  // This runs for every command, and array destructuring would create an iterator each time.
+  const stamp = settings.machines.find((known) => known[0] === slot);
+  if (stamp === undefined) return undefined;
+  const { 1: name, 2: version } = stamp;
+  if (host?.canReplay(version)) return { host, name, version };
+  const which = slot === '' ? 'the stateMachine' : `the state machine ${describe(slot)}`;
+  const [wanted, own] = [describe(version), host?.version ? describe(host.version) : 'none'];
+  const message =
+    host === undefined
+      ? `entry ${index} of the log is for ${which}; this cluster has none`
+      : `entry ${index} of the log is for version ${wanted} of ${which}; this code has ${own}. ` +
+        `Open and close the store once with version ${wanted}, or add that to \`replays\` if ` +
+        'this code gives its commands the same results. If the other nodes run, replace this one';
+  throw new RaftError('RAFT_WRONG_MACHINE', message, { details: { index, machine: slot } });
+}

@@ -1,0 +1,280 @@
+/**
+ * Applies the batches of a log entry. A batch is done once, however often it comes, and each repeat
+ * gets the first answer (dissertation §6.3).
+ *
+ *     batch ──> expiry ──> session: seen before? ──no──> commands ──> answer, kept for repeats
+ *                                      └──yes──> the first answer, or that it is forgotten
+ *
+ * An entry that changes many keys is applied over several turns (`work.ts`).
+ */
+import { RaftError } from '../base/errors.js';
+import { AnswerWriter } from '../protocol/answer.js';
+import { type ByteRange, copyOf } from '../protocol/bytes.js';
+import { BatchReader, op } from '../protocol/command.js';
+import { submitRules } from '../protocol/custom-machine.js';
+import { type Outcome, outcome } from '../protocol/outcome.js';
+import { beginFormat2Term } from './commands/clock-commands.js';
+import { doCommand } from './commands/dispatch.js';
+import { hasLongResult } from './commands/machine-command.js';
+import { doPlainSet } from './commands/plain-set.js';
+import { trackReserve } from './commands/reserve.js';
+import { expire, nextEndMs } from './expiry.js';
+import type { Publisher } from './publisher.js';
+import { AnswerMeter, roomFor } from './sessions/deferral.js';
+import { assertNeedsNoNote } from './sessions/deferral-notes.js';
+import { RecentCauses } from './sessions/recent-causes.js';
+import type { Session } from './sessions/session.js';
+import { presentRules } from './settings.js';
+import type { State } from './state.js';
+import type { Work } from './work.js';
+
+/** No client sends these. */
+const ownOps: readonly number[] = [op.clock, op.limit, op.skip, op.deferral];
+
+/** Where an entry stands in the log. */
+export interface EntryPosition {
+  readonly index: number;
+  readonly term: number;
+}
+
+/** The entry that is being applied, and how far its present batch has come. */
+interface OpenEntry extends EntryPosition {
+  readonly answered: ((answer: Uint8Array) => void) | undefined;
+  commands: number;
+  stage: 'next' | 'open' | 'commands' | 'answer';
+  session: Session | undefined;
+  /** Only while the answer has little room, or may have long results. */
+  meter: AnswerMeter | undefined;
+  /** When the batch gets one of the `DeferralNotes`. */
+  note: 'never' | 'if-deferred' | 'always';
+  /** The revision before the batch. */
+  revision: number;
+  answer: Uint8Array | undefined;
+  /** What has to end before the stage goes on. */
+  work: Work | undefined;
+}
+
+export class EntryApplier {
+  /** Of the last entry: the commands that were only a part of a commit. */
+  parts = 0;
+  /** What custom machines have thrown in the batch that is being answered. */
+  causes: readonly Buffer[] | undefined;
+  readonly #recentCauses = new RecentCauses();
+  readonly #state: State;
+  readonly #publisher: Publisher;
+  readonly #replayFormat: number | undefined;
+  readonly #reader = new BatchReader();
+  readonly #answer = new AnswerWriter();
+  /** The newest entry that was applied since the start or the last `reset`. */
+  #lastApplied = 0;
+  /** An entry that has paused. */
+  #paused: OpenEntry | undefined;
+
+  /** See `StoreParts.replayFormat`. */
+  constructor(state: State, publisher: Publisher, replayFormat: number | undefined) {
+    this.#state = state;
+    this.#publisher = publisher;
+    this.#replayFormat = replayFormat;
+  }
+
+  get isBusy(): boolean {
+    return this.#paused !== undefined;
+  }
+
+  /** A snapshot has replaced the state. */
+  reset(): void {
+    this.#paused = undefined;
+    this.#lastApplied = 0;
+  }
+
+  /** See `StateMachine.apply`. */
+  apply(
+    payload: ByteRange,
+    { index, term }: EntryPosition,
+    answered?: (answer: Uint8Array) => void,
+  ): number {
+    if (!(index > this.#lastApplied && Number.isSafeInteger(index))) {
+      const expected = `a log index after ${this.#lastApplied}`;
+      throw new RaftError('RAFT_BROKEN_INVARIANT', `apply expects ${expected}, not ${index}`);
+    }
+    this.#reader.reset(payload);
+    // This reads every command, and so a malformed payload throws before it has an effect.
+    this.#state.contents.records.prefetch(this.#reader);
+    this.#lastApplied = index;
+    this.parts = 0;
+    this.#reader.reset(payload);
+    const entry: OpenEntry = {
+      index,
+      term,
+      answered,
+      commands: 0,
+      stage: 'next',
+      session: undefined,
+      meter: undefined,
+      note: 'never',
+      revision: 0,
+      answer: undefined,
+      work: undefined,
+    };
+    if (this.#proceed(entry)) return entry.commands;
+    this.#reader.detach();
+    this.#paused = entry;
+    return 0;
+  }
+
+  /** See `StateMachine.resume`. */
+  resume(): number {
+    const entry = this.#paused;
+    if (entry === undefined || !this.#proceed(entry)) return 0;
+    this.#paused = undefined;
+    return entry.commands;
+  }
+
+  /** False if the entry has to pause. This is no generator, which would slow down single writes. */
+  #proceed(entry: OpenEntry): boolean {
+    for (;;) {
+      if (entry.work !== undefined && !entry.work.next().done) return false;
+      entry.work = undefined;
+      if (entry.stage === 'next') {
+        if (!this.#reader.nextBatch()) break;
+        entry.work = this.#beginBatch(entry);
+      } else if (entry.stage === 'open') {
+        entry.work = this.#openBatch(entry);
+      } else if (entry.stage === 'commands') {
+        entry.work = this.#doNext(entry) ?? this.#endBatch(entry);
+      } else {
+        entry.stage = 'next';
+        entry.answered?.(entry.answer as Uint8Array);
+      }
+    }
+    this.#state.sessions.sweep(entry.index, this.#state.time.sessionMs);
+    return true;
+  }
+
+  /** The time of the batch comes first, and ends what is due. */
+  #beginBatch(entry: OpenEntry): Work | undefined {
+    const batch = this.#reader;
+    const state = this.#state;
+    const { time } = state;
+    entry.stage = 'open';
+    state.hasRefused = false;
+    entry.commands += batch.count;
+    batch.format = Math.max(state.settings.rules ?? 0, this.#replayFormat ?? 0) || presentRules;
+    trackReserve(state, batch);
+    time.advance(batch.timeMs);
+    const isFormat2Term = entry.term > state.term && time.run === undefined;
+    state.term = entry.term;
+    if (isFormat2Term) return beginFormat2Term(state);
+    return nextEndMs(state.contents) <= time.nowMs ? expire(state) : undefined;
+  }
+
+  /** A batch that its session knows gets its earlier answer, and skips its commands. */
+  #openBatch(entry: OpenEntry): Work | undefined {
+    const batch = this.#reader;
+    const { clientId } = batch;
+    const { sessions, time, contents, machines } = this.#state;
+    const wasDeferred = machines.size > 0 && sessions.isDeferred(clientId);
+    entry.session = clientId === 0 ? undefined : sessions.open(clientId, batch, time.sessionMs);
+    entry.answer = clientId === 0 ? undefined : this.#earlierAnswer(entry.session, entry.index);
+    entry.stage = entry.answer === undefined ? 'commands' : 'answer';
+    this.causes = entry.answer && this.#recentCauses.recall(batch);
+    if (entry.answer !== undefined) return this.#publisher.publish();
+    entry.revision = contents.records.revision;
+    const room = entry.session ? roomFor(entry.session, batch, this.#state) : Infinity;
+    entry.meter = room < Infinity ? new AnswerMeter(this.#state, this.#answer, room) : undefined;
+    // All nodes know by themselves that a batch waits behind a deferred one.
+    if (machines.size === 0 || entry.session?.isDeferred !== false) entry.note = 'never';
+    else {
+      entry.note = wasDeferred && batch.format >= submitRules ? 'always' : 'if-deferred';
+      this.#followNote(entry);
+    }
+    this.#answer.begin();
+    return undefined;
+  }
+
+  /** A stand-in stops where the real machine has stopped. */
+  #followNote(entry: OpenEntry): void {
+    const { deferrals, machines } = this.#state;
+    const applied = deferrals.appliedOf(entry.index, this.#reader);
+    if (applied !== undefined) {
+      entry.meter = new AnswerMeter(this.#state, this.#answer, Infinity);
+      entry.meter.countMax = applied;
+    } else if (entry.note === 'always' && [...machines.values()].some((host) => host.isStandIn)) {
+      assertNeedsNoNote(this.#reader, entry.index);
+    }
+  }
+
+  #endBatch(entry: OpenEntry): Work | undefined {
+    const batch = this.#reader;
+    const { firstSerial, count } = batch;
+    const { session, meter } = entry;
+    meter?.dropExcess();
+    const applied = meter ? this.#answer.count : count;
+    if (meter && applied === 0) this.#answer.push(outcome.deferred);
+    const answer = copyOf(this.#answer.finish(entry.index, entry.revision));
+    this.causes = this.#answer.causes;
+    if (session && this.causes) this.#recentCauses.keep(batch, this.causes);
+    // A batch without commands has no serial number.
+    if (session && count > 0) this.#state.sessions.keep(session, firstSerial, answer);
+    if (session && applied > 0 && applied < count) this.#deferRest(session, applied, entry.index);
+    if (entry.note === 'always' || (entry.note === 'if-deferred' && applied < count)) {
+      this.#state.deferrals.add(entry.index, batch, applied);
+    }
+    if (count === 1 && ownOps.includes(batch.op)) entry.commands -= 1;
+    entry.answer = answer;
+    entry.stage = 'answer';
+    return this.#publisher.publish();
+  }
+
+  /** The answer to a batch that must not be applied; `undefined` for a new one. */
+  #earlierAnswer(session: Session | undefined, index: number): Uint8Array | undefined {
+    const batch = this.#reader;
+    if (session === undefined) return this.#refuse(batch, index, outcome.sessionExpired);
+    if (batch.firstSerial >= session.floor) return session.recall(batch.firstSerial);
+    return this.#refuse(batch, index, outcome.answeredLongAgo);
+  }
+
+  /** No later batch may overtake the rest of this one, so the session keeps a deferral for it. */
+  #deferRest(session: Session, applied: number, index: number): void {
+    const deferral = this.#refuse({ count: 1 }, index, outcome.deferred);
+    this.#state.sessions.keep(session, this.#reader.firstSerial + applied, deferral);
+  }
+
+  /** Does commands up to the end of the batch, or up to work that may pause. Returns that work. */
+  #doNext(entry: OpenEntry): Work | undefined {
+    const { index, session } = entry;
+    const batch = this.#reader;
+    const answer = this.#answer;
+    const state = this.#state;
+    while (batch.nextCommand()) {
+      if (hasLongResult(batch) && session?.name === '') {
+        entry.meter ??= new AnswerMeter(
+          state,
+          answer,
+          state.bounds.sessionBytes - session.byteLength,
+        );
+      }
+      if (entry.meter !== undefined && !entry.meter.admits(batch)) break;
+      if (doPlainSet(state.contents, batch)) {
+        answer.push(outcome.ok);
+      } else {
+        if (batch.op === op.atomic) this.parts += batch.partCount;
+        const work = doCommand(state, batch, index, answer);
+        if (work) return work;
+      }
+      if (state.budget.spend()) return pause();
+    }
+    return undefined;
+  }
+
+  /** The answer to a batch of which nothing is applied. */
+  #refuse({ count }: Pick<BatchReader, 'count'>, index: number, code: Outcome): Uint8Array {
+    this.#answer.begin();
+    for (let left = count; left > 0; left -= 1) this.#answer.push(code);
+    return copyOf(this.#answer.finish(index, this.#state.contents.records.revision));
+  }
+}
+
+function* pause(): Work {
+  yield;
+}

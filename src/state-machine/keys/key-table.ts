@@ -1,0 +1,291 @@
+/**
+ * The hash table that finds keys, in the memory of the store, so that readers can use it, too.
+ *
+ * It has 256 parts, each for a range of the hashes. A part grows and shrinks by itself, so no write
+ * has to move all keys at once. It uses open addressing with linear probing. A slot is a pair of
+ * words: hash and address of the key. A removal leaves no mark; it moves later keys back (Knuth,
+ * TAOCP 6.4, algorithm R).
+ *
+ *     part    | sequence | slots, an address | log2 of their number | keys |
+ *     key     | newest version | key bytes | published version | key, padded with zeros to 8 |
+ *
+ * Readers look at `sequence` before and after they use a part. It is odd while keys are moved.
+ *
+ * Invariant: `keysOfTable` finds every key, even if the thread is killed between any two stores.
+ * A node in memory has no other copy of its keys (`snapshot/partial-snapshot.ts`).
+ */
+import { advanceSequence } from '../../base/memory/fences.js';
+import type { Address, MemoryView, Pages } from '../memory/memory.js';
+import { publishResize, resizedFrom } from '../memory/published.js';
+import type { Slab } from '../memory/slab.js';
+
+/** Somebody else's memory, with a key in it. */
+export interface ByteSource {
+  readonly bytes: Buffer;
+  /** Covers the same memory. */
+  readonly view: DataView;
+}
+
+const partBits = 8;
+export const parts: number = 1 << partBits;
+const partShift = 32 - partBits;
+export const wordsOfPart = 4;
+const slotBitsMin = 2;
+/** A part with so few slots does not shrink. */
+const slotBitsKept = 6;
+const slotBitsMax = 32 - partBits;
+/** A table with so few keys fits into the caches, so `addLater` adds them at once. */
+const laterMin = 4_096;
+/** Words for the waiting keys of one part. It is no power of two, which would crowd the caches. */
+const waitingWords = 528;
+
+/** The first word of the part for a hash, in the table at `root`. */
+export function partOf(root: Address, hash: number): number {
+  return 2 * root + wordsOfPart * (hash >>> partShift);
+}
+
+/** The key with these bytes, or 0. Other threads may call it; then the answer may be wrong. */
+export function findKey(
+  { words }: MemoryView,
+  part: number,
+  hash: number,
+  source: ByteSource,
+  start: number,
+  end: number,
+): Address {
+  const slots = 2 * (words[part + 1] ?? 0);
+  const bits = (words[part + 2] ?? 0) & 31;
+  const mask = (1 << bits) - 1;
+  let at = homeOf(hash, bits);
+  for (let steps = 0; steps <= mask; steps += 1) {
+    const key = words[slots + 2 * at + 1] ?? 0;
+    if (key === 0) return 0;
+    if (words[slots + 2 * at] === hash && isKey(words, key, source, start, end)) return key;
+    at = (at + 1) & mask;
+  }
+  return 0;
+}
+
+/** The keys in the table at `root`, whose thread has ended. One that was moving may come twice. */
+export function keysOfTable(memory: MemoryView, root: Address): Uint32Array {
+  const { words } = memory;
+  const places = Array.from({ length: parts }, (_, at) => {
+    const part = 2 * root + wordsOfPart * at;
+    const [slots = 0, bits = 0] = resizedFrom(memory, part) ?? words.subarray(part + 1, part + 3);
+    return words.subarray(2 * slots, 2 * slots + 2 * 2 ** bits);
+  });
+  const keys = new Uint32Array(places.reduce((sum, { length }) => sum + length / 2, 0));
+  let count = 0;
+  for (const slots of places) {
+    for (let at = 1; at < slots.length; at += 2)
+      if (slots[at] !== 0) keys[count++] = slots[at] ?? 0;
+  }
+  return keys.subarray(0, count);
+}
+
+export class KeyTable {
+  readonly root: Address;
+  readonly #pages: Pages;
+  readonly #slab: Slab;
+  /** A row for each part: where its last pair begins, a gap, and pairs of hash and address. */
+  #waiting: Int32Array | undefined;
+  /** Calls of `addLater` since `settle`. */
+  #laterCount = 0;
+
+  constructor(pages: Pages, slab: Slab) {
+    this.#pages = pages;
+    this.#slab = slab;
+    publishResize(pages, undefined);
+    this.root = slab.allocate(parts * wordsOfPart * 4);
+    for (let part = 2 * this.root; part < 2 * this.root + parts * wordsOfPart; part += 4) {
+      const slots = this.#emptySlots(slotBitsMin);
+      pages.words.set([0, slots, slotBitsMin, 0], part);
+    }
+  }
+
+  /** Replaces each of the first `count` hashes by the most likely key with it, or by 0. */
+  guessKeys(hashes: Int32Array, count: number): void {
+    const { root } = this;
+    const { words } = this.#pages;
+    let sum = 0;
+    // No branch depends on these reads, so the processor waits for many slots at the same time.
+    for (let next = 0; next < count; next += 1) {
+      const hash = hashes[next] ?? 0;
+      const part = partOf(root, hash);
+      sum ^= words[2 * ((words[part + 1] ?? 0) + homeOf(hash, words[part + 2] ?? 0))] ?? 0;
+    }
+    this.#pages.prefetched = sum;
+    for (let next = 0; next < count; next += 1) {
+      const hash = hashes[next] ?? 0;
+      const part = partOf(root, hash);
+      const slots = 2 * (words[part + 1] ?? 0);
+      const bits = words[part + 2] ?? 0;
+      let at = homeOf(hash, bits);
+      // A part is never full.
+      while (words[slots + 2 * at] !== hash && words[slots + 2 * at + 1] !== 0) {
+        at = (at + 1) & ((1 << bits) - 1);
+      }
+      hashes[next] = words[slots + 2 * at + 1] ?? 0;
+    }
+  }
+
+  /** Adds a key that is not there. */
+  add(hash: number, key: Address): void {
+    const part = partOf(this.root, hash);
+    const { words } = this.#pages;
+    // The address comes last: a reader that sees it also sees the hash.
+    Atomics.store(words, takeSlot(words, part, hash), key);
+    this.#countKey(part, hash);
+  }
+
+  /**
+   * As `add`, for a table that no reader uses yet. The key may not be found until `settle`. Keys
+   * wait for others of their part, because slots that lie close together are reached much sooner.
+   */
+  addLater(hash: number, key: Address): void {
+    this.#laterCount += 1;
+    if (this.#laterCount <= laterMin) {
+      this.add(hash, key);
+      return;
+    }
+    this.#waiting ??= new Int32Array(parts * waitingWords);
+    const waiting = this.#waiting;
+    const row = (hash >>> partShift) * waitingWords;
+    const end = (waiting[row] ?? 0) + 2;
+    waiting[row] = end;
+    waiting[row + end] = hash;
+    waiting[row + end + 1] = key;
+    if (end + 2 === waitingWords) this.#addRow(waiting, row);
+  }
+
+  settle(): void {
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
+    this.#laterCount = 0;
+    if (waiting === undefined) return;
+    for (let row = 0; row < waiting.length; row += waitingWords) this.#addRow(waiting, row);
+  }
+
+  remove(hash: number, key: Address): void {
+    const part = partOf(this.root, hash);
+    const { words } = this.#pages;
+    const slots = 2 * (words[part + 1] ?? 0);
+    const bits = words[part + 2] ?? 0;
+    const mask = (1 << bits) - 1;
+    let hole = homeOf(hash, bits);
+    while (words[slots + 2 * hole + 1] !== key) hole = (hole + 1) & mask;
+    advanceSequence(words, part);
+    for (let at = (hole + 1) & mask; words[slots + 2 * at + 1] !== 0; at = (at + 1) & mask) {
+      const home = homeOf(words[slots + 2 * at] ?? 0, bits);
+      // It may move unless its home lies between the hole and itself.
+      if (((at - home) & mask) < ((at - hole) & mask)) continue;
+      words.copyWithin(slots + 2 * hole, slots + 2 * at, slots + 2 * at + 2);
+      hole = at;
+    }
+    words[slots + 2 * hole + 1] = 0;
+    const count = (words[part + 3] ?? 0) - 1;
+    words[part + 3] = count;
+    advanceSequence(words, part);
+    if (bits > slotBitsKept && count * 16 < mask) this.#resize(part, bits - 2);
+  }
+
+  #addRow(waiting: Int32Array, row: number): void {
+    const pages = this.#pages;
+    const last = row + (waiting[row] ?? 0);
+    for (let at = row + 2; at <= last; at += 2) {
+      const hash = waiting[at] ?? 0;
+      const part = partOf(this.root, hash);
+      pages.words[takeSlot(pages.words, part, hash)] = waiting[at + 1] ?? 0;
+      this.#countKey(part, hash);
+    }
+    waiting[row] = 0;
+  }
+
+  /**
+   * All parts fill at the same pace. So each has its own limit, from 9/16 to 13/16 of its slots, or
+   * they would all grow in the same turn.
+   */
+  #countKey(part: number, hash: number): void {
+    const { words } = this.#pages;
+    const count = (words[part + 3] ?? 0) + 1;
+    words[part + 3] = count;
+    const bits = words[part + 2] ?? 0;
+    const loadMax = 9 / 16 + (hash >>> partShift) / (4 * parts);
+    if (count > (1 << bits) * loadMax && bits < slotBitsMax) this.#resize(part, bits + 1);
+  }
+
+  #resize(part: number, bits: number): void {
+    const target = this.#emptySlots(bits);
+    const { words } = this.#pages;
+    const old = words[part + 1] ?? 0;
+    const end = 2 * old + (2 << (words[part + 2] ?? 0));
+    publishResize(this.#pages, part);
+    advanceSequence(words, part);
+    words[part + 1] = target;
+    words[part + 2] = bits;
+    for (let slot = 2 * old; slot < end; slot += 2) {
+      const key = words[slot + 1] ?? 0;
+      if (key !== 0) words[takeSlot(words, part, words[slot] ?? 0)] = key;
+    }
+    advanceSequence(words, part);
+    publishResize(this.#pages, undefined);
+    this.#slab.free(old);
+  }
+
+  #emptySlots(bits: number): Address {
+    const slots = this.#slab.allocate(8 << bits);
+    this.#pages.words.fill(0, 2 * slots, 2 * slots + (2 << bits));
+    return slots;
+  }
+}
+
+/** Writes a hash into a free slot. Returns the word for the address of its key. */
+function takeSlot(words: Int32Array, part: number, hash: number): number {
+  const slots = 2 * (words[part + 1] ?? 0);
+  const bits = words[part + 2] ?? 0;
+  const mask = (1 << bits) - 1;
+  let at = homeOf(hash, bits);
+  while (words[slots + 2 * at + 1] !== 0) at = (at + 1) & mask;
+  words[slots + 2 * at] = hash;
+  return slots + 2 * at + 1;
+}
+
+/** The first bits of a hash select the part, and the next ones the slot. */
+function homeOf(hash: number, bits: number): number {
+  return (hash << partBits) >>> (32 - bits);
+}
+
+/** Whether a key has these bytes. */
+export function isKey(
+  words: Int32Array,
+  key: Address,
+  { bytes, view }: ByteSource,
+  start: number,
+  end: number,
+): boolean {
+  if (words[2 * key + 1] !== end - start) return false;
+  let word = 2 * key + 2;
+  const whole = start + ((end - start) & ~3);
+  let at = start;
+  for (; at < whole; at += 4) if (words[++word] !== view.getInt32(at, true)) return false;
+  if (at === end) return true;
+  let tail = 0;
+  for (let shift = 0; at < end; at += 1, shift += 8) tail |= (bytes[at] ?? 0) << shift;
+  return words[word + 1] === tail;
+}
+
+export function hashOf({ bytes, view }: ByteSource, start: number, end: number): number {
+  const whole = start + ((end - start) & ~3);
+  let hash = end - start;
+  let at = start;
+  for (; at < whole; at += 4) {
+    hash = Math.imul(hash ^ view.getInt32(at, true), 0x9e3779b1);
+    hash ^= hash >>> 15;
+  }
+  let tail = 0;
+  for (; at < end; at += 1) tail = (tail << 8) | (bytes[at] ?? 0);
+  // The finalizer of MurmurHash3: every bit influences the high bits, which select the slot.
+  hash = Math.imul(hash ^ tail, 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return hash ^ (hash >>> 16);
+}

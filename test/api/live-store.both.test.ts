@@ -1,0 +1,32 @@
+/** A cluster on threads is a store, whatever its codec, and so is a client in any thread. */
+
+import { systemClock } from '../../src/base/time/clock.js';
+import { connect } from '../../src/client/open-clusters.js';
+import type { Cluster } from '../../src/cluster/cluster.js';
+import { createCluster } from '../../src/cluster/create-cluster.js';
+import { soak, test } from '../support/soak.js';
+import { testStore } from './suite.js';
+
+const supports = {
+  peek: true,
+  visibleRevisions: true,
+  namedWrites: true,
+  operationsMax: 1_024,
+  ttlMsMin: 50,
+  clock: systemClock,
+};
+
+for (const codec of ['balsa', 'json'] as const) {
+  let cluster: Promise<Cluster> | undefined;
+  test.after.always(async () => (await cluster)?.close());
+  testStore(`live, ${codec}`, {
+    open: async () => {
+      cluster ??= createCluster({ name: codec, codec, requestTimeoutMs: 60_000 });
+      await cluster;
+      return await connect({ name: codec });
+    },
+    supports: { ...supports, anyValue: codec === 'balsa' },
+    registerLong: soak,
+    register: codec === 'balsa' ? test.serial : soak,
+  });
+}

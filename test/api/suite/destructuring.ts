@@ -1,0 +1,33 @@
+/** The objects that a store passes to a callback can be destructured. */
+import { callDestructured, storeCalls } from '../../support/destructuring.js';
+import type { Fact } from './stage.js';
+
+export function testDestructuring(fact: Fact): void {
+  fact('every method of a transaction can be destructured', async (t, { store }) => {
+    // A transaction has a subset of the methods of a store.
+    const members = Object.keys(storeCalls);
+
+    await store.transaction((tx) => callDestructured(t, tx, members, storeCalls));
+    await store.transaction(({ set }) => set('a', 1), { once: 'destructured' });
+
+    t.is(await store.get('a'), 1);
+  });
+
+  fact('a spy can replace a method of a transaction', async (t, { store }) => {
+    const keys = [];
+
+    await store.transaction((tx) => {
+      const { set } = tx;
+      tx.set = (key, value) => keys.push(key) && set.call(tx, key, value);
+      tx.set('a', 1);
+    });
+
+    t.deepEqual([keys, await store.get('a')], [['a'], 1]);
+  });
+
+  fact('every method of a locked store can be destructured', (t, { store }) =>
+    store.withLock('outer', (locked) =>
+      callDestructured(t, locked, Object.keys(locked), storeCalls),
+    ),
+  );
+}

@@ -1,0 +1,56 @@
+/** The same store under virtual time: the real client and the real nodes, on one thread. */
+import { setImmediate } from 'node:timers/promises';
+import test from 'ava';
+import { EmbeddedClient } from '../../src/client/embedded-client.js';
+import { SimulatedCluster } from '../../src/lab/sim/cluster.js';
+import { usualOptions } from '../client/simulated.js';
+import { slow } from '../support/slow.js';
+import { testStore } from './suite.js';
+
+const cluster = new SimulatedCluster({
+  seed: 1,
+  nodes: ['n1', 'n2', 'n3'],
+  clients: 1,
+  options: { ...usualOptions, requestTimeoutMs: 5_000 },
+});
+
+let isOver = false;
+
+/** Lets time pass as long as something is due, and the tests do the rest. */
+async function live(): Promise<void> {
+  for (const node of cluster.nodes) node.start();
+  while (!isOver) {
+    const endMs = cluster.time.nowMs() + 10;
+    while (cluster.time.nowMs() < endMs && (await cluster.step()));
+    await setImmediate();
+  }
+  cluster.discard();
+}
+
+// ava runs no hook if no test is chosen, so only a hook may start what a hook ends.
+let life: Promise<void> | undefined;
+test.before(() => {
+  life = live();
+});
+test.after.always(async () => {
+  isOver = true;
+  await life;
+  if (cluster.violation) throw new Error(cluster.violation.text);
+});
+
+const [client] = cluster.clients;
+if (client === undefined) throw new Error('the cluster has a client');
+
+testStore('virtual time', {
+  open: async () => new EmbeddedClient(client.store),
+  supports: {
+    peek: true,
+    anyValue: true,
+    namedWrites: true,
+    visibleRevisions: true,
+    operationsMax: 1_024,
+    ttlMsMin: 50,
+    clock: cluster.time,
+  },
+  register: slow(),
+});

@@ -1,0 +1,16 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import test from 'ava';
+import { Piscina } from 'piscina';
+import { poolOptions } from '../../src/built-file.js';
+import { directoryOf } from '../support/directory.js';
+
+test('the threads of a pool cannot require an ES module, so they import it', async (t) => {
+  const file = join(directoryOf(t), 'worker.mjs');
+  writeFileSync(file, 'export default () => process.features.require_module;');
+  const pool = new Piscina({ ...poolOptions(pathToFileURL(file)), maxThreads: 1 });
+  t.teardown(() => pool.destroy());
+
+  t.false(await pool.run(undefined));
+});

@@ -1,0 +1,68 @@
+/** Readers of users' text. Each input would take minutes or hours if the work were quadratic. */
+import test from 'ava';
+import { isAddress } from '../../src/base/options/address.js';
+import { oneLine } from '../../src/cli/command.js';
+import { unmarked } from '../../src/cli/commands/store/marked-values.js';
+import { parseEdn } from '../../src/lab/check/formats/edn.js';
+import { parseLogLine } from '../../src/lab/check/formats/jepsen-log.js';
+import { parseJson } from '../../src/lab/check/json.js';
+import { Expectation } from '../../src/lab/chistributed/expectation.js';
+import { pythonFloat } from '../../src/lab/chistributed/python.js';
+import { isWrite } from '../../src/lab/live/console.js';
+
+const spaces = ' '.repeat(2_000_000);
+
+const cases: Record<string, () => boolean> = {
+  'a line of the console': () => isWrite(`set a${spaces}b`),
+  'the name of a directory': () => !isAddress(`${spaces}a`),
+  'a line of Jepsen': () => parseLogLine(`jepsen.util${spaces}a`, 1) === undefined,
+  'a number in a script': () => pythonFloat(`${'0'.repeat(2_000_000)}_`) === undefined,
+  'a word of a command': () =>
+    oneLine(`\n(Did you mean ${'a'.repeat(40)}`.repeat(40_000)).endsWith('a'),
+  'an expectation with empty choices': () => {
+    const expectation = new Expectation(`${'%% either\n%% or\n%% end\n'.repeat(60)}a`);
+    return expectation.departure('a') === undefined;
+  },
+};
+
+for (const [name, isRead] of Object.entries(cases)) {
+  test.serial(`${name} is read, however long it is`, (t) => {
+    t.true(isRead());
+  });
+}
+
+test.serial('large numbers are read beside any strings', (t) => {
+  const strings = [':'.repeat(200_000), '0:1', '1:12345678901234567890'];
+  const numbers = Array(5_000).fill(12_345_678_901_234_567_890n);
+
+  const read = parseJson(`[${JSON.stringify(strings)},"\\u0032:7",[${numbers}]]`);
+
+  t.deepEqual(read, [strings, '2:7', numbers]);
+});
+
+test.serial('sets and keys of EDN whose text doubles at each level are refused', (t) => {
+  for (const [open, close] of [
+    ['#{', '}'],
+    ['{', ' 1}'],
+  ]) {
+    const nested = (levels: number): string => `${open.repeat(levels)}"a"${close.repeat(levels)}`;
+
+    t.notThrows(() => parseEdn(nested(10)));
+    t.throws(() => parseEdn(nested(100)), { name: 'SyntaxError', message: /nested too deeply/ });
+  }
+});
+
+test.serial('set does not print the parts of a marked value again at each level', (t) => {
+  let json: unknown = { $balsa: 'Date', value: '1970-01-01T00:00:00.000Z' };
+  for (let level = 0; level < 100; level += 1) json = { $balsa: 'Set', value: [json] };
+  const { toJSON } = Date.prototype;
+  let prints = 0;
+  t.teardown(() => Object.assign(Date.prototype, { toJSON }));
+  Date.prototype.toJSON = function () {
+    prints += 1;
+    return toJSON.call(this);
+  };
+
+  t.true(unmarked(json) instanceof Set);
+  t.is(prints, 1);
+});

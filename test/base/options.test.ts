@@ -1,0 +1,171 @@
+import { mkdirSync } from 'node:fs';
+import test from 'ava';
+import { RaftError } from '../../src/base/errors.js';
+import { isAddress } from '../../src/base/options/address.js';
+import {
+  checkOption,
+  checkOptions,
+  decimal,
+  describe,
+  flag,
+  group,
+  invalidValue,
+  type OptionTable,
+  oneOf,
+  optional,
+  text,
+  whole,
+} from '../../src/base/options/options.js';
+import { directoryOf } from '../support/directory.js';
+
+interface Boat {
+  readonly crew: number;
+  readonly seats: number;
+  readonly name: string | undefined;
+  readonly sail: { readonly isSet: boolean; readonly colour: 'red' | 'white' };
+}
+
+const boat: OptionTable<Boat> = {
+  crew: whole({ min: 1, max: 1_000, default: 2 }),
+  seats: ({ crew }) => whole({ min: crew, default: 2 * crew, why: 'one for each' }),
+  name: optional(text('a name')),
+  sail: group<Boat['sail']>(
+    { isSet: flag(true), colour: { ...oneOf(['red', 'white'] as const), default: 'white' } },
+    {},
+  ),
+};
+
+function refusalOf(act: () => unknown): RaftError {
+  try {
+    act();
+  } catch (error) {
+    if (error instanceof RaftError && error.code === 'RAFT_INVALID_OPTION') return error;
+    throw error;
+  }
+  throw new Error('nothing was refused');
+}
+
+test('null stands for a default, but does not switch an option off', (t) => {
+  t.deepEqual(checkOptions(boat, { crew: null, seats: null, sail: null }), checkOptions(boat, {}));
+  t.regex(refusalOf(() => checkOptions(boat, { name: null })).message, /^name is null/);
+});
+
+test('an option that is not given has its default, which may follow from those above it', (t) => {
+  const sail = { isSet: true, colour: 'white' } as const;
+
+  t.deepEqual(checkOptions(boat, {}), { crew: 2, seats: 4, name: undefined, sail });
+  t.deepEqual(checkOptions(boat, { crew: 5, sail: { colour: 'red' } }), {
+    crew: 5,
+    seats: 10,
+    name: undefined,
+    sail: { isSet: true, colour: 'red' },
+  });
+});
+
+const refused: readonly (readonly [given: unknown, message: string])[] = [
+  [{ crew: 0 }, 'crew is 0; expected a whole number from 1 to 1,000'],
+  [{ crew: 1.5 }, 'crew is 1.5; expected a whole number from 1 to 1,000'],
+  [{ crew: '2' }, "crew is '2'; expected a whole number from 1 to 1,000"],
+  [{ crew: 3, seats: 2 }, 'seats is 2; expected a whole number from 3: one for each'],
+  [{ name: '' }, "name is ''; expected a name"],
+  [{ sail: { isSet: 1 } }, 'sail.isSet is 1; expected true or false'],
+  [{ sail: { colour: 'blue' } }, "sail.colour is 'blue'; expected one of red, white"],
+  [{ sail: { color: 'red' } }, 'sail.color does not exist; expected one of isSet, colour'],
+  [{ sail: [] }, 'sail is []; expected an object with options'],
+  [{ cru: 2 }, 'cru does not exist; expected one of crew, seats, name, sail'],
+  [null, 'options is null; expected an object with options'],
+  ['fast', "options is 'fast'; expected an object with options"],
+];
+
+for (const [given, message] of refused) {
+  test(`a refusal has the full name, what came and what was expected: ${message}`, (t) => {
+    const error = refusalOf(() => checkOptions(boat, given));
+
+    t.is(error.message, message);
+    t.deepEqual(error.details, { outcome: 'rejected', option: message.split(' ', 1)[0] });
+  });
+}
+
+test('an option without a default has to be given', (t) => {
+  const error = refusalOf(() => checkOption(decimal({ min: 0, max: 1 }), 'rate', undefined));
+
+  t.is(error.message, 'rate is undefined; expected a number from 0 to 1');
+});
+
+test('a number can be asked to be more than nothing', (t) => {
+  const duration = decimal({ min: Number.MIN_VALUE });
+
+  t.is(checkOption(duration, 'ms', 0.5), 0.5);
+  for (const ms of [0, -0, -1, Number.NaN, 5n]) {
+    t.regex(refusalOf(() => checkOption(duration, 'ms', ms)).message, /expected a number above 0$/);
+  }
+});
+
+test('an option that cannot be read is refused, with what was thrown as the cause', (t) => {
+  const boom = new Error('boom');
+  const given = {
+    get crew(): number {
+      throw boom;
+    },
+  };
+
+  const error = refusalOf(() => checkOptions(boat, given));
+
+  t.is(error.cause, boom);
+  t.regex(error.message, /^options cannot be read \(Error: boom\); expected/);
+});
+
+const { proxy: revoked, revoke } = Proxy.revocable({}, {});
+revoke();
+
+const strange: readonly unknown[] = [
+  Object.create(null),
+  Symbol('x'),
+  revoked,
+  new Proxy({}, { get: () => revoked, getPrototypeOf: () => revoked }),
+  Object.defineProperty({}, Symbol.toStringTag, {
+    get() {
+      throw new Error('boom');
+    },
+  }),
+  {
+    toString: null,
+    toJSON() {
+      throw new Error('boom');
+    },
+  },
+  new Error('a\nb'),
+  'x'.repeat(10_000),
+  Array.from({ length: 10_000 }, () => 'x'.repeat(100)),
+  () => 1,
+  -0,
+  5n,
+];
+
+test('whatever a value is, it can be described in one short line, and refused', (t) => {
+  for (const value of strange) {
+    const found = describe(value);
+
+    t.regex(found, /^.{1,201}$/);
+    t.true(invalidValue('x', value, 'y') instanceof RaftError);
+    t.is(refusalOf(() => checkOptions(boat, { crew: value })).details.option, 'crew');
+    if (typeof value !== 'object') refusalOf(() => checkOptions(boat, value));
+  }
+});
+
+test('an address is told from a path, also a wrong one', (t) => {
+  const hosts = ['127.0.0.1', 'localhost', '[::1]', '::1', 'h:2379', 'ann@h:2379', ' 10.0.0.1/'];
+  const urls = ['etcd://h', 'ETCD:/h', 'etcd//h', 'http://h', '', 'undefined'];
+  const paths = ['data', './127.0.0.1', '/a/h:2379', 'C:\\data', 'c:data', '1.2.3', 'localhost2'];
+
+  t.deepEqual([...hosts, ...urls, ...paths].filter(isAddress), [...hosts, ...urls]);
+});
+
+test.serial('a directory that 0.3.0 has made of a short host stays a directory', (t) => {
+  const before = process.cwd();
+  process.chdir(directoryOf(t));
+  t.teardown(() => process.chdir(before));
+  for (const name of ['h:2379', '127.0.0.1']) mkdirSync(name);
+
+  t.deepEqual(['h:2379', '127.0.0.1'].map(isAddress), [false, true]);
+});

@@ -1,0 +1,83 @@
+/** The real system and the simulated one keep the same promises. */
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { Prng } from '../../../src/base/prng.js';
+import { nodeSystem } from '../../../src/base/system/node-system.js';
+import type { Connection, System } from '../../../src/base/system/system.js';
+import { VirtualTime } from '../../../src/lab/sim/virtual-time.js';
+import { SimulatedKernel } from '../../lab/sim/system/kernel.js';
+import { directoryOf } from '../../support/directory.js';
+
+type Case = (t: ExecutionContext, system: System, folder: string) => Promise<void>;
+
+function newKernel(): SimulatedKernel {
+  return new SimulatedKernel({ time: new VirtualTime(), prng: new Prng(1) });
+}
+
+function onBoth(title: string, run: Case): void {
+  test(`${title} (real)`, async (t) => {
+    // Longer than the address of a socket.
+    const folder = join(directoryOf(t), 'long'.repeat(30));
+    nodeSystem.files.makeFolders(folder);
+    await run(t, nodeSystem, folder);
+  });
+  test(`${title} (simulated)`, async (t) => {
+    const kernel = newKernel();
+    const process = kernel.spawn();
+    process.files.makeFolders('/a/b');
+    await Promise.all([run(t, process, '/a/b'), kernel.runUntil(60_000)]);
+  });
+}
+
+function readAll(connection: Connection): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  connection.on('data', (chunk) => chunks.push(chunk));
+  return new Promise((resolve) => connection.once('close', () => resolve(Buffer.concat(chunks))));
+}
+
+onBoth('bytes arrive whole and in order, and then the end', async (t, system, folder) => {
+  const bytes = Buffer.from(Array.from({ length: 600_000 }, (_, at) => at % 251));
+  using _ = await system.listen(join(folder, 's'), (connection) => {
+    connection.write(bytes.subarray(0, 500_000));
+    connection.write(bytes.subarray(500_000), () => connection.destroy());
+  });
+
+  const read = await readAll(await system.connect(join(folder, 's')));
+
+  t.true(read.equals(bytes));
+});
+
+onBoth('a socket that has ended differs from one that is gone', async (t, system, folder) => {
+  const path = join(folder, 's');
+  (await system.listen(path, () => {}))[Symbol.dispose]();
+
+  t.deepEqual(system.files.list(folder), [{ name: 's', kind: 'socket' }]);
+  await t.throwsAsync(system.connect(path), { code: 'ECONNREFUSED' });
+  system.files.remove(path);
+  await t.throwsAsync(system.connect(path), { code: 'ENOENT' });
+  system.files.create(path);
+  await t.throwsAsync(system.connect(path), { code: 'ECONNREFUSED' });
+});
+
+test('a simulated process accepts while it is frozen, and its sockets end with it', async (t) => {
+  const kernel = newKernel();
+  const [server, client] = [kernel.spawn(), kernel.spawn()];
+  const seen: string[] = [];
+  void server.listen('/s', () => seen.push('accepted'));
+  server.clock.setTimer(150, () => seen.push('timer'));
+  server.freeze();
+
+  void client.connect('/s').then(async (connection) => {
+    seen.push('connected');
+    await readAll(connection);
+    await client.connect('/s').catch(({ code }) => seen.push(code));
+  });
+  await kernel.runUntil(100);
+  t.deepEqual(seen, ['connected']);
+  server.thaw();
+  await kernel.runUntil(200);
+  server.kill();
+  await kernel.runUntil(300);
+
+  t.deepEqual(seen, ['connected', 'accepted', 'ECONNREFUSED']);
+});

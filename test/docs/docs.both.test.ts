@@ -1,0 +1,108 @@
+/**
+ * The examples of all pages, run as they stand there.
+ *
+ * Each page has a process and a directory of its own. Its examples use one `cluster`, one after the
+ * other, and need not import `createCluster`. What `console.log` prints has to be what the comment
+ * behind it says; `, then` is between lines. An example whose first line names a file is that file:
+ * others can load it, and `recipes.test.ts` runs it.
+ */
+import { execFile } from 'node:child_process';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import type { ExecutionContext } from 'ava';
+import { transform } from 'esbuild';
+import { emptyProject, link, root } from '../package/project.js';
+import { hangMs } from '../support/hang.js';
+import { slow } from '../support/slow.js';
+import { soak, test } from '../support/soak.js';
+import { examplesOf, type Page, pages } from './markdown.js';
+
+/** Imports the modules that its arguments name, and prints what each has printed, as JSON. */
+const runner = `
+import { formatWithOptions } from 'node:util';
+import { createCluster } from 'balsa';
+
+Object.assign(globalThis, { createCluster, cluster: await createCluster() });
+const printed = [];
+console.log = (...values) => {
+  printed.at(-1).push(formatWithOptions({ breakLength: Infinity }, ...values));
+};
+for (const name of process.argv.slice(2)) {
+  printed.push([]);
+  await import(name);
+}
+process.stdout.write(JSON.stringify(printed), () => process.exit());
+`;
+
+/** What the examples of the adapters import. */
+const frameworks = ['express', 'express-rate-limit', 'express-session', 'keyv', 'socket.io'];
+
+const timeout = hangMs;
+/** Without `STORE_URL`, no example finds an etcd. */
+const env = { TMPDIR: process.env['TMPDIR'] };
+
+function expectedLines(text: string): string[] {
+  const comments = text.matchAll(/console\.log\(.*\);(?: }\))? *\/\/ (.*)$/gm);
+  return Array.from(comments).flatMap(([, comment = '']) => comment.split(', then '));
+}
+
+async function runAll(t: ExecutionContext, page: Page): Promise<void> {
+  const cwd = emptyProject(t, { 'runner.js': runner });
+  mkdirSync(join(cwd, 'node_modules'));
+  symlinkSync(root, join(cwd, 'node_modules/balsa'));
+  for (const name of frameworks) link(cwd, name);
+  const examples = examplesOf(page);
+  for (const { line, text, file = `line-${line}.js` } of examples) {
+    const { code } = await transform(text, { loader: 'ts', target: 'node20.19' });
+    writeFileSync(join(cwd, file.replace(/ts$/, 'js')), code);
+  }
+  const parts = examples.filter(({ file }) => file === undefined);
+  const words = ['runner.js', ...parts.map(({ line }) => `./line-${line}.js`)];
+
+  const { stdout } = await promisify(execFile)(process.execPath, words, { cwd, env, timeout });
+
+  const printed: string[][] = JSON.parse(stdout);
+  t.is(printed.length, parts.length);
+  for (const [at, { line, text }] of parts.entries()) {
+    const expected = expectedLines(text);
+    if (expected.length > 0) t.deepEqual(printed[at], expected, `${page.path}:${line}`);
+  }
+}
+
+/** The reference shows declarations, which are no programs. */
+const withExamples = pages.filter(
+  (page) =>
+    !page.path.startsWith('docs/reference/') &&
+    examplesOf(page).some(({ file }) => file === undefined),
+);
+
+test('examples are found in the README and in the folders of the docs', (t) => {
+  const paths = withExamples.map(({ path }) => path);
+
+  t.true(paths.includes('README.md') && paths.includes('docs/guide/keys.md'));
+});
+
+/** Each page costs a process and a cluster, so the soak runs the others. */
+const firstPages = { 'README.md': slow(test.serial), 'docs/guide/keys.md': test.serial };
+
+for (const page of withExamples) {
+  const register = firstPages[page.path] ?? soak;
+  register(`the examples of ${page.path} do what they say`, runAll, page);
+}
+
+test.serial(
+  'examples/embed.ts moves money while the leader dies, and loses none @slow',
+  async (t) => {
+    const path = fileURLToPath(new URL('../../examples/embed.js', import.meta.url));
+
+    const { stdout } = await promisify(execFile)(process.execPath, [path], { timeout });
+
+    t.deepEqual(stdout.trimEnd().split('\n').slice(-3), [
+      'ann has 30, after 10 transfers',
+      'bob has 70, after 10 transfers',
+      'the session is over: undefined',
+    ]);
+  },
+);

@@ -1,0 +1,31 @@
+/** The Markdown pages of the project, and the examples in them. */
+import { readSources } from '../tidy/source.js';
+
+export interface Page {
+  /** From the root of the project. */
+  readonly path: string;
+  readonly text: string;
+}
+
+/** A block of JavaScript or TypeScript. */
+export interface Example {
+  readonly line: number;
+  readonly text: string;
+  /** The name in its first line, if the example is a whole file. */
+  readonly file: string | undefined;
+}
+
+export const pages: readonly Page[] = readSources(new URL('../../../', import.meta.url), /\.md$/);
+
+export function examplesOf({ text: page }: Page): Example[] {
+  return Array.from(page.matchAll(/^```[jt]s\n(.*?)^```$/gms), ({ index, 1: text = '' }) => ({
+    line: page.slice(0, index).split('\n').length + 1,
+    text,
+    file: /^\/\/ ([\w.-]+\.m?[jt]s)\n/.exec(text)?.[1],
+  }));
+}
+
+/** The examples that are whole files, of all pages: the text of each by its name. */
+export const exampleFiles: Readonly<Record<string, string>> = Object.fromEntries(
+  pages.flatMap(examplesOf).flatMap(({ file, text }) => (file === undefined ? [] : [[file, text]])),
+);

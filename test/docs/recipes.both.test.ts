@@ -1,0 +1,124 @@
+/** The examples that are whole files, in a project, and the recipes with jobs that throw. */
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import type { ExecutionContext } from 'ava';
+import { createCluster } from '../../src/index.js';
+import { functionOf } from '../lab/test/recipes/recipe-code.js';
+import { directoryOf } from '../support/directory.js';
+import { hangMs } from '../support/hang.js';
+import { soak, test } from '../support/soak.js';
+import { exampleFiles } from './markdown.js';
+
+const root = fileURLToPath(new URL('../../../', import.meta.url));
+
+/** The files must not find an etcd, or the test runner that runs this test. */
+const env = { PORT: '0', TMPDIR: process.env['TMPDIR'] };
+
+/** A project that has the files of the docs, and the packages that they import. */
+function projectOf(t: ExecutionContext): string {
+  const project = directoryOf(t);
+  for (const [name, text] of Object.entries(exampleFiles)) writeFileSync(join(project, name), text);
+  writeFileSync(join(project, 'package.json'), '{}');
+  mkdirSync(join(project, 'node_modules'));
+  symlinkSync(root, join(project, 'node_modules/balsa'));
+  for (const name of ['ava', 'piscina']) {
+    symlinkSync(join(root, 'node_modules', name), join(project, 'node_modules', name));
+  }
+  return project;
+}
+
+async function node(cwd: string, ...words: string[]): Promise<string> {
+  const run = promisify(execFile)(process.execPath, words, { cwd, env, timeout: hangMs });
+  return (await run).stdout;
+}
+
+async function serve(t: ExecutionContext, cwd: string) {
+  const server = spawn(process.execPath, ['server.mjs'], { cwd, env });
+  t.teardown(() => void server.kill('SIGKILL'));
+  const exit = once(server, 'exit');
+  const first = await createInterface(server.stdout)[Symbol.asyncIterator]().next();
+  const port = /^port (\d+)$/.exec(first.value)?.[1];
+  if (port === undefined) throw new Error(`the server printed ${first.value}`);
+  return {
+    visit: (cookie = '') => fetch(`http://127.0.0.1:${port}/`, { headers: { cookie } }),
+    stop: async () => (server.kill('SIGTERM') ? (await exit)[0] : undefined),
+  };
+}
+
+test('every example that is a file has a test that runs it', (t) => {
+  t.deepEqual(Object.keys(exampleFiles).sort(), [
+    'app.mjs',
+    'bank.test.mjs',
+    'events.mjs', // lab/test/recipes/ runs it.
+    'ledger-2.ts', // An example of its page loads it.
+    'ledger.test.mjs', // lab/test/machines/ runs these two, and transfers.mjs.
+    'ledger.ts',
+    'main.mjs',
+    'mistake.mjs', // lab/test/tutorial.soak.test.ts runs these three.
+    'orders.test.mjs',
+    'participant.js', // An example of its page starts it.
+    'pay.test.mjs', // lab/test/machines/ runs it.
+    'payments.mjs',
+    'payments.test.mjs',
+    'seats.mjs', // lab/test/machines/libraries.soak.test.ts runs it.
+    'server.mjs',
+    'session.test.js', // It needs Vitest, which host/test-runners.test.ts installs.
+    'transfers.mjs',
+    'visit.mjs',
+  ]);
+});
+
+soak('the HTTP server keeps a session over a restart, and ends at SIGTERM', async (t) => {
+  const project = projectOf(t);
+  const first = await serve(t, project);
+  const response = await first.visit();
+  t.is(await response.text(), '1 visits, 1 hits of this page\n');
+  t.is(await first.stop(), 0);
+
+  const second = await serve(t, project);
+  const again = await second.visit(response.headers.get('set-cookie') ?? '');
+
+  t.is(await again.text(), '2 visits, 2 hits of this page\n');
+  t.is(await second.stop(), 0);
+});
+
+soak('the pool counts every visit, and ends with the error of a job', async (t) => {
+  const project = projectOf(t);
+  t.is(await node(project, 'main.mjs'), 'hits/ 2\nhits/about 1\n');
+
+  writeFileSync(join(project, 'visit.mjs'), "export default () => { throw new Error('no way'); };");
+
+  await t.throwsAsync(node(project, 'main.mjs'), { code: 1, message: /no way/ });
+});
+
+soak('the test suite passes under ava', async (t) => {
+  const ava = join(root, 'node_modules/.bin/ava');
+
+  t.regex(await node(projectOf(t), ava, 'bank.test.mjs'), /2 tests passed/);
+});
+
+soak('the test that passes its signal to simulate runs under node:test', async (t) => {
+  t.regex(await node(projectOf(t), 'orders.test.mjs'), /pass 1/);
+});
+
+test.serial('the program that opens a store runs without an etcd @slow', async (t) => {
+  t.is(await node(projectOf(t), 'app.mjs'), 'hello\n');
+});
+
+const fail = (): never => {
+  throw new Error('the mail server is down');
+};
+
+test.serial('a job that runs alone and throws lets the next thread take over @slow', async (t) => {
+  await using cluster = await createCluster();
+  const runAlone = functionOf('runAlone');
+
+  await t.throwsAsync(runAlone(cluster, fail), { message: /mail server/ });
+
+  await runAlone(cluster, () => t.pass());
+});

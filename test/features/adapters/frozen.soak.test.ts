@@ -1,0 +1,77 @@
+/** The timeouts of the adapters and the queue, while the process that has the store is stopped. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test, { type ExecutionContext } from 'ava';
+import { balsaDriver } from '../../../src/features/adapters/unstorage/index.js';
+import { openQueue } from '../../../src/features/queue/index.js';
+import { openStore } from '../../../src/index.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
+import { directoryOf } from '../../support/directory.js';
+import { adapters, callAdapters, callQueue, endingOf, notTimedOut } from './calls.js';
+import { startCounter } from './stores.js';
+
+const timeoutMs = 300;
+const etcd = etcdOfFile(quickEtcd);
+
+async function checkFrozen(t: ExecutionContext, store, freeze: () => () => void): Promise<void> {
+  const jobs = openQueue(store, 'busy');
+  await jobs.add(1);
+  let worker: ReturnType<typeof jobs.work>;
+  const job = await new Promise((resolve) => {
+    const handler = (one) => new Promise(() => resolve(one));
+    worker = jobs.work(handler, { leaseTtlMs: 60_000 }).on('error', () => {});
+  });
+  const sessions = adapters['express-session'].open(store, timeoutMs);
+
+  const thaw = freeze();
+  const endings = await Promise.all([
+    callAdapters(store, timeoutMs),
+    callQueue(store, { timeoutMs }),
+    endingOf('finish', () => job.finish(() => {}, { timeoutMs })),
+    endingOf('save', () => sessions.set('ann', { cookie: {} })),
+  ]);
+  const logout = await endingOf('logout', () => sessions.destroy('ann'));
+  await worker.close({ timeoutMs });
+  thaw();
+  while ((await endingOf('logout', () => sessions.destroy('ann'))).error) await sleep(10);
+
+  t.deepEqual(notTimedOut([...endings.flat(), logout]), []);
+  // The logout waits behind a save that may still happen. On etcd, the save may end at its lease.
+  const isHeldBack = endings[3].error.details.outcome === 'unknown';
+  t.is(logout.error.details.outcome, isHeldBack ? 'rejected' : 'unknown');
+  t.false(await store.has('express-session/default/ann'));
+  t.is((await openQueue(store, 'q').counts()).waiting, 0);
+}
+
+test.serial('each call ends at its timeout while the host is frozen', async (t) => {
+  const dataDir = directoryOf(t);
+  await using host = await startCounter(dataDir);
+  await using store = await openStore({ dataDir, shared: true, retry: true });
+  const options = { dataDir, storeOptions: { retry: true }, timeoutMs };
+  const [joined, fresh] = [balsaDriver({ ...options, timeoutMs: 30_000 }), balsaDriver(options)];
+  await joined.setItem('a', '1');
+  let opening: Promise<unknown>;
+
+  await checkFrozen(t, store, () => {
+    host.kill('SIGSTOP');
+    opening = endingOf('open', () => fresh.setItem('never', '1'));
+    return () => host.kill('SIGCONT');
+  });
+
+  t.deepEqual(notTimedOut([await opening]), []);
+  t.false(await joined.hasItem('never'));
+  await joined.dispose();
+  await fresh.dispose().catch(() => undefined);
+});
+
+soakWithEtcd('each call ends at its timeout while etcd is frozen', async (t) => {
+  const members = await etcd();
+  await using store = await openStore(urlOf(members), { retry: true });
+
+  await checkFrozen(t, store, () => {
+    const [processId] = members.processIds;
+    const thaw = (): void => void process.kill(processId, 'SIGCONT');
+    t.teardown(thaw);
+    process.kill(processId, 'SIGSTOP');
+    return thaw;
+  });
+});

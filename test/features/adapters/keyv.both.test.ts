@@ -1,0 +1,161 @@
+/** The adapter for Keyv, where the suite of Keyv does not look. */
+import { Keyv } from 'keyv';
+import { KeyvStore } from '../../../src/features/adapters/keyv.js';
+import type { Store } from '../../../src/index.js';
+import { times } from '../../support/soak.js';
+import {
+  checkExpiry,
+  holdCalendar,
+  hourMs,
+  listOf,
+  nestedNamespaces,
+  oddKeys,
+  onEachStore,
+} from './stores.js';
+
+function keyvOn(store: Store, options: object = {}): Keyv {
+  return new Keyv(new KeyvStore(store), { throwOnErrors: true, ...options });
+}
+
+onEachStore('clear and iterator stay within one namespace, or within none', async (t, store) => {
+  const all = [undefined, ...nestedNamespaces].map((namespace) => keyvOn(store, { namespace }));
+  await Promise.all(all.map((keyv, at) => keyv.set('b:key', at)));
+
+  for (const [at, keyv] of all.entries()) {
+    t.is(await keyv.get('b:key'), at);
+    t.is((await listOf(keyv.iterator())).length, 1);
+    await keyv.clear();
+    t.is(await store.count(), all.length - at - 1);
+  }
+});
+
+onEachStore('any text is a key, and comes back from the iterator', async (t, store) => {
+  const keyv = keyvOn(store, { useKeyPrefix: false });
+  const entries = oddKeys.map((key): [string, unknown] => [key, [key, Buffer.from([255])]]);
+
+  for (const [key, value] of entries) await keyv.set(key, value);
+
+  const byKey = ([a], [b]): number => (a < b ? -1 : 1);
+  t.deepEqual((await listOf(keyv.iterator())).sort(byKey), entries.toSorted(byKey));
+  t.deepEqual(await keyv.get([...oddKeys, 'no']), [...new Map(entries).values(), undefined]);
+  t.deepEqual([await keyv.delete([...oddKeys]), await store.count()], [true, 0]);
+  t.deepEqual(await keyv.get([]), []);
+});
+
+onEachStore('a ttl is in ms, and may be 0, negative, fractional or huge', async (t, store) => {
+  const pass = holdCalendar(t);
+  const keyv = keyvOn(store);
+  const ttls = [-1, hourMs + 0.5, 2 ** 32, 1e300, Number.POSITIVE_INFINITY, 0];
+  const has = () => keyv.has(ttls.map(String));
+  await keyv.set('-1', 'old');
+
+  for (const ttl of ttls) await keyv.set(String(ttl), 'v', ttl);
+
+  t.is(await store.count(), 5);
+  pass(hourMs);
+  t.deepEqual(await has(), [false, true, true, true, true, true]);
+  pass(1);
+  t.deepEqual(await has(), [false, false, true, true, true, true]);
+  for (const ttl of [Number.NaN, '1h']) {
+    await t.throwsAsync(keyv.set('k', 'v', ttl), { code: 'RAFT_INVALID_OPTION' });
+  }
+});
+
+onEachStore('the store deletes ended entries that nobody reads', async (t, store, kind) => {
+  const keyv = keyvOn(store);
+
+  await checkExpiry(t, { store, kind }, async (ttl) => {
+    await keyv.set('one', 'v', ttl - 0.5);
+    await keyv.setMany([{ key: 'many', value: 'v', ttl }]);
+  });
+});
+
+onEachStore(
+  'setMany and deleteMany take more keys than a store at once @slow',
+  async (t, store, kind) => {
+    const keyv = keyvOn(store);
+    // Each write waits for etcd by itself, which takes long on a busy machine.
+    const length = kind === 'cluster' ? times(1_100, 70_000) : 200;
+    const keys = Array.from({ length }, (_, at) => String(at));
+    const writes = [
+      { key: '0', value: 'first', ttl: hourMs },
+      ...keys.map((key) => ({ key, value: key })),
+    ];
+
+    const results = await keyv.setMany(writes);
+
+    t.true(results.length === length + 1 && results.every((result) => result === true));
+    t.is((await keyv.get(keys)).join(), keys.join());
+    t.deepEqual([await keyv.delete(keys), await store.count()], [true, 0]);
+  },
+);
+
+onEachStore('an error reaches Keyv, and disconnect leaves the store open', async (t, store) => {
+  const keyv = keyvOn(store, { throwOnErrors: false });
+  const codes: string[] = [];
+  keyv.on('error', ({ code }) => codes.push(code));
+
+  t.false(await keyv.set('k', 'x'.repeat(2 ** 21)));
+  await keyv.disconnect();
+
+  t.deepEqual(codes, ['RAFT_VALUE_TOO_LARGE']);
+  t.is(await store.count(), 0);
+  t.throws(() => keyvOn(store, { namespace: 'n'.repeat(129) }), { code: 'RAFT_INVALID_OPTION' });
+});
+
+onEachStore('a text is no list of keys, and a bad entry stops all of a list', async (t, store) => {
+  const refused = { code: 'RAFT_INVALID_OPTION' };
+  const adapter = new KeyvStore(store);
+  await adapter.set('a', '1');
+
+  await t.throwsAsync(adapter.deleteMany('abc'), refused);
+  await t.throwsAsync(adapter.setMany([{ key: 'a', value: '2' }, { key: 'b' }]), refused);
+  t.throws(() => new KeyvStore(store, { namespace: 'pages' }), refused);
+
+  t.is(await adapter.get('a'), '1');
+});
+
+onEachStore('two Keyv on one adapter keep their entries, and cannot clear', async (t, store) => {
+  const refused = { code: 'RAFT_INVALID_OPTION' };
+  const adapter = new KeyvStore(store).on('error', () => undefined);
+  const open = (options: object) => new Keyv(adapter, { throwOnErrors: true, ...options });
+  const pages = open({ namespace: 'drafts' });
+  pages.namespace = 'pages';
+  await pages.clear();
+  await pages.set('home', 'page');
+  // Where balsa 0.2.0 has put an entry of the first one.
+  await store.set('keyv/tokens/pages:old', await store.get('keyv/pages/pages:home'));
+  await keyvOn(store, { namespace: 'tokens' }).set('home', 'token');
+
+  const tokens = open({ namespace: 'tokens' });
+
+  await t.throwsAsync(pages.clear(), refused);
+  t.deepEqual(
+    [await pages.get(['home', 'old']), await tokens.get('home')],
+    [['page', 'page'], 'token'],
+  );
+  await pages.set('old', 'new');
+  t.deepEqual(
+    [await keyvOn(store, { namespace: 'pages' }).get('old'), await store.count()],
+    ['new', 3],
+  );
+  t.deepEqual(await listOf(tokens.iterator()), [['home', 'token']]);
+  await t.throwsAsync(open({ useKeyPrefix: false }).set('home', 'whose?'), refused);
+});
+
+onEachStore('without a Keyv, the adapter has has, hasMany and expires', async (t, store) => {
+  holdCalendar(t);
+  const adapter = new KeyvStore(store);
+  const ends = { past: -1, now: 0, later: hourMs };
+  await adapter.set('now', 'old', hourMs);
+
+  t.true(adapter.capabilities.expires && adapter.capabilities.compatible);
+  await adapter.setMany(
+    Object.entries(ends).map(([key, ms]) => ({ key, value: 'v', expires: Date.now() + ms })),
+  );
+
+  t.deepEqual(await adapter.hasMany(Object.keys(ends)), [false, false, true]);
+  t.deepEqual([await adapter.has('later'), await adapter.has('past')], [true, false]);
+  t.true((await store.ttl('keyv//later')) < 2 * hourMs);
+  t.true(await adapter.deleteMany(['later']));
+});

@@ -1,0 +1,28 @@
+/** The adapter for socket.io, in short. The soak has each operation, and the faults. */
+import test from 'ava';
+import { createAdapter } from '../../../../src/features/adapters/socket-io/index.js';
+import { hangMs } from '../../../support/hang.js';
+import { heard, siteOf, storeOf } from './sites.js';
+
+test.serial('a server of socket.io reaches the clients of another one', async (t) => {
+  const store = await storeOf(t);
+  const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, store)]);
+  b.socket.join('red');
+  b.client.on('ask', (reply) => reply('b'));
+
+  a.io.to('red').emit('user', { password: 'secret', toJSON: () => 'ann' });
+
+  t.deepEqual(await heard(a.io, [a, b]), [[], [['user', 'ann']]]);
+  t.deepEqual(await a.io.to('red').timeout(hangMs).emitWithAck('ask'), ['b']);
+  t.is((await a.io.fetchSockets()).length, 2);
+});
+
+test.serial('createAdapter refuses a wrong store or option', (t) => {
+  const never = new Promise<never>(() => {});
+  const refused = { code: 'RAFT_INVALID_OPTION' };
+
+  t.throws(() => createAdapter({} as never), refused);
+  for (const options of [{ namespace: '' }, { timeoutMs: 0 }, { onError: 1 }, { key: 'a' }]) {
+    t.throws(() => createAdapter(never, options as never), refused);
+  }
+});

@@ -1,0 +1,273 @@
+/** The adapter for socket.io on a store that is slow, full, down, or forgets. */
+import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+import test from 'ava';
+import type { Server } from 'socket.io';
+import { joinParts, Outbox } from '../../../../src/features/adapters/socket-io/frames.js';
+import { RaftError, type Store } from '../../../../src/index.js';
+import { until } from '../../../support/until.js';
+import { listOf } from '../stores.js';
+import {
+  framesIn,
+  heard,
+  laggingSite,
+  numbers,
+  siteOf,
+  storeOf,
+  threeSites,
+  withFrameCommit,
+  withoutTtl,
+  wrapped,
+} from './sites.js';
+
+const timeout = () =>
+  new RaftError('RAFT_TIMEOUT', 'no answer', { details: { outcome: 'unknown' } });
+const codesOf = ({ errors }: { errors: RaftError[] }) => errors.map(({ code }) => code);
+
+async function compact(store: Store): Promise<void> {
+  await store.compact((await store.set('other', 1)).revision);
+}
+
+test.serial('a write with an unknown outcome neither loses nor doubles a message', async (t) => {
+  const store = await storeOf(t);
+  const late: (() => Promise<unknown>)[] = [];
+  let attempts = 0;
+  // One attempt is done but fails, the next is done much later, and the third succeeds.
+  const unsure = withFrameCommit(store, async (commit) => {
+    attempts += 1;
+    if (attempts % 3 === 0) return await commit();
+    if (attempts % 3 === 1) await commit();
+    else late.push(commit);
+    throw timeout();
+  });
+  const [a, b] = await Promise.all([siteOf(t, unsure), siteOf(t, store)]);
+  const text = 'x'.repeat(100_000);
+
+  for (const n of numbers(10)) a.io.emit('n', n, text);
+  const [got] = await heard(a.io, [b]);
+  await Promise.all(late.splice(0).map((commit) => commit()));
+
+  t.deepEqual(
+    got,
+    numbers(10).map((n) => ['n', n, text]),
+  );
+  t.deepEqual(await heard(a.io, [b]), [[]]);
+  t.deepEqual([codesOf(a), codesOf(b)], [['RAFT_TIMEOUT'], []]);
+});
+
+test.serial('a client of a server that is still opening its store misses nothing', async (t) => {
+  const store = await storeOf(t);
+  const a = await siteOf(t, store);
+  a.io.emit('before');
+  await a.io.fetchSockets();
+  let open: (store: Store) => void;
+  const opening = new Promise<Store>((resolve) => {
+    open = resolve;
+  });
+  let admittedEarly: number;
+  // The store opens when the client has asked to connect, and socket.io could have admitted it.
+  const onListening = async (io: Server) => {
+    const [link] = await once(io.engine, 'connection');
+    await once(link, 'message');
+    await setImmediate();
+    admittedEarly = io.sockets.sockets.size;
+    open(store);
+  };
+
+  const b = await siteOf(t, opening, { onListening });
+  a.io.emit('after');
+
+  t.is(admittedEarly, 0);
+  t.is((await a.io.fetchSockets()).length, 2);
+  t.deepEqual(await heard(a.io, [b]), [[['after']]]);
+});
+
+test.serial('a server whose watch is compacted reads the frames that are kept', async (t) => {
+  const store = await storeOf(t);
+  const [a, b] = await Promise.all([siteOf(t, store), laggingSite(t, store)]);
+  const long = 'x'.repeat(1_000_000);
+  b.hold();
+  a.io.emit('long', long);
+  a.io.emit('short');
+  await a.io.close();
+  await compact(store);
+
+  b.release();
+
+  await until(() => b.got.length === 2);
+  t.deepEqual([b.got, b.errors], [[['long', long], ['short']], []]);
+  t.is((await b.io.fetchSockets()).length, 1);
+  const [left] = await listOf(store.keys({ prefix: 'socket.io/default/v1/frame/' }));
+  t.true((await store.ttl(left)) <= 30_000);
+});
+
+test.serial('a server that has also passed keptBytesMax reports its loss', async (t) => {
+  const store = await storeOf(t);
+  const a = await siteOf(t, store, { keptBytesMax: 600_000 });
+  const b = await laggingSite(t, store);
+  b.hold();
+  a.io.emit('long', 'x'.repeat(3_000_000));
+  a.io.emit('short');
+  const prefix = 'socket.io/default/v1/frame/';
+  await until(async () => (await listOf(store.keys({ prefix }))).at(-1)?.endsWith('0c'));
+  await until(async () => (await framesIn(store)) <= 2);
+  await compact(store);
+
+  b.release();
+
+  t.deepEqual([await heard(a.io, [b]), codesOf(b)], [[[['short']]], ['RAFT_COMPACTED']]);
+});
+
+test.serial('messages arrive through a store without history', async (t) => {
+  const sites = await threeSites(t, await storeOf(t, { historyBytes: 0, valueBytesMax: 1_024 }));
+
+  for (const n of numbers(1_000)) sites[0].io.emit('n', n);
+
+  const expected = numbers(1_000).map((n) => ['n', n]);
+  t.deepEqual(await heard(sites[0].io, sites), [expected, expected, expected]);
+});
+
+test.serial('a burst and a message of 5 MB arrive, and leave no frame', async (t) => {
+  const store = await storeOf(t);
+  const [a, b] = await Promise.all([siteOf(t, withoutTtl(store)), siteOf(t, store)]);
+  const file = Buffer.alloc(5_000_000, 'abcdefg');
+
+  for (const n of numbers(10_000)) a.socket.broadcast.emit('n', n);
+  a.socket.broadcast.emit('file', file);
+
+  const [got] = await heard(a.io, [b]);
+  t.true(file.equals(got.pop()[1] as Buffer));
+  t.is(got.map(([, n]) => n).join(), numbers(10_000).join());
+  await until(async () => (await framesIn(store)) === 0);
+  t.is(await store.count(), 2);
+});
+
+test.serial('servers join a full store, and their messages pass', async (t) => {
+  const store = await storeOf(t, { storeBytesMax: 2 ** 20 });
+  let keys = 0;
+  for (const bytes of [100_000, 1_000, 0]) {
+    const fill = () => store.set(`${keys++}`, new Uint8Array(bytes)).catch((error) => error);
+    while ((await fill()).code !== 'RAFT_OVERLOADED');
+  }
+  const sites = await threeSites(t, store);
+  const long = 'x'.repeat(3_000_000);
+
+  sites[0].io.emit('long', long);
+
+  t.deepEqual(await heard(sites[0].io, sites), Array(3).fill([['long', long]]));
+  t.is((await sites[1].io.fetchSockets()).length, 3);
+  t.deepEqual(codesOf(sites[0]), ['RAFT_OVERLOADED']);
+  await until(async () => (await framesIn(store)) === 0);
+});
+
+test.serial('while the store is down, messages wait up to waitingBytesMax', async (t) => {
+  const store = await storeOf(t);
+  let isDown = true;
+  const shaky = withFrameCommit(store, (commit) => (isDown ? Promise.reject(timeout()) : commit()));
+  const a = await siteOf(t, shaky, { waitingBytesMax: 35_000 });
+  const b = await siteOf(t, store);
+  const numbersOf = ([got]: unknown[][][]) => got.map(([, n]) => n);
+
+  for (const n of numbers(10)) a.io.emit('n', n, 'x'.repeat(10_000));
+
+  t.deepEqual(numbersOf(await heard(a.io.local, [a])), numbers(10));
+  await t.throwsAsync(a.io.timeout(50).fetchSockets(), { message: /has not passed/ });
+  isDown = false;
+  t.deepEqual(numbersOf(await heard(a.io, [b])), numbers(3));
+  t.deepEqual(codesOf(a), ['RAFT_OVERLOADED', 'RAFT_TIMEOUT']);
+});
+
+test.serial('a close gives up on a store that is down, and reports the loss', async (t) => {
+  const down = withFrameCommit(await storeOf(t), () => Promise.reject(timeout()));
+  const site = await siteOf(t, down, { timeoutMs: 50 });
+  site.io.emit('lost');
+
+  await site.io.close();
+
+  t.deepEqual(codesOf(site), ['RAFT_TIMEOUT', 'RAFT_STOPPED']);
+  t.deepEqual(await site.io.fetchSockets(), []);
+});
+
+test.serial('a close waits for what the handlers of disconnect send and ask', async (t) => {
+  const [a, b] = await threeSites(t, await storeOf(t));
+  let others: Promise<unknown[]>;
+  a.socket.on('disconnect', () => {
+    a.io.emit('left');
+    others = a.io.fetchSockets();
+  });
+
+  await a.io.close();
+
+  t.is((await others).length, 2);
+  t.deepEqual([await heard(b.io, [b]), a.errors], [[[['left']]], []]);
+});
+
+test.serial('the requests of other servers do not prolong a close', async (t) => {
+  const store = await storeOf(t);
+  const b = await siteOf(t, store);
+  const asked: Promise<unknown>[] = [];
+  // While a frame is written, the next request arrives.
+  const busy = withFrameCommit(store, async (commit) => {
+    asked.push(b.io.fetchSockets());
+    await heard(b.io.local, [b]);
+    await store.set('other', 1);
+    return await commit();
+  });
+  const a = await siteOf(t, busy);
+  a.io.emit('first');
+
+  await a.io.close();
+
+  await Promise.all(asked);
+  t.deepEqual(a.errors, []);
+});
+
+test.serial('without a store, local clients are served, and requests fail', async (t) => {
+  const store = await storeOf(t);
+  const refusal = new RaftError('RAFT_STORAGE_LOCKED', 'in use');
+  const sites = await Promise.all([siteOf(t, Promise.reject(refusal)), siteOf(t, store)]);
+  await store.close();
+
+  for (const [at, code] of ['RAFT_STORAGE_LOCKED', 'RAFT_STOPPED'].entries()) {
+    const site = sites[at];
+    await t.throwsAsync(site.io.fetchSockets(), { code });
+    await t.throwsAsync(site.io.serverSideEmitWithAck('hello'), { code });
+    t.deepEqual(await heard(site.io, [site]), [[]]);
+    t.is(site.errors.at(-1).code, code);
+  }
+});
+
+test.serial('a server whose lease or key is gone joins again', async (t) => {
+  const store = await storeOf(t);
+  const leases = [];
+  const lease = async (options) => leases[leases.push(await store.lease(options)) - 1];
+  const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, wrapped(store, { lease }))]);
+
+  for (const lose of [() => leases[0].close(), () => store.delete({ prefix: '' })]) {
+    await until(async () => (await framesIn(store)) === 0);
+    await lose();
+
+    await until(async () => (await store.count()) === 2);
+    t.is((await a.io.fetchSockets()).length, 2);
+    t.deepEqual(await heard(b.io, [a, b]), [[], []]);
+  }
+  t.deepEqual([a.errors, b.errors], [[], []]);
+});
+
+test.serial('a message of version 1 is read, and foreign keys are skipped', async (t) => {
+  const store = await storeOf(t);
+  const site = await siteOf(t, store);
+  const outbox = new Outbox();
+  const fields = '{"opts":{"rooms":[],"except":[],"flags":{}}}';
+  outbox.add(joinParts(['no JSON']), Infinity);
+  outbox.add(joinParts(['{"type":3,"nsp":"/"}', fields, '2["old",1]']), Infinity);
+
+  await store.set('socket.io/default/v1/note', 1);
+  await store.set('socket.io/default/v1/server/a', 'text');
+  await store.set('socket.io/default/v1/frame/a/00000000001', 7);
+  await store.set('socket.io/default/v1/frame/b/00000000001', outbox.takeFrame(1_000).frame);
+
+  t.is((await site.io.fetchSockets()).length, 1);
+  t.deepEqual(await heard(site.io, [site]), [[['old', 1]]]);
+  t.deepEqual(codesOf(site), ['RAFT_VALUE_UNREADABLE', 'RAFT_VALUE_UNREADABLE']);
+});

@@ -1,0 +1,132 @@
+/** Runs a test on each kind of store: `npm test` on a cluster, the soak on the others, too. */
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import test, { type ExecutionContext } from 'ava';
+import { openStore, type Store } from '../../../src/index.js';
+import { ScratchDirectory } from '../../../src/lab/measure/scratch-directory.js';
+import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf } from '../../etcd/members.js';
+import { sized, soak } from '../../support/soak.js';
+
+export const hourMs = 3_600_000;
+
+/** Texts that a store refuses as keys, or that an adapter might confuse with each other. */
+export const oddKeys: readonly string[] = [
+  ...['', '#', '/', 'a/b', '%2F', '__proto__', '\0', 'é', '😀', '\ufffd'],
+  ...['\ud800', '\ud801', '\udcff', 'x'.repeat(5_000), `${'x'.repeat(5_000)}y`, '€'.repeat(400)],
+];
+
+/** Each but the last is the beginning of another one, or would be without an escape. */
+export const nestedNamespaces: readonly string[] = ['a', 'a:b', 'a/b', 'a%2Fb', 'a0'];
+
+const requestTimeoutMs = 60_000;
+const etcd = etcdOfFile(quickEtcd);
+let etcdStores = 0;
+
+async function openOnEtcd(codec: 'balsa' | 'bytes'): Promise<Store> {
+  etcdStores += 1;
+  return await openStore(urlOf(await etcd()), {
+    codec,
+    requestTimeoutMs,
+    prefix: `${etcdStores}/`,
+  });
+}
+
+/** A process that has opened the shared store in a directory (`fixtures/counter.ts`). */
+export async function startCounter(dataDir: string): Promise<ChildProcess & AsyncDisposable> {
+  const child = fork(new URL('fixtures/counter.js', import.meta.url), [dataDir], { execArgv: [] });
+  const exited = once(child, 'exit');
+  const [said] = await Promise.race([once(child, 'message'), exited]);
+  if (said !== 'open') throw new Error(`the process has ended with ${said}`);
+  return Object.assign(child, {
+    async [Symbol.asyncDispose]() {
+      child.kill('SIGKILL');
+      await exited;
+    },
+  });
+}
+
+let host: { child: AsyncDisposable; directory: Disposable } | undefined;
+
+async function joinOtherProcess(): Promise<Store> {
+  const directory = new ScratchDirectory();
+  host = { directory, child: await startCounter(directory.path) };
+  return await openStore({ dataDir: directory.path, shared: true, requestTimeoutMs });
+}
+
+const kinds = [
+  ['cluster', sized, () => openStore({ threads: 0, requestTimeoutMs })],
+  ['json', soak, () => openStore({ threads: 0, requestTimeoutMs, codec: 'json' })],
+  ['bytes', soak, () => openStore({ threads: 1, requestTimeoutMs, codec: 'bytes' })],
+  ['joined', soak, joinOtherProcess],
+  ['etcd', soakWithEtcd, () => openOnEtcd('balsa')],
+  ['etcd, bytes', soakWithEtcd, () => openOnEtcd('bytes')],
+] as const;
+
+const opened = new Map<string, Promise<Store>>();
+test.serial.after.always(async () => {
+  for (const opening of opened.values()) await (await opening).close();
+  await host?.child[Symbol.asyncDispose]();
+  host?.directory[Symbol.dispose]();
+});
+
+type StoreTest = (t: ExecutionContext, store: Store, kind: string) => Promise<void>;
+
+/** As `onEachStore`, but the cluster is left to the soak, too. */
+export function soakOnEachStore(title: string, run: StoreTest): void {
+  onEachStore(title, run, soak);
+}
+
+/** The store is empty when the test begins. */
+export function onEachStore(title: string, run: StoreTest, onCluster: typeof soak = sized): void {
+  for (const [kind, register, open] of kinds) {
+    (kind === 'cluster' ? onCluster : register)(`${title} (${kind})`, async (t) => {
+      if (!opened.has(kind)) opened.set(kind, open());
+      const store = await opened.get(kind);
+      await store.delete({ prefix: '' });
+      await run(t, store, kind);
+    });
+  }
+}
+
+/** Stops the calendar, and returns what moves it. The store then deletes late, as etcd does. */
+export function holdCalendar(t: ExecutionContext): (byMs: number) => void {
+  const { now } = Date;
+  let nowMs = now();
+  Date.now = () => nowMs;
+  t.teardown(() => {
+    Date.now = now;
+  });
+  return (byMs) => {
+    nowMs += byMs;
+  };
+}
+
+/** Resolves when the store has deleted all keys by itself. */
+export async function emptied(store: Store): Promise<void> {
+  const { revision } = await store.atomic().commit();
+  if ((await store.count()) === 0) return;
+  for await (const _ of store.watch({}, { since: revision })) {
+    if ((await store.count()) === 0) return;
+  }
+}
+
+/**
+ * Writes two keys that last for the time which `write` is given, and checks that they end. etcd
+ * refuses a write that takes longer than its lease. So there it only checks that they have leases.
+ */
+export async function checkExpiry(
+  t: ExecutionContext,
+  { store, kind }: { store: Store; kind: string },
+  write: (ttlMs: number) => Promise<void>,
+): Promise<void> {
+  if (!kind.startsWith('etcd')) return await t.notThrowsAsync(write(20).then(() => emptied(store)));
+  await write(hourMs);
+  const leases = (await listOf(store.entries())).map(({ leaseId }) => typeof leaseId);
+  t.deepEqual(leases, ['string', 'string']);
+}
+
+export async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const list: T[] = [];
+  for await (const item of items) list.push(item);
+  return list;
+}

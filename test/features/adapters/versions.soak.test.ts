@@ -1,0 +1,266 @@
+/** The adapters with other versions of their frameworks. These are in test/projects/frameworks. */
+import { readFileSync, symlinkSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { Keyv as Keyv5 } from 'keyv';
+import { frameworkMajors } from '../../../src/features/adapters/framework-version.js';
+import { KeyvStore } from '../../../src/features/adapters/keyv.js';
+import type { Store } from '../../../src/index.js';
+import { addPackages, emptyProject, link, root, run, unpacked } from '../../package/project.js';
+import { checkExpiry, hourMs, listOf, nestedNamespaces, oddKeys, onEachStore } from './stores.js';
+
+const loaded = new Map<number, typeof Keyv5>();
+let Bridge: new (store: KeyvStore, options?: object) => object;
+const refused = { code: 'RAFT_INVALID_OPTION' };
+
+async function keyvOf(t: ExecutionContext, major: number): Promise<typeof Keyv5> {
+  t.timeout(300_000);
+  if (loaded.size === 0) {
+    const cwd = emptyProject(t);
+    await addPackages(cwd, 'frameworks');
+    for (const one of [1, 3, 4, 6]) {
+      const exported = createRequire(join(cwd, 'app.js'))(`keyv-${one}`);
+      loaded.set(one, exported.Keyv ?? exported);
+      Bridge = exported.KeyvBridgeAdapter;
+    }
+  }
+  return loaded.get(major);
+}
+
+async function cachesOn(t: ExecutionContext, store: Store, major: number) {
+  const Keyv = major === 5 ? Keyv5 : await keyvOf(t, major);
+  return (options: object = {}): Keyv5 => new Keyv({ store: new KeyvStore(store), ...options });
+}
+
+onEachStore('Keyv 1 to 4 keep their namespaces apart', async (t, store) => {
+  for (const major of [1, 3, 4]) {
+    const cache = await cachesOn(t, store, major);
+    const [pages, tokens] = [cache(), cache({ namespace: 'tokens' })];
+
+    await Promise.all([pages.set('k', 'page', hourMs), tokens.set('k', 'token')]);
+
+    t.is(await pages.get('k'), 'page');
+    if (major === 4) t.deepEqual(await listOf(pages.iterator()), [['k', 'page']]);
+    await pages.clear();
+    t.deepEqual([await pages.get('k'), await tokens.get('k')], [undefined, 'token']);
+    t.deepEqual([await tokens.delete('k'), await store.count()], [true, 0]);
+  }
+});
+
+onEachStore('clear and iterator of Keyv 6 stay within one namespace', async (t, store) => {
+  const cache = await cachesOn(t, store, 6);
+  const names = [undefined, 'keyv', 'a::b', ...nestedNamespaces];
+  const all = names.map((namespace) => cache({ namespace }));
+  await Promise.all(all.map((keyv, at) => keyv.set('b::key', at)));
+
+  for (const [at, keyv] of all.entries()) {
+    t.deepEqual(await listOf(keyv.iterator()), [['b::key', at]]);
+    await keyv.clear();
+    t.is(await store.count(), all.length - at - 1);
+  }
+});
+
+onEachStore('a bridge of Keyv 6 keeps the keys that it had in 0.3.0', async (t, store) => {
+  const Keyv = await keyvOf(t, 6);
+  const a = new Keyv({ store: new Bridge(new KeyvStore(store), { namespace: 'a' }) });
+  const b = new Keyv({ store: new Bridge(new KeyvStore(store)), namespace: 'b' });
+  const adapter = new KeyvStore(store);
+  const c = new Keyv({ store: new Bridge(adapter, { namespaceSeparator: '-' }), namespace: 'c' });
+
+  await Promise.all([a.set('k', 1), b.set('k', 2), c.set('k', 3)]);
+
+  const keys = await listOf(store.keys({ prefix: 'keyv' }));
+  t.deepEqual(keys, ['keyv//a::k', 'keyv//b::k', 'keyv//c-k']);
+  t.deepEqual([await c.has('k'), adapter instanceof KeyvStore], [true, true]);
+  await a.clear();
+  t.deepEqual([await a.get('k'), await listOf(b.iterator())], [undefined, [['k', 2]]]);
+});
+
+onEachStore('Keyv 6 gets an answer for each key', async (t, store) => {
+  const keyv = (await cachesOn(t, store, 6))({ namespace: 'user', checkExpired: false });
+  const keys = ['1', 'user:1', ...oddKeys.filter(Boolean)];
+  const existed = [...keys.map(() => true), false];
+
+  await keyv.setMany(keys.map((key) => ({ key, value: key })));
+
+  t.deepEqual(await keyv.get(keys), keys);
+  t.deepEqual([await keyv.has('1'), await keyv.has('absent')], [true, false]);
+  t.deepEqual(await keyv.hasMany([...keys, 'absent']), existed);
+  t.deepEqual(await keyv.deleteMany([...keys, 'absent']), existed);
+  t.is(await store.count(), 0);
+});
+
+onEachStore('the store deletes expired entries of Keyv 6', async (t, store, kind) => {
+  const keyv = (await cachesOn(t, store, 6))();
+
+  await checkExpiry(t, { store, kind }, async (ttl) => {
+    await keyv.set('one', 'v', ttl);
+    await keyv.setMany([{ key: 'many', value: 'v', ttl }]);
+  });
+});
+
+onEachStore('Keyv 6 reads, replaces and clears what was stored before it', async (t, store) => {
+  const [before, after] = [await cachesOn(t, store, 5), await cachesOn(t, store, 6)];
+  const withoutPrefix = before({ namespace: undefined });
+  const [long, value] = ['x'.repeat(600), [':text', Buffer.from([255])]];
+  const writers = [
+    [undefined, before()],
+    [undefined, withoutPrefix],
+    ['a', before({ namespace: 'a' })],
+    ['a', before({ namespace: 'a', useKeyPrefix: false })],
+    // Keyv 6 on balsa 0.2.0.
+    ['a', { set: (key: string) => withoutPrefix.set(`a::${key}`, value) }],
+  ] as const;
+  await before({ namespace: 'other' }).set(long, 'stays');
+
+  for (const [namespace, writer] of writers) {
+    const keyv = after({ namespace });
+    for (const key of ['changed', 'deleted', 'kept', long]) await writer.set(key, value);
+
+    t.deepEqual(await keyv.get(['kept', long]), [value, value]);
+    await keyv.set('changed', 'new');
+    t.true(await keyv.delete('deleted'));
+    const entries = Object.entries({ changed: 'new', kept: value, [long]: value });
+    t.deepEqual((await listOf(keyv.iterator())).sort(), entries);
+    t.is(await store.count(), 4);
+    await keyv.clear();
+    t.is(await store.count(), 1);
+  }
+  await before({ namespace: 'user' }).set('user:1', 'Ann');
+  t.is(await after({ namespace: 'user' }).get('user:1'), 'Ann');
+});
+
+onEachStore('Keyv 6 uses the adapter directly, and a TTL beside it stays one', async (t, store) => {
+  const adapter = new KeyvStore(store);
+  t.true(adapter.capabilities.expires);
+  const keyv = new (await keyvOf(t, 6))(adapter);
+  await keyv.set('past', 'v');
+
+  const results = [
+    await keyv.set('keyv', 'v', hourMs),
+    await adapter.set('time', 'v', Date.now() + hourMs),
+    await adapter.set('ttl', 'v', hourMs),
+    await adapter.set('past', 'v', Date.now() - 1),
+  ];
+
+  t.is(keyv.store, adapter);
+  t.true(keyv.store.capabilities.expires);
+  t.deepEqual([results, await store.count()], [[true, true, true, true], 3]);
+  for (const key of ['keyv', 'time', 'ttl']) {
+    t.is(Math.round((await store.ttl(`keyv6//${key}`)) / hourMs), 1, key);
+  }
+});
+
+onEachStore('Keyv 4 and 6 work with bytesMax, and 6 deletes the cache of 4', async (t, store) => {
+  const keys = oddKeys.filter(Boolean);
+  const bounded = async (major: number) =>
+    new (await keyvOf(t, major))({ store: new KeyvStore(store, { bytesMax: 2 ** 20 }) });
+
+  for (const keyv of [await bounded(4), await bounded(6)]) {
+    await Promise.all([...keys, 'deleted'].map((key) => keyv.set(key, key, hourMs)));
+
+    t.deepEqual(await keyv.get(keys), keys);
+    t.deepEqual([await keyv.delete('deleted'), await keyv.has('deleted')], [true, false]);
+    t.deepEqual((await listOf(keyv.iterator())).map(([key]) => key).sort(), keys.toSorted());
+  }
+  t.is(await store.count({ prefix: 'balsa-cache/v1/balsa:keyv:keyv/e/' }), 0);
+  const keyv = await bounded(6);
+  t.deepEqual([await keyv.set('k', 'v'), await keyv.set('k', 'x'.repeat(2 ** 18))], [true, false]);
+  await keyv.clear();
+  t.deepEqual(await listOf(keyv.iterator()), []);
+});
+
+onEachStore('a second Keyv 6 on one adapter is refused', async (t, store) => {
+  const Keyv = await keyvOf(t, 6);
+  const options = [{}, { namespace: 'pages' }, { namespace: 'tokens' }];
+
+  for (const first of options) {
+    const adapter = new KeyvStore(store);
+    new Keyv(adapter, first);
+
+    for (const second of options) t.throws(() => new Keyv(adapter, second), refused);
+    t.is(adapter.namespace, first.namespace);
+  }
+});
+
+/** A project in which each of these aliases, such as `keyv-6`, has the name of its package. */
+async function projectWith(t: ExecutionContext, aliases: string[], files = {}): Promise<string> {
+  t.timeout(300_000);
+  const cwd = await unpacked(t, files);
+  await addPackages(cwd, 'frameworks');
+  for (const alias of aliases) {
+    symlinkSync(alias, join(cwd, 'node_modules', alias.replace(/-\d+$/, '')));
+  }
+  return cwd;
+}
+
+test.serial('another version of a framework is refused by name', async (t) => {
+  const cwd = await projectWith(t, ['abstract-level-2', 'express-rate-limit-5'], {
+    'node_modules/keyv/package.json': '{ "version": "7.0.0" }',
+    'node_modules/express-session/package.json': '{ "version": "2.0.0" }',
+    'node_modules/express-session/index.js': 'exports.Store = class {};',
+    'app.js': `import { createRequire } from 'node:module';
+      for (const load of [createRequire(import.meta.url), (name) => import(name)]) {
+        for (const entry of ['level', 'express-rate-limit', 'express-session', 'keyv']) {
+          const [Adapter] = Object.values(await load('balsa/' + entry));
+          try { new Adapter(new Promise(() => {})); }
+          catch ({ code, message }) { console.log(code, message.split(';')[0]); }
+        }
+      }`,
+  });
+
+  const { stdout } = await run(cwd, process.execPath, 'app.js');
+
+  const lines = [
+    'abstract-level is version 2.0.2',
+    'express-rate-limit is version 5.5.1',
+    'express-session is version 2.0.0',
+    'keyv is version 7.0.0',
+  ].map((text) => `RAFT_INVALID_OPTION ${text}\n`);
+  t.is(stdout, lines.join('').repeat(2));
+});
+
+test.serial(
+  'express-rate-limit 6 and 7 limit requests, and Keyv 6 accepts the types',
+  async (t) => {
+    const cwd = await projectWith(t, ['express-rate-limit-6', 'keyv-6'], {
+      'app.js': `import { once } from 'node:events';
+      import { openStore } from 'balsa';
+      import { RateLimitStore } from 'balsa/express-rate-limit';
+      import express from 'express';
+      const opened = await openStore({ size: 1, threads: 0, requestTimeoutMs: 60000 });
+      for (const namespace of ['6', '7']) {
+        const { rateLimit } = await import('express-rate-limit-' + namespace);
+        const store = new RateLimitStore(opened, { namespace });
+        const app = express().use(rateLimit({ windowMs: 3600000, max: 1, store }));
+        const server = app.use((_, response) => response.end()).listen(0, '127.0.0.1');
+        await once(server, 'listening');
+        const ask = async () => (await fetch('http://127.0.0.1:' + server.address().port)).status;
+        console.log(await ask(), await ask());
+        server.close().closeAllConnections();
+      }
+      await opened.close();`,
+      'types.mts': `import { openStore } from 'balsa';
+      import { KeyvStore } from 'balsa/keyv';
+      import { Keyv, type KeyvStorageCapability } from 'keyv';
+      export const native: KeyvStorageCapability = new KeyvStore(openStore()).capabilities;
+      new Keyv(new KeyvStore(openStore()), { namespace: 'n' });
+      new Keyv({ store: new KeyvStore(openStore()) });`,
+    });
+    link(cwd, '@types');
+    const words = '--noEmit --strict --target es2022 --types node --module node16 types.mts';
+    const compiler = join(root, 'node_modules/typescript/bin/tsc');
+
+    t.is((await run(cwd, process.execPath, 'app.js')).stdout, '200 429\n200 429\n');
+    await t.notThrowsAsync(run(cwd, process.execPath, compiler, ...words.split(' ')));
+  },
+);
+
+test.serial('a peer range ends with the last version that works', (t) => {
+  const { peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+
+  for (const [name, { max }] of Object.entries(frameworkMajors)) {
+    t.is(peerDependencies[name], `<${max + 1}`);
+  }
+});

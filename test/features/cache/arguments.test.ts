@@ -1,0 +1,97 @@
+/** What a cache refuses, and the stores that it accepts. */
+import test from 'ava';
+import { openCache } from '../../../src/features/cache/index.js';
+import { codeOf } from '../queue/helpers.js';
+import { cacheOf, keysOf, storeOf } from './helpers.js';
+
+const bytesMax = 10_000;
+
+test.serial('a wrong argument is named, and changes nothing', async (t) => {
+  const [store, other] = [await storeOf(t), await storeOf(t)];
+  const cache = cacheOf(store);
+  const wrong = [
+    ['store', () => openCache(Promise.resolve(store), 'c', { bytesMax })],
+    ['name', () => openCache(store, '', { bytesMax })],
+    ['bytesMax', () => openCache(store, 'c')],
+    ['bytesMax', () => openCache(store, 'c', { bytesMax: 1_023 })],
+    ['bytesMax', () => openCache(store, 'c', { bytesMax: '32mb' })],
+    ['ttl', () => openCache(store, 'c', { bytesMax, ttl: 5 })],
+    ['key', () => cache.get(7)],
+    ['value', () => cache.set('k', undefined)],
+    ['options', () => cache.set('k', 1, 60_000)],
+    ['ttlMs', () => cache.set('k', 1, { ttlMs: 0 })],
+    ['tags', () => cache.set('k', 1, { tags: 'product' })],
+    ['tags[0]', () => cache.getOrLoad('k', String, { tags: [7] })],
+    ['tags', () => cache.set('k', 1, { tags: keysOf('t', 129) })],
+    ['load', () => cache.getOrLoad('k', 'value')],
+    ['tags', () => cache.invalidate()],
+    ['tx', () => cache.invalidate('t', { tx: store })],
+    ['tx', () => other.transaction((tx) => cache.invalidate('t', { tx }))],
+  ];
+
+  for (const [option, call] of wrong) {
+    const error = await t.throwsAsync(async () => call(), { code: 'RAFT_INVALID_OPTION' });
+    t.is(error.details.option, option);
+  }
+
+  t.is(await codeOf(cache.set('k', { run() {} })), 'RAFT_VALUE_NOT_CLONEABLE');
+  t.is(await store.count(), 0);
+  t.true(await cache.set('k', 1, { tags: [...keysOf('t', 128), 't0'] }));
+});
+
+test.serial('a wrapper whose methods are all asynchronous works', async (t) => {
+  const store = await storeOf(t);
+  const wrapper = new Proxy(store, {
+    get: (_, name) =>
+      ['atomic', 'keys', 'entries'].includes(name)
+        ? store[name].bind(store)
+        : async (...args) => store[name](...args),
+  });
+  const cache = cacheOf(wrapper);
+
+  await cache.getOrLoad('k', () => 1);
+
+  t.deepEqual([await cache.get('k'), await cache.get('other')], [1, undefined]);
+});
+
+test.serial('after its store has closed, only getOrLoad resolves', async (t) => {
+  const store = await storeOf(t);
+  const cache = cacheOf(store, bytesMax, { onError: () => Promise.reject(new Error('no log')) });
+  await cache.set('k', 1);
+
+  await store.close();
+
+  const calls = [
+    cache.get('k'),
+    cache.set('k', 2),
+    cache.delete('k'),
+    cache.clear(),
+    cache.stats(),
+  ];
+  t.deepEqual(await Promise.all(calls.map(codeOf)), Array(5).fill('RAFT_STOPPED'));
+  t.is(await cache.getOrLoad('k', () => 3), 3);
+});
+
+test.serial('a write whose caller has given up before it was sent is left out', async (t) => {
+  const cache = cacheOf(await storeOf(t));
+  const controller = new AbortController();
+
+  const write = cache.set('k', 1, { signal: controller.signal });
+  controller.abort(new Error('gone'));
+
+  await t.throwsAsync(write, { message: 'gone' });
+  t.false(await cache.delete('k'));
+});
+
+test.serial('a loop of hits lets timers run', async (t) => {
+  const cache = cacheOf(await storeOf(t));
+  await cache.set('k', 1);
+  let hasRun = false;
+  setTimeout(() => {
+    hasRun = true;
+  });
+
+  for (let hits = 0; !hasRun && hits < 1e7; hits += 1) await cache.get('k');
+
+  t.true(hasRun);
+});

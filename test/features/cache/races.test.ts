@@ -1,0 +1,116 @@
+/** Calls of a cache that meet at a bad moment. The generated programs have found these cases. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { openCache } from '../../../src/features/cache/index.js';
+import { simulate } from '../../../src/lab/test/index.js';
+import { storedBytes } from './helpers.js';
+
+const quietly = { seed: 1, size: 1, faults: 'none', shrink: false } as const;
+
+/** The same store, but each call of one method first waits for `before`. */
+function delayed(store, method: string, before: () => unknown) {
+  async function* later(...args) {
+    await before();
+    yield* store[method](...args);
+  }
+  return new Proxy({}, { get: (_, name) => (name === method ? later : store[name]?.bind(store)) });
+}
+
+test.serial('a writer that another one overtakes still finds room', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const open = (store) => openCache(store, 'c', { bytesMax: 1_500 });
+    const value = 'x'.repeat(100);
+    for (const key of 'abcd') await open(cluster).set(key, value);
+    let rival: Promise<boolean>;
+    const overtake = () => {
+      rival ??= open(cluster).set('e', 1);
+      return rival;
+    };
+    const cache = open(delayed(cluster, 'keys', overtake));
+
+    t.true(await cache.set('z', value));
+
+    t.true(await rival);
+  });
+});
+
+test.serial('an aborted write that was never sent rejects with the reason', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const cache = openCache(cluster, 'c', { bytesMax: 10_000 });
+    const controller = new AbortController();
+    const { signal } = controller;
+
+    const calls = [cache.set('k', 1, { signal }), cache.clear({ signal })];
+    controller.abort(new Error('enough'));
+
+    await Promise.all(calls.map((call) => t.throwsAsync(call, { is: signal.reason })));
+  });
+});
+
+test.serial('a caller that has shared the claim of a load waits only for loadWaitMs', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const cache = openCache(cluster, 'c', { bytesMax: 10_000, loadWaitMs: 200 });
+
+    void cache.getOrLoad('k', () => sleep(2_000, 'first'));
+
+    t.is(await cache.getOrLoad('k', () => 'second'), 'second');
+  });
+});
+
+test.serial('a second load with a further tag ends with that tag', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const cache = openCache(cluster, 'c', { bytesMax: 10_000, loadWaitMs: 200 });
+    void cache.getOrLoad('k', () => sleep(2_000, 'first'), { tags: ['a'] });
+    await sleep(100);
+    t.is(await cache.getOrLoad('k', () => 'second', { tags: ['a', 'b'] }), 'second');
+
+    await cache.invalidate('b');
+
+    t.is(await cache.get('k'), undefined);
+  });
+});
+
+test.serial('a writer finds room in a cache that has only its own claim', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const errors = [];
+    const onError = (error) => errors.push(error);
+    const cache = openCache(cluster, 'pages', { bytesMax: 1_024, onError });
+
+    await cache.getOrLoad('k', () => 'x'.repeat(100));
+
+    t.deepEqual([await cache.set('k', 1), errors], [true, []]);
+  });
+});
+
+test.serial('writers that all see the same free room do not all take it @slow', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const caches = [...'abcdef'].map(() => openCache(cluster, 'c', { bytesMax: 10_000 }));
+    await caches[0].set('first', 1);
+
+    await Promise.all(caches.map((cache, at) => cache.set(`${at}`, 'x'.repeat(2_000))));
+
+    t.true((await storedBytes(cluster)) <= 10_000);
+  });
+});
+
+test.serial('an entry that gets an unused tag during a sweep outlasts it @slow', async (t) => {
+  await simulate(quietly, async ({ cluster }) => {
+    const open = (store) => openCache(store, 'c', { bytesMax: 25_000 });
+    let isStored = false;
+    async function* entries(range) {
+      yield* cluster.entries(range);
+      if (range.gt?.endsWith('/e') && !isStored)
+        isStored = await other.set('new', 1, { tags: ['t'] });
+    }
+    const get = (_, name) => (name === 'entries' ? entries : cluster[name]?.bind(cluster));
+    const [other, cache] = [open(cluster), open(new Proxy({}, { get }))];
+    await other.set('old', 1, { tags: ['t'] });
+
+    for (let at = 0; (await other.stats()).evictions === 0; at += 1) {
+      await cache.set(`${at}`, 'x'.repeat(500));
+      await sleep(100);
+    }
+
+    t.deepEqual([await cache.get('old'), await cache.get('new')], [undefined, 1]);
+  });
+});

@@ -1,0 +1,81 @@
+/** A handler that goes on after its `finish`, while its worker loses the lease. Virtual time. */
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import type { Worker } from '../../../src/features/queue/index.js';
+import { gate, untilAbort, virtually } from './helpers.js';
+
+/** Resolves when the worker has lost its lease beside a handler that awaits `goOn`. */
+async function loseLease({ sim, on, queue }, options, goOn) {
+  const [finished, log] = [gate(), []];
+  const handler = async (job) => {
+    log.push(`start ${job.data}`);
+    if (job.data === 'first') {
+      await job.finish(() => 'of finish');
+      finished.open();
+      await goOn(job);
+    } else await sleep(100);
+    log.push(`end ${job.data}`);
+    return 'of the handler';
+  };
+  const { id } = await queue.add('first', { keepMs: 600_000 });
+  let worker: Worker<string>;
+  await on('a', (own) => {
+    worker = own.work(handler, options).on('error', () => {});
+  });
+  await finished;
+  const lost = once(worker, 'error');
+  sim.endLeases('a');
+  await lost;
+  return { worker, log, id };
+}
+
+test('a finished handler keeps its slot when the lease is lost, and then frees it', (t) =>
+  virtually(async (world) => {
+    const { worker, log } = await loseLease(world, {}, () => sleep(30_000));
+    const { id } = await world.queue.add('second', { keepMs: 600_000 });
+    await world.queue.result(id);
+    await worker.close();
+
+    t.deepEqual(log, ['start first', 'end first', 'start second', 'end second']);
+  }));
+
+test('the other slots go on beside a finished handler of a lost lease', (t) =>
+  virtually(async (world) => {
+    const released = gate();
+    const { worker, log } = await loseLease(world, { concurrency: 2 }, () => released);
+    await world.queue.add('b');
+    const { id } = await world.queue.add('c', { keepMs: 600_000 });
+    await world.queue.result(id);
+    released.open();
+    await worker.close();
+
+    t.deepEqual(log, ['start first', 'start b', 'end b', 'start c', 'end c', 'end first']);
+  }));
+
+for (const [when, waitMs] of Object.entries({ 'without a lease': 0, 'with a new lease': 10_000 })) {
+  test(`close ${when} waits for a finished handler, and stores its result`, (t) =>
+    virtually(async (world) => {
+      const { worker, log, id } = await loseLease(world, {}, () => sleep(30_000));
+      if (waitMs > 0) await sleep(waitMs);
+      await worker.close();
+
+      t.deepEqual(log, ['start first', 'end first']);
+      t.is(await world.queue.result(id), 'of the handler');
+    }));
+
+  test(`close ${when} aborts a finished handler after its timeout`, (t) =>
+    virtually(async (world) => {
+      let signal: AbortSignal;
+      const { worker, id } = await loseLease(world, {}, (job) => {
+        signal = job.signal;
+        return untilAbort(job);
+      });
+      if (waitMs > 0) await sleep(waitMs);
+      t.false(signal.aborted);
+      await worker.close({ timeoutMs: 5_000 });
+
+      t.is(signal.reason?.code, 'RAFT_STOPPED');
+      t.is(await world.queue.result(id), 'of finish');
+    }));
+}

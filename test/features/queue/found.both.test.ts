@@ -1,0 +1,97 @@
+/** Bugs that the generated programs have found, each as a short story. Under virtual time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { openQueue } from '../../../src/features/queue/index.js';
+import { gate, none, untilAbort, virtually } from './helpers.js';
+
+const ignore = () => {};
+
+/** The store, but `commit` stands for the commit of each atomic write, and is told its keys. */
+function withCommits(store, commit: (keys: string[], real: () => Promise<object>) => unknown) {
+  const atomic = () => {
+    const write = store.atomic();
+    const [keys, set, real] = [[], write.set.bind(write), write.commit.bind(write)];
+    write.set = (key, ...rest) => keys.push(key) && set(key, ...rest);
+    write.commit = (options) => commit(keys, () => real(options));
+    return write;
+  };
+  return new Proxy(store, {
+    get: (_, name) => (name === 'atomic' ? atomic : store[name]?.bind?.(store)),
+  });
+}
+
+const ends = {
+  throws: () => Promise.reject(new Error('bad')),
+  snoozes: (job) => job.snooze(0),
+};
+for (const [how, end] of Object.entries(ends)) {
+  test(`a replaced job that ${how} does not run again beside a free slot`, (t) =>
+    virtually(async ({ queue }) => {
+      const [started, replaced] = [[], gate()];
+      await queue.add('old', { id: 'x', backoffMs: 0 });
+      queue.work((job) => started.push(job.data) === 1 && replaced.then(() => end(job)));
+      await sleep(200);
+      await queue.add('new', { id: 'x', replace: true });
+
+      replaced.open();
+      await sleep(500);
+
+      t.deepEqual(started, ['old', 'new']);
+      t.deepEqual(await queue.counts(), none);
+    }));
+}
+
+test('a replaced job does not run again when its worker has died', (t) =>
+  virtually(async ({ sim, on, queue }) => {
+    const started = [];
+    await queue.add('old', { id: 'x' });
+    await on('a', (own) => void own.work(untilAbort));
+    await sleep(200);
+    await queue.add('new', { id: 'x', replace: true });
+
+    sim.crash('a');
+    await sleep(2_000);
+    queue.work(({ data }) => void started.push(data));
+    await sleep(500);
+
+    t.deepEqual(started, ['new']);
+  }));
+
+test('a job keeps its progress if its result cannot be stored', (t) =>
+  virtually(async ({ queue }) => {
+    const { id } = await queue.add('job', { keepMs: 60_000 });
+
+    queue.work((job) => job.progress(100).then(() => ignore)).on('error', ignore);
+    await queue.result(id).catch(ignore);
+
+    t.like(await queue.job(id), { progress: 100, error: { code: 'RAFT_VALUE_NOT_CLONEABLE' } });
+  }));
+
+test('progress whose write has failed is stored later, without a further call', (t) =>
+  virtually(async ({ store }) => {
+    let failures = 1;
+    const fails = (keys) => keys.some((key) => key.includes('/progress/')) && failures-- > 0;
+    const commit = (keys, real) => (fails(keys) ? Promise.reject(new Error('cut off')) : real());
+    const queue = openQueue(withCommits(store, commit), 'q');
+    const { id } = await queue.add('job');
+
+    queue.work((job) => job.progress(50).then(() => untilAbort(job))).on('error', ignore);
+    await sleep(2_000);
+
+    t.like(await queue.job(id), { state: 'active', progress: 50 });
+    t.is(failures, -1);
+  }));
+
+test('`oldestDueMs` finds a job that waits to replace another, whatever its priority', (t) =>
+  virtually(async ({ queue }) => {
+    await Promise.all(['low', 'high'].map((id) => queue.add('old', { id })));
+    queue.work(untilAbort, { concurrency: 2 });
+    await sleep(200);
+    await queue.add('new', { id: 'low', replace: true });
+    await sleep(1_000);
+    await queue.add('new', { id: 'high', replace: true, priority: 1 });
+
+    const { oldestDueMs } = await queue.metrics();
+
+    t.true(oldestDueMs >= 1_000, `${oldestDueMs}`);
+  }));

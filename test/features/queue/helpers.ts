@@ -1,0 +1,84 @@
+/** What the tests of the queue share. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { openQueue, type Queue } from '../../../src/features/queue/index.js';
+import { simulate } from '../../../src/lab/test/index.js';
+import { until } from '../../support/until.js';
+
+export const none = { waiting: 0, delayed: 0, active: 0, failed: 0 };
+
+/** A promise with its `resolve`. */
+export function gate<T = void>(): Promise<T> & { open: (value: T) => void } {
+  let open: (value: T) => void;
+  const promise = new Promise<T>((resolve) => {
+    open = resolve;
+  });
+  return Object.assign(promise, { open });
+}
+
+/** Resolves when only failed jobs are left. */
+export function drained(queue: Queue): Promise<void> {
+  return until(async () => {
+    const { waiting, delayed, active } = await queue.counts();
+    return waiting + delayed + active === 0;
+  });
+}
+
+/** The same under virtual time, where each look takes steps. */
+export async function drainedSoon(queue: Queue, everyMs = 500): Promise<void> {
+  for (;;) {
+    const { waiting, delayed, active } = await queue.counts();
+    if (waiting + delayed + active === 0) return;
+    await sleep(everyMs);
+  }
+}
+
+/**
+ * Runs a test under virtual time, without random faults. `on` runs code as one process of a
+ * program, with its own handle of the queue.
+ */
+export async function virtually(run, options = {}): Promise<void> {
+  await simulate({ seed: 1, faults: 'none', shrink: false, ...options }, (sim) => {
+    const on = (name: string, work) => sim.run(name, (store) => work(openQueue(store, 'q'), store));
+    return run({ sim, on, store: sim.cluster, queue: openQueue(sim.cluster, 'q') });
+  });
+}
+
+/** Never ends by itself. */
+export function untilAbort({ signal }): Promise<never> {
+  return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+}
+
+/** The code of its error, or `undefined` if it resolves. */
+export function codeOf(promise: Promise<unknown>): Promise<string | undefined> {
+  return promise.then(
+    () => undefined,
+    (error) => error.code,
+  );
+}
+
+/** All keys but those that a queue without jobs keeps. */
+export async function otherKeysOf(store): Promise<string[]> {
+  const keys = [];
+  for await (const key of store.keys()) keys.push(key);
+  return keys.filter((key) => !/\/meta\/(?!next|notice)/.test(key));
+}
+
+/** A handle that notes its calls of the store. `beforeKeys` holds each read of keys up. */
+export function noting(store, options = {}) {
+  const spy = { calls: [] as string[], beforeKeys: async () => {} };
+  const noted = { lease: (call) => store.lease(call) };
+  const names = ['atomic', 'count', 'entries', 'entry', 'get', 'getMany', 'has', 'keys', 'watch'];
+  async function* keys(range) {
+    await spy.beforeKeys();
+    yield* store.keys(range);
+  }
+  for (const name of names) {
+    noted[name] = (...args) => {
+      spy.calls.push(name);
+      return name === 'keys' ? keys(args[0]) : store[name](...args);
+    };
+  }
+  const queue = openQueue(noted, 'q', options);
+  spy.calls = [];
+  return Object.assign(spy, { queue });
+}

@@ -1,0 +1,93 @@
+/** An id takes one read of a transaction, although a successor has a second key. */
+
+import { commitAll } from '../../../src/features/queue/changes.js';
+import { openQueue } from '../../../src/features/queue/index.js';
+import { nextPath, prefixOf } from '../../../src/features/queue/keys.js';
+import { Ledger } from '../../../src/features/queue/ledger.js';
+import { traitsOf } from '../../../src/features/shared/traits.js';
+import { until } from '../../support/until.js';
+import { hourMs, onEachStore } from '../adapters/stores.js';
+import { upTo } from './cases.js';
+
+/** All that is left of an id between the end of its job and the succession. */
+const successorKey = `${prefixOf('q')}${nextPath}a`;
+
+/** Adds the id `a` after so many other reads. Resolves to `added` of each run. */
+async function addAfter(store, reads: number, inFirstRun = async () => {}): Promise<boolean[]> {
+  const runs = [];
+  await store.transaction(async (tx) => {
+    await tx.getMany(upTo(reads).map(String));
+    runs.push((await openQueue(store, 'q').add(1, { id: 'a', tx })).added);
+    tx.delete('other');
+    if (runs.length === 1) await inFirstRun();
+  });
+  return runs;
+}
+
+onEachStore('a successor that appears during a transaction keeps its id', async (t, store) => {
+  const runs = await addAfter(store, 1, () => store.increment(successorKey));
+
+  t.deepEqual(runs, [true, false]);
+});
+
+onEachStore('the last read of a transaction finds a successor', async (t, store) => {
+  await store.increment(successorKey);
+
+  t.deepEqual(await addAfter(store, store.info().operationsMax - 1), [false]);
+});
+
+onEachStore('the last read of a transaction guards an id', async (t, store) => {
+  const queue = openQueue(store, 'q');
+
+  const runs = await addAfter(store, store.info().operationsMax - 1, () =>
+    queue.add(2, { id: 'a' }),
+  );
+
+  t.deepEqual(runs, [true, false]);
+  t.like(await queue.counts(), { waiting: 1 });
+});
+
+/** Plays a worker that completes a replaced job, and stops before the succession. */
+async function leaveSuccessor(store): Promise<void> {
+  const [queue, ledger] = [openQueue(store, 'q'), new Ledger(store, 'q', traitsOf(store))];
+  const { prefix } = ledger;
+  await queue.add('first', { id: 'a' });
+  await store
+    .atomic()
+    .move({ prefix: `${prefix}waiting/`, limit: 1 }, `${prefix}active/w/0/`)
+    .commit();
+  await queue.add('successor', { id: 'a', replace: true });
+  await commitAll(ledger, [{ job: await ledger.find('a'), isCompleted: true }]);
+}
+
+/** The transaction has no room to check for the successor, which appears before it commits. */
+async function addBesideSuccessor(t, store, options) {
+  const queue = openQueue(store, 'q');
+  await store.transaction(async (tx) => {
+    await tx.getMany(upTo(store.info().operationsMax - 1).map(String));
+    t.like(await queue.add('added', { ...options, id: 'a', tx }), { added: true });
+    await leaveSuccessor(store);
+  });
+  return queue;
+}
+
+onEachStore('a job that was added beside a successor gets all its attempts', async (t, store) => {
+  const queue = await addBesideSuccessor(t, store, { attemptsMax: 3, backoffMs: 1 });
+  const ran = [];
+
+  await using _ = queue.work(({ data }) => {
+    ran.push(data);
+    if (data === 'added') throw new Error('no');
+  });
+  await until(() => ran.includes('successor'));
+
+  t.deepEqual(ran, ['added', 'added', 'added', 'successor']);
+});
+
+onEachStore('an id stands for the job that was added beside its successor', async (t, store) => {
+  const queue = await addBesideSuccessor(t, store, { delayMs: hourMs });
+
+  t.like(await queue.job('a'), { data: 'added', state: 'delayed' });
+  t.false(await queue.remove('a', { state: 'waiting' }));
+  t.true(await queue.retry('a'));
+});

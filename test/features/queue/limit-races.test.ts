@@ -1,0 +1,87 @@
+/** Workers whose view of the limits has just become outdated. Under virtual time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { openQueue } from '../../../src/features/queue/index.js';
+import { simulateEach } from '../../lab/test/many-seeds.js';
+import { settle, upTo } from './cases.js';
+import { gate, virtually } from './helpers.js';
+
+test('each worker starts a job when a limit is lifted just after an add @slow', async (t) => {
+  await simulateEach({ seeds: [1], faults: 'none', shrink: false }, async ({ cluster }) => {
+    for (const afterMs of upTo(8)) {
+      const queue = openQueue(cluster, `after ${afterMs}`);
+      await queue.setLimits({ startsMax: 1, windowMs: 3_600_000 });
+      await queue.addMany(upTo(4));
+      const workers = upTo(4).map(() => queue.work(() => sleep(1_500)));
+      await sleep(500);
+
+      await Promise.all([queue.add(4), sleep(afterMs).then(() => queue.setLimits({}))]);
+      await sleep(500);
+
+      t.is((await queue.counts()).active, 4, `after ${afterMs} ms`);
+      await Promise.all(workers.map((worker) => worker.close()));
+    }
+  });
+});
+
+for (const [activeMax, afterMs] of [
+  [1, 300],
+  [3, 10],
+]) {
+  test(`jobs start in order under activeMax ${activeMax} after one more worker has joined @slow`, async (t) => {
+    await simulateEach({ seeds: [1, 2, 3], faults: 'none', shrink: false }, async ({ cluster }) => {
+      const queue = openQueue(cluster, 'q');
+      const started = [];
+      const handler = ({ data }) => started.push(data) && sleep(100);
+      await queue.setLimits({ activeMax });
+      await queue.add('before');
+      const workers = upTo(activeMax).map(() => queue.work(handler));
+      await sleep(300);
+      workers.push(queue.work(handler));
+      await sleep(afterMs);
+
+      await queue.addMany(upTo(3));
+      await sleep(800);
+
+      t.deepEqual(started, ['before', ...upTo(3)]);
+      await Promise.all(workers.map((worker) => worker.close()));
+    });
+  });
+}
+
+test('no job passes one whose claim is under way while a worker joins beyond activeMax', (t) =>
+  virtually(async ({ store, queue }) => {
+    const started = [];
+    const handler = ({ data }) => started.push(data) && sleep(100);
+    await queue.setLimits({ activeMax: 1 });
+    await using _first = queue.work(handler);
+    await settle();
+    const claims = holdClaims(store);
+    await queue.addMany(upTo(3));
+    await sleep(200);
+    await using _second = queue.work(handler);
+    await sleep(200);
+    t.is(claims.count, 2);
+
+    claims.open();
+    await settle();
+
+    t.deepEqual(started, upTo(3));
+  }));
+
+/** Each commit with a claim waits for the gate. */
+function holdClaims(store) {
+  const claims = Object.assign(gate(), { count: 0 });
+  const atomic = store.atomic.bind(store);
+  store.atomic = () => {
+    const write = atomic();
+    const { move, commit } = write;
+    write.move = (...args) => {
+      claims.count += 1;
+      write.commit = (options) => claims.then(() => commit.call(write, options));
+      return move.apply(write, args);
+    };
+    return write;
+  };
+  return claims;
+}

@@ -1,0 +1,114 @@
+/** A queue call in a transaction writes its keys, including the hints, only if that commits. */
+
+import { readHints } from '../../../src/features/queue/groups/hints.js';
+import { openQueue } from '../../../src/features/queue/index.js';
+import { fencePath } from '../../../src/features/queue/keys.js';
+import { Ledger } from '../../../src/features/queue/ledger.js';
+import { traitsOf } from '../../../src/features/shared/traits.js';
+import { until } from '../../support/until.js';
+import { hourMs, onEachStore, soakOnEachStore } from '../adapters/stores.js';
+import { upTo } from './cases.js';
+
+const urgent = { group: 'g', priority: 5 };
+const ledgerOf = (store) => new Ledger(store, 'q', traitsOf(store));
+
+async function revisionsOf(store): Promise<Record<string, number>> {
+  const revisions = {};
+  for await (const { key, revision } of store.entries({ prefix: 'balsa-queue/' })) {
+    revisions[key] = revision;
+  }
+  return revisions;
+}
+
+/** Leaves the jobs `failed` and `delayed` in a group, and no hints. */
+async function queueWithJobs(store) {
+  const queue = openQueue(store, 'q');
+  await queue.add(0, { id: 'failed', group: 'g', attemptsMax: 1 });
+  await using _ = queue.work(() => Promise.reject(new Error('no')));
+  await until(async () => (await queue.counts()).failed === 1);
+  await queue.add(0, { id: 'delayed', group: 'g', delayMs: hourMs });
+  return queue;
+}
+
+const calls = {
+  add: (queue, tx) => queue.add(0, { ...urgent, tx }),
+  'add with an id': (queue, tx) => queue.add(0, { ...urgent, id: 'a', keepMs: hourMs, tx }),
+  'add with a delay': (queue, tx) => queue.add(0, { ...urgent, delayMs: hourMs, tx }),
+  'add with replace': (queue, tx) => queue.add(0, { ...urgent, id: 'failed', replace: true, tx }),
+  addMany: (queue, tx) => queue.addMany([0, 1], { ...urgent, tx }),
+  'retry of a failed job': (queue, tx) => queue.retry('failed', { tx }),
+  'retry of a delayed job': (queue, tx) => queue.retry('delayed', { tx }),
+  remove: (queue, tx) => queue.remove('failed', { tx }),
+  cancel: (queue, tx) => queue.cancel('delayed', { tx }),
+};
+
+onEachStore('a transaction that throws changes no key of a queue', async (t, store) => {
+  const queue = await queueWithJobs(store);
+  const before = await revisionsOf(store);
+
+  for (const [name, call] of Object.entries(calls)) {
+    const thrown = store.transaction(async (tx) => {
+      t.truthy(await call(queue, tx), name);
+      throw new Error('out of stock');
+    });
+
+    await t.throwsAsync(thrown, { message: 'out of stock' });
+    t.deepEqual(await revisionsOf(store), before, name);
+  }
+});
+
+soakOnEachStore('a run that loses a conflict leaves no key of a queue', async (t, store) => {
+  await store.transaction(async (tx) => {
+    if (await tx.get('sold out')) return;
+    await calls.add(openQueue(store, 'q'), tx);
+    await store.increment('sold out');
+  });
+
+  t.deepEqual(await revisionsOf(store), {});
+});
+
+onEachStore('a transaction commits its hints and the fence with its jobs', async (t, store) => {
+  const [queue, ledger] = [await queueWithJobs(store), ledgerOf(store)];
+
+  await store.transaction((tx) =>
+    Promise.all([
+      calls['add with an id'](queue, tx),
+      calls['retry of a failed job'](queue, tx),
+      queue.add(0, { ...urgent, priority: 1, tx }),
+    ]),
+  );
+
+  t.deepEqual(await readHints(ledger), { priority: 5, hasLateJobs: true });
+  t.is((await ledger.read(fencePath)).revision, (await ledger.find('a')).revision);
+});
+
+soakOnEachStore(
+  'a transaction does not lower a hint that was raised meanwhile',
+  async (t, store) => {
+    const queue = openQueue(store, 'q');
+    let runs = 0;
+
+    await store.transaction(async (tx) => {
+      await calls.add(queue, tx);
+      if (++runs === 1) await queue.add(0, { ...urgent, priority: 9 });
+    });
+
+    t.like(await readHints(ledgerOf(store)), { priority: 9 });
+  },
+);
+
+soakOnEachStore('hints do not count against the limits of a transaction', async (t, store) => {
+  const { operationsMax } = store.info();
+  // The job takes three writes: its record, a counter and a notice.
+  const others = {
+    writes: (tx) => upTo(operationsMax - 3).map((at) => tx.delete(`${at}`)),
+    reads: (tx) => tx.getMany(upTo(operationsMax).map(String)),
+  };
+
+  for (const [name, use] of Object.entries(others)) {
+    const queue = openQueue(store, name);
+    await store.transaction((tx) => calls.add(queue, tx).then(() => use(tx)));
+
+    t.like(await queue.counts(), { waiting: 1 }, name);
+  }
+});

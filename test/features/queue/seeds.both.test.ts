@@ -1,0 +1,23 @@
+/** The promises of the queue, under all faults and crashes of its processes. */
+import { simulateEach } from '../../lab/test/many-seeds.js';
+import { seedsOf } from '../../support/seeds.js';
+import { sized } from '../../support/soak.js';
+import { faults, programs } from './programs.js';
+
+/** ava gives up if no test ends for some minutes. */
+const seedsPerTest = 25;
+
+for (const [title, program] of Object.entries(programs)) {
+  const seeds = seedsOf('queue', {
+    quick: 1,
+    full: title.includes('schedule') ? 500 : 2_000,
+    first: 6,
+    rotating: title.includes('schedule') ? 6 : 24,
+  });
+  for (let at = 0; at < seeds.length; at += seedsPerTest) {
+    const some = seeds.slice(at, at + seedsPerTest);
+    sized(at === 0 ? title : `${title} (after ${at} seeds)`, async (t) => {
+      t.is((await simulateEach({ seeds: some, faults }, program)).seeds, some.length);
+    });
+  }
+}

@@ -1,0 +1,181 @@
+/** The keys of a queue are stored data: later releases, backups and migrations keep their meaning. */
+import { join } from 'node:path';
+import { inspect } from 'node:util';
+import { listQueues, openQueue } from '../../../src/features/queue/index.js';
+import { openStore } from '../../../src/index.js';
+import { balsaHere } from '../../cli/in-process.js';
+import { soakWithEtcd, urlOf } from '../../etcd/members.js';
+import { directoryOf } from '../../support/directory.js';
+import { soak, test } from '../../support/soak.js';
+import { until } from '../../support/until.js';
+import { etcdOf } from './fixtures/etcd.js';
+import * as stored from './fixtures/stored.js';
+import { drained, none } from './helpers.js';
+
+const { name, startMs, dayMs } = stored;
+const patient = { requestTimeoutMs: 60_000 };
+const small = { size: 1, threads: 0, ...patient };
+const workerPrefix = 'balsa-queue/v1/mails%2Feu/meta/worker/';
+const hourMs = 3_600_000;
+
+/** Checks what `writeJobs` has written, without a worker. `added`: the data of later jobs. */
+async function checkJobs(t, store, added: string[]): Promise<void> {
+  const queue = openQueue(store, name);
+  const jobsOf = async (state) => (await queue.jobs(state)).jobs;
+  const error = { name: 'TypeError', message: 'no mail server', code: 'EDOWN' };
+  const counts = { waiting: 6 + added.length, delayed: 2, active: 1, failed: 1 };
+  t.deepEqual([await listQueues(store), await queue.counts()], [[name], counts]);
+  t.like(await jobsOf('failed'), [
+    { data: 'failed', attempts: 1, failedAt: startMs, error: { ...error, stack: 'a stack' } },
+  ]);
+  t.like(await jobsOf('delayed'), [
+    { data: 'delayed', attempts: 0, dueAt: startMs + 6 * dayMs },
+    { data: 'threw', attempts: 1, dueAt: startMs + 10 * dayMs, error },
+  ]);
+  t.like(await jobsOf('active'), [{ data: 'active', error: { code: 'RAFT_LEASE_ENDED' } }]);
+  t.like(await jobsOf('waiting'), [
+    { data: 'high', priority: 7, addedAt: startMs + dayMs },
+    { data: 'scheduled', schedule: 'digest', addedAt: startMs + 2 * hourMs },
+  ]);
+  t.like(await queue.job('order/7'), { data: 'named', state: 'waiting', attemptsMax: 5 });
+  t.false((await queue.add('again', { id: 'order/7' })).added);
+  const nextAt = startMs + dayMs + 2 * hourMs;
+  t.deepEqual(await queue.schedules(), [
+    { name: 'digest', cron: '0 3 * * *', timeZone: 'Europe/Berlin', nextAt },
+  ]);
+}
+
+/** Checks the jobs, adds one, and runs them all on a later day. */
+async function checkQueue(t, store, setCalendar, added: string[] = []): Promise<void> {
+  const queue = openQueue(store, name);
+  await checkJobs(t, store, added);
+  await until(async () => (await store.count({ prefix: workerPrefix })) === 0);
+  setCalendar(startMs + 30 * dayMs);
+  await queue.add('new');
+  t.true(await queue.retry((await queue.jobs('failed')).jobs[0].id));
+
+  const [started, ticks] = [[], []];
+  const worker = queue.work(({ data, attempt, addedAt, schedule }) => {
+    // Nothing says whether the worker adds this one before it starts the last of the others.
+    if (schedule && addedAt > startMs + dayMs) ticks.push([data, addedAt]);
+    else started.push(attempt === 1 ? data : `${data}, attempt ${attempt}`);
+  });
+  await until(() => started.includes('low') && ticks.length > 0);
+  await worker.close();
+
+  t.deepEqual(started, [
+    ...['high', 'failed', 'threw, attempt 2', 'active, attempt 3', 'scheduled'],
+    ...[{ to: ['ann', 'bob'] }, undefined, 'named', 'delayed', ...added, 'new', 'low'],
+  ]);
+  t.deepEqual(ticks, [['scheduled', startMs + dayMs + 2 * hourMs]]);
+  t.deepEqual(await queue.counts(), none);
+  t.is(await store.count({ prefix: 'balsa-queue/v1/mails%2Feu/id/' }), 0);
+}
+
+/** A store with the jobs of `writeJobs`, whose worker lives until the end of the test. */
+async function withJobs(t, options) {
+  const setCalendar = stored.calendarOf(t);
+  const store = await openStore({ ...small, ...options });
+  t.teardown(() => store.close());
+  const worker = await stored.writeJobs(store, setCalendar);
+  t.teardown(() => worker.close({ signal: AbortSignal.abort() }));
+  return { store, setCalendar };
+}
+
+for (const codec of stored.codecs) {
+  const register = codec === 'balsa' ? test.serial : soak;
+
+  /** A store with the keys of a fixture, without those that have ended with a lease. */
+  async function opened(t, version: number, prefix: RegExp) {
+    const store = await openStore({ ...small, codec });
+    t.teardown(() => store.close());
+    for (const [key, value] of Object.entries(stored.readFixture(codec, version))) {
+      if (!prefix.test(key) || /meta\/worker|progress/.test(key)) continue;
+      await store.set(key, stored.decoded(store, codec, value));
+    }
+    return store;
+  }
+
+  for (const version of [1, 2, 3]) {
+    soak(`the keys of version ${version} open and run (${codec})`, async (t) => {
+      await checkQueue(t, await opened(t, version, /mails/), stored.calendarOf(t));
+    });
+  }
+
+  for (const version of [2, 3]) {
+    soak(
+      `the results, groups and rules of version ${version} open and hold (${codec})`,
+      async (t) => {
+        const queue = openQueue(await opened(t, version, /exports/), 'exports');
+        stored.calendarOf(t)(startMs + 3 * dayMs);
+        t.deepEqual(
+          await Promise.all([
+            queue.result('done'),
+            queue.isPaused(),
+            queue.limits(),
+            queue.counts(),
+          ]),
+          ['a url', true, { activeMax: 2 }, { waiting: 2, delayed: 1, active: 1, failed: 0 }],
+        );
+        t.like(await queue.schedules(), [{ name: 'nightly', overlap: 'skip' }]);
+        await queue.unschedule('nightly');
+
+        const started = [];
+        const worker = queue.work(({ data }) => void started.push(data));
+        await until(async () => (await queue.job('page'))?.data === 'successor');
+        await queue.resume();
+        await drained(queue);
+        await worker.close();
+
+        t.deepEqual(started.toSorted(), ['behind', 'snoozed', 'successor']);
+        t.true(started.indexOf('snoozed') < started.indexOf('behind'));
+      },
+    );
+  }
+
+  // If this fails after a release, keep the fixture, and follow docs/formats.md.
+  register(`the queue writes the keys and records of version 3 (${codec})`, async (t) => {
+    const { store } = await withJobs(t, { codec });
+    const worker = await stored.writeExports(store);
+    t.teardown(() => worker.close({ signal: AbortSignal.abort() }));
+    const linesOf = (keys: stored.Keys): string[] =>
+      Object.entries(keys).map(([key, value]) => {
+        const record = codec === 'balsa' ? stored.decoded(store, codec, value) : value;
+        return `${key} ${inspect(record, { sorted: true, depth: 9, breakLength: Infinity })}`
+          .replaceAll(/\b[\da-f]{12}(?![\da-z])/g, 'TOKEN')
+          .replace(/pid: \d+/, 'pid');
+      });
+
+    t.deepEqual(linesOf(await stored.keysOf(store, codec)), linesOf(stored.readFixture(codec)));
+  });
+}
+
+soak('a backup keeps the jobs, their order and the schedules', async (t) => {
+  const { store, setCalendar } = await withJobs(t, {});
+  const restoreFrom = join(directoryOf(t), 'backup');
+
+  await store.exportSnapshot(restoreFrom);
+
+  await using restored = await openStore({ ...small, restoreFrom });
+  await checkQueue(t, restored, setCalendar);
+});
+
+soakWithEtcd('balsa migrate keeps them on the way to etcd and back', async (t) => {
+  const url = urlOf(await etcdOf(t));
+  const [dataDir, back] = [directoryOf(t), join(directoryOf(t), 'back')];
+  const { setCalendar } = await withJobs(t, { dataDir, threads: 1 });
+  const migrate = async (from: string, to: string): Promise<void> => {
+    const { exitCode, stderr } = await balsaHere(['migrate', '--from', from, '--to', to]);
+    t.is(exitCode, 0, stderr);
+  };
+
+  await migrate(dataDir, url);
+  await using onEtcd = await openStore(url, patient);
+  // On etcd, this chooses other counters than those that came with the jobs.
+  await stored.withRandom(0.5, () => openQueue(onEtcd, name).add('on etcd'));
+  await migrate(url, back);
+
+  await using returned = await openStore({ dataDir: back, ...patient });
+  await checkQueue(t, returned, setCalendar, ['on etcd']);
+  await checkQueue(t, onEtcd, setCalendar, ['on etcd']);
+});

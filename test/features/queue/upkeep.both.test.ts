@@ -1,0 +1,120 @@
+/** How workers share work, what they read, and which failed jobs they keep. Under virtual time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { listQueues, openQueue, queuePrometheus } from '../../../src/features/queue/index.js';
+import { soak, test } from '../../support/soak.js';
+import { drainedSoon, gate, untilAbort, virtually } from './helpers.js';
+
+const fail = () => sleep(5).then(() => Promise.reject(new Error('no')));
+const failedIn = async (queue) => (await queue.jobs('failed')).jobs.map(({ data }) => data[0]);
+
+test('idle workers share each bulk', (t) =>
+  virtually(async ({ queue }) => {
+    const ran = [0, 0, 0];
+    for (const at of ran.keys()) queue.work(() => sleep(50, ran[at]++), { concurrency: 10 });
+    for (const size of [3, 6, 1, 9, 2]) {
+      await sleep(200);
+      await queue.addMany(Array(size).fill(0));
+    }
+    await drainedSoon(queue);
+
+    t.deepEqual(ran, [7, 7, 7]);
+  }));
+
+soak('oldestDueMs finds the oldest job behind newer ones, in any priority or group', (t) =>
+  virtually(async ({ store }) => {
+    const ways = {
+      'behind delayed jobs': (queue) => queue.add('old'),
+      'in the last of many priorities': (queue) => queue.add('old', { priority: -1 }),
+      'in a group': (queue) => queue.addMany(['old', 'old'], { group: 'busy' }),
+    };
+    for (const [way, addOld] of Object.entries(ways)) {
+      const queue = openQueue(store, way);
+      await queue.add('hangs', { group: 'busy' });
+      queue.work(untilAbort);
+      await sleep(100);
+      await queue.addMany(Array(600).fill('due later'), { delayMs: 3_000 });
+      const addedAt = Date.now();
+      await addOld(queue);
+      await sleep(4_000);
+      await Promise.all(Array.from({ length: 300 }, (_, at) => queue.add('new', { priority: at })));
+
+      const { oldestDueMs, delayed } = await queue.metrics();
+      t.true(delayed === 0 && Math.abs(Date.now() - addedAt - oldestDueMs) < 50, way);
+    }
+  }),
+);
+
+soak('a due schedule reads no other one', (t) =>
+  virtually(async ({ store, queue }) => {
+    await Promise.all([1, 2, 3].map((name) => queue.schedule(`${name}`, '@yearly')));
+    await queue.schedule('tick', '* * * * * *');
+    let ticks = 0;
+    queue.work(() => void ticks++);
+    await sleep(500);
+    const read = new Set();
+    for (const name of ['entry', 'entries']) {
+      const method = store[name].bind(store);
+      store[name] = (what, ...rest) => read.add(what.prefix ?? what) && method(what, ...rest);
+    }
+    await sleep(3_000);
+
+    const schedules = [...read].filter((key) => key.includes('schedule'));
+    t.deepEqual([ticks >= 3, schedules], [true, ['balsa-queue/v1/q/meta/schedule/tick']]);
+  }),
+);
+
+soak('failed jobs stay within failedBytesMax, also those from before the bound', (t) =>
+  virtually(async ({ store, queue }) => {
+    const add = (numbers) =>
+      queue.addMany(
+        numbers.map((one) => [one, 'x'.repeat(10_000)]),
+        { attemptsMax: 1 },
+      );
+    const unbounded = queue.work(fail);
+    await add([1, 2, 3, 4, 5]);
+    await drainedSoon(queue);
+    await unbounded.close();
+    t.deepEqual(await failedIn(queue), [1, 2, 3, 4, 5]);
+
+    openQueue(store, 'q', { failedBytesMax: 40_000 }).work(fail);
+    await sleep(1_000);
+    t.deepEqual(await failedIn(queue), [3, 4, 5]);
+    await add([6, 7]);
+    await sleep(1_000);
+    t.deepEqual(await failedIn(queue), [5, 6, 7]);
+  }),
+);
+
+soak('a failed job is removed after failedKeepMs, without another failure', (t) =>
+  virtually(async ({ store, queue }) => {
+    openQueue(store, 'q', { failedKeepMs: 5_000 }).work(fail);
+    const seen = [];
+    for (const data of [[1], [2], undefined, undefined]) {
+      if (data) await queue.add(data, { attemptsMax: 1 });
+      await sleep(2_200);
+      seen.push(await failedIn(queue));
+    }
+
+    t.deepEqual(seen, [[1], [1, 2], [2], []]);
+  }),
+);
+
+soak('many workers start a few at a time, and one that waits for its turn can close', (t) =>
+  virtually(async ({ store }) => {
+    const names = Array.from({ length: 100 }, (_, at) => `tenant ${at}`).sort();
+    await Promise.all(names.map((name) => openQueue(store, name).addMany([1, 2, 3])));
+    const lease = store.lease.bind(store);
+    const open = gate();
+    let leases = 0;
+    store.lease = (options) => open.then(() => lease(options), leases++);
+    const workers = names.map((name) => openQueue(store, name).work(() => {}));
+    await workers[99].close();
+    await sleep(100);
+    t.is(leases, 32);
+
+    open.open();
+    await sleep(3_000);
+    const done = (await queuePrometheus(store)).match(/completed_total.* 3$/gm);
+    t.deepEqual([done.length, await listQueues(store)], [99, names]);
+  }),
+);

@@ -1,0 +1,50 @@
+/** The files that the owners of a simulated directory write to. A write may come very late. */
+import { basename } from 'node:path/posix';
+import type { FileSystem } from '../../../../src/storage/file-system/file-system.js';
+import { segmentPath } from '../../../../src/storage/wal/wal-segment.js';
+
+export class SharedLog {
+  readonly path: string;
+  /** An open file keeps its bytes when another one gets its name. */
+  readonly #files = new Map<string, number[]>();
+
+  constructor(directory: string) {
+    this.path = segmentPath(directory, 1);
+    this.#files.set(this.path, []);
+  }
+
+  get bytes(): readonly number[] {
+    return this.#files.get(this.path) ?? [];
+  }
+
+  /** `carryOut` gets each write, and `exists` says which claims there are. */
+  fileSystem(exists: FileSystem['exists'], carryOut: (write: () => void) => void): FileSystem {
+    const files = this.#files;
+    return {
+      open: (path, mode) => {
+        const content = (mode === 'existing' && files.get(path)) || [];
+        files.set(path, content);
+        return {
+          path,
+          size: () => content.length,
+          read: (target) => {
+            target.set(content);
+            return content.length;
+          },
+          write: (bytes, at) => carryOut(() => void content.splice(at, bytes.length, ...bytes)),
+          sync: () => {},
+          [Symbol.dispose]: () => {},
+        };
+      },
+      exists,
+      rename: (from, to) => {
+        files.set(to, files.get(from) ?? []);
+        files.delete(from);
+      },
+      remove: (path) => void files.delete(path),
+      list: () => [...files.keys()].map((path) => basename(path)),
+      makeDirectory: () => {},
+      syncDirectory: () => {},
+    };
+  }
+}

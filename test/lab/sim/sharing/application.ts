@@ -1,0 +1,217 @@
+/** What each simulated process does with its store: it counts, writes, reads, locks and watches. */
+import type { Lock } from '../../../../src/api/store.js';
+import { isRaftError } from '../../../../src/base/errors.js';
+import type { Prng } from '../../../../src/base/prng.js';
+import { sleep } from '../../../../src/base/time/clock.js';
+import type { EmbeddedClient } from '../../../../src/client/embedded-client.js';
+import { Caller } from '../../../../src/lab/faults/call.js';
+import type { Answer, Request } from '../../../../src/lab/faults/request.js';
+import type { HistoryWriter } from '../../../../src/lab/sim/process.js';
+import type { SimulatedProcess } from '../system/process.js';
+import type { Member, Role, SharingMachine } from './machine.js';
+
+export const counterKey = 'n';
+export const registerKey = 'k';
+/** From a call to the nodes and back, if nobody is frozen. */
+const wayMsMax = 50;
+
+/** What all applications of a run share. */
+export interface Stage {
+  readonly machine: SharingMachine;
+  readonly writer: HistoryWriter;
+  readonly applications: readonly Application[];
+  /** The longest pause between two calls. */
+  readonly pauseMs: number;
+  /** No call begins afterwards. */
+  readonly untilMs: number;
+}
+
+export class Application implements Member {
+  readonly process: SimulatedProcess;
+  readonly role: Role;
+  isSick = false;
+  /** Absent until it is open. */
+  store: EmbeddedClient | undefined;
+  /** A cleaner has removed its sign of life, so it may lose its lock and its history. */
+  wasLost = false;
+  isClosing = false;
+  /** Its calls, and its opening or close, that have not ended. */
+  pending = 0;
+  /** The last value of the counter that its watch has told. Absent if it has no watch. */
+  watched: number | undefined;
+  readonly #stage: Stage;
+  readonly #prng: Prng;
+  #lock: Lock | undefined;
+  /** It has failed to reach a host, so its watch may end with that reason. */
+  #wasCutOff = false;
+  /** The code with which a host that has other options has refused it. Its calls may get that. */
+  #refusal: string | undefined;
+  /** The first value that its watch has told, and the first that it has counted to itself. */
+  readonly #first: { watched?: number; counted?: number; countedAtMs?: number } = {};
+
+  constructor(stage: Stage, role: Role) {
+    this.#stage = stage;
+    this.role = role;
+    this.process = stage.machine.kernel.spawn();
+    this.#prng = stage.machine.world.prng.fork(`process ${this.process.pid}`);
+    this.#begin(() => this.#run());
+  }
+
+  /** Whether its process lives, and has not begun to end. */
+  get isActive(): boolean {
+    return this.process.isAlive && !this.isClosing;
+  }
+
+  kill(): void {
+    this.#stage.machine.kill(this.process);
+  }
+
+  /** Closes the store, and exits. */
+  close(): void {
+    if (this.isClosing) return;
+    this.isClosing = true;
+    if (this.store !== undefined) this.process.later(() => this.#begin(() => this.#leave()));
+  }
+
+  /** Makes a call, and writes it into the history. */
+  async call(request: Request, timeoutMs?: number): Promise<Answer> {
+    const { writer } = this.#stage;
+    const process = writer.nextProcess();
+    writer.add({ process, client: `process ${this.process.pid}`, type: 'invoke', ...request });
+    const caller = new Caller(this.store as EmbeddedClient, this.process.clock);
+    const { answer, index } = await caller.ask(request, timeoutMs ? { timeoutMs } : {});
+    if (answer.type === 'ok' && index !== undefined) writer.acknowledged(index);
+    const { op, key } = request;
+    if (this.process.isAlive) writer.add({ process, op, key, ...answer }, this.#refusal);
+    return answer;
+  }
+
+  #begin(work: () => Promise<void>): void {
+    this.pending += 1;
+    void work()
+      .catch((error: unknown) => {
+        if (this.process.isAlive) this.#report('a process meets only errors of balsa', `${error}`);
+      })
+      .finally(() => {
+        this.pending -= 1;
+      });
+  }
+
+  async #run(): Promise<void> {
+    const { machine } = this.#stage;
+    const peer = await machine.open(this).catch(unlessOfBalsa);
+    if (peer === undefined) {
+      machine.world.reach('opening refused');
+      this.kill();
+      return;
+    }
+    this.store = peer.store;
+    peer.events.onAny((event) => {
+      const { kind } = event;
+      machine.world.reach(kind);
+      this.#wasCutOff ||= kind === 'takeover-failed' || kind === 'host-stepped-down';
+      const isMisfit = kind === 'takeover-failed' && event.message.includes('syncPolicy');
+      if (isMisfit) this.#refusal = event.code;
+    });
+    if (this.isClosing) return await this.#leave();
+    void this.#watch(peer.store);
+    for (const step of [this.#count, this.#use, this.#hold]) {
+      this.#begin(() => this.#repeat(() => step.call(this, peer.store)));
+    }
+  }
+
+  async #leave(): Promise<void> {
+    this.#lock = undefined;
+    await this.store?.close();
+    if (this.#stage.machine.hostIn(this.process))
+      this.#report('a close ends the nodes', 'they run');
+    this.kill();
+  }
+
+  async #repeat(step: () => Promise<unknown>): Promise<void> {
+    const { machine, untilMs } = this.#stage;
+    while (this.isActive && machine.world.time.nowMs() < untilMs) {
+      await step();
+      await this.#pause();
+    }
+  }
+
+  #pause(): Promise<unknown> {
+    return sleep(this.process.clock, 1 + this.#prng.next() * this.#stage.pauseMs);
+  }
+
+  async #count(): Promise<void> {
+    const { type, value } = await this.call({ op: 'increment', key: counterKey, value: 1 });
+    if (type === 'ok') this.#first.counted ??= Number(value);
+    if (type === 'ok') this.#first.countedAtMs ??= this.#stage.machine.world.time.nowMs();
+    this.#checkBeginning();
+  }
+
+  #use(): Promise<unknown> {
+    const value = this.#prng.int(1, 1_000_000);
+    const key = registerKey;
+    return this.call(this.#prng.chance(0.3) ? { op: 'set', key, value } : { op: 'get', key });
+  }
+
+  async #hold(store: EmbeddedClient): Promise<void> {
+    const { machine, applications } = this.#stage;
+    const limits = { ttlMs: 50, timeoutMs: machine.world.setup.options.requestTimeoutMs };
+    const lock = await store.lock('l', limits).catch(unlessOfBalsa);
+    if (lock === undefined || !this.isActive) return;
+    machine.world.reach('lock taken');
+    const rival = applications.find((other) => other.#lock && other.isActive && !other.wasLost);
+    if (rival !== undefined && !this.wasLost) {
+      this.#report('one holder of a lock', `process ${rival.process.pid} has it too`);
+    }
+    this.#lock = lock;
+    await this.#pause();
+    this.#lock = undefined;
+    await lock.release().catch(unlessOfBalsa);
+  }
+
+  async #watch(store: EmbeddedClient): Promise<void> {
+    const { world, host } = this.#stage.machine;
+    const calledAtMs = world.time.nowMs();
+    this.watched = 0;
+    try {
+      for await (const { changes } of store.watch<number>(counterKey)) {
+        for (const change of changes) this.#see(change.type === 'delete' ? 0 : change.value);
+      }
+    } catch (error) {
+      const isExcused = !this.isActive || this.wasLost || this.#wasCutOff;
+      const isOfNodes = isRaftError(error, 'RAFT_NO_QUORUM');
+      // The revision may be forgotten while the call is on its way, or end with a host that is silent.
+      const { countedAtMs = world.time.nowMs() } = this.#first;
+      const { endedAtMs = Number.NaN } = host ?? {};
+      const wasUnanswered = endedAtMs > calledAtMs - wayMsMax && endedAtMs < countedAtMs;
+      const isSoon = world.time.nowMs() - calledAtMs < wayMsMax;
+      const wasOnItsWay = this.watched === 0 && (isSoon || wasUnanswered);
+      const isOutrun = isRaftError(error, 'RAFT_COMPACTED') && wasOnItsWay;
+      if (!isExcused && !isOfNodes && !isOutrun) this.#report('a watch goes on', `${error}`);
+    }
+    this.watched = undefined;
+  }
+
+  #see(value: number): void {
+    const { watched = 0 } = this;
+    if (watched > 0 && value !== watched + 1) {
+      this.#report('a watch tells every change once', `${value} follows ${watched}`);
+    }
+    this.watched = value;
+    this.#first.watched ??= value;
+    this.#checkBeginning();
+  }
+
+  #checkBeginning(): void {
+    const { watched = 0, counted = Number.POSITIVE_INFINITY } = this.#first;
+    if (watched > counted) this.#report('a watch begins at its call', `it has missed ${counted}`);
+  }
+
+  #report(invariant: string, text: string): void {
+    this.#stage.machine.world.report(invariant, `process ${this.process.pid}: ${text}`);
+  }
+}
+
+function unlessOfBalsa(error: unknown): undefined {
+  if (!isRaftError(error) || error.code === 'RAFT_BROKEN_INVARIANT') throw error;
+}

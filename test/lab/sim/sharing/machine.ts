@@ -1,0 +1,179 @@
+/** A simulated machine with one data directory, and the real peers that its processes open. */
+
+import { sleep } from '../../../../src/base/time/clock.js';
+import { EmbeddedClient } from '../../../../src/client/embedded-client.js';
+import { boundsOf } from '../../../../src/lab/sim/bounds.js';
+import type { World } from '../../../../src/lab/sim/world.js';
+import type { Hosted, SharedDirectory } from '../../../../src/sharing/peer/hosted.js';
+import { Peer } from '../../../../src/sharing/peer/peer.js';
+import type { Settings } from '../../../../src/sharing/socket/notices.js';
+import {
+  hostName,
+  SocketFolder,
+  type SocketPlaces,
+} from '../../../../src/sharing/socket/socket-folder.js';
+import { lockDirectory, whyLocked } from '../../../../src/storage/owner/lock.js';
+import { SimulatedKernel } from '../system/kernel.js';
+import type { SimulatedProcess } from '../system/process.js';
+import { cannotOpenFiles, hostActors, SimulatedHost } from './host.js';
+
+const socketFolder = '/data/.sockets';
+/** Of a first founder that has a path of its own. */
+export const firstDisk = '/first';
+/** It stands for the directories of all nodes. */
+const nodeDirectory = '/data/n1';
+/** How often a process may try the socket of the gateway while another one opens the directory. */
+const attemptsMax = 8;
+
+/**
+ * A `program` shares the store, and so does a `misfit`, with an option that differs. A `command`
+ * gives the directory up to programs, and a `reader` only joins.
+ */
+export type Role = 'program' | 'misfit' | 'command' | 'reader';
+
+/** A process, and what the seed has done to it. */
+export interface Member {
+  readonly process: SimulatedProcess;
+  readonly role: Role;
+  /** It cannot open the files of nodes. */
+  isSick: boolean;
+}
+
+export class SharingMachine {
+  readonly world: World;
+  readonly kernel: SimulatedKernel;
+  readonly places: SocketPlaces;
+  /** The last one. It may have ended. */
+  host: SimulatedHost | undefined;
+  /** Called before each call of a process to the kernel. */
+  beforeCall: (process: SimulatedProcess) => void = () => {};
+  /** Attempts to reach the gateway during an opening. Absent once a socket was removed. */
+  #attempts: Map<SimulatedProcess, number> | undefined;
+  readonly #processes = new Set<SimulatedProcess>();
+  #incarnation = 1;
+  #removals = 0;
+
+  constructor(world: World) {
+    const hasOwnPaths = world.prng.fork('places').chance(0.25);
+    this.world = world;
+    this.places = hasOwnPaths ? [`${firstDisk}/.sockets`, socketFolder] : [socketFolder];
+    this.kernel = new SimulatedKernel({ time: world.time, prng: world.prng.fork('kernel') });
+    this.kernel.spawn().files.makeFolders(nodeDirectory);
+    this.kernel.beforeCall = (process, call, path) => {
+      const isAttempt = call === 'connect' && path === `${this.places[0]}/${hostName}`;
+      if (isAttempt) this.#attempts?.set(process, (this.#attempts.get(process) ?? 0) + 1);
+      this.beforeCall(process);
+    };
+    world.host.end();
+    for (const actor of hostActors) {
+      const end = { id: `actor ${actor}`, actor };
+      world.wiring.addClient(end);
+      world.ends.clients.push(end);
+      world.wiring.space.setIncarnation(actor, 0);
+    }
+  }
+
+  /** The cluster that runs in this process, if one does. */
+  hostIn(process: SimulatedProcess): SimulatedHost | undefined {
+    const { host } = this;
+    return host?.parts.process === process && !host.isEnded ? host : undefined;
+  }
+
+  /** SIGKILL. A process that is not known here is the thread of a gateway. */
+  kill(process: SimulatedProcess): void {
+    const victim = this.#processes.has(process) ? process : this.host?.parts.process;
+    victim?.kill();
+    if (victim) this.hostIn(victim)?.end();
+  }
+
+  /** As a cleaner of temporary files does. */
+  remove(path: string): void {
+    this.#removals += 1;
+    this.kernel.unlink(path);
+  }
+
+  open(member: Member): Promise<Peer<EmbeddedClient>> {
+    const { process, role } = member;
+    const { world } = this;
+    const { requestTimeoutMs } = world.setup.options;
+    const bounds = boundsOf(world.setup.options);
+    this.#processes.add(process);
+    const folder = new SocketFolder(this.places, process);
+    const isOperator = role === 'command' || role === 'reader';
+    const directory: SharedDirectory = {
+      folder,
+      isInUse: async () => (await whyLocked(nodeDirectory, process)) !== undefined,
+      mayHold: () => true,
+    };
+    return Peer.open({
+      directory,
+      host: role === 'reader' ? undefined : () => this.#host(member, folder),
+      isOperator,
+      settings: isOperator ? {} : this.#settingsOf(role),
+      options: { requestTimeoutMs, seed: process.pid, batchMax: bounds.batchMax },
+      bounds,
+      createStore: (setup) =>
+        new EmbeddedClient({
+          ...setup,
+          clock: process.clock,
+          calendar: () => world.host.calendarMs,
+          whenTickEnds: (callback) => process.later(callback),
+        }),
+      requestTimeoutMs,
+      startTimeoutMs: 10_000,
+      graceMs: isOperator ? 1_000 : 0,
+    });
+  }
+
+  async #host(member: Member, folder: SocketFolder): Promise<Hosted> {
+    const { world, kernel } = this;
+    const { process, role } = member;
+    const removals = this.#removals;
+    const lock = await lockDirectory(nodeDirectory, process);
+    const unlock = (): void => lock[Symbol.dispose]();
+    await this.#replay(process, removals);
+    if (member.isSick) {
+      unlock();
+      throw cannotOpenFiles();
+    }
+    if (world.host.isRunning) {
+      const text = `process ${process.pid} opens beside ${this.host?.parts.process.pid}`;
+      world.report('one host at a time', text);
+    }
+    world.note(`process ${process.pid} is the host`);
+    world.reach(this.host === undefined ? 'first host' : 'takeover');
+    const host = new SimulatedHost({
+      ...{ world, kernel, process, folder, unlock },
+      access: role === 'command' ? 'command' : 'shared',
+      settings: this.#settingsOf(role),
+      isSick: () => member.isSick,
+      nextIncarnation: () => ++this.#incarnation,
+    });
+    this.host = host;
+    if (!process.isAlive) host.end();
+    // The thread of the gateway may die before it listens.
+    await sleep(process.clock, 100, { until: host.startGateway().catch(() => undefined) });
+    return host;
+  }
+
+  /** An opening takes its time. The other processes have to sleep meanwhile. */
+  async #replay(process: SimulatedProcess, removals: number): Promise<void> {
+    const { world } = this;
+    const attempts = new Map<SimulatedProcess, number>();
+    const beganMs = world.time.nowMs();
+    this.#attempts = attempts;
+    await sleep(process.clock, world.prng.pick([5, 5, 50, 200, 900]));
+    const count = Math.max(0, ...attempts.values());
+    const isUndisturbed = this.#removals === removals && world.time.nowMs() - beganMs < 1_000;
+    if (count <= attemptsMax || !isUndisturbed) return;
+    world.report('waiting processes do not poll', `one has tried the gateway ${count} times`);
+  }
+
+  #settingsOf(role: Role): Settings {
+    const { nodes, options } = this.world.setup;
+    const { entryBytesMax, serialWindowMax: outstandingMax, tickMs } = options;
+    const limits = { entryBytesMax, valueBytesMax: entryBytesMax / 4, outstandingMax, tickMs };
+    const syncPolicy = role === 'misfit' ? 'interval' : 'always';
+    return { nodes, codec: 'balsa', machines: [], syncPolicy, ...limits };
+  }
+}

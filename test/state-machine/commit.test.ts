@@ -1,0 +1,83 @@
+/** Commits in the state machine, also those that no client writes. */
+import test from 'ava';
+import fc from 'fast-check';
+import { codecs } from '../../src/api/codec.js';
+import { storedRecord } from '../../src/protocol/once-record.js';
+import { EncodedValue } from '../../src/protocol/value.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { apply, clock, payloadOf, set } from '../protocol/batches.js';
+import { snapshotOf } from '../protocol/snapshots.js';
+
+const commit = (...parts) => [{ kind: 'atomic', key: '', args: [parts.length] }, ...parts];
+
+test('a range holds unless a key has appeared in it, changed or gone', (t) => {
+  const changes = [
+    [[], 'ok'],
+    [[set('c', 1), set('a', 1)], 'ok'],
+    [[set('b/0', 1), { kind: 'delete', key: 'b/0' }], 'ok'],
+    [[set('b/3', 1)], 'mismatch'],
+    [[set('b/1', 1)], 'mismatch'],
+    [[{ kind: 'delete', key: 'b/2' }], 'mismatch'],
+    [[{ kind: 'delete', key: 'b/2' }, set('b/3', 1)], 'mismatch'],
+  ];
+  for (const [commands, wanted] of changes) {
+    const machine = new StateMachine();
+    apply(machine, 1, { commands: [clock('run'), set('b/1', 1), set('b/2', 1)] });
+    const range = { kind: 'checkSpan', key: 'b/', end: 'b0', args: [machine.revision, 2] };
+
+    const answers = apply(machine, 2, { commands: [...commands, ...commit(range, set('z', 1))] });
+
+    t.is(answers[commands.length].outcome, wanted, JSON.stringify(commands));
+    t.is(machine.entries().has('z'), wanted === 'ok');
+  }
+});
+
+test('no commit stops a node, and pauses change neither its answer nor the state @slow', (t) => {
+  const record = storedRecord({ method: 'set', result: { succeeded: true } }, codecs.balsa, 999);
+  const key = fc.constantFrom('a', 'b', 'c');
+  const args = fc.array(fc.constantFrom(0, 1, 2, 3, 7, 999, -1, 0.5, Number.NaN), { maxLength: 4 });
+  const kinds = ['atomic', 'once', 'once', 'set', 'update', 'expire', 'increment', 'check', 'full'];
+  const command = fc.oneof(
+    {
+      weight: 6,
+      arbitrary: fc.record({
+        kind: fc.constantFrom(...kinds, 'checkPresent', 'checkValue', 'checkLock'),
+        key,
+        value: fc.constantFrom(
+          1,
+          'x',
+          undefined,
+          new EncodedValue(record),
+          new Uint8Array([5, 0xc1]),
+        ),
+        args,
+      }),
+    },
+    fc.record({ kind: fc.constant('move'), key, value: fc.constantFrom('', 'a', 'bb'), args }),
+    fc.record({
+      kind: fc.constantFrom('checkSpan', 'deleteSpan'),
+      key,
+      end: fc.constant('d'),
+      args,
+    }),
+  );
+  const batch = fc.array(fc.array(command, { maxLength: 4 }).map((parts) => commit(...parts)));
+  const run = (commands, steps) => {
+    const machine = new StateMachine();
+    const answers = [];
+    apply(machine, 1, { commands: [clock('run'), set('a', 1), set('b', 'x')] });
+    machine.budget.left = steps;
+    machine.apply(payloadOf([{ commands }]), { index: 2, term: 1 }, (bytes) => answers.push(bytes));
+    for (; machine.isBusy; machine.resume()) machine.budget.left = steps;
+    t.is(Buffer.from(answers[0]).readUInt32LE(4), commands.length);
+    machine.budget.left = Number.POSITIVE_INFINITY;
+    return [answers, snapshotOf(machine)];
+  };
+
+  fc.assert(
+    fc.property(batch, (commits) => {
+      t.deepEqual(run(commits.flat(), 1), run(commits.flat(), Number.POSITIVE_INFINITY));
+    }),
+    { seed: 1, numRuns: 60 },
+  );
+});

@@ -1,0 +1,50 @@
+/** Commands that need a state which is hard to reach: a full one, or that of an earlier release. */
+import test from 'ava';
+import { BatchReader } from '../../src/protocol/command.js';
+import { outcomeName } from '../../src/protocol/outcome.js';
+import { EncodedValue } from '../../src/protocol/value.js';
+import { storeBounds } from '../../src/state-machine/bounds.js';
+import { changeKey, problemWith } from '../../src/state-machine/commands/key-commands.js';
+import { Contents } from '../../src/state-machine/contents.js';
+import { Pages, reserveStoreMemory } from '../../src/state-machine/memory/memory.js';
+import { StoreTime } from '../../src/state-machine/store-time.js';
+import { type Command, del, payloadOf, set } from '../protocol/batches.js';
+
+function attemptOn(contents: Contents): (command: Command) => string {
+  const reader = new BatchReader();
+  return (command) => {
+    reader.reset(payloadOf([{ commands: [command] }]));
+    reader.nextBatch();
+    reader.nextCommand();
+    const problem = problemWith(contents, reader);
+    return outcomeName(problem ?? changeKey(contents, reader, new StoreTime()));
+  };
+}
+
+test('a store with 1.75 GiB accepts only what makes it no larger', (t) => {
+  const contents = new Contents(new Pages(reserveStoreMemory()), 10, storeBounds);
+  const attempt = attemptOn(contents);
+  t.is(attempt(set('a', 'text')), 'ok');
+
+  contents.records.byteLength = 7 * 2 ** 28 - 2;
+
+  t.is(attempt(set('b', 1)), 'full');
+  t.is(attempt(set('a', 'longer')), 'full');
+  t.is(attempt({ kind: 'cas', key: 'a', expected: 'text', value: 'longer' }), 'full');
+  t.is(attempt(set('a', 'same')), 'ok');
+  t.is(attempt({ kind: 'cas', key: 'a', expected: 'same', value: undefined }), 'ok');
+  t.is(attempt(set('b', 1)), 'ok', 'there is room again');
+  t.is(attempt(del('b')), 'ok');
+});
+
+test('cas matches the bytes of an earlier release, unless its command compares bytes only', (t) => {
+  const contents = new Contents(new Pages(reserveStoreMemory()), 10, storeBounds);
+  const attempt = attemptOn(contents);
+  const encoded = (hex: string): EncodedValue => new EncodedValue(Buffer.from(hex, 'hex'));
+  const cas = (expected: unknown): Command => ({ kind: 'cas', key: 'a', expected, value: 1 });
+  attempt(set('a', encoded('06ff0f3b22016149023a02')));
+
+  t.is(attempt(cas(new Map([['a', 2]]))), 'mismatch');
+  t.is(attempt(cas(encoded('070f010801610402'))), 'mismatch', 'another codec, or an old log');
+  t.is(attempt(cas(new Map([['a', 1]]))), 'ok');
+});

@@ -1,0 +1,155 @@
+/** Leases end by the time that leaders have written into the log, and by no clock. */
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { Prng } from '../../../src/base/prng.js';
+import { LeaseTable } from '../../../src/state-machine/leases/lease-table.js';
+import { StateMachine } from '../../../src/state-machine/state-machine.js';
+import {
+  type Answer,
+  apply,
+  applyEach,
+  ask,
+  type Command,
+  get,
+  set,
+} from '../../protocol/batches.js';
+import { restore, snapshotOf } from '../../protocol/snapshots.js';
+import { changesAfter } from '../../replica/watcher.js';
+import { soak, test } from '../../support/soak.js';
+
+const forMs = (key: string, ttlMs: number): Command => set(key, 1, [-1, 0, ttlMs]);
+const lease = (ttlMs: number, owner = ''): Command => {
+  return { kind: 'lease', key: owner, args: [ttlMs] };
+};
+const under = (key: string, leaseId: number): Command => set(key, 1, [-1, leaseId, 0]);
+
+/** Time passes by a batch without commands, as a leader writes it when a lease ends. */
+function pass(machine: StateMachine, index: number, timeMs: number, term = 1): string[] {
+  applyEach(machine, { index, term }, { commands: [], timeMs });
+  return [...machine.entries().keys()];
+}
+
+test('the keys of a lease go together, in one revision, in the order of their bytes', (t) => {
+  const machine = new StateMachine();
+  const commands = [lease(100), under('b', 1), under('é', 1), under('a', 1), set('stays', 1)];
+  apply(machine, 1, { commands, timeMs: 1000 });
+  const { revision } = machine;
+
+  t.is(pass(machine, 2, 1099).length, 4);
+  t.deepEqual(pass(machine, 3, 1100), ['stays']);
+
+  t.is(machine.revision, revision + 1);
+  const gone = changesAfter(machine, revision).changes;
+  t.deepEqual(
+    gone.map(({ key }) => key),
+    ['a', 'b', 'é'],
+  );
+});
+
+test('a key that is set again has the time of the last set, and none without one', (t) => {
+  const machine = new StateMachine();
+  apply(machine, 1, { commands: [forMs('a', 100), forMs('b', 100), forMs('c', 100)], timeMs: 0 });
+  apply(machine, 2, { commands: [forMs('a', 100), set('b', 2)], timeMs: 50 });
+
+  t.deepEqual(pass(machine, 3, 100), ['a', 'b']);
+  t.deepEqual(pass(machine, 4, 150), ['b']);
+  t.deepEqual(pass(machine, 5, 1e9), ['b']);
+});
+
+for (const power of [31, 32]) {
+  test(`the time of a key is that of its last set, also after 2^${power} leases`, (t) => {
+    const machine = new StateMachine();
+    apply(machine, 1, { commands: [lease(1000), under('first', 1)], timeMs: 0 });
+    machine.leases.lastLeaseId = 2 ** power - 3;
+
+    for (let index = 2; index < 8; index += 1) {
+      apply(machine, index, { commands: [forMs('a', 100)], timeMs: 10 * index });
+    }
+
+    t.deepEqual(pass(machine, 8, 169), ['a', 'first']);
+    t.deepEqual(pass(machine, 9, 170), ['first']);
+    t.deepEqual(pass(machine, 10, 1000), []);
+  });
+}
+
+test('a clock that is behind prolongs nothing, and one that jumps ends nothing early', (t) => {
+  const machine = new StateMachine();
+  apply(machine, 1, { commands: [forMs('a', 100)], timeMs: 1000 });
+
+  apply(machine, 2, { commands: [forMs('b', 100)], timeMs: 0 });
+
+  t.deepEqual(pass(machine, 3, 1099), ['a', 'b']);
+  t.deepEqual(pass(machine, 4, 1100), []);
+});
+
+test('after an election each lease has its whole time again, however long that took', (t) => {
+  const machine = new StateMachine();
+  apply(machine, 1, { commands: [forMs('a', 100)], timeMs: 1000 });
+
+  t.deepEqual(pass(machine, 2, 5000, 2), ['a']);
+  t.deepEqual(pass(machine, 3, 5099, 2), ['a']);
+  t.deepEqual(pass(machine, 4, 5100, 2), []);
+});
+
+test('a lease of a thread has no end until somebody else renews it', (t) => {
+  const machine = new StateMachine();
+  apply(machine, 1, { commands: [lease(100, 'run 7 1'), under('a', 1)], timeMs: 0 });
+  t.deepEqual(pass(machine, 2, 1e9), ['a']);
+
+  apply(machine, 3, { commands: [{ kind: 'renew', key: '', args: [1] }], timeMs: 1e9 });
+
+  t.deepEqual(pass(machine, 4, 1e9 + 99), ['a']);
+  t.deepEqual(pass(machine, 5, 1e9 + 100), []);
+  t.like(apply(machine, 6, { commands: [under('a', 1)] }), [{ outcome: 'lease-ended' }]);
+});
+
+soak('of thousands of leases each ends in its time, on a restored replica as well', (t) => {
+  const prng = new Prng('leases');
+  const times = Array.from({ length: 5000 }, () => prng.int(1, 1000));
+  const machine = new StateMachine();
+  apply(machine, 1, { commands: times.map((ttlMs, at) => forMs(`k${at}`, ttlMs)), timeMs: 0 });
+  const heir = new StateMachine();
+  restore(heir, snapshotOf(machine));
+
+  for (let timeMs = 0; timeMs <= 1000; timeMs += 50) {
+    const read = (one: StateMachine): Answer[] => {
+      pass(one, timeMs + 2, timeMs);
+      return ask(one, 1, get('k0'), get('k1'));
+    };
+    t.deepEqual(read(heir), read(machine));
+    t.is(machine.size, times.filter((ttlMs) => ttlMs > timeMs).length);
+    t.is(heir.digest(), machine.digest());
+  }
+});
+
+soak('a key that is set for a day, again and again, needs the memory of one lease', (t) => {
+  setFlagsFromString('--expose-gc');
+  const gc: () => void = runInNewContext('gc');
+  const used = (): number => {
+    gc();
+    return process.memoryUsage().heapUsed;
+  };
+  const leases = new LeaseTable(1_000);
+  const before = used();
+
+  for (let timeMs = 1; timeMs <= 200_000; timeMs += 1) {
+    const { leaseId } = leases.open(timeMs, { ttlMs: 86_400_000, owner: '', isOfWrite: true });
+    leases.end(leaseId - 1);
+  }
+
+  t.true(used() - before < 1_000_000);
+  t.is(leases.rows.length, 1);
+  t.is(leases.nextEndMs, 86_600_000);
+});
+
+test('a session ends by the same time, and its repeats are not applied', (t) => {
+  const machine = new StateMachine({ sessionTtlMs: 100 });
+  apply(machine, 1, { commands: [{ kind: 'register', key: 'worker' }], timeMs: 0 });
+  const write = { clientId: 1, firstSerial: 1, commands: [set('k', 1)] };
+  const [first] = apply(machine, 2, { ...write, timeMs: 50 });
+
+  t.deepEqual(apply(machine, 3, { ...write, timeMs: 150 }), [first]);
+  t.like(apply(machine, 4, { ...write, timeMs: 251 }), [{ outcome: 'session-expired' }]);
+  const again = apply(machine, 5, { commands: [{ kind: 'register', key: 'worker' }] });
+  t.deepEqual(again[0]?.result, [2, 0]);
+});

@@ -1,0 +1,145 @@
+/** The store against its model, with arbitrary logs. */
+import assert from 'node:assert/strict';
+import test from 'ava';
+import fc from 'fast-check';
+import { bytesOf, type StateSnapshot } from '../../src/protocol/snapshot-format.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { type Answer, applyEach, ask, type Batch, payloadOf } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { changesAfter } from '../replica/watcher.js';
+import { trials } from '../support/seeds.js';
+import { asWritten, type Entry, keys, logs } from './logs.js';
+import { keysIn, type Row, StoreModel } from './model.js';
+import { type Question, readSpan } from './spans.js';
+
+const limits = { keysMax: 4, sessionsMax: 3, serialWindowMax: 4, sessionTtlMs: 150 };
+
+/**
+ * Applies a log to a model, and passes each entry on with the model's answers. A client that
+ * repeats a serial number repeats the commands, too.
+ */
+function play(
+  log: readonly Entry[],
+  model: StoreModel,
+  visit: (batches: Batch[], at: { index: number; term: number }, answers: Answer[]) => void,
+): void {
+  let term = 0;
+  const sent = new Map<string, Batch['commands']>();
+  for (const [i, { batches, isNewTerm }] of log.entries()) {
+    if (isNewTerm) term += 1;
+    const answers: Answer[] = [];
+    const written = batches.map((batch) => {
+      const { clientId, firstSerial } = batch;
+      const name = clientId === 0 ? '' : `${clientId} ${firstSerial}`;
+      const commands = sent.get(name) ?? asWritten(batch.commands, model);
+      if (name !== '') sent.set(name, commands);
+      const own = { ...batch, commands };
+      answers.push(...model.apply(own, i + 1, term));
+      return own;
+    });
+    visit(written, { index: i + 1, term }, answers);
+  }
+}
+
+test('a log has the answers and the state of a plain map with exactly-once clients @slow', (t) => {
+  const property = fc.property(logs, (log) => {
+    const machine = new StateMachine(limits);
+    const model = new StoreModel(limits);
+    play(log, model, (batches, at, answers) => {
+      assert.deepStrictEqual(applyEach(machine, at, ...batches).flat(), answers);
+
+      const values = [...model.present].map(([key, { value }]) => [key, value] as const);
+      assert.deepEqual(machine.entries(), new Map(values));
+      assert.equal(machine.size, model.present.size);
+      assert.equal(machine.revision, model.revision);
+      assert.equal(machine.sessionCount, model.clients.size);
+    });
+  });
+
+  t.notThrows(() =>
+    fc.assert(property, { numRuns: trials(50, 2_000), includeErrorInReport: true }),
+  );
+});
+
+const question = fc.record<Question>({
+  key: keys,
+  end: fc.option(keys, { nil: undefined }),
+  revision: fc.nat({ max: 25 }),
+  limit: fc.integer({ min: 1, max: 4 }),
+  isReverse: fc.boolean(),
+});
+
+function whyNot({ oldest, revision }: StoreModel, asked: number): unknown[] | undefined {
+  if (asked === 0) return undefined;
+  if (asked < oldest) return ['compacted', [oldest]];
+  return asked > revision ? ['future', [revision]] : undefined;
+}
+
+function readsAsModel(machine: StateMachine, model: StoreModel, question: Question): void {
+  const { key, revision, isReverse } = question;
+  const state = model.states.get(revision || model.revision) ?? new Map<string, Row>();
+  const problem = whyNot(model, revision);
+
+  const rows = keysIn(state, question).map((each) => state.get(each));
+  assert.deepEqual(readSpan(machine, question), problem ?? (isReverse ? rows.reverse() : rows));
+  const [one] = ask(machine, 1, { kind: 'get', key, args: [revision] });
+  const value = state.get(key)?.value;
+  const expected = problem ?? [value === undefined ? 'absent' : 'ok', value];
+  assert.deepEqual([one?.outcome, one?.result], expected);
+
+  const updates = changesAfter(machine, revision, question);
+  const isOld = Math.max(1, revision) < model.oldest;
+  const changes = model.changes.filter((row) => {
+    return row.revision > revision && keysIn(new Map([[row.key, row]]), question).length > 0;
+  });
+  if (isOld) assert.equal(updates.missed, model.oldest);
+  else assert.deepEqual(updates, { changes, missed: undefined });
+}
+
+test('every revision since the last compaction can be read: keys, pages and changes', (t) => {
+  const questions = fc.array(question, { minLength: 5, maxLength: 15, size: 'max' });
+  const property = fc.property(logs, questions, (log, asked) => {
+    const machine = new StateMachine(limits);
+    const model = new StoreModel(limits);
+    play(log, model, (batches, at) => applyEach(machine, at, ...batches));
+
+    for (const each of asked) readsAsModel(machine, model, each);
+  });
+
+  t.notThrows(() =>
+    fc.assert(property, { numRuns: trials(40, 1_500), includeErrorInReport: true }),
+  );
+});
+
+test('replicas agree at every index, whoever answers and whoever restored (pitfalls 25, 34) @slow', (t) => {
+  const moments = fc.array(fc.boolean(), { maxLength: 30, size: 'max' });
+  const property = fc.property(logs, moments, fc.array(question), (log, when, asked) => {
+    const answering = new StateMachine(limits);
+    const silent = new StateMachine(limits);
+    let restarting = new StateMachine(limits);
+    /** Each is read to its end when the log is over. */
+    const snapshots: [StateSnapshot, Uint8Array][] = [];
+    const model = new StoreModel(limits);
+    play(log, model, (batches, at) => {
+      if (when[at.index]) {
+        const snapshot = snapshotOf(restarting);
+        restarting = new StateMachine(limits);
+        restore(restarting, snapshot);
+        snapshots.push([answering.snapshot(), snapshot]);
+      }
+      const payload = payloadOf(batches);
+      for (const machine of [silent, restarting]) machine.apply(payload, at);
+      answering.apply(payload, at, () => {});
+
+      assert.equal(silent.digest(), answering.digest());
+      assert.equal(restarting.digest(), answering.digest());
+      assert.deepEqual(snapshotOf(restarting), snapshotOf(answering));
+    });
+    for (const each of asked) readsAsModel(restarting, model, each);
+    for (const [snapshot, expected] of snapshots) assert.deepEqual(bytesOf(snapshot), expected);
+  });
+
+  t.notThrows(() =>
+    fc.assert(property, { numRuns: trials(15, 1_500), includeErrorInReport: true }),
+  );
+});

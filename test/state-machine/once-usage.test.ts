@@ -1,0 +1,65 @@
+/** A store knows how much of it the records of `once` are, and says so when it is full. */
+import test from 'ava';
+import { Prng } from '../../src/base/prng.js';
+import { storeFull } from '../../src/client/failure.js';
+import { AnswerReader } from '../../src/protocol/answer.js';
+import { onceEnd, onceStart } from '../../src/protocol/once-keys.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { apply, clock, del, payloadOf, set } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
+
+const recordKey = (name: string) => Buffer.concat([onceStart, Buffer.from(name)]);
+const forADay = [-1, 0, 86_400_000];
+
+test('the count follows sets and deletes, and a snapshot restores it', (t) => {
+  const [machine, prng, records] = [new StateMachine(), new Prng(1), new Set<string>()];
+  let index = 1;
+  for (; index < 150; index += 1) {
+    const name = `${prng.int(1, 30)}`;
+    const [isRecord, isDelete] = [prng.chance(0.6), prng.chance(0.3)];
+    const key = isRecord ? recordKey(name) : prng.pick([name, onceEnd, onceStart.subarray(0, 7)]);
+    const command = isDelete ? del(key) : set(key, 'x'.repeat(prng.int(0, 99)), forADay);
+    apply(machine, index, { commands: [command], timeMs: index });
+    if (isRecord) records[isDelete ? 'delete' : 'add'](name);
+  }
+  const copy = new StateMachine();
+  restore(copy, snapshotOf(machine));
+
+  for (const one of [machine, copy]) {
+    const [before, once] = [one.records.byteLength, { ...one.records.once }];
+    apply(one, index, { commands: [...records].map((name) => del(recordKey(name))) });
+
+    t.deepEqual(once, {
+      count: records.size,
+      byteLength: before - one.records.byteLength,
+      commandBytes: 0,
+    });
+    t.deepEqual({ ...one.records.once }, { count: 0, byteLength: 0, commandBytes: 0 });
+  }
+  t.true(records.size > 10);
+});
+
+/** The error of a write to a store that has all its 20 keys. */
+function refusal({ records, rules }: { records: number; rules: number }): string {
+  const machine = new StateMachine();
+  const settings = { ...clock('run'), value: { rules, machines: [], keysMax: 20 } };
+  const sets = Array.from({ length: 20 }, (_, at) =>
+    set(at < records ? recordKey(`${at}`) : `${at}`, 1, forADay),
+  );
+  apply(machine, 1, { commands: [settings] }, { commands: sets });
+  const reader = new AnswerReader();
+  machine.apply(payloadOf([{ commands: [set('new', 1)] }]), { index: 2, term: 1 }, (answer) =>
+    reader.reset({ bytes: Buffer.from(answer), start: 0, end: answer.length }),
+  );
+  reader.next();
+  return storeFull(reader.bytes.subarray(reader.valueStart, reader.valueEnd)).message;
+}
+
+test('at the limit on keys, the error names the records if they are a tenth', (t) => {
+  t.regex(refusal({ records: 2, rules: 5 }), /the records of once are 2 of its 20 keys/);
+  t.notRegex(refusal({ records: 1, rules: 5 }), /once/);
+});
+
+test('an entry of data format 4 gets no figures of records, as in its release', (t) => {
+  t.notRegex(refusal({ records: 20, rules: 4 }), /once/);
+});

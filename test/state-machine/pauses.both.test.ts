@@ -1,0 +1,181 @@
+/** An entry that changes many keys takes many turns, and readers see it whole or not at all. */
+import fc from 'fast-check';
+import { viewOf } from '../../src/protocol/bytes.js';
+import { EncodedValue } from '../../src/protocol/value.js';
+import { reserveStoreMemory } from '../../src/state-machine/memory/memory.js';
+import { isAbsent, isUnreadable, StoreReader } from '../../src/state-machine/reader.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { finish } from '../../src/state-machine/work.js';
+import { apply, type Batch, type Command, clock, payloadOf, set } from '../protocol/batches.js';
+import { restore, snapshotOf } from '../protocol/snapshots.js';
+import { trials } from '../support/seeds.js';
+import { sized, soak, test } from '../support/soak.js';
+import { logs } from './logs.js';
+
+const count = 6_000;
+const stepsMax = 50;
+const keys = Array.from({ length: count }, (_, at) => `key/${at}`);
+const deleteAll: Command = { kind: 'deleteSpan', key: '', end: undefined, args: [] };
+const lease: Command = { kind: 'lease', key: 'thread', args: [100, 1] };
+
+/** Applies an entry with a small budget, and destroys its memory after the first turn. */
+function applySlowly(
+  machine: StateMachine,
+  [index, term, steps]: readonly [index: number, term: number, steps: number],
+  batches: readonly Batch[],
+  afterTurn: () => void = () => undefined,
+): Buffer[] {
+  const answers: Buffer[] = [];
+  const payload = payloadOf(batches);
+  machine.budget.left = steps;
+  machine.apply(payload, { index, term }, (answer) => answers.push(Buffer.from(answer)));
+  payload.bytes.fill(0xff);
+  for (afterTurn(); machine.isBusy; afterTurn()) {
+    machine.budget.left = steps;
+    machine.resume();
+  }
+  return answers;
+}
+
+function importOf(commands: readonly Command[]): Command[] {
+  const { bytes, end } = payloadOf([{ commands: commands.slice(0, 9) }, { commands }]);
+  const parts = Array.from({ length: Math.ceil(end / 999) }, (_, at): Command => {
+    const value = new EncodedValue(bytes.subarray(999 * at, Math.min(end, 999 * (at + 1))));
+    return { kind: 'stage', key: 'id', value, args: [999 * at, end, 2 ** 30, 1_000] };
+  });
+  return [...parts, { kind: 'adopt', key: 'id', args: [end] }];
+}
+
+const ends: Record<string, readonly [args: number[] | undefined, end: Batch]> = {
+  'a range delete': [undefined, { commands: [deleteAll] }],
+  'an atomic range delete': [undefined, { commands: [{ kind: 'atomic', key: '' }, deleteAll] }],
+  'the end of a lease': [[-1, 1, 0], { commands: [{ kind: 'release', key: 'thread', args: [1] }] }],
+  'the end of a thread': [[-1, 1, 0], { commands: [{ kind: 'leave', key: 'thread' }] }],
+  'a lease of an earlier run': [[-1, 1, 0], { commands: [clock('second', 100)] }],
+  'mass expiry': [[-1, 0, 100], { commands: [], timeMs: 100 }],
+  'an import': [undefined, { commands: importOf(keys.map((key) => set(`new/${key}`, 2))) }],
+};
+
+for (const [name, [args, end]] of Object.entries(ends)) {
+  test(`${name} changes few keys in a turn, and readers see all of it or none`, (t) => {
+    const memory = reserveStoreMemory();
+    const machine = new StateMachine({}, { memory });
+    machine.promisedTerm = 1;
+    machine.configuration = { voters: [0] };
+    machine.readableTerm = 1;
+    apply(machine, 1, { commands: [clock('first'), lease, ...keys.map((k) => set(k, 1, args))] });
+    const reader = new StoreReader([memory]);
+    const lengthOf = (key: string): number => {
+      const bytes = Buffer.from(key);
+      return reader.read({ bytes, view: viewOf(bytes) }, 0, bytes.length);
+    };
+    const { history } = machine.records;
+    let changes = history.end;
+
+    applySlowly(machine, [2, 1, stepsMax], [end], () => {
+      t.true(history.end - changes <= stepsMax + 1);
+      changes = history.end;
+      for (const length of ['key/0', 'key/3000', 'key/999'].map(lengthOf)) {
+        t.true(machine.isBusy ? length > 0 || length === isUnreadable : length === isAbsent);
+      }
+    });
+
+    t.is(machine.size, name === 'an import' ? count : 0);
+  });
+}
+
+test('the memory of deleted keys is freed a piece in each turn', (t) => {
+  const machine = new StateMachine();
+  apply(machine, 1, { commands: keys.map((key) => set(key, 1)) }, { commands: [deleteAll] });
+  const compact = { kind: 'compact', key: '', args: [machine.revision] } as const;
+  const { history } = machine.records;
+
+  applySlowly(machine, [2, 1, stepsMax], [{ commands: [compact] }], () => machine.tidy());
+
+  t.true(history.end - history.first > count);
+  for (let hasMore = true; hasMore; ) {
+    const { first } = history;
+    machine.budget.left = stepsMax;
+    hasMore = machine.tidy();
+    t.true(history.first - first <= stepsMax);
+  }
+  t.is(machine.records.next(machine.records.all), 0);
+});
+
+soak('a store that was emptied uses few pages, however large it was', (t) => {
+  const machine = new StateMachine();
+  const many = Array.from({ length: 100_000 }, (_, at) => set(`${at}`, 1));
+  apply(machine, 1, { commands: many }, { commands: [deleteAll] });
+
+  apply(machine, 2, { commands: [{ kind: 'compact', key: '', args: [machine.revision] }] });
+
+  t.true(machine.records.memory.count < 32, `${machine.records.memory.count} pages`);
+});
+
+soak('a session with many answers is saved in short pieces, and comes back whole', (t) => {
+  const machine = new StateMachine();
+  apply(machine, 1, { commands: [{ kind: 'register', key: 'import', args: [] }] });
+  const writes = keys.map((_, at) => ({
+    clientId: 1,
+    firstSerial: at + 1,
+    commands: [set('k', at)],
+  }));
+  const answers = apply(machine, 2, ...writes);
+  const snapshot = machine.snapshot();
+  for (let piece = snapshot.next(); piece; piece = snapshot.next()) {
+    if (Buffer.from(piece).includes('import')) t.true(piece.length < 2 ** 15);
+  }
+
+  const copy = new StateMachine();
+  restore(copy, snapshotOf(machine));
+
+  t.is(copy.digest(), machine.digest());
+  t.deepEqual(apply(copy, 3, ...writes), answers);
+});
+
+sized('answers and state do not depend on where the work pauses @slow', (t) => {
+  const steps = fc.integer({ min: 1, max: 6 });
+  const property = fc.property(logs, steps, fc.nat(40), (log, steps, runAt) => {
+    const [slow, quick] = [new StateMachine(), new StateMachine()];
+    let term = 0;
+    for (const [at, entry] of log.entries()) {
+      if (entry.isNewTerm) term += 1;
+      const begin = at >= runAt && at % 7 === 0 ? [{ commands: [clock(`${at}`, 20 * at)] }] : [];
+      const batches = [...begin, ...entry.batches];
+      t.deepEqual(
+        applySlowly(slow, [at + 1, term, steps], batches),
+        applySlowly(quick, [at + 1, term, Number.POSITIVE_INFINITY], batches),
+      );
+      t.is(slow.digest(), quick.digest());
+    }
+  });
+
+  fc.assert(property, { numRuns: trials(8, 100) });
+});
+
+test('a snapshot that is installed takes the place of an entry that has paused', (t) => {
+  const [machine, other] = [new StateMachine(), new StateMachine()];
+  apply(other, 1, { commands: [set('other', 1)] });
+  apply(machine, 1, { commands: keys.map((key) => set(key, 1)) });
+  machine.budget.left = stepsMax;
+  apply(machine, 2, { commands: [deleteAll] });
+  t.true(machine.isBusy);
+
+  restore(machine, snapshotOf(other));
+
+  t.false(machine.isBusy);
+  t.is(machine.digest(), other.digest());
+});
+
+test('the digest of a large state is read in pieces, as it was at their beginning', (t) => {
+  const machine = new StateMachine();
+  apply(machine, 1, { commands: keys.map((key) => set(key, 'x'.repeat(400))) });
+  const before = machine.digest();
+  const work = machine.digesting();
+
+  t.false(work.next().done);
+  apply(machine, 2, { commands: [deleteAll] });
+  apply(machine, 3, { commands: [{ kind: 'compact', key: '', args: [machine.revision] }] });
+
+  t.is(finish(work), before);
+});

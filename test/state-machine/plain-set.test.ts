@@ -1,0 +1,35 @@
+/** A `set` without arguments takes a shorter way than one whose arguments ask for nothing. */
+import assert from 'node:assert/strict';
+import test from 'ava';
+import fc from 'fast-check';
+import { anyRevision } from '../../src/protocol/command.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { apply, type Command, del, set } from '../protocol/batches.js';
+import { snapshotOf } from '../protocol/snapshots.js';
+
+test('both ways of a set give the same answers and the same state, also at the limits', (t) => {
+  const step = fc.record({
+    kind: fc.constantFrom('set', 'set', 'set', 'ttl', 'delete'),
+    key: fc.constantFrom('a', 'b', 'c', 'd', 'e'),
+    length: fc.nat({ max: 200 }),
+  });
+  const steps = fc.array(step, { minLength: 20, maxLength: 40 });
+  const outcomes = new Set<string>();
+  const property = fc.property(steps, fc.constantFrom(400, 1e6), (drawn, bytesMax) => {
+    const [plain, judged] = [undefined, [anyRevision, 0, 0]].map((args) => {
+      const machine = new StateMachine({ keysMax: 4 });
+      const commands = drawn.map(({ kind, key, length }): Command => {
+        if (kind === 'delete') return del(key);
+        return set(key, 'v'.repeat(length), kind === 'ttl' ? [anyRevision, 0, 1_000] : args);
+      });
+      apply(machine, 1, { commands: [{ kind: 'limit', key: '', args: [bytesMax] }] });
+      return { answers: apply(machine, 2, { commands }), snapshot: snapshotOf(machine) };
+    });
+
+    assert.deepEqual(plain, judged);
+    for (const { outcome } of plain?.answers ?? []) outcomes.add(outcome);
+  });
+
+  fc.assert(property, { numRuns: 30, seed: 1, includeErrorInReport: true });
+  t.deepEqual([...outcomes].sort(), ['absent', 'full', 'ok']);
+});

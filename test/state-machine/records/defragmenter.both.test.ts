@@ -1,0 +1,119 @@
+/** Values of one length use the memory that values of another length have left. */
+import { Prng } from '../../../src/base/prng.js';
+import { viewOf } from '../../../src/protocol/bytes.js';
+import { bytesOf } from '../../../src/protocol/snapshot-format.js';
+import { decodeValue } from '../../../src/protocol/value.js';
+import { reserveStoreMemory } from '../../../src/state-machine/memory/memory.js';
+import { StoreReader } from '../../../src/state-machine/reader.js';
+import { wholeSnapshotOf } from '../../../src/state-machine/snapshot/partial-snapshot.js';
+import { StateMachine } from '../../../src/state-machine/state-machine.js';
+import { apply, clock, del, set } from '../../protocol/batches.js';
+import { snapshotOf } from '../../protocol/snapshots.js';
+import { soak, test } from '../../support/soak.js';
+
+const pageBytes = 2 ** 16;
+const keys = Array.from({ length: 2_000 }, (_, at) => `key${at}`);
+const valueFor = (key: string, length: number): string => key.padEnd(length, '.');
+
+/** A leader with 8 MB of values, and a short history. */
+function filled(args?: number[]) {
+  const memory = reserveStoreMemory();
+  const machine = new StateMachine({}, { memory, history: { historyBytes: 2 ** 16 } });
+  machine.promisedTerm = 1;
+  machine.configuration = { voters: [0] };
+  machine.readableTerm = 1;
+  let index = 0;
+  const write = (commands, { isTidy = true } = {}): void => {
+    for (let at = 0; at < commands.length; at += 20) {
+      apply(machine, ++index, { commands: commands.slice(at, at + 20) });
+      machine.budget.left = 1;
+      if (isTidy) machine.tidy();
+      machine.budget.left = Infinity;
+    }
+  };
+  write([clock('run'), ...keys.map((key) => set(key, valueFor(key, 4_000), args))]);
+  return { machine, memory, write, pages: machine.records.memory };
+}
+
+/** Leaves a tenth of the keys, and lets the memory grow. The next `tidy` moves their values. */
+function withGaps(args?: number[]) {
+  const store = filled(args);
+  store.write(keys.filter((_, at) => at % 10 !== 0).map(del));
+  const long = [1, 2, 3, 4].map((at) => set(`long${at}`, 'l'.repeat(400_000)));
+  store.write(long, { isTidy: false });
+  return store;
+}
+
+soak('values that all get longer, in any order, take little more than their memory', (t) => {
+  const { machine, write, pages } = filled();
+
+  write(new Prng(1).shuffle([...keys]).map((key) => set(key, valueFor(key, 4_400))));
+
+  const times = (pages.touchedCount * pageBytes) / machine.byteLength;
+  t.true(times < 1.35, `${times} times the data`);
+  t.deepEqual(machine.entries(), new Map(keys.toSorted().map((k) => [k, valueFor(k, 4_400)])));
+});
+
+soak('a move changes nothing that can be seen, and a partial snapshot survives it', (t) => {
+  const { machine, memory, pages } = withGaps([-1, 0, 60_000]);
+  const [before, usedBytes] = [snapshotOf(machine), pages.usedBytes];
+  const partial = Buffer.from(bytesOf(machine.partialSnapshot()));
+
+  while (machine.tidy());
+
+  t.true(pages.usedBytes < usedBytes / 2);
+  t.true(machine.nextEndMs < Infinity, 'the keys have deadlines');
+  t.true(Buffer.from(snapshotOf(machine)).equals(before));
+  const pieces = Array.from(wholeSnapshotOf(partial, memory), (piece) => Buffer.from(piece));
+  t.true(Buffer.concat(pieces).equals(before));
+});
+
+test('a reader that is copying a value notices that it has moved @slow', (t) => {
+  const { machine, memory, write } = withGaps();
+  const reader = new StoreReader([memory]);
+  const bytes = Buffer.from('key1990');
+  // The reader has found the version when it asks whether its buffer is long enough.
+  let buffer = reader.bytes;
+  let hasMoved = false;
+  Object.defineProperty(reader, 'bytes', {
+    get() {
+      if (hasMoved) return buffer;
+      hasMoved = true;
+      while (machine.tidy());
+      machine.records.history.limits = { historyBytes: 2 ** 28, historyBytesMax: 2 ** 28 };
+      write(keys.map((key) => set(`other ${key}`, 'x'.repeat(4_000))));
+      return buffer;
+    },
+    set: (longer) => {
+      buffer = longer;
+    },
+  });
+
+  const length = reader.read({ bytes, view: viewOf(bytes) }, 0, bytes.length);
+
+  t.true(hasMoved);
+  t.is(decodeValue(reader.bytes, 0, length), valueFor('key1990', 4_000));
+});
+
+soak('values of changing lengths, with deletes, stay whole and near their size', (t) => {
+  const { machine, write, pages } = filled();
+  const prng = new Prng(2);
+  const model = new Map(keys.map((key) => [key, valueFor(key, 4_000)]));
+  let peakBytes = machine.byteLength;
+
+  for (let round = 0; round < 30; round += 1) {
+    const length = prng.int(2_000, 6_000);
+    const commands = prng.shuffle([...keys]).flatMap((key) => {
+      if (prng.chance(0.2)) return [];
+      if (prng.chance(0.1)) return model.delete(key) ? [del(key)] : [];
+      model.set(key, valueFor(key, length));
+      return [set(key, model.get(key))];
+    });
+    write(commands);
+    peakBytes = Math.max(peakBytes, machine.byteLength);
+  }
+
+  t.deepEqual(new Map([...machine.entries()].sort()), new Map([...model].sort()));
+  const times = (pages.touchedCount * pageBytes) / peakBytes;
+  t.true(times < 1.5, `${times} times the data`);
+});

@@ -1,0 +1,146 @@
+/**
+ * A stored log must give the same answers in every later release. If this test fails, keep its
+ * figure: raise `presentRules` (`src/state-machine/settings.ts`), and change only entries of the new rules.
+ */
+import { createHash } from 'node:crypto';
+import test from 'ava';
+import { Prng } from '../../src/base/prng.js';
+import { commandFlag, firstFlagsOffset, op } from '../../src/protocol/command.js';
+import { storeBounds } from '../../src/state-machine/bounds.js';
+import { presentRules } from '../../src/state-machine/settings.js';
+import { StateMachine } from '../../src/state-machine/state-machine.js';
+import { apply, type Command, clock, del, move, payloadOf, set } from '../protocol/batches.js';
+
+const limits = { sessionsMax: 3, serialWindowMax: 4, sessionTtlMs: 400, keysMax: 6 };
+/** Computed by release 0.2.0. */
+const answersOfFormat3 = 'd8ae2671a3e3d0ed537830b4ef13cfd63689d4640d35a6778c3b561e1867c8eb';
+
+function commandsOf(prng: Prng): Command[] {
+  const [key, ms, small] = [`k${prng.int(1, 8)}`, prng.int(1, 300), prng.int(1, 3)];
+  return prng.pick<Command[]>([
+    [set(key, 'x'.repeat(ms))],
+    [set(key, small, [-1, 0, ms])],
+    [set(key, small, [0, 0, 0]), del(`k${small}`)],
+    [{ kind: 'cas', key, expected: small, value: ms }],
+    [{ kind: 'increment', key, value: small }],
+    [{ kind: 'atomic', key: '' }, { kind: 'check', key, args: [0] }, set(key, 1)],
+    [{ kind: 'deleteSpan', key, end: 'k5', args: [] }],
+    [{ kind: 'lease', key: 'thread', args: [ms, 3 + small] }],
+    [{ kind: 'lock', key, value: 'thread', args: [ms, small] }],
+    [{ kind: 'breakLock', key, args: [0] }],
+    [{ kind: 'leave', key: 'thread' }],
+    [{ kind: 'compact', key: '', args: [ms] }],
+    [{ kind: 'limit', key: '', args: [5 * ms] }],
+  ]);
+}
+
+const record = Buffer.from('\xff\xff\xffonce/order', 'latin1');
+
+/** What a guest of a later release may have put into the log, too. */
+function laterCommandsOf(prng: Prng): Command[] {
+  const [key, ms, small] = [`k${prng.int(1, 8)}`, prng.int(1, 300), prng.int(1, 3)];
+  const parts = prng.pick<Command[]>([
+    [{ kind: 'checkLock', key, args: [small] }],
+    [{ kind: 'update', key, value: ms }],
+    [{ kind: 'expire', key, args: [ms] }],
+    [{ kind: 'checkPresent', key }],
+    [{ kind: 'checkValue', key, args: [] }],
+    [{ kind: 'checkSpan', key, end: 'k9', args: [10 * ms, small] }],
+    [{ kind: 'once', key: record, value: ms, args: [ms, 0, 100, 0] }],
+    [move(key, `j${small}`, small)],
+    [{ kind: 'check', key: record, args: [0] }, set(record, ms)],
+    [{ kind: 'deleteSpan', key: 'k7', end: undefined, args: [] }],
+  ]);
+  const atomic = { kind: 'atomic', key: '', args: [parts.length + 1] } as const;
+  return prng.pick([parts, [atomic, set(`k${small}`, ms), ...parts], commandsOf(prng)]);
+}
+
+function answersOf(machine: StateMachine, settings?: object, draw = commandsOf): string {
+  const prng = new Prng(1);
+  const hash = createHash('sha256');
+  for (let index = 1; index <= 2_000; index += 1) {
+    const session = {
+      clientId: prng.int(0, 1 + (index >> 7)),
+      firstSerial: index + prng.int(0, 6),
+    };
+    let batch = { commands: draw(prng), ...(prng.chance(0.5) && session) };
+    if (index % 100 === 2) {
+      batch = { commands: [{ kind: 'register', key: prng.pick(['', 'a', 'b']), args: [] }] };
+    }
+    if (index === 1) batch = { commands: [{ ...clock('run'), value: settings }] };
+    const payload = payloadOf([{ ...batch, timeMs: 5 * index }]);
+    machine.apply(payload, { index, term: 1 }, (answer) => hash.update(answer));
+  }
+  return hash.update(JSON.stringify([...machine.entries()])).digest('hex');
+}
+
+test('a log of data format 3 gets the answers that its release gave', (t) => {
+  t.is(answersOf(new StateMachine(limits)), answersOfFormat3);
+});
+
+test('a log of data format 4 gets the same answers, whatever limits the machine begins with', (t) => {
+  for (const initial of [{}, { sessionsMax: 1, sessionTtlMs: 1, keysMax: 1 }]) {
+    t.is(
+      answersOf(new StateMachine(initial), { ...limits, rules: 4, machines: [] }),
+      answersOfFormat3,
+    );
+  }
+});
+
+/** Computed by the release of `replayFormat`, from a log that the release of `format` has written. */
+const replays = [
+  { format: 3, replayFormat: 3, answers: '1f9bc99836ef4260' },
+  { format: 3, replayFormat: 4, answers: '4aa0305145346903' },
+  { format: 4, replayFormat: 4, answers: '4aa0305145346903' },
+  { format: 3, replayFormat: 5, answers: '32b1cc6705366956' },
+  { format: 4, replayFormat: 5, answers: '32b1cc6705366956' },
+  { format: 5, replayFormat: 5, answers: '32b1cc6705366956' },
+];
+
+for (const { format, replayFormat, answers } of replays) {
+  test(`later commands in a log of format ${format} end as they did in the release of format ${replayFormat}`, (t) => {
+    const settings = format === 3 ? undefined : { ...limits, rules: format, machines: [] };
+    const machine = new StateMachine(limits, { replayFormat });
+
+    t.is(answersOf(machine, settings, laterCommandsOf).slice(0, 16), answers);
+  });
+}
+
+test('a log of data format 6 has the same batches deferred as in its release', (t) => {
+  const shares = { sessionBytes: 600, allBytes: 900, reserveEndBytes: 1_500, leastBytes: 200 };
+  const bounds = { ...storeBounds, ...shares, keptBytes: 300, uncountedBytes: 64, silenceMs: 100 };
+  const machine = new StateMachine({}, { bounds });
+  const [prng, hash] = [new Prng(1), createHash('sha256')];
+  const begin = { ...clock('run'), value: { rules: 6, machines: [] } };
+  apply(machine, 1, { commands: [begin] });
+  apply(machine, 2, { commands: Array(12).fill({ kind: 'register', key: '', value: 'thread' }) });
+
+  for (let index = 3; index <= 1_000; index += 1) {
+    const firstSerial = 10 * index;
+    const stamp = {
+      clientId: prng.int(1, 12),
+      firstSerial,
+      lowestSerial: prng.pick([1, firstSerial]),
+    };
+    const commands = [...laterCommandsOf(prng), ...commandsOf(prng)];
+    const payload = payloadOf([{ ...stamp, commands, timeMs: 5 * index }]);
+    payload.bytes[firstFlagsOffset] |= commandFlag.mayDefer;
+    machine.apply(payload, { index, term: 1 }, (answer) => hash.update(answer));
+  }
+
+  t.is(hash.digest('hex').slice(0, 16), 'ff530b267a1825cb', 'computed by release 0.5.0');
+});
+
+test('the first entry of this release makes all commands known, and an older log can be recovered', (t) => {
+  const machine = new StateMachine({}, { replayFormat: 3 });
+  const begin = { ...clock('run'), value: { ...limits, rules: presentRules, machines: [] } };
+  const last = Object.keys(op).at(-1);
+  const commit = [{ kind: 'atomic', key: '' }, set('a/1', 1), move('b/', 'c/', 1)];
+  const outcomeOf = (index, ...commands) => apply(machine, index, { commands })[0].outcome;
+
+  t.is(outcomeOf(1, ...commit), 'refused');
+  t.is(outcomeOf(2, { kind: 'skip', key: '', args: [1_000] }), 'done');
+  outcomeOf(3, begin);
+  t.is(outcomeOf(4, ...commit), 'ok');
+  t.is(last, 'deferral', 'a new command needs its line in lastOpOf');
+});

@@ -1,0 +1,223 @@
+/** The bytes of the answers that sessions keep, under the present rules. Without `own`, a client is of 0.5.0. */
+import test from 'ava';
+import { AnswerReader, AnswerWriter } from '../../../src/protocol/answer.js';
+import { copyOf } from '../../../src/protocol/bytes.js';
+import { commandFlag, firstFlagsOffset } from '../../../src/protocol/command.js';
+import { outcome, outcomeName } from '../../../src/protocol/outcome.js';
+import { EncodedValue } from '../../../src/protocol/value.js';
+import { Session } from '../../../src/state-machine/sessions/session.js';
+import { presentRules } from '../../../src/state-machine/settings.js';
+import { StateMachine } from '../../../src/state-machine/state-machine.js';
+import { clock, payloadOf, set } from '../../protocol/batches.js';
+
+const mebi = 2 ** 20;
+/** Each of these fails, and gets a little less than half a MiB. */
+const failing = (count: number) => Array(count).fill({ kind: 'delete', key: 'long', args: [0] });
+const adding = [{ kind: 'increment', key: 'sum', value: 1 }];
+
+class Nodes {
+  machine = new StateMachine();
+  nowMs = 0;
+  /** Of the last answer. */
+  outcomes = 0;
+  #index = 0;
+
+  constructor(names: string[], rules = presentRules) {
+    this.#apply({ commands: [{ ...clock('run'), value: { rules, machines: [] } }] });
+    this.#apply({ commands: [set('long', new Uint8Array(mebi / 2 - 200))] });
+    for (const key of names) this.#apply({ commands: [{ kind: 'register', key, args: [] }] });
+  }
+
+  /** The first outcome. A client with `isOld` understands no deferral. */
+  send(clientId, firstSerial, commands, { lowestSerial = 1, isOld = false } = {}): string {
+    return this.#apply({ clientId, firstSerial, lowestSerial, commands }, !isOld);
+  }
+
+  /** A command without a session. */
+  do(command): void {
+    this.#apply({ commands: [command] });
+  }
+
+  /** Opens a session with an owner, or gives one to an open session. */
+  own(owner: string, clientId = 0): void {
+    const value = new EncodedValue(Buffer.from(owner));
+    this.do({ kind: 'register', key: '', value, args: [clientId] });
+  }
+
+  /** Goes on with a machine that has read a snapshot. */
+  restore(): void {
+    const [snapshot, next] = [this.machine.snapshot(), new StateMachine()];
+    const reader = next.restore();
+    for (let piece = snapshot.next(); piece; piece = snapshot.next()) reader.write(piece);
+    reader.finish();
+    this.machine = next;
+  }
+
+  #apply(batch, mayDefer = false): string {
+    const payload = payloadOf([{ ...batch, timeMs: this.nowMs }]);
+    if (mayDefer && batch.commands.length > 0) {
+      payload.bytes[firstFlagsOffset] |= commandFlag.mayDefer;
+    }
+    const reader = new AnswerReader();
+    this.#index += 1;
+    this.machine.apply(payload, { index: this.#index, term: 1 }, (answer) => {
+      const bytes = Buffer.from(answer.buffer, answer.byteOffset, answer.length);
+      reader.reset({ bytes, start: 0, end: bytes.length });
+    });
+    this.outcomes = reader.count;
+    reader.next();
+    return outcomeName(reader.outcome);
+  }
+}
+
+test('above 4 MiB all batches of a session are deferred, until it has confirmed the deferrals', (t) => {
+  const nodes = new Nodes(['', '']);
+  t.is(nodes.send(1, 1, failing(8)), 'mismatch');
+  t.is(nodes.send(1, 9, failing(1)), 'mismatch');
+
+  t.is(nodes.send(1, 10, adding), 'deferred');
+  t.is(nodes.send(2, 1, adding), 'ok', 'another client goes on');
+  t.is(nodes.send(1, 1, failing(8)), 'mismatch', 'a repeat gets its answer');
+  t.is(nodes.send(1, 11, adding, { lowestSerial: 10 }), 'deferred', 'it would overtake');
+  nodes.restore();
+  t.is(nodes.send(1, 10, adding, { lowestSerial: 10 }), 'deferred', 'a repeat is not applied');
+  t.is(nodes.send(1, 12, adding, { lowestSerial: 11 }), 'deferred');
+  t.is(nodes.send(1, 13, adding, { lowestSerial: 13 }), 'ok');
+  t.is(nodes.machine.entries().get('sum'), 2);
+});
+
+test('neither a client nor a log of an earlier release gets a deferral', (t) => {
+  for (const [rules, isOld] of [
+    [presentRules, true],
+    [5, false],
+  ]) {
+    const nodes = new Nodes([''], rules);
+    nodes.send(1, 1, failing(9), { isOld });
+
+    t.is(nodes.send(1, 10, adding, { isOld }), 'ok');
+  }
+});
+
+test('above 64 MiB in all, only long answers wait, and only a silent client loses some @slow', (t) => {
+  const nodes = new Nodes(Array(8).fill(''));
+  nodes.send(7, 1, adding);
+  for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
+
+  t.is(nodes.send(6, 1, failing(9)), 'deferred');
+  t.is(nodes.send(8, 1, [...adding, ...failing(1), set('long 2', 1)]), 'ok');
+  nodes.nowMs = 60_000;
+  t.is(nodes.send(6, 10, failing(9), { lowestSerial: 10 }), 'deferred');
+  t.is(nodes.send(1, 1, failing(26)), 'mismatch');
+  nodes.nowMs = 60_001;
+  t.is(nodes.send(6, 19, failing(9), { lowestSerial: 19 }), 'mismatch');
+
+  t.is(nodes.send(2, 1, failing(26)), 'answered-long-ago');
+  t.is(nodes.send(2, 27, adding, { lowestSerial: 27 }), 'ok', 'its session lives on');
+  for (const clientId of [1, 4, 5]) t.is(nodes.send(clientId, 1, failing(26)), 'mismatch');
+  t.is(nodes.send(7, 1, adding), 'ok');
+  t.is(nodes.machine.entries().get('sum'), 3);
+});
+
+test('clients that die in a burst leave room for the answers of others, up to 128 MiB @slow', (t) => {
+  const nodes = new Nodes(Array(23).fill(''));
+  for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
+
+  for (let clientId = 6; clientId <= 21; clientId += 1) {
+    t.is(nodes.send(clientId, 1, failing(8)), 'mismatch');
+  }
+
+  t.is(nodes.send(22, 1, failing(2)), 'deferred');
+  t.is(nodes.send(23, 1, failing(1)), 'mismatch');
+});
+
+test('a silent client keeps its answers if those of the others make up the 64 MiB @slow', (t) => {
+  const nodes = new Nodes(Array(6).fill(''));
+  nodes.send(1, 1, failing(26));
+  nodes.nowMs = 3_600_000;
+
+  for (const clientId of [2, 3, 4, 5, 6]) nodes.send(clientId, 1, failing(26));
+
+  t.is(nodes.send(1, 1, failing(26)), 'mismatch');
+});
+
+test('an empty batch confirms answers, and so makes room for other clients @slow', (t) => {
+  const nodes = new Nodes(Array(6).fill(''));
+  for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
+
+  nodes.send(1, 27, [], { lowestSerial: 27 });
+
+  t.is(nodes.send(6, 1, failing(9)), 'mismatch');
+});
+
+for (const name of ['', 'import']) {
+  test(`a session that cannot be deferred loses its own oldest answers only (name: '${name}') @slow`, (t) => {
+    const nodes = new Nodes([name && 'other', name]);
+    const old = { isOld: true, lowestSerial: 0 };
+    nodes.send(1, 1, adding, old);
+
+    for (let serial = 1; serial < 140; serial += 20) nodes.send(2, serial, failing(20), old);
+
+    t.is(nodes.send(2, 1, failing(20), old), 'answered-long-ago');
+    t.is(nodes.send(2, 61, failing(20), old), 'mismatch');
+    t.is(nodes.send(1, 1, adding, old), 'ok');
+    t.is(nodes.machine.entries().get('sum'), 1);
+  });
+}
+
+test('a session that loses its answers keeps its deferrals, so no later batch overtakes', (t) => {
+  const session = new Session({ clientId: 1, name: '', usedAtMs: 0 });
+  const writer = new AnswerWriter();
+  for (const [at, code] of [outcome.done, outcome.deferred].entries()) {
+    writer.begin();
+    writer.push(code);
+    session.keep(at + 1, copyOf(writer.finish(at + 7, 0)));
+  }
+  t.is(session.oldestIndex, 7);
+
+  session.forgetUpTo(9);
+
+  t.like(session, { floor: 2, isDeferred: true, oldestIndex: Infinity });
+});
+
+test('a crowded session gets as many calls done as fit, and nothing overtakes the rest @slow', (t) => {
+  const nodes = new Nodes(Array(6).fill(''));
+  for (const clientId of [1, 2, 3, 4, 5]) nodes.send(clientId, 1, failing(26));
+  nodes.own('run 1 1', 6);
+  const batch = [...adding, ...failing(20), ...adding];
+
+  for (const attempt of ['first', 'repeat']) {
+    t.deepEqual([nodes.send(6, 1, batch), nodes.outcomes], ['ok', 9], attempt);
+  }
+  t.is(nodes.send(6, 23, adding), 'deferred');
+  t.is(nodes.machine.entries().get('sum'), 1);
+
+  nodes.send(6, 24, Array(2_000).fill({ kind: 'command', key: '', value: 1 }), {
+    lowestSerial: 24,
+  });
+  t.is(nodes.outcomes, 2_000, 'the commands of a machine count by their real answers');
+});
+
+const peer = '@0123456789abcdef';
+
+for (const [end, command, left] of [
+  ['the end of a thread', { kind: 'leave', key: 'run 1 1' }, [1, 2, 4]],
+  ['the end of a process', { kind: 'leave', key: peer }, [1, 2, 3]],
+  ['a process that may still live', { kind: 'leave', key: peer, args: [1] }, [1, 2, 3, 4]],
+  ['another leader', clock('run'), [1, 2, 3, 4]],
+  ['a restart', clock('next'), [1, 2, 4]],
+  ['a restore', { kind: 'skip', key: '', args: [0, 1] }, [1]],
+  ['a restore by 0.5.0', { kind: 'skip', key: '', args: [0] }, [1, 2, 3, 4]],
+]) {
+  test(`after ${end}, just those sessions stay that may be used, and no repeat is done`, (t) => {
+    const nodes = new Nodes(['name', '']);
+    for (const owner of ['run 1 1', peer]) nodes.own(owner);
+    const answered = () => [1, 2, 3, 4].filter((id) => nodes.send(id, 1, adding) === 'ok');
+    answered();
+    nodes.restore();
+
+    nodes.do(command);
+
+    t.deepEqual(answered(), left);
+    t.is(nodes.machine.entries().get('sum'), 4);
+  });
+}

@@ -1,0 +1,141 @@
+/** A named session that has to make room for others still refuses its repeats. */
+import test from 'ava';
+import fc from 'fast-check';
+import { bytesOf } from '../../../src/protocol/snapshot-format.js';
+import type { StoreOptions } from '../../../src/replica/boot.js';
+import { EvictedNames } from '../../../src/state-machine/sessions/evicted-names.js';
+import { StateMachine } from '../../../src/state-machine/state-machine.js';
+import { apply, type Command } from '../../protocol/batches.js';
+import { restore, snapshotOf } from '../../protocol/snapshots.js';
+
+const pay: Command = { kind: 'increment', key: 'paid', value: 1 };
+
+class Shop {
+  readonly machine: StateMachine;
+  index = 0;
+  timeMs = 0;
+
+  constructor(options: StoreOptions = {}) {
+    this.machine = new StateMachine({ sessionsMax: 2, sessionTtlMs: 1_000, ...options });
+  }
+
+  /** Registers the name as a client does, writes, and returns the outcome. */
+  write(name: string, serial = 1, commands: Command[] = [pay], args: object = { args: [] }) {
+    const { machine, timeMs } = this;
+    const register: Command = { kind: 'register', key: name, ...args };
+    const [opened] = apply(machine, ++this.index, { commands: [register], timeMs });
+    if (opened?.outcome !== 'registered') return opened?.outcome;
+    const [clientId = 0] = opened.result as number[];
+    const batch = { commands, clientId, firstSerial: serial, timeMs };
+    return apply(machine, ++this.index, batch)[0]?.outcome;
+  }
+
+  fill(prefix: string, count = 3): void {
+    for (let at = 0; at < count; at += 1) this.write(`${prefix} ${at}`, 1, []);
+  }
+
+  get paid(): unknown {
+    return this.machine.entries().get('paid');
+  }
+}
+
+test('an evicted session refuses the numbers it has seen, however often it is evicted', (t) => {
+  const shop = new Shop();
+  shop.write('ann', 5);
+
+  for (const round of ['a', 'b', 'c']) {
+    shop.fill(round);
+    t.is(shop.write('ann', 5), 'answered-long-ago');
+  }
+
+  t.is(shop.write('ann', 6), 'ok');
+  t.is(shop.paid, 2);
+});
+
+test('the commands of an atomic write do not use up the next numbers', (t) => {
+  const shop = new Shop();
+  shop.write('ann', 1, [{ kind: 'atomic', key: '' }, pay, { ...pay, key: 'other' }]);
+  shop.fill('others');
+
+  t.is(shop.write('ann', 2), 'ok');
+});
+
+test('a name is forgotten sessionTtlMs after its last use, and not before', (t) => {
+  const shop = new Shop();
+  shop.write('ann');
+  shop.write('bob');
+  shop.fill('others');
+
+  shop.timeMs = 1_000;
+  t.is(shop.write('ann'), 'answered-long-ago');
+  shop.timeMs = 1_001;
+  t.is(shop.write('bob'), 'ok');
+  t.is(shop.write('bob'), 'ok');
+  t.is(shop.paid, 3);
+});
+
+test('a full table refuses new names, serves known ones, and empties with time', (t) => {
+  const shop = new Shop({ evictedNamesMax: 3 });
+  for (const name of 'abcde') shop.write(name);
+  const full = snapshotOf(shop.machine).length;
+
+  t.is(shop.write('new'), 'full');
+  t.is(shop.write('a'), 'answered-long-ago');
+  t.is(shop.write('a', 2), 'ok');
+  shop.timeMs = 2_000;
+  for (let entry = 0; entry < 1_024; entry += 1) shop.write('late', 1, []);
+
+  t.true(snapshotOf(shop.machine).length < full);
+  t.is(shop.write('new'), 'ok');
+});
+
+test('a snapshot has the evicted names of its moment @slow', (t) => {
+  const shop = new Shop();
+  for (let order = 0; order < 3_000; order += 1) shop.write(`order ${order}`);
+  const digest = shop.machine.digest();
+
+  const snapshot = shop.machine.snapshot();
+  for (let order = 0; order < 3_000; order += 1) shop.write(`order ${order}`, 2);
+  const heir = new Shop();
+  restore(heir.machine, bytesOf(snapshot));
+
+  t.is(heir.machine.digest(), digest);
+  t.is(heir.write('order 7'), 'answered-long-ago');
+  t.is(heir.write('order 7', 2), 'ok');
+});
+
+test('a log of data format 2 gives the state that it gave then', (t) => {
+  const shop = new Shop();
+  shop.write('ann', 1, [pay], {});
+  shop.fill('others');
+
+  shop.write('ann', 1, [pay], {});
+
+  t.is(shop.paid, 2);
+});
+
+test('the table is a map from names to their numbers @slow', (t) => {
+  const step = fc.record({ name: fc.nat(5_000), serial: fc.nat(9), isTaken: fc.boolean() });
+  const property = fc.property(fc.array(step, { minLength: 3_000, maxLength: 6_000 }), (steps) => {
+    const table = new EvictedNames();
+    const model = new Map<number, number>();
+    for (const { name, serial, isTaken } of steps) {
+      if (isTaken && table.take(`${name}`)?.serial !== model.get(name)) return false;
+      if (isTaken) model.delete(name);
+      else model.set(name, Math.max(serial, model.get(name) ?? 0));
+      if (!isTaken) table.add(`${name}`, { serial, usedAtMs: 0 });
+    }
+    return table.size === model.size;
+  });
+
+  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 5 }));
+});
+
+test('the hash of a name is the stored one', (t) => {
+  const table = new EvictedNames();
+
+  table.add('order 1', { serial: 2, usedAtMs: 3 });
+
+  const [[shard, rows] = [0, new Uint8Array()]] = table.snapshot;
+  t.deepEqual([shard, ...new Float64Array(rows.slice().buffer)], [201, 1859267830854658, 2, 3]);
+});

@@ -1,0 +1,44 @@
+/** The members are read from the header of a snapshot, and dropped, wherever its parts end. */
+import test from 'ava';
+import { valuePieces } from '../../src/protocol/snapshot-format.js';
+import {
+  membershipIn,
+  withoutMembership,
+} from '../../src/state-machine/snapshot/snapshot-header.js';
+
+const header = { version: 8, sessions: 0, lastClientId: 3, term: 2 };
+const voters = Array.from({ length: 9 }, (_, at) => `${at}`.padEnd(64, 'ü'));
+const membership = { index: 5, configuration: { voters, learners: [] } };
+
+function snapshotWith(first: object): Buffer {
+  return Buffer.concat([...valuePieces([first]), Buffer.from('the rest of the state')]);
+}
+
+/** Like a file, it uses the memory of each part again. */
+function* partsOf(bytes: Buffer, length: number): Generator<Uint8Array> {
+  const memory = Buffer.alloc(length);
+  for (let at = 0; at < bytes.length; at += length) {
+    yield memory.subarray(0, bytes.copy(memory, 0, at, at + length));
+  }
+}
+
+function joined(parts: Iterable<Uint8Array>): Buffer {
+  return Buffer.concat(Array.from(parts, (part) => Buffer.from(part)));
+}
+
+test('a snapshot loses its members and nothing else, in parts of any length', (t) => {
+  const [plain, changed] = [snapshotWith(header), snapshotWith({ ...header, membership })];
+
+  for (const length of [1, 7, 1_024, 4_096]) {
+    t.deepEqual(membershipIn(partsOf(changed, length)), membership);
+    t.is(membershipIn(partsOf(plain, length)), undefined);
+    t.deepEqual(joined(withoutMembership(partsOf(changed, length))), plain);
+    t.deepEqual(joined(withoutMembership(partsOf(plain, length))), plain);
+  }
+});
+
+test('a snapshot that ends within its header has no members to drop', (t) => {
+  const parts = [snapshotWith(header).subarray(0, 9)];
+
+  t.throws(() => joined(withoutMembership(parts)), { code: 'RAFT_STORAGE_CORRUPT' });
+});

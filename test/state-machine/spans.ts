@@ -1,0 +1,33 @@
+/** Spans of keys, read from a state machine as clients read them. */
+
+import { codecs } from '../../src/api/codec.js';
+import { entriesOf } from '../../src/client/batches/answers.js';
+import { commandFlag } from '../../src/protocol/command.js';
+import type { StateMachine } from '../../src/state-machine/state-machine.js';
+import { ask } from '../protocol/batches.js';
+
+export interface Question {
+  readonly key: string;
+  readonly end: string | undefined;
+  readonly revision: number;
+  readonly limit: number;
+  readonly isReverse: boolean;
+}
+
+/** All entries of a span, page by page as a client reads them, or why there are none. */
+export function readSpan(machine: StateMachine, question: Question): unknown {
+  const { revision, limit, isReverse } = question;
+  const flags = isReverse ? commandFlag.isReverse : 0;
+  const found: unknown[] = [];
+  let { key, end } = question;
+  for (;;) {
+    const [page] = ask(machine, 1, { kind: 'page', key, end, args: [limit, revision], flags });
+    if (page?.outcome !== 'ok' && page?.outcome !== 'done') return [page?.outcome, page?.result];
+    const entries = entriesOf(page.result as Buffer, codecs.balsa);
+    if (page.outcome === 'ok') return [...found, ...entries];
+    const last = String(entries.pop()?.key);
+    found.push(...entries);
+    if (isReverse) end = last;
+    else key = `${last}\0`;
+  }
+}

@@ -1,0 +1,26 @@
+/** Lets this thread seem to run on another system, until the test ends. Use it in serial tests. */
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { type Platform, platform } from '../../src/base/runtime/platform.js';
+import type { Lifetime } from './directory.js';
+
+export function pretend(t: Lifetime, facts: Partial<Platform>): void {
+  const real = { ...platform };
+  Object.assign(platform, facts);
+  t.teardown(() => Object.assign(platform, real));
+}
+
+/** Puts `call` in the place of a function of node:fs. It gets the real one first. */
+export function replaceInFs(
+  t: Lifetime,
+  name: keyof typeof fs,
+  call: (real: (...args: unknown[]) => unknown, ...args: never[]) => unknown,
+): void {
+  const real = fs[name] as (...args: unknown[]) => unknown;
+  const put = (value: unknown): void => {
+    Object.assign(fs, { [name]: value });
+    syncBuiltinESMExports();
+  };
+  put((...args: never[]) => call(real, ...args));
+  t.teardown(() => put(real));
+}

@@ -1,0 +1,36 @@
+import test from 'ava';
+import { Prng } from '../../src/base/prng.js';
+import { drawLimits, type SmallValues } from './small-limits.js';
+
+const defaults = { pageKeys: 1_000, windowBytes: 65_536 };
+const small: SmallValues<typeof defaults> = { pageKeys: [1, 2], windowBytes: [64] };
+const seeds = Array.from({ length: 100 }, (_, at) => at + 1);
+
+test('seeds make every subset of the limits small, with each of the listed values', (t) => {
+  const drawn = seeds.map((seed) => Object.values(drawLimits(new Prng(seed), defaults, small)));
+
+  const kinds = [...new Set(drawn.map(String))].sort();
+
+  t.deepEqual(kinds, ['1,64', '1,65536', '1000,64', '1000,65536', '2,64', '2,65536']);
+});
+
+test('a new limit changes neither the other limits of a seed nor its later draws', (t) => {
+  for (const seed of seeds) {
+    const prng = new Prng(seed);
+
+    const { added, ...rest } = drawLimits(
+      prng,
+      { added: 9, ...defaults },
+      { added: [1], ...small },
+    );
+
+    t.deepEqual(rest, drawLimits(new Prng(seed), defaults, small));
+    t.is(prng.uint32(), new Prng(seed).uint32());
+  }
+});
+
+test('a limit without small values is refused', (t) => {
+  const draw = () => drawLimits(new Prng(1), defaults, { pageKeys: [1] });
+
+  t.throws(draw, { message: 'the limit windowBytes has no small values' });
+});

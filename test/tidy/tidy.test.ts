@@ -1,0 +1,251 @@
+/**
+ * The rules of the project that a compiler and a linter do not hold: who may import whom, where
+ * clocks, chance and waiting may be, and how a file is named and begins. Style is in biome.json.
+ */
+
+import test from 'ava';
+import * as rules from './rules.js';
+import { importsOf, parseSource, readSources, type SourceFile } from './source.js';
+import { importTable } from './tables.js';
+
+/** The one clock, the timer of a live node, and the trial of the timers that `simulate` takes. */
+const ownClocks = [
+  'src/features/shared/ambient.ts',
+  'src/base/time/clock.ts',
+  'src/base/time/real-timers.ts',
+  'src/base/time/thread-time.ts',
+  'src/base/time/fake-time.ts',
+  'src/replica/node/node.ts',
+  'src/lab/test/ambient/self-check.ts',
+];
+
+/** Seeds that nobody has given, and the name of a file that nobody may guess. */
+const ownChance = [
+  'src/base/system/node-sockets.ts',
+  'src/base/system/node-system.ts',
+  'src/cluster/options.ts',
+  'src/cli/sim/sim.ts',
+  'src/lab/live/gate.ts',
+  'src/features/shared/ambient.ts',
+];
+
+/** Older files without a comment at their top. Give a file one when it next changes. */
+const withoutComment = [
+  'src/actor/behavior.ts',
+  'src/actor/live-context.ts',
+  'src/features/adapters/key-queues.ts',
+  'src/cli/balsa-node.ts',
+  'src/cli/version.ts',
+  'src/cluster/thread-text.ts',
+  'workers/etcd-channels.ts',
+];
+
+/** Simulators that only tests use. They must be as deterministic as those in src/. */
+const isTestSimulator = (path: string): boolean =>
+  /^test\/lab\/sim\/(?:sharing|ownership|directories|system)\//.test(path);
+
+/** Code that also runs under virtual time: it does all its work in the call. */
+const isPure = (path: string): boolean =>
+  isTestSimulator(path) ||
+  (/^src\/(?:raft|network|storage|lab\/sim)\//.test(path) && !path.startsWith('src/network/live/'));
+
+/** No message may interleave here (ARCHITECTURE.md). */
+const isSynchronous = (path: string): boolean =>
+  path.startsWith('src/raft/') || path === 'src/replica/replica.ts';
+
+const root = new URL('../../../', import.meta.url);
+const isCode = (path: string): boolean =>
+  /^(?:src|workers|web|test|benchmarks|examples|build)\/.*\.ts$/.test(path);
+const isProduct = (path: string): boolean =>
+  /^(?:src|workers)\/.*\.ts$/.test(path) || isTestSimulator(path);
+
+interface Held {
+  readonly title: string;
+  readonly rule: rules.Rule;
+  readonly where: (path: string) => boolean;
+}
+
+const held: readonly Held[] = [
+  {
+    title: 'a module imports the modules in its row of the table, and no others',
+    rule: rules.importsFollow(importTable),
+    where: isCode,
+  },
+  {
+    title: 'time comes from a Clock',
+    rule: rules.noOwnClock,
+    where: (path) => isProduct(path) && !ownClocks.includes(path),
+  },
+  {
+    title: 'chance comes from a Prng',
+    rule: rules.noOwnChance,
+    where: (path) => isProduct(path) && !ownChance.includes(path),
+  },
+  {
+    title: 'what differs between systems is a fact of base/runtime/platform.ts',
+    rule: rules.noOwnPlatform,
+    where: (path) => isProduct(path) && path !== 'src/base/runtime/platform.ts',
+  },
+  {
+    title: 'nothing depends on the class, the timing or the settled results of the global Promise',
+    rule: rules.noGlobalPromise,
+    where: isProduct,
+  },
+  { title: 'pure modules do their work in the call', rule: rules.noLater, where: isPure },
+  {
+    title: 'the core and the loop of a replica never wait',
+    rule: rules.noPromise,
+    where: isSynchronous,
+  },
+  {
+    title: 'a file begins with a comment',
+    rule: rules.beginsWithComment,
+    where: (path) => isProduct(path) && !withoutComment.includes(path),
+  },
+  { title: 'no file or folder has a vague name', rule: rules.noVagueName, where: isProduct },
+];
+
+const files = readSources(root, /\.ts$/);
+
+for (const { title, rule, where } of held) {
+  test(title, (t) => {
+    const findings = files.filter(({ path }) => where(path)).flatMap(rule);
+
+    t.deepEqual(findings, []);
+  });
+}
+
+test('the rules look at all of the project', (t) => {
+  for (const path of ['src/base/errors.ts', 'src/raft/index.ts', 'test/tidy/tidy.test.ts']) {
+    t.true(
+      files.some((file) => file.path === path),
+      path,
+    );
+  }
+  t.false(files.some(({ path }) => /(?:^|\/)(?:node_modules|dist)\//.test(path)));
+  for (const { title, where } of held) {
+    t.true(
+      files.some(({ path }) => where(path)),
+      title,
+    );
+  }
+});
+
+/** How many findings a rule has for a text. */
+function count(rule: rules.Rule, text: string, path = 'src/raft/sample.ts'): number {
+  return rule(parseSource(path, text)).length;
+}
+
+/** Breaks a rule at will, without a file that does. */
+const lines = (...text: string[]): string => `${text.join('\n')}\n`;
+
+test('the import table is enforced, types and values apart', (t) => {
+  const rule = rules.importsFollow({
+    raft: [],
+    storage: ['raft (types)', 'base/errors'],
+    cli: ['*'],
+  });
+  const inStorage = (text: string): number => count(rule, text, 'src/storage/sample.ts');
+
+  t.is(inStorage(`import { RaftError } from '../base/errors.js';`), 0);
+  t.is(inStorage(`import { same } from './same.js';`), 0);
+  t.is(inStorage(`import type { Entry } from '../raft/index.js';`), 0);
+  t.is(inStorage(`import { type Entry, type Raft } from '../raft/index.js';`), 0);
+  t.is(inStorage(`export type { Entry } from '../raft/index.js';`), 0);
+  t.is(inStorage(`import { type Entry, Raft } from '../raft/index.js';`), 1);
+  t.is(inStorage(`export * from '../raft/index.js';`), 1);
+  t.is(inStorage(`import {\n  type Entry,\n  Raft,\n} from '../raft/index.js';`), 1);
+  t.is(inStorage(`import type { Loop } from '../actor/index.js';`), 1);
+  t.is(inStorage(`import '../cli/main.js';`), 1);
+  t.is(inStorage(`const cli = await import('../cli/main.js');`), 1);
+  t.is(inStorage(`// import '../cli/main.js';`), 0);
+  t.is(count(rule, `import { RaftError } from '../base/errors.js';`), 1);
+  t.is(count(rule, '', 'src/strange/sample.ts'), 1);
+  const oneFile = rules.importsFollow({ 'state-machine': ['raft/quorum'] });
+  t.is(count(oneFile, `import '../raft/quorum.js';`, 'src/state-machine/sample.ts'), 0);
+  t.is(count(oneFile, `import '../raft/raft.js';`, 'src/state-machine/sample.ts'), 1);
+  t.is(count(rule, `import '../strange/sample.js';`, 'src/cli/sample.ts'), 0);
+  t.is(count(rule, `import '../../test/model.js';`, 'src/storage/sample.ts'), 1);
+});
+
+test('nobody may import the command line, and raft and the leaves nothing at all', (t) => {
+  for (const [module, allowed] of Object.entries(importTable)) {
+    t.false(allowed.includes('cli'), module);
+  }
+  for (const module of ['raft', 'base/errors', 'base/prng']) t.deepEqual(importTable[module], []);
+});
+
+test('clocks, chance and waiting are found in code, not in words about them', (t) => {
+  for (const text of [
+    'Date.now()',
+    'new Date()',
+    'performance.now()',
+    'process.hrtime()',
+    'setTimeout(f, 1)',
+    'setInterval(f, 1)',
+  ]) {
+    t.is(count(rules.noOwnClock, `const x = ${text};`), 1, text);
+    t.is(count(rules.noOwnClock, `// ${text}\nconst x = '${text}'; /* ${text} */`), 0, text);
+    t.is(count(rules.noOwnClock, `const x = \`\${${text}}\`;`), 1, text);
+    t.is(count(rules.noOwnClock, `const x = \`\${{ a: 1 }.a + ${text}}\`;`), 1, text);
+    t.is(count(rules.noOwnClock, `const x = \`${text} \${{ a: 1 }.a} ${text}\`;`), 0, text);
+  }
+  t.is(count(rules.noOwnClock, 'clock.setTimer(1, f); isDate(x); updateDate(y);'), 0);
+  t.is(count(rules.noOwnChance, 'const x = Math.random();'), 1);
+  t.is(count(rules.noOwnChance, 'prng.random();'), 0);
+  t.is(count(rules.noLater, 'queueMicrotask(f);\nsetImmediate(f);\nprocess.nextTick(f);'), 3);
+  t.is(count(rules.noPromise, 'async function f(): Promise<void> {\n  await g();\n}'), 3);
+  t.is(count(rules.noPromise, 'const awaited = promise; // never await'), 0);
+});
+
+test('a missing first comment and a vague name are found', (t) => {
+  t.is(count(rules.beginsWithComment, lines('#!/usr/bin/env node', '/** A job. */')), 0);
+  t.is(count(rules.beginsWithComment, lines(`import './a.js';`, '/** A job. */')), 1);
+  for (const path of ['src/utils.ts', 'src/common/log.ts', 'src/raft/log-manager.ts']) {
+    t.is(count(rules.noVagueName, '', path), 1, path);
+  }
+  for (const path of ['src/metadata.ts', 'src/data-directory.ts']) {
+    t.is(count(rules.noVagueName, '', path), 0, path);
+  }
+});
+
+test('what stands in comments, strings and regular expressions is told from code', (t) => {
+  const source: SourceFile = parseSource(
+    'src/raft/sample.ts',
+    lines(
+      `const a = 'it\\'s // no comment'; // a comment`,
+      `const b = /['"\`/]\\/\\/ [/]/.test(a) ? x / y / z : 4 / 2; // 'one'`,
+      'const c = `a $' + '{b ? `b $' + '{c}` : "}"} d`; f();',
+      '/* import',
+      `'./a.js' */ import { g } from './g.js';`,
+    ),
+  );
+
+  const [a, b, c, , e] = source.bare.split('\n').map((line) => line.trimEnd());
+  t.regex(a ?? '', /^const a = +;$/);
+  t.regex(b ?? '', /^const b = +\.test\(a\) \? x \/ y \/ z : 4 \/ 2;$/);
+  t.regex(c ?? '', /^const c = `\s+b \? `\s+c\}\s+: +\} +; f\(\);$/);
+  t.regex(e ?? '', /import \{ g \}/);
+  t.is(source.bare.length, source.text.length);
+  t.true(source.code.includes(`'it\\'s // no comment';`));
+  t.false(source.code.includes('a comment'));
+  t.false(source.code.includes('import\n'));
+});
+
+test('imports are found with their lines', (t) => {
+  const text = lines(
+    '/** import { no } from "./no.js"; */',
+    `import type { A } from './a.js';`,
+    'import {',
+    '  b,',
+    `} from './b.js';`,
+    `export const from = 'nowhere';`,
+    `export * from './c.js';`,
+  );
+
+  t.deepEqual(importsOf(parseSource('src/raft/sample.ts', text)), [
+    { specifier: './a.js', isTypeOnly: true, line: 2 },
+    { specifier: './b.js', isTypeOnly: false, line: 3 },
+    { specifier: './c.js', isTypeOnly: false, line: 7 },
+  ]);
+});
